@@ -15,9 +15,10 @@ use Time::HiRes qw(time sleep);
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
-my $rounds = $ENV{ROUNDS} || 2;
-my $etcd   = EtcdCluster->new(members => 3);
-my $c      = TanistCluster->new(replicas => 1);
+my $rounds    = $ENV{ROUNDS} || 2;
+my $n_clients = 9;
+my $etcd      = EtcdCluster->new(members => 3);
+my $c         = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (client int, n int, PRIMARY KEY (client, n)); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;
 
@@ -65,13 +66,22 @@ sub client
     POSIX::_exit(0);
 }
 
+# Every client writes one more row. A restart is quicker than a first login on a busy machine, and would meet no session.
+sub wait_for_writes
+{
+    my $last   = sub { return { split /[|\n]/, $c->sql('pg1', 'SELECT client, max(n) FROM t GROUP BY client', 'app') } };
+    my $before = $last->();
+    return poll_until(sub { my $now = $last->(); $n_clients == grep { $now->{$_} > ($before->{$_} // 0) } keys %$now });
+}
+
 # Returns how often clients moved to another tanist meanwhile.
 my $rows = 0;
 
 sub while_clients_write
 {
     my ($first, $what) = @_;
-    my @clients = map { client($_) } $first .. $first + 8;
+    my @clients = map { client($first + $_) } 0 .. $n_clients - 1;
+    ok(wait_for_writes(), 'all clients write');
     $what->();
     kill 'TERM', $_->[0] for @clients;
     my $retries = 0;
@@ -99,7 +109,7 @@ sub all_follow
 sub ok_again
 {
     my ($t, $what) = @_;
-    ok(poll_until(sub { all_follow($t) }), $what) or diag(explain($t->console('SHOW MEMBERS')));
+    ok(poll_until(sub { all_follow($t) }) && wait_for_writes(), $what) or diag(explain($t->console('SHOW MEMBERS')));
     return;
 }
 
@@ -112,7 +122,7 @@ my $moved = while_clients_write(1, sub {
         }
     }
 });
-cmp_ok($moved, '>', 0, 'clients moved to other tanists');
+cmp_ok($moved, '>=', $rounds * $n_clients, 'every client moved to another tanist in every round');
 
 $moved = while_clients_write(11, sub {
     for my $round (1 .. $rounds) {
