@@ -37,6 +37,9 @@ static usec_t watched(const struct term_known *k, const struct topo_term *last, 
     const int i = view_find(k->view, last->node);
     if (i < 0 || (!again && k->fork->at - k->view->nodes[i].watched_to > VIEW_GAP))
         return 0;
+    /* A life that began and ended between two snapshots was seen, but has no term. */
+    if (k->view->nodes[i].restarts - last->restarts > (again ? 1U : 0U))
+        return 0;
     return k->view->nodes[i].watched_from;
 }
 
@@ -51,6 +54,7 @@ static void begin(const struct topology *prev, const struct term_known *k, struc
     (void)str_copy(t->node, sizeof(t->node), n->name);
     t->timeline = n->timeline;
     t->incarnation = n->incarnation;
+    t->restarts = k->view->nodes[node].restarts;
     t->by = k->now;
     t->watched = last && (again || !skips(out, last, n->timeline)) ? watched(k, last, again) : 0;
     if (again) {

@@ -92,6 +92,7 @@ struct topo_fork {
 struct topo_term {
     char node[TOPO_NAME_MAX];
     uint32_t timeline;
+    uint32_t restarts; /* of its node, as the view had counted them */
     int64_t incarnation;
     usec_t after, by; /* it began between these moments; after 0: not known */
     usec_t

@@ -167,8 +167,8 @@ bool view_observe(struct view *v, int i, const struct health_policy *p, const st
         return changed;
     uint32_t timeline = timeline_of(n, o);
     changed = changed || !n->seen || timeline != n->timeline || differs(&n->obs, o);
-    if (n->seen && n->obs.postmaster_start != o->postmaster_start)
-        n->restarted = true;
+    if (n->seen && n->obs.postmaster_start != o->postmaster_start && o->role == ROLE_PRIMARY)
+        n->restarts++;
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
     if (o->role != ROLE_PRIMARY)
         n->primary_since = 0;

@@ -42,7 +42,7 @@ struct view_node {
     usec_t watched_from, watched_to;
     usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
-    bool restarted; /* postmaster start time changed since the last topology that made it writer */
+    uint32_t restarts;    /* how often it was seen to have started again as a primary */
 };
 
 struct view {

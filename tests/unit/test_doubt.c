@@ -80,6 +80,12 @@ static void terms_of_one_writer(void **state)
     assert_int_equal(topology_term_of(&b, 0, 1500), TOPO_TERM_UNKNOWN);
     assert_int_equal(topology_term_of(&b, 0, 3000), TOPO_TERM_SAME);
 
+    /* Two restarts between two snapshots: no term tells of the life in between. */
+    v->nodes[0].restarts = 2;
+    term_follow(&a, &k, &b);
+    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
+    v->nodes[0].restarts = 1;
+
     /* Nobody looked for a while: another life may have come between. */
     v->nodes[0].watched_from = 1600;
     term_follow(&a, &k, &b);
@@ -157,6 +163,10 @@ static void terms_of_a_failover(void **state)
     term_follow(&a, &k, &t);
     assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
     f.at = 4000;
+    v->nodes[0].restarts = 1; /* it had one more life, which no term tells of */
+    term_follow(&a, &k, &t);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    v->nodes[0].restarts = 0;
     t.lineage_known = true; /* it comes from another one, whose time we have not seen */
     t.n_forks = 2;
     t.forks[1] = (struct topo_fork){2, 0x3000};

@@ -40,9 +40,13 @@ static void observe_reports_what_matters(void **state)
     o.streaming = false;
     assert_true(view_observe(&v, 1, &p, &o));
     o.postmaster_start = 5;
-    assert_false(v.nodes[1].restarted);
+    assert_int_equal(v.nodes[1].restarts, 0);
     assert_true(view_observe(&v, 1, &p, &o));
-    assert_true(v.nodes[1].restarted);
+    assert_int_equal(v.nodes[1].restarts, 0); /* a replica assigns no transaction ids */
+    o.role = ROLE_PRIMARY;
+    o.postmaster_start++;
+    assert_true(view_observe(&v, 1, &p, &o));
+    assert_int_equal(v.nodes[1].restarts, 1);
     struct observation bad = {.outcome = OBSERVE_REFUSED, .sent_at = 3000, .received_at = 3001};
     assert_true(view_observe(&v, 1, &p, &bad));
     assert_true(v.nodes[1].obs.replay_lsn == 2000); /* the last good one stays */
