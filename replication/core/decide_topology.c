@@ -8,9 +8,23 @@
 #include "../base/str.h"
 
 /* Two nodes that were promoted apart from each other give their timelines the same number. */
-static bool follows_another(const struct view *v, int i, int writer)
+static bool has_rival(const struct view *v, int writer)
 {
-    const int up = writer < 0 ? -1 : view_upstream(v, i);
+    for (int i = 0; i < v->n_nodes; i++)
+        if (i != writer && v->nodes[i].obs.role == ROLE_PRIMARY &&
+            v->nodes[i].timeline == v->nodes[writer].timeline)
+            return true;
+    return false;
+}
+
+/* Only a receiver that streams tells whose timeline of that number a replica is on. */
+static bool may_follow_another(const struct view *v, int i, int writer)
+{
+    if (writer < 0)
+        return false;
+    if (!v->nodes[i].obs.streaming)
+        return has_rival(v, writer);
+    const int up = view_upstream(v, i);
     return up >= 0 && up != writer &&
            (v->nodes[up].obs.role == ROLE_PRIMARY || v->nodes[up].timeline < v->nodes[i].timeline);
 }
@@ -32,7 +46,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_FENCED;
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
-    if ((t->timeline && n->timeline != t->timeline) || follows_another(v, i, t->writer))
+    if ((t->timeline && n->timeline != t->timeline) || may_follow_another(v, i, t->writer))
         return READ_TIMELINE;
     if (n->drained)
         return READ_DRAINED;

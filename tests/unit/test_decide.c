@@ -575,6 +575,11 @@ static void unreadable_reasons(void **state)
     coreview_primary(&v, 2, 1, 1100);
     (void)publish(0, false);
     assert_int_equal(next.nodes[1].unreadable, READ_TIMELINE);
+    /* Nor does it when its receiver has stopped, and it seems to lack nothing. */
+    coreview_unfollow(&v, 1);
+    v.nodes[1].lag = (struct lag){.known = true};
+    (void)publish(0, false);
+    assert_int_equal(next.nodes[1].unreadable, READ_TIMELINE);
 }
 
 /* A node begins anew when it may be read from again, for whatever reason it was out. */
