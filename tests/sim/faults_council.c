@@ -167,6 +167,17 @@ void sim_trouble_run(struct sim *s)
         plan(s, TROUBLE_DELETE, other, soon, SIM_MS);
 }
 
+/* The decider stands still between its look at the office and the sending of an order. */
+usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d)
+{
+    if (s->n_daemons == 1 || s->healed || d->stopped ||
+        !(s->trouble_kinds & (1u << TROUBLE_STOP)) || !sim_chance(s, 4))
+        return 0;
+    const usec_t time = 3 * SIM_SEC + some_ms(s, 3000);
+    begin(s, TROUBLE_STOP, d->index, 0, time + s->delay_max + SIM_MS);
+    return time;
+}
+
 void sim_trouble_heal(struct sim *s)
 {
     for (int i = 0; i < s->n_daemons; i++)

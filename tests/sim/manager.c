@@ -56,7 +56,7 @@ bool sim_manager_publish(struct sim *s, struct sim_daemon *d, int writer, bool h
         return false; /* the journal could not be written: nothing changes */
     if (s->bug == SIM_BUG_EPOCH_KEPT && of_run && writer >= 0)
         m->scratch.epoch = m->topology.epoch;
-    m->topology = m->scratch;
+    topology_copy(&m->topology, &m->scratch);
     m->published_at = sim_manager_now(s, d);
     if (moved || !s->store.on)
         decide_remember(memory, &m->topology);

@@ -16,6 +16,7 @@ struct sim_action *sim_action_new(struct sim *s, struct sim_daemon *d,
                                                   .term = d->m.seat.k.term,
                                                   .run = d->m.run.hold_epoch,
                                                   .sent_at = sim_manager_now(s, d)};
+            d->m.n_actions += i == d->m.n_actions;
             return &d->m.actions[i];
         }
     BUG("more actions than SIM_ACTIONS_MAX");
@@ -61,7 +62,7 @@ void sim_action_send(struct sim *s, struct sim_daemon *d, const struct failover_
     }
     sim_action_push(s, d, a, SIM_EV_ACTION_LATE, fx->deadline - sim_manager_now(s, d));
     if (sim_send(s, sim_manager_end(d->index), target_of(fx), &delay))
-        sim_action_push(s, d, a, SIM_EV_ACTION_AT, delay);
+        sim_action_push(s, d, a, SIM_EV_ACTION_AT, delay + (of_run ? sim_trouble_order(s, d) : 0));
 }
 
 void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *ev)
@@ -170,7 +171,7 @@ void sim_probe_done(struct sim *s, struct sim_daemon *d, int i, struct observati
         for (int k = 0; s->bug == SIM_BUG_COUNT_ALL && k < p->peers.n; k++)
             d->m.view.peers.peers[k].flush_lsn = UINT64_MAX;
     }
-    if (o->outcome == OBSERVE_OK)
+    if (o->outcome == OBSERVE_OK && (p->slots.n || d->m.slots[i].n))
         d->m.slots[i] = p->slots;
     struct health others[SIM_NODES_MAX];
     for (int j = 0; j < s->n_nodes; j++)

@@ -22,7 +22,7 @@ static struct failover_input input(struct sim *s, struct sim_daemon *d)
 
 static void forget_awaited(struct sim_manager *m)
 {
-    for (int i = 0; m->awaited && i < SIM_ACTIONS_MAX; i++)
+    for (int i = 0; m->awaited && i < m->n_actions; i++)
         if (m->actions[i].id == m->awaited)
             m->actions[i].id = 0;
     m->awaited = 0;
@@ -46,7 +46,7 @@ static void journal(struct sim *s, struct sim_daemon *d, const struct failover_e
     if (s->store.on) { /* it is recorded for all, or the run ends with the office */
         take_step(&d->m);
         d->durable = d->m.memory;
-        for (int i = 0; i < SIM_ACTIONS_MAX;
+        for (int i = 0; i < d->m.n_actions;
              i++) /* an answer to an earlier step is none to this one */
             if (d->m.actions[i].fx.kind == FX_JOURNAL && &d->m.actions[i] != a)
                 d->m.actions[i].id = 0;
@@ -67,7 +67,7 @@ void sim_run_recorded(struct sim *s, struct sim_daemon *d)
     take_step(m);
     if (!sim_seat_recorded(s, d, &m->memory))
         return;
-    for (int i = 0; i < SIM_ACTIONS_MAX; i++)
+    for (int i = 0; i < d->m.n_actions; i++)
         if (m->actions[i].id == m->awaited) {
             m->actions[i].ok = true;
             sim_action_push(s, d, &m->actions[i], SIM_EV_ACTION_BACK, JOURNAL_TIME);
@@ -196,7 +196,7 @@ void sim_run_begin(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 
 void sim_manager_drained(struct sim *s, struct sim_daemon *d)
 {
-    for (int i = 0; i < SIM_ACTIONS_MAX; i++) {
+    for (int i = 0; i < d->m.n_actions; i++) {
         struct sim_action *a = &d->m.actions[i];
         if (!a->id || a->fx.kind != FX_DRAIN || a->ok)
             continue;

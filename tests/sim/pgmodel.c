@@ -377,25 +377,23 @@ lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i)
 
 void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out)
 {
-    memset(out, 0, sizeof(*out));
+    out->n = 0;
+    out->more = false;
     for (int j = 0; j < s->n_nodes; j++) {
         if (!((s->nodes[i].slots >> j) & 1))
             continue;
         struct observe_slot *slot = &out->slots[out->n++];
-        slot->physical = true;
-        slot->active = is_used(s, i, j);
+        *slot = (struct observe_slot){.physical = true, .active = is_used(s, i, j)};
         slots_name(s->names.nodes[j].name, slot->name);
     }
 }
 
 bool sim_pg_idle_slots(const struct sim *s, int i)
 {
-    struct observe_slots slots;
-    bool idle = false;
-    sim_pg_slots(s, i, &slots);
-    for (int j = 0; j < slots.n; j++)
-        idle |= !slots.slots[j].active;
-    return idle;
+    for (int j = 0; j < s->n_nodes; j++)
+        if (((s->nodes[i].slots >> j) & 1) && !is_used(s, i, j))
+            return true;
+    return false;
 }
 
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)

@@ -47,7 +47,7 @@ void sim_proxy_mail(struct sim *s, struct sim_daemon *d, const struct topology *
         k->box.writer = t->writer;
         k->box.holding = t->holding;
         k->box.grace = grace;
-        k->mail_topo = *t;
+        topology_copy(&k->mail_topo, t);
         if (wake)
             sim_push(s, k->slow + (usec_t)sim_below(s, 3000),
                      (struct sim_event){.daemon = d->index, .kind = SIM_EV_ADOPT, .a = w});
@@ -91,7 +91,7 @@ static void adopt(struct sim *s, struct sim_daemon *d, int w)
     k->reign = k->box.reign;
     k->writer = k->box.writer;
     k->holding = k->box.holding;
-    k->topo = k->mail_topo;
+    topology_copy(&k->topo, &k->mail_topo);
     if (moved && in_flight(k) && k->box.grace > 0) {
         k->draining = true;
         sim_push(

@@ -42,7 +42,7 @@ static void record_text(const struct sim_daemon *d, const struct decide_memory *
 {
     static struct journal_record r;
     struct err e = {0};
-    memset(&r, 0, sizeof(r));
+    r.n_drained = 0;
     (void)str_copy(r.cluster, sizeof(r.cluster), d->m.view.cluster);
     r.memory = *m;
     r.memory.epoch = 0;
@@ -61,7 +61,6 @@ static bool propose(struct sim *s, struct sim_daemon *d, const char *writer, boo
                     const struct decide_memory *m)
 {
     static struct council_state next;
-    memset(&next, 0, sizeof(next));
     (void)str_copy(next.writer, sizeof(next.writer), writer);
     next.holding = holding;
     record_text(d, m, next.record, sizeof(next.record));

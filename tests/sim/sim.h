@@ -177,6 +177,7 @@ struct sim_manager {
     struct tilt tilt;
     struct sim_probe probes[SIM_NODES_MAX];
     struct sim_action actions[SIM_ACTIONS_MAX];
+    int n_actions; /* those behind were never used */
     usec_t stray_at[SIM_NODES_MAX], unfence_at;
     struct observe_slots slots[SIM_NODES_MAX];
     struct slots_idle idle[SIM_NODES_MAX];
@@ -454,6 +455,7 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev);
 /* faults_council.c */
 void sim_trouble_init(struct sim *s);
 void sim_trouble_run(struct sim *s);
+usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d); /* so much later it is sent */
 void sim_trouble_heal(struct sim *s);
 void sim_trouble_event(struct sim *s, const struct sim_event *ev);
 
