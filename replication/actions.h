@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "core/failover.h"
+#include "core/term.h"
 
 enum { ACTIONS_MAX = 256, ACTION_CONNINFO_MAX = 1024 };
 
@@ -25,14 +26,6 @@ struct action_place {
     char addr[64]; /* empty for socket directories */
     uint16_t port;
     char conninfo[ACTION_CONNINFO_MAX];
-};
-
-/* What the steps of an action found out; valid when it ended without an error. */
-struct action_found {
-    uint64_t
-        frontier;    /* PROMOTE: pg_snapshot_xmax, from the statement that promoted; 0: not asked */
-    lsn_t replayed;  /* PROMOTE: replayed for certain before that */
-    usec_t asked_at; /* PROMOTE: that statement was sent */
 };
 
 struct action {
@@ -57,7 +50,8 @@ struct action {
     uint32_t
         term; /* of the decider, where several tanists may decide; 0: this one is alone (office.h) */
     usec_t timeout;
-    struct action_found *found; /* lent until the callback; may be NULL */
+    /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. */
+    struct term_fork *fork;
 };
 
 typedef void (*action_done_cb)(void *arg, const struct err *e);

@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "office.h"
 
-enum { POLL_MS = 10 };
+enum { POLL_MS = 10, LINGER_MS = 1000 };
 static const usec_t HOOK_GRACE = 5 * USEC_PER_SEC;
 
 /* ---- the end of a run ---- */
@@ -38,7 +38,8 @@ static void closed_one(void *arg)
     void *done_arg = r->arg;
     const struct err e = r->err;
     free(r);
-    done(done_arg, &e);
+    if (done)
+        done(done_arg, &e);
     actions_maybe_closed(a);
 }
 
@@ -49,9 +50,9 @@ static void on_timer_closed(uv_handle_t *h)
 
 static void run_end(struct actions_run *r)
 {
-    if (r->ended)
+    if (r->stage == RUN_ENDED)
         return;
-    r->ended = true;
+    r->stage = RUN_ENDED;
     r->closing = 1 + (r->conn != NULL) + (r->before != NULL) + (r->hook != NULL);
     if (r->conn)
         pgconn_close(r->conn, closed_one, r);
@@ -64,10 +65,76 @@ static void run_end(struct actions_run *r)
 
 static void run_fail(struct actions_run *r, const struct err *e)
 {
-    r->err = *e;
-    if (!r->err.code)
-        r->err.code = ERR_SERVER;
+    if (r->stage == RUN_WORKING) {
+        r->err = *e;
+        r->err.code = e->code ? e->code : ERR_SERVER;
+    }
     run_end(r);
+}
+
+/* ---- a connection for the next action ---- */
+
+/* A failover acts on each replica several times in a row, and a login with its cold catalog caches costs more than any of
+ * these actions. */
+
+static const struct action_place *first_place(const struct action *what)
+{
+    return what->kind == FX_CREATE_SLOT || what->kind == FX_STEP_DOWN ? &what->to : &what->node;
+}
+
+static void on_linger_over(uv_timer_t *t)
+{
+    run_end(t->data);
+}
+
+static void on_discarded(void *arg, const struct pgresult *res, const struct err *e,
+                         enum pgconn_fail fail)
+{
+    struct actions_run *r = arg;
+    const action_done_cb done = r->done;
+    (void)e;
+    (void)fail;
+    if (!res) {
+        run_end(r);
+        return;
+    }
+    r->stage = RUN_LINGERING;
+    r->done = NULL;
+    uv_timer_start(&r->timer, on_linger_over, LINGER_MS, 0);
+    done(r->arg, &(struct err){0});
+}
+
+/* The action's locks and settings end with it, as they would with its session. */
+static void run_succeed(struct actions_run *r, usec_t left)
+{
+    const struct pgconn_query q = {.sql = "DISCARD ALL", .timeout = left};
+    r->stage = RUN_ACHIEVED;
+    if (r->before || left <= 0)
+        run_end(r);
+    else
+        pgconn_query(r->conn, &q, on_discarded, r);
+}
+
+static bool same_place(const struct action_place *a, const struct action_place *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0 && strcmp(a->addr, b->addr) == 0 &&
+           strcmp(a->conninfo, b->conninfo) == 0;
+}
+
+/* Returns owned, or NULL. */
+static struct pgconn *take_lingering(struct actions_pg *a, const struct action_place *at)
+{
+    LIST_FOR_EACH (n, &a->runs) {
+        struct actions_run *r = LIST_ENTRY(n, struct actions_run, link);
+        struct pgconn *conn = r->conn;
+        if (r->stage != RUN_LINGERING || !pgconn_usable(conn) ||
+            !same_place(first_place(&r->what), at))
+            continue;
+        r->conn = NULL;
+        run_end(r);
+        return conn;
+    }
+    return NULL;
 }
 
 /* ---- steps ---- */
@@ -143,7 +210,7 @@ static void run_next(struct actions_run *r, const struct pgresult *prev)
     if (v == STEP_FAIL) {
         run_fail(r, &r->err);
     } else if (v == STEP_DONE) {
-        run_end(r);
+        run_succeed(r, left);
     } else if (left <= 0) {
         struct err e;
         err_set(&e, ERR_TIMEOUT, "not done within the deadline");
@@ -240,7 +307,6 @@ static void connect_to(struct actions_run *r, const struct action_place *at)
 static void on_start(uv_timer_t *t)
 {
     struct actions_run *r = t->data;
-    const bool there = r->what.kind == FX_CREATE_SLOT || r->what.kind == FX_STEP_DOWN;
     if (is_hook(r->what.kind) && hook_busy(r)) {
         struct err e;
         err_set(&e, ERR_TIMEOUT, "an earlier command for the node has not ended");
@@ -251,7 +317,11 @@ static void on_start(uv_timer_t *t)
     } else if (is_hook(r->what.kind)) {
         start_hook(r);
     } else {
-        connect_to(r, there ? &r->what.to : &r->what.node);
+        r->conn = take_lingering(r->owner, first_place(&r->what));
+        if (r->conn)
+            run_next(r, NULL);
+        else
+            connect_to(r, first_place(&r->what));
     }
 }
 
@@ -261,7 +331,8 @@ static void call_off_older(struct actions_pg *a, const struct action *what)
 {
     LIST_FOR_EACH (n, &a->runs) {
         struct actions_run *r = LIST_ENTRY(n, struct actions_run, link);
-        if (r->ended || (r->what.kind != FX_REPOINT && r->what.kind != FX_CREATE_SLOT) ||
+        if (r->stage >= RUN_LINGERING ||
+            (r->what.kind != FX_REPOINT && r->what.kind != FX_CREATE_SLOT) ||
             strcmp(r->what.cluster, what->cluster) != 0 ||
             strcmp(r->what.node.name, what->node.name) != 0)
             continue;
@@ -303,7 +374,7 @@ static void actions_pg_close(struct actions *port, void (*done)(void *arg), void
     a->closed_arg = arg;
     LIST_FOR_EACH (n, &a->runs) {
         struct actions_run *r = LIST_ENTRY(n, struct actions_run, link);
-        if (!r->ended)
+        if (r->stage != RUN_ENDED)
             err_set(&r->err, ERR_CANCELED, "the daemon stops");
         run_end(r);
     }

@@ -1,5 +1,5 @@
 /* The effect port over SQL (and a hook for what SQL cannot do). Each action has a connection of its own, so that a node
- * that hangs delays nobody else. Manager's loop only. */
+ * that hangs delays nobody else; one that ends well leaves it to the next for a moment. Manager's loop only. */
 #ifndef TANIST_ACTIONS_PG_H
 #define TANIST_ACTIONS_PG_H
 

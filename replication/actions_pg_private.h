@@ -34,11 +34,18 @@ enum actions_verdict {
 };
 typedef enum actions_verdict (*actions_step_fn)(struct actions_run *r, const struct pgresult *prev);
 
+enum actions_stage {
+    RUN_WORKING = 0,
+    RUN_ACHIEVED,  /* it ends well, whatever becomes of its remaining statements */
+    RUN_LINGERING, /* its callback has come; the next action on the node may take its connection */
+    RUN_ENDED      /* its handles are being closed */
+};
+
 struct actions_run {
     struct list_node link;
     struct actions_pg *owner;
     struct action what;
-    action_done_cb done;
+    action_done_cb done; /* NULL once it was called */
     void *arg;
     usec_t deadline;
     actions_step_fn step;
@@ -51,7 +58,8 @@ struct actions_run {
     char sql[SQL_MAX];
     char kept[SQL_MAX / 2]; /* a primary_conninfo, from one node to the other */
     struct err err;
-    bool ended;
+    struct term_fork fork; /* PROMOTE: as far as it is known */
+    enum actions_stage stage;
     int closing;
 };
 

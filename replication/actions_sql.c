@@ -24,15 +24,16 @@ static bool is_true(const struct pgresult *res)
 static void take_frontier(struct actions_run *r, const struct pgresult *res)
 {
     const char *xmax = res && pgresult_cols(res) == 2 ? pgresult_text(res, 0, 1) : NULL;
-    if (r->what.found && (!xmax || !str_to_u64(xmax, &r->what.found->frontier)))
-        r->what.found->frontier = 0;
+    str_copy(r->fork.node, sizeof(r->fork.node), r->what.node.name);
+    if (r->what.fork && xmax && str_to_u64(xmax, &r->fork.frontier))
+        *r->what.fork = r->fork;
 }
 
 static void take_replayed(struct actions_run *r, const struct pgresult *res)
 {
     const char *lsn = pgresult_cols(res) == 2 ? pgresult_text(res, 0, 1) : NULL;
-    if (r->what.found && (!lsn || !lsn_parse(lsn, &r->what.found->replayed)))
-        r->what.found->replayed = 0;
+    if (!lsn || !lsn_parse(lsn, &r->fork.replayed))
+        r->fork.replayed = 0;
 }
 
 /* New sessions are read-only by default and the present ones end. A role without superuser rights may not end
@@ -362,6 +363,13 @@ static enum actions_verdict step_set_sync(struct actions_run *r, const struct pg
     }
 }
 
+/* A startup process that finds the request together with the end of its WAL receiver first sleeps for
+ * wal_retrieve_retry_interval, 5 s by default. A reload wakes it. Source: WaitForWALToBecomeAvailable in xlogrecovery.c. */
+static const char WAKE_STARTUP[] =
+    "SELECT pg_catalog.pg_is_in_recovery(), (SELECT pg_catalog.pg_reload_conf() "
+    "FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_type = 'startup' "
+    "AND wait_event = 'RecoveryRetrieveRetryInterval')";
+
 /* Idempotent: a node that is a primary already needs nothing. Whether the promotion succeeds is seen by probes. */
 static enum actions_verdict step_promote(struct actions_run *r, const struct pgresult *prev)
 {
@@ -380,16 +388,22 @@ static enum actions_verdict step_promote(struct actions_run *r, const struct pgr
         if (!is_true(prev))
             return STEP_DONE;
         take_replayed(r, prev);
-        if (r->what.found)
-            r->what.found->asked_at = clock_now(r->owner->clock);
+        r->fork.at = clock_now(r->owner->clock);
         return sql(r, "SELECT pg_catalog.pg_promote(false), "
                       "pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot())");
-    default:
+    case 2:
+        if (!is_true(prev)) {
+            err_set(&r->err, ERR_SERVER, "pg_promote returned false");
+            return STEP_FAIL;
+        }
         take_frontier(r, prev);
-        if (is_true(prev))
-            return STEP_DONE;
-        err_set(&r->err, ERR_SERVER, "pg_promote returned false");
-        return STEP_FAIL;
+        r->stage = RUN_ACHIEVED;
+        return STEP_WAIT;
+    case 3:
+        return sql(r, WAKE_STARTUP);
+    default:
+        r->at = 3;
+        return is_true(prev) ? STEP_WAIT : STEP_DONE;
     }
 }
 
