@@ -157,12 +157,16 @@ static void on_soon(uv_timer_t *t)
     cluster_decide(t->data);
 }
 
+void cluster_decide_in(struct cluster *c, usec_t wait)
+{
+    if (!c->dirty && !c->closing)
+        uv_timer_start(&c->soon, on_soon, (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
+}
+
 void cluster_mark_dirty(struct cluster *c)
 {
-    if (c->dirty || c->closing)
-        return;
+    cluster_decide_in(c, 0);
     c->dirty = true;
-    uv_timer_start(&c->soon, on_soon, 0, 0);
 }
 
 void cluster_probe_all(struct cluster *c)

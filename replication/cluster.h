@@ -256,6 +256,7 @@ void cluster_adopt(struct cluster *c, const struct manager_cmd *cmd, int node, m
 
 /* Decides soon, in a turn of its own (cluster.c). */
 void cluster_mark_dirty(struct cluster *c);
+void cluster_decide_in(struct cluster *c, usec_t wait); /* ... or after so long, at the latest */
 void cluster_probe_all(struct cluster *c);
 /* Answers the commands that wait for the workers and need not any more; e: all of them. */
 void cluster_answer_waits(struct cluster *c, const struct err *e);

@@ -287,10 +287,15 @@ static void pump(struct cluster *c)
     struct register_txn t;
     if (cluster_errands_wait(c))
         return;
-    if (council_next(c->council, clock_now(c->clock), cluster_random(), &t))
+    const usec_t now = clock_now(c->clock), look_at = council_look_at(c->council);
+    if (council_next(c->council, now, cluster_random(), &t)) {
         store_txn(c->store, c->conf.name, &t, on_answer, c);
-    else if (!c->seat.parting)
+    } else if (!c->seat.parting) {
+        /* The bell may tell of a step of a failover: the next tick is too late for that. */
+        if (look_at != USEC_NEVER && look_at > now)
+            cluster_decide_in(c, look_at - now);
         cluster_errands_ask(c);
+    }
 }
 
 static void on_bell(void *arg)

@@ -244,9 +244,12 @@ static void do_journal(struct cluster *c)
     struct err e = {0};
     take_step(c);
     c->seat.record_awaited = false;
-    if (cluster_journal(c, &c->memory, &e) != 0 && (!c->quorum_policy.k || c->council))
-        err_clear(
-            &e); /* Said already. A full disk must not stop a failover; a council has its own record. */
+    /* These two are followed by a snapshot, which is journaled; until then a council has them in its store. */
+    const bool later =
+        c->council && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
+    /* A full disk was logged. It stops a failover only where nothing else records a quorum. */
+    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->quorum_policy.k || c->council))
+        err_clear(&e);
     c->seat.record_awaited = !cluster_recorded(c, &c->memory);
     if (!c->seat.record_awaited)
         report_effect(c, &JOURNALED, &e);
@@ -444,9 +447,8 @@ static void check_barrier(struct cluster *c)
 void cluster_failover_tick(struct cluster *c)
 {
     const struct failover_event tick = {.kind = FAILOVER_EV_TICK, .node = -1};
-    const enum failover_state s = failover_state_of(&c->failover);
-    /* A promotion is over sooner than the machine's own pace of asking. */
-    if ((s == FAILOVER_PROMOTING || s == FAILOVER_CATCHUP) && c->failover.candidate >= 0)
+    /* Replay is over sooner than the machine's own pace of asking. The end of a promotion is told by its action. */
+    if (failover_state_of(&c->failover) == FAILOVER_CATCHUP && c->failover.candidate >= 0)
         do_probe(c, c->failover.candidate);
     check_barrier(c);
     queue_event(c, &tick);

@@ -172,6 +172,11 @@ static bool may_take(const struct council *c, usec_t now)
     return now - c->decider_changed_at >= p->vacancy + c->race_for;
 }
 
+usec_t council_look_at(const struct council *c)
+{
+    return c->rung && !c->asked ? c->sent_at + LOOK_GAP * c->n_members : USEC_NEVER;
+}
+
 static enum council_ask choose(const struct council *c, usec_t now)
 {
     if (c->left || now < c->retry_at)
@@ -190,9 +195,7 @@ static enum council_ask choose(const struct council *c, usec_t now)
                       (holds_office(c, now) && !c->policy.decides);
     if ((now >= c->renew_at || news) && c->followed == c->state_revision)
         return COUNCIL_RENEW;
-    if (c->rung && now - c->sent_at >= LOOK_GAP * c->n_members)
-        return COUNCIL_READ;
-    return COUNCIL_NOTHING;
+    return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
 }
 
 bool council_next(struct council *c, usec_t now, uint64_t random, struct register_txn *t)
@@ -370,8 +373,10 @@ static void learn_rights(struct council *c, enum council_ask asked, bool done)
         return;
     if (asked == COUNCIL_TAKE || asked == COUNCIL_RECORD || (asked == COUNCIL_RENEW && ours))
         c->office_until = c->sent_at + c->policy.office;
-    if (asked == COUNCIL_TAKE)
+    if (asked == COUNCIL_TAKE) {
         c->wished = false; /* of an earlier time in office: others have decided since */
+        c->renew_at -= c->policy.renew / 2;
+    }
     if (asked == COUNCIL_RENEW) {
         c->said = c->sent;
         c->permit_until = c->sent_at + c->policy.patience;
@@ -435,8 +440,6 @@ bool council_record(struct council *c, const struct council_state *s, usec_t now
 
 void council_follow(struct council *c)
 {
-    if (c->followed != c->state_revision)
-        c->renew_at = 0;
     c->followed = c->state_revision;
 }
 

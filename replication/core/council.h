@@ -138,6 +138,8 @@ bool council_next(struct council *c, usec_t now, uint64_t random, struct registe
 /* The answer to the last transaction. */
 void council_learn(struct council *c, const struct register_answer *a, usec_t now);
 void council_ring(struct council *c); /* something changed: look soon */
+/* When that look is due; USEC_NEVER: none waits, or an answer comes first. */
+usec_t council_look_at(const struct council *c);
 
 /* May we decide? HELD for as long as nobody else can hold it. */
 enum authority council_authority(const struct council *c, usec_t now);

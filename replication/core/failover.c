@@ -75,8 +75,7 @@ usec_t failover_next(const struct failover *f)
 {
     if (!failover_running(f))
         return USEC_NEVER;
-    bool waiting = f->sm.state == FAILOVER_WAITING;
-    usec_t again = f->asked_at + (waiting ? FAILOVER_RUN_ASK_WAITING : FAILOVER_RUN_ASK_AGAIN);
+    const usec_t again = failover_run_ask_at(f);
     return again < f->deadline ? again : f->deadline;
 }
 

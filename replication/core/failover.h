@@ -48,7 +48,7 @@ enum failover_effect_kind {
      * the machine waits for what probes see */
     FX_STEP_DOWN,
     /* * In quorum mode first the plan of memory as synchronous_standby_names, until it is seen in force; then pg_promote. DONE
-     * means that the call returned, the machine waits for what probes see */
+     * means that the server took the request, the machine waits for what probes see */
     FX_PROMOTE,
     FX_ANNOUNCE,    /*   publish writer = node, epoch >= effect.epoch */
     FX_CREATE_SLOT, /* * on `to`, physical slot for node */

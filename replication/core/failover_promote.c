@@ -283,12 +283,12 @@ bool failover_promote_promoting(const struct failover_ctx *c)
             return false;
         if (failover_run_adopt(c, "an earlier promotion succeeded"))
             return true;
+        send_promote(c);
         f->slots_on = -1;                /* whatever an earlier try has made or not */
         if (c->in->policy->quorum.k > 0) /* clients wait until somebody follows */
             failover_end_slots(c,
                                failover_end_followers(c, view_position(c->in->view, f->candidate)),
                                f->candidate);
-        send_promote(c);
         f->phase = 2;
     }
     if (failover_run_adopt(c, "promotion seen"))

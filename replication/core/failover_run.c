@@ -82,11 +82,17 @@ void failover_run_ask(const struct failover_ctx *c, int node)
     c->f->asked_at = c->in->now;
 }
 
+usec_t failover_run_ask_at(const struct failover *f)
+{
+    const enum failover_state s = failover_state_of(f);
+    return f->asked_at + (s == FAILOVER_WAITING     ? FAILOVER_RUN_ASK_WAITING
+                          : s == FAILOVER_PROMOTING ? FAILOVER_RUN_ASK_PROMOTING
+                                                    : FAILOVER_RUN_ASK_AGAIN);
+}
+
 void failover_run_ask_again(const struct failover_ctx *c, int node)
 {
-    bool waiting = failover_state_of(c->f) == FAILOVER_WAITING;
-    usec_t pause = waiting ? FAILOVER_RUN_ASK_WAITING : FAILOVER_RUN_ASK_AGAIN;
-    if (c->in->now - c->f->asked_at >= pause)
+    if (c->in->now >= failover_run_ask_at(c->f))
         failover_run_ask(c, node);
 }
 

@@ -8,6 +8,8 @@
 /* Between extra probes: while clients are held and one answer is awaited, and while nobody can be promoted. */
 #define FAILOVER_RUN_ASK_AGAIN   (10 * USEC_PER_MS)
 #define FAILOVER_RUN_ASK_WAITING (200 * USEC_PER_MS)
+/* The end of FX_PROMOTE brings a probe by itself; more of them would only slow the candidate down. */
+#define FAILOVER_RUN_ASK_PROMOTING (40 * USEC_PER_MS)
 
 /* One step's surroundings; fx may be NULL only for failover_run_rank. */
 struct failover_ctx {
@@ -43,6 +45,7 @@ bool failover_run_proven(const struct failover_ctx *c, uint64_t known);
 void failover_run_hook(const struct failover_ctx *c, enum failover_effect_kind kind, int node);
 bool failover_run_late(const struct failover_ctx *c);
 void failover_run_ask(const struct failover_ctx *c, int node);
+usec_t failover_run_ask_at(const struct failover *f); /* when the next extra probe is due */
 void failover_run_ask_again(const struct failover_ctx *c, int node);
 bool failover_run_ours(const struct failover_ctx *c, int i);
 bool failover_run_ready(const struct failover_ctx *c, int i);

@@ -28,7 +28,7 @@ my $runs = $ENV{BENCH_RUNS} || 10;
 my @kinds = split /,/, $ENV{BENCH_KINDS} || 'kill,stop,switchover';
 my $sync = $ENV{BENCH_SYNC} || 'off';
 
-my $c = TanistCluster->new(replicas => 2, conf => "wal_log_hints = on\nwal_retrieve_retry_interval = 200ms");
+my $c = TanistCluster->new(replicas => 2, conf => "wal_log_hints = on\nwal_retrieve_retry_interval = 5s");
 $c->sql('pg1', 'CREATE TABLE bench (t timestamptz DEFAULT now()); ALTER TABLE bench OWNER TO app', 'app');
 Load->prepare($c);
 my $members = $ENV{BENCH_MEMBERS} || 0;
@@ -47,12 +47,13 @@ my $t = $all[0];    # the one that is measured
 sub decider { return $members ? (grep { $_->decides } @all)[0] : $t }
 sub writer { my ($row) = decider()->console('SHOW CLUSTERS'); return $row->{writer} // '' }
 
-# Three nodes that are well, and a failover that is possible.
+# Three nodes that are well, both replicas in the quorum, and a failover that is possible.
 sub healthy
 {
     my $d = decider() // return 0;
     my ($row) = $d->console('SHOW CLUSTERS');
     return ($row->{failover_possible} // '') eq 't'
+        && ($sync eq 'off' || ($row->{failover_safe} eq 't' && $row->{quorum} =~ /,/))
         && 2 == grep { $_->{readable} eq 't' && $_->{node} ne $row->{writer} } $t->console('SHOW NODES');
 }
 
@@ -151,7 +152,8 @@ sub one
     my %mark = map { $_ => $_->log_offset } @all;
     my $start = time;
     $decider->stop(signal => 'KILL', check => 0) if $kind eq 'decider';
-    $c->kill9($old) if $kind eq 'kill' || $kind eq 'decider';
+    $c->kill9($old) if $kind eq 'decider';
+    $start = $c->kill9($old) if $kind eq 'kill';
     $c->freeze($old) if $kind eq 'stop';
     if ($kind eq 'switchover') {
         my ($rc, $out, $err) = $decider->cli('switchover', '--yes');

@@ -16,6 +16,7 @@ use TestEnv qw(poll_until);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
+use Time::HiRes ();
 
 my %frozen;    # postmaster pid -> all pids
 
@@ -230,13 +231,15 @@ sub pids
     return @all;
 }
 
-# Kills the postmaster with SIGKILL. Its backends end by themselves a moment later, as after a real crash.
+# Kills the postmaster with SIGKILL. Its backends end by themselves a moment later, as after a real crash. Returns the time of the signal.
 sub kill9
 {
     my ($self, $name) = @_;
     my $n = $self->node($name);
     $n->{orphans} = [ $self->pids($name) ];
+    my $at = Time::HiRes::time();
     $n->kill9;
+    return $at;
 }
 
 # True while the process does anything: in a container whose first process does not reap, the dead stay as zombies.

@@ -339,6 +339,25 @@ static void test_wish_on_old_state(void **state)
     record(w, 0, "pg2"); /* it knows what it does */
 }
 
+/* A step of the decider costs a follower one reading, which is put off for a moment only. */
+static void test_bell(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    struct council *c = &w->c[1];
+    settle(w, 0);
+    settle(w, 1);
+    assert_int_equal(council_look_at(c), USEC_NEVER);
+    record(w, 0, "pg1");
+    council_ring(c);
+    assert_false(ask(w, 1));
+    assert_in_range(council_look_at(c), w->now + 1, w->now + 10 * MS);
+    w->now = council_look_at(c);
+    assert_true(ask(w, 1));
+    assert_string_equal(c->state.writer, "pg1");
+    assert_false(ask(w, 1));
+}
+
 static void test_leave(void **state)
 {
     (void)state;
@@ -429,8 +448,8 @@ int main(void)
         cmocka_unit_test(test_old_wish), cmocka_unit_test(test_permit_and_barrier),
         cmocka_unit_test(test_vanished), cmocka_unit_test(test_counted),
         cmocka_unit_test(test_unknown),  cmocka_unit_test(test_wish_on_old_state),
-        cmocka_unit_test(test_leave),    cmocka_unit_test(test_trouble),
-        cmocka_unit_test(test_text),
+        cmocka_unit_test(test_bell),     cmocka_unit_test(test_leave),
+        cmocka_unit_test(test_trouble),  cmocka_unit_test(test_text),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);
