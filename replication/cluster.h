@@ -98,6 +98,7 @@ struct cluster_seat {
     bool record_awaited;        /* a run waits until its step is recorded */
     bool parting;               /* no decisions any more */
     usec_t part_until;
+    struct council_mark journaled;
 };
 
 struct cluster {
@@ -303,6 +304,7 @@ void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
                          struct journal_record *r);
 int cluster_read_journal(struct cluster *c, struct journal_record *r, struct err *e);
 void cluster_take_record(struct cluster *c, const struct journal_record *r);
+void cluster_journal_now(struct cluster *c); /* here only, not in the store; a failure is logged */
 void cluster_take_drained(struct cluster *c, const struct journal_record *r);
 
 /* Two managers would promote two nodes: from the first sign of another one on tanist only follows, until the configuration is

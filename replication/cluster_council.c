@@ -207,6 +207,9 @@ static void take_state(struct cluster *c)
     if (anew && k->state.writer[0] && !decides)
         take_fork(c);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
+    /* Any journal may have to found the store anew. Held clients do not wait for that. */
+    if (k->state.writer[0] && council_mark_before(c->seat.journaled, k->newest))
+        cluster_journal_now(c);
     if (anew) {
         c->seat.reign = k->state.reign;
         c->seat.epoch = c->topo.epoch;
@@ -374,6 +377,7 @@ void cluster_council_configure(struct cluster *c, const struct repl_conf *conf)
         BUG_ON(!c->council);
         name_self(&self, &conf->coordination, conf->version);
         council_init(c->council, &self, &none);
+        c->council->newest = c->seat.journaled;
         c->errands = cluster_errands_new();
         store_bell(c->store, c->conf.name, on_bell, c);
     }

@@ -53,6 +53,8 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
     if (!r)
         return err_set(e, ERR_NOMEM, "out of memory");
     cluster_fill_record(c, m, r);
+    if (c->council)
+        r->mark = c->seat.journaled = c->council->newest;
     c->followers = view_on_timeline(&c->view, m->timeline);
     const int rc = journal_store(c->state_dir, r, e);
     free(r);
@@ -76,7 +78,7 @@ int cluster_journal(struct cluster *c, const struct decide_memory *m, struct err
     return rc;
 }
 
-static void journal_now(struct cluster *c)
+void cluster_journal_now(struct cluster *c)
 {
     struct err e = {0};
     (void)journal_locally(c, &c->memory, &e);
@@ -97,6 +99,7 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
 {
     char epoch[24];
     c->memory = r->memory;
+    c->seat.journaled = r->mark;
     c->version_reserved = r->version_reserved;
     c->maintenance = r->maintenance;
     planned_recall(&c->planned, (enum planned_state)r->planned, clock_now(c->clock));
@@ -192,17 +195,17 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     if (t->version >= c->version_reserved) {
         reserve_versions(c);
         if (!moved)
-            journal_now(c);
+            cluster_journal_now(c);
     }
     if (moved) {
         decide_remember(&c->memory, t);
         if (t->writer >= 0)
             c->memory.writer_start = c->view.nodes[t->writer].obs.postmaster_start;
-        journal_now(c);
+        cluster_journal_now(c);
     }
     /* A replica without a receiver may not know its timeline (view_recall). */
     if (view_on_timeline(&c->view, c->memory.timeline) & ~c->followers)
-        journal_now(c);
+        cluster_journal_now(c);
     const int was = c->topo.writer;
     topology_copy(&c->topo, t);
     if (was >= 0 && t->writer < 0)

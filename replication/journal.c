@@ -63,6 +63,9 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     encode_record(&b, "quorum", &m->quorum);
     encode_record(&b, "plan", &m->plan);
     strbuf_addf(&b, "maintenance %d\n", r->maintenance ? 1 : 0);
+    if (r->mark.reign)
+        strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.reign,
+                    (unsigned long long)r->mark.revision);
     if (r->planned)
         strbuf_addf(&b, "planned %d\n", r->planned);
     if (r->switchover_at)
@@ -104,6 +107,10 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
         r->switchover_at = (int64_t)n;
     else if (slice_eq(key, "planned") && n < PLANNED_NR)
         r->planned = (int)n;
+    else if (slice_eq(key, "reign"))
+        r->mark.reign = n;
+    else if (slice_eq(key, "revision"))
+        r->mark.revision = (int64_t)n;
     else if (slice_eq(key, "maintenance"))
         r->maintenance = n != 0;
     else

@@ -35,6 +35,11 @@ void council_init(struct council *c, const struct council_self *self,
     c->followed = -1;
 }
 
+bool council_mark_before(struct council_mark a, struct council_mark b)
+{
+    return a.reign < b.reign || (a.reign == b.reign && a.revision < b.revision);
+}
+
 static bool holds_office(const struct council *c, usec_t now)
 {
     return c->office_until && now < c->office_until;
@@ -148,7 +153,8 @@ static void fill_record(struct council *c, struct register_txn *t, usec_t now, u
     struct strbuf b;
     struct council_state *w = &c->wish;
     const bool same = strcmp(w->writer, c->state.writer) == 0 && w->holding == c->state.holding;
-    w->reign = c->state.reign + (same && c->state.reign ? 0 : 1);
+    /* An empty store goes on from our journal, so that the others find it no older than theirs. */
+    w->reign = c->newest.reign + (same && c->state.reign ? 0 : 1);
     w->term = c->term;
     if (!w->mark)
         w->mark = random | 1;
@@ -288,10 +294,16 @@ static enum council_trouble learn_member(struct council *c, const struct registe
 
 static enum council_trouble learn_state(struct council *c, const struct register_row *r)
 {
+    struct council_state s;
     if (r->revision == c->state_revision)
         return COUNCIL_FINE;
-    if (!council_read_state(r->value, &c->state))
+    if (!council_read_state(r->value, &s))
         return COUNCIL_UNREADABLE;
+    const struct council_mark mark = {s.reign, r->revision};
+    if (council_mark_before(mark, c->newest))
+        return COUNCIL_BEHIND;
+    c->newest = mark;
+    c->state = s;
     c->state_revision = r->revision;
     return COUNCIL_FINE;
 }

@@ -50,6 +50,13 @@ struct council_state {
     char record[COUNCIL_RECORD_MAX]; /* the decider's, opaque here */
 };
 
+/* How new a state is. The journal keeps that of the last one, to tell a store that was restored meanwhile. */
+struct council_mark {
+    uint64_t reign;
+    int64_t revision; /* counts within a reign only: another store has other ones */
+};
+bool council_mark_before(struct council_mark a, struct council_mark b);
+
 struct council_member {
     char name[TOPO_NAME_MAX];
     uint64_t boot;
@@ -86,6 +93,7 @@ enum council_ask {
 enum council_trouble {
     COUNCIL_FINE = 0,
     COUNCIL_OTHER_STORE, /* it went back in time or is another one; stays until tanist is restarted */
+    COUNCIL_BEHIND,      /* its state is older than one that we have seen */
     COUNCIL_UNREADABLE, /* a register of another version */
     COUNCIL_CROWDED,    /* more than COUNCIL_MEMBERS_MAX */
     COUNCIL_TROUBLE_NR
@@ -95,6 +103,8 @@ struct council {
     struct council_policy policy;
     struct council_self self;
     enum council_trouble trouble;
+    struct council_mark
+        newest; /* ever seen; after council_init the shell puts the journal's here */
 
     /* What the store showed last. */
     uint64_t store;

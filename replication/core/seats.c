@@ -21,7 +21,9 @@ const char *council_trouble_text(enum council_trouble t)
 {
     static const char *const texts[COUNCIL_TROUBLE_NR] = {
         [COUNCIL_OTHER_STORE] =
-            "the store is another one or went back in time: if it is right, restart tanist",
+            "etcd was restored or replaced: see doc/members.md, \"After a restore of etcd\"",
+        [COUNCIL_BEHIND] = "etcd has an older state than the journal: see doc/members.md, \"After "
+                           "a restore of etcd\"",
         [COUNCIL_UNREADABLE] = "another version of tanist has written what this one cannot read",
         [COUNCIL_CROWDED] = "there are more members than a cluster may have",
     };

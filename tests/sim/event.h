@@ -40,6 +40,7 @@ enum sim_event_kind {
     SIM_EV_STORE_LATE, /* nobody waits for it any more */
     SIM_EV_TROUBLE,    /* a fault of several daemons begins or ends */
     SIM_EV_BELL,       /* something changed in the store */
+    SIM_EV_RESTORE,    /* the next step of restore.c */
     SIM_EV_NR
 };
 

@@ -138,7 +138,7 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
     }
 }
 
-static void crash_daemon(struct sim *s, struct sim_daemon *d)
+void sim_faults_crash(struct sim *s, struct sim_daemon *d)
 {
     if (!d->m.alive)
         return;
@@ -321,7 +321,7 @@ static void strike(struct sim *s)
     } else if (fault == FAULT_SWITCHOVER) {
         sim_faults_operator(s);
     } else if (fault == FAULT_DAEMON) {
-        crash_daemon(s, &s->daemons[what.daemon]);
+        sim_faults_crash(s, &s->daemons[what.daemon]);
     } else if (fault == FAULT_STILL) {
         stand_still(s);
     } else if (fault == FAULT_REBUILD || fault == FAULT_AIM) {
@@ -349,7 +349,7 @@ static void aimed(struct sim *s, const struct sim_event *ev)
     const int fault = ev->a - 1;
     sim_trace(s, "aimed fault %d node %d how %d", fault, ev->b, ev->c);
     if (fault == FAULT_DAEMON) {
-        crash_daemon(s, sim_decider(s));
+        sim_faults_crash(s, sim_decider(s));
         return;
     }
     apply(s, fault, ev, true);
@@ -428,6 +428,10 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev)
             heal(s);
         break;
     case SIM_EV_RESTART:
+        if (!sim_restore_may_start(s, ev->daemon)) {
+            sim_push(s, 200 * SIM_MS, *ev);
+            break;
+        }
         sim_trace(s, "the daemon starts");
         sim_manager_start(s, &s->daemons[ev->daemon]);
         break;

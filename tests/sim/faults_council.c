@@ -38,6 +38,7 @@ void sim_trouble_init(struct sim *s)
         s->fault_kinds = 0;
         s->trouble_kinds &= ~(1u << TROUBLE_STOP | 1u << TROUBLE_PAUSE);
     }
+    sim_restore_init(s);
     sim_push(s, 2 * SIM_SEC + some_ms(s, 3000), (struct sim_event){.kind = SIM_EV_TROUBLE});
 }
 

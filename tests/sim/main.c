@@ -94,7 +94,7 @@ static void print_broken(const struct sim *s, const char *prefix)
 }
 
 struct sums {
-    long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost;
+    long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
 };
 
@@ -105,6 +105,7 @@ static void add(struct sums *t, const struct sim_check *c)
     t->failovers += c->failovers;
     t->switchovers += c->switchovers;
     t->promotions += c->promotions;
+    t->restores += c->restores;
     t->kept += c->kept;
     t->gave_up += c->gave_up;
     t->lost += c->lost_writes;
@@ -142,9 +143,9 @@ static void print_sums(const struct sums *t, const char *prefix)
 {
     printf("%s%ld runs: %ld writes acknowledged, %ld failovers and %ld switchovers started, %ld "
            "promoted, %ld kept, "
-           "%ld given up, %ld lost writes at a failover\n",
+           "%ld given up, %ld lost writes at a failover, %ld stores restored\n",
            prefix, t->runs, t->acks, t->failovers, t->switchovers, t->promotions, t->kept,
-           t->gave_up, t->lost);
+           t->gave_up, t->lost, t->restores);
     printf("%s%ld commits in doubt: %ld told as committed, %ld as lost, %ld as not known; "
            "%ld as committed that were not, by a life that nobody saw\n",
            prefix, t->doubts, t->committed, t->not_committed, t->unknown, t->wrong);

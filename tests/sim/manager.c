@@ -63,8 +63,10 @@ bool sim_manager_publish(struct sim *s, struct sim_daemon *d, int writer, bool h
     writer = m->topology.writer;
     if (writer >= 0 && (moved || !s->store.on))
         memory->writer_start = m->view.nodes[writer].obs.postmaster_start;
-    if (moved && !(of_run && s->bug == SIM_BUG_JOURNAL_LIES))
+    if (moved && !(of_run && s->bug == SIM_BUG_JOURNAL_LIES)) {
         d->durable = *memory;
+        d->durable_mark = m->seat.k.newest;
+    }
     if (moved)
         sim_trace(s, "publish epoch %llu writer %d", (unsigned long long)m->topology.epoch, writer);
     sim_check_publish(s, d, &m->topology);

@@ -114,6 +114,9 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_BELL:
         sim_store_event(s, ev);
         break;
+    case SIM_EV_RESTORE:
+        sim_restore_event(s);
+        break;
     case SIM_EV_TROUBLE:
         sim_trouble_event(s, ev);
         break;

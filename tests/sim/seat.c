@@ -32,6 +32,8 @@ void sim_seat_start(struct sim *s, struct sim_daemon *d)
     council_policy_default(&p);
     p.counted = s->quorum.k > 0;
     council_init(&a->k, &self, &p);
+    if (s->bug != SIM_BUG_TRUSTS_BACKUP || s->store.restore != RESTORE_DONE)
+        a->k.newest = d->durable_mark;
 }
 
 /* ---- the record ---- */
@@ -206,6 +208,10 @@ static void take_state(struct sim *s, struct sim_daemon *d)
     if (k->state.reign && (!decides || (anew && k->state.writer[0])))
         take_record(s, d, decides);
     (void)sim_manager_publish(s, d, TOPO_NO_WRITER, true, 0, 0);
+    if (k->state.writer[0]) {
+        d->durable = d->m.memory;
+        d->durable_mark = k->newest;
+    }
     if (anew && k->state.writer[0])
         sim_bugs_list(d);
     if (anew) {

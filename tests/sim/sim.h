@@ -122,6 +122,7 @@ enum sim_bug {
     SIM_BUG_BUSY_FOLLOWER,   /* who does not decide repairs all the same */
     SIM_BUG_NO_SECOND_LOOK,  /* clients hear of commits though the permit has run out */
     SIM_BUG_OLD_SESSION,     /* a node goes on to obey the decider before */
+    SIM_BUG_TRUSTS_BACKUP,   /* a daemon that starts believes whatever the store shows */
     SIM_BUG_NR
 };
 
@@ -265,8 +266,9 @@ struct sim_daemon {
     struct sim_manager m;
     struct sim_worker workers[SIM_WORKERS];
     struct decide_memory durable; /* the journal */
-    usec_t clock_offset;          /* jumps of its clock */
-    bool stopped;                 /* the process stands still, time does not */
+    struct council_mark durable_mark;
+    usec_t clock_offset; /* jumps of its clock */
+    bool stopped;        /* the process stands still, time does not */
     usec_t stopped_at;
     usec_t lost_at; /* it has a run, and no office any more */
     int rate;       /* its clock is so many of a thousand too fast */
@@ -297,7 +299,7 @@ struct sim_check {
     uint32_t acked_branch;
     usec_t acked_at;
     struct sim_reign reign;
-    long acks, promotions, failovers, switchovers, kept, gave_up, lost_writes;
+    long acks, promotions, failovers, switchovers, restores, kept, gave_up, lost_writes;
     long doubts, told_committed, told_lost, told_unknown, told_wrong;
     lsn_t served[SIM_BRANCHES_MAX]; /* by branch: newest write that a server acknowledged */
     bool pure_switchover;           /* the run under way was and is planned */
@@ -443,6 +445,7 @@ void sim_tx_commit(struct sim *s, int i, uint64_t xid, uint64_t tx, lsn_t lsn);
 void sim_tx_check(struct sim *s, int i);
 
 /* faults.c */
+void sim_faults_crash(struct sim *s, struct sim_daemon *d); /* it starts again soon */
 void sim_faults_init(struct sim *s);
 /* Faults that aim at moments: a node was promoted, the quorum's record changed, a run began. */
 void sim_faults_promoted(struct sim *s, int node);

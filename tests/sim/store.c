@@ -32,7 +32,7 @@ void sim_store_init(struct sim *s)
     text_used = 1; /* 0 is no text */
     s->store.now.id = sim_id(s);
     s->store.now.revision = 1;
-    s->store.then = s->store.backup = s->store.now;
+    s->store.then = s->store.now;
 }
 
 /* ---- the registers ---- */
@@ -78,11 +78,8 @@ static void read_state(struct sim *s)
     static struct journal_record record;
     struct err e = {0};
     const struct sim_register *r = find(&s->store.now, "state");
-    memset(&s->store.state, 0, sizeof(s->store.state));
-    memset(&s->store.record, 0, sizeof(s->store.record));
-    if (!r)
-        return;
-    BUG_ON(!council_read_state(text + r->value, &s->store.state));
+    BUG_ON(!r || !council_read_state(text + r->value, &s->store.state));
+    s->store.mark = (struct council_mark){s->store.state.reign, r->revision};
     const char *of = s->store.state.record;
     BUG_ON(journal_decode(of, strlen(of), &record, &e) != 0);
     s->store.record = record.memory;
@@ -102,6 +99,9 @@ static void carry_out(struct sim *s, struct sim_request *r)
     const struct register_txn *t = &r->txn;
     r->outcome = holds(p, t) ? REGISTER_DONE : REGISTER_REFUSED;
     if (r->outcome == REGISTER_DONE && t->n_changes) {
+        if (s->store.restore == RESTORE_DONE)
+            sim_check_fail(s, "I4: a restored store gives no permit and no office", "%s is written",
+                           t->changes[0].key);
         p->revision++;
         bool state = false;
         for (int i = 0; i < t->n_changes; i++) {
@@ -155,6 +155,11 @@ static void arrived(struct sim *s, const struct sim_event *ev)
     struct sim_request *r = &s->store.requests[ev->a];
     struct sim_event back = *ev;
     usec_t delay;
+    if (s->store.restore == RESTORE_AWAY || r->id < s->store.served_from) {
+        r->coming = false;
+        let_go(r);
+        return;
+    }
     /* What came while there was no quorum is carried out when there is one again, or not at all. */
     if (s->store.lost && !s->healed && sim_chance(s, 97)) {
         sim_push(s, 100 * SIM_MS, *ev);
@@ -238,19 +243,22 @@ void sim_store_delete(struct sim *s, int daemon)
     }
 }
 
+/* As another cluster or the same, with the revision of then or a higher one. The checks go on with the last true record. */
 void sim_store_restore(struct sim *s)
 {
-    const uint64_t id = sim_chance(s, 50) ? sim_id(s) : s->store.now.id;
-    s->store.now = s->store.backup;
-    s->store.now.id = id;
-    read_state(s);
+    struct sim_picture *b = &s->store.backup;
+    if (sim_chance(s, 30))
+        b->id = sim_id(s);
+    if (sim_chance(s, 50))
+        b->revision = s->store.now.revision + 1000;
+    s->store.then = s->store.now = *b;
 }
 
-/* Whoever restored it has no use for what was in it. */
 void sim_store_clear(struct sim *s)
 {
     s->store.now.n = 0;
     s->store.now.revision++;
-    s->store.backup = s->store.then = s->store.now;
-    read_state(s);
+    s->store.then = s->store.now;
+    s->store.state.reign = 0;
+    s->store.served_from = sim_id(s);
 }

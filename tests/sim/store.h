@@ -33,6 +33,8 @@ struct sim_request {
     struct sim_picture shown;
 };
 
+enum sim_restore { RESTORE_NOT = 0, RESTORE_SAVED, RESTORE_AWAY, RESTORE_DONE, RESTORE_CLEARED };
+
 struct sim_store {
     bool on;     /* false: one daemon that needs none */
     bool lost;   /* no quorum: nobody gets an answer that counts */
@@ -43,6 +45,10 @@ struct sim_store {
     int forgetful_percent; /* answers that are lost though the change was made */
     usec_t lost_at;
     struct sim_picture now, then, backup;
+    enum sim_restore restore;
+    uint64_t served_from; /* older requests are over */
+    int founder;          /* the daemon that starts first after it */
+    struct council_mark mark, backup_mark;
     struct sim_request requests[SIM_REQUESTS_MAX];
     /* What `state` says, and the record in it. */
     struct council_state state;
@@ -56,5 +62,10 @@ void sim_store_lag(struct sim *s, bool on);
 void sim_store_delete(struct sim *s, int daemon);
 void sim_store_restore(struct sim *s);
 void sim_store_clear(struct sim *s);
+
+/* restore.c */
+void sim_restore_init(struct sim *s);
+void sim_restore_event(struct sim *s);
+bool sim_restore_may_start(const struct sim *s, int daemon);
 
 #endif

@@ -383,6 +383,33 @@ static void test_leave(void **state)
     assert_int_equal(w->c[1].n_members, 1); /* its register is forgotten */
 }
 
+/* Its revisions may be as high as they were: etcd can bump them, and others write there too. */
+static void test_restored(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    settle(w, 0);
+    record(w, 0, "pg1");
+    const struct council_mark has = w->c[0].newest;
+    w->c[1].newest = (struct council_mark){has.reign, has.revision + 1};
+    w->c[2].newest = (struct council_mark){has.reign + 2, 1};
+    pass(w, 10 * SEC, 6);
+    for (int i = 1; i <= 2; i++) {
+        assert_int_equal(w->c[i].trouble, COUNCIL_BEHIND);
+        assert_string_equal(w->c[i].state.writer, "");
+        assert_int_equal(council_permit(&w->c[i]), 0);
+        assert_int_equal(council_authority(&w->c[i], w->now), AUTHORITY_LOST);
+    }
+
+    w = make(false);
+    w->c[0].newest = w->c[1].newest = (struct council_mark){7, 5000};
+    settle(w, 0);
+    record(w, 0, "pg2");
+    settle(w, 1);
+    assert_int_equal(w->c[1].state.reign, 8);
+    assert_true(council_permit(&w->c[1]) > w->now);
+}
+
 static void test_trouble(void **state)
 {
     (void)state;
@@ -449,7 +476,8 @@ int main(void)
         cmocka_unit_test(test_vanished), cmocka_unit_test(test_counted),
         cmocka_unit_test(test_unknown),  cmocka_unit_test(test_wish_on_old_state),
         cmocka_unit_test(test_bell),     cmocka_unit_test(test_leave),
-        cmocka_unit_test(test_trouble),  cmocka_unit_test(test_text),
+        cmocka_unit_test(test_restored), cmocka_unit_test(test_trouble),
+        cmocka_unit_test(test_text),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

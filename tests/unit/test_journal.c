@@ -28,6 +28,7 @@ static struct journal_record sample(void)
         .version_reserved = UINT64_C(12000000),
         .maintenance = true,
         .planned = 1,
+        .mark = {7, 1234},
         .switchover_at = 1795200000123456,
         .n_drained = 2,
         .n_followers = 2,
@@ -70,6 +71,7 @@ static void assert_same(const struct journal_record *a, const struct journal_rec
     assert_memory_equal(&a->memory.plan, &b->memory.plan, sizeof(a->memory.plan));
     assert_int_equal(a->version_reserved, b->version_reserved);
     assert_int_equal(a->maintenance, b->maintenance);
+    assert_memory_equal(&a->mark, &b->mark, sizeof(a->mark));
     assert_int_equal(a->planned, b->planned);
     assert_int_equal(a->n_drained, b->n_drained);
     for (int i = 0; i < a->n_drained; i++)
