@@ -42,9 +42,43 @@ static bool take_params(struct client *c, const struct startup *s)
     return rc == 0;
 }
 
+/* Its writes would wait here for etcd: a new client had better try another tanist. */
+static bool lacks_permit(const struct worker *w, int cluster, usec_t now)
+{
+    const usec_t until = publish_permitted_until(w->proxy->publish, cluster);
+    const struct topology *t = worker_topo(w, cluster);
+    /* The first permit may be on its way. */
+    if (until == 0)
+        return now - w->proxy->started_at >= w->conf->repl.coordination.patience;
+    /* None is renewed while a switchover waits for transactions, and other tanists hold their clients as well. */
+    return now >= until && !(t && t->holding);
+}
+
+static void find_database(struct client *c)
+{
+    if (strcmp(c->database, "tanist") == 0 || strcmp(c->database, "pgbouncer") == 0) {
+        c->login->console = true;
+        client_auth_begin(c);
+        return;
+    }
+    const struct database_conf *db = client_login_database(c);
+    if (!db) {
+        char text[160];
+        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->database);
+        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
+        return;
+    }
+    c->login->cluster = config_database_cluster(c->w->conf, db);
+    if (c->route_mode != ROUTE_REPLICA && lacks_permit(c->w, c->login->cluster, worker_now())) {
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, route_reason_text(RR_NO_PERMIT),
+                     "Connect to another tanist, or check the connection to etcd.");
+        return;
+    }
+    client_auth_begin(c);
+}
+
 static void on_startup(struct client *c, const struct startup *s)
 {
-    struct worker *w = c->w;
     const char *user = startup_get(s, "user"), *database = startup_get(s, "database"),
                *replication = startup_get(s, "replication");
     if (c->crowded) {
@@ -105,20 +139,7 @@ static void on_startup(struct client *c, const struct startup *s)
         if (!o.bad)
             client_login_send(c, &o);
     }
-    if (strcmp(database, "tanist") == 0 || strcmp(database, "pgbouncer") == 0) {
-        c->login->console = true;
-        client_auth_begin(c);
-        return;
-    }
-    const struct database_conf *db = client_login_database(c);
-    if (!db) {
-        char text[160];
-        snprintf(text, sizeof(text), "no database \"%s\" is configured", database);
-        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
-        return;
-    }
-    c->login->cluster = config_database_cluster(w->conf, db);
-    client_auth_begin(c);
+    find_database(c);
 }
 
 static void begin_tls(struct client *c, bool direct)

@@ -17,6 +17,8 @@ my $no = PostgreSQL::Test::Utils::tempdir_short() . '/no-permit';
 my $t = Tanist->new(cluster => $c, env => { TANIST_NO_PERMIT => $no, TANIST_CHECK_LABELS => 1 });
 my $h = Http->new(port => PostgreSQL::Test::Cluster::get_free_port());
 $t->set(http => port => $h->{port});
+my $reads = PostgreSQL::Test::Cluster::get_free_port();
+$t->set('listen reads', address => '127.0.0.1', port => $reads, route => 'replica');
 $t->start;
 
 sub waiting { my @w = grep { ($_->{waits_for} // '') eq 'no-permit' } $t->console('SHOW CLIENTS'); return scalar @w }
@@ -25,9 +27,9 @@ sub rows { my ($where) = @_; return $c->sql('pg1', "SELECT count(*) FROM kv WHER
 # The permit is gone for sure when a write waits.
 sub withhold
 {
+    my ($scout, $asked) = ($t->wire, 0);
     open my $f, '>', $no or die "$no: $!\n";
     close $f;
-    my ($scout, $asked) = ($t->wire, 0);
     my $gone = poll_until(sub {
             $asked = 0, $scout->result if $asked && !$scout->silent_for(0);
             $asked = $scout->send_message('Q', Wire::cstr('UPDATE kv SET k = k WHERE false')) unless $asked;
@@ -49,7 +51,10 @@ my $scout = withhold();
 is($reader->value('SELECT count(*) FROM kv'), '0', 'reads go on');
 is($h->get($_)->{status}, 503, "$_: another node may be the primary by now") for qw(/primary /nodes/pg1/primary);
 is($h->get('/replica')->{status}, 200, '/replica');
-ok($t->wire->value('SELECT 1'), 'also of a new client');
+is($t->wire('app', fail_ok => 1)->{error}{C}, '57P03', 'a new client is sent away');
+is($t->safe_psql('app', 'SELECT inet_server_port()', host => '127.0.0.1,127.0.0.1', port => $t->port . ',' . $c->node('pg1')->port),
+    $c->node('pg1')->port, 'so that libpq goes on to its next host');
+ok($t->wire('app', port => $reads)->value('SELECT 1'), 'a port for reads takes new clients');
 $idle->send_message('Q', Wire::cstr(q(INSERT INTO kv VALUES ('idle'))));
 ok($idle->silent_for(1), 'a write waits');
 $between->send_message('Q', Wire::cstr(q(INSERT INTO kv VALUES ('next'))));
