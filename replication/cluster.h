@@ -89,7 +89,7 @@ struct cluster_seat {
     uint64_t reign;   /* of it, */
     uint64_t epoch;   /* and the epoch of its first snapshot */
     bool may_decide;  /* by the configuration, and no stop has begun */
-    bool decides;     /* was so when it was looked at last */
+    uint64_t term;    /* in which we decided when it was looked at last; 0: we did not */
     enum council_trouble trouble;
     char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
     uint64_t epoch_min;         /* for it */

@@ -220,7 +220,7 @@ static void take_state(struct cluster *c)
 
 uint32_t cluster_term(const struct cluster *c)
 {
-    return c->council && c->seat.decides ? (uint32_t)c->council->term : 0;
+    return (uint32_t)c->seat.term;
 }
 
 void cluster_claim_nodes(struct cluster *c)
@@ -229,15 +229,12 @@ void cluster_claim_nodes(struct cluster *c)
         node_claim(c->nodes[i], cluster_term(c));
 }
 
-static void look_at_office(struct cluster *c)
+static void set_office(struct cluster *c, uint64_t held)
 {
     const struct council *k = c->council;
-    const bool had = c->seat.decides,
-               has = council_authority(k, clock_now(c->clock)) == AUTHORITY_HELD;
+    const bool has = held != 0;
     char term[24];
-    if (had == has)
-        return;
-    c->seat.decides = has;
+    c->seat.term = held;
     cluster_claim_nodes(c);
     snprintf(term, sizeof(term), "%llu", (unsigned long long)k->term);
     log_event(has ? LOG_NOTICE : LOG_WARNING, has ? "office.taken" : "office.lost",
@@ -249,6 +246,15 @@ static void look_at_office(struct cluster *c)
     else if (k->state.reign)
         take_record(c, FROM_PREDECESSOR);
     cluster_mark_dirty(c);
+}
+
+static void look_at_office(struct cluster *c)
+{
+    const uint64_t held = council_term_held(c->council, clock_now(c->clock));
+    if (c->seat.term && c->seat.term != held)
+        set_office(c, 0);
+    if (c->seat.term != held)
+        set_office(c, held);
 }
 
 static void log_trouble(struct cluster *c)
@@ -315,7 +321,7 @@ static void look_at_writer(struct cluster *c)
     const int w = c->topo.writer;
     const bool well = w < 0 || c->view.nodes[w].health.verdict == HEALTH_OK;
     council_doubts(c->council, !well);
-    if (w >= 0 && well && c->seat.decides && council_others_doubt(c->council, clock_now(c->clock)))
+    if (w >= 0 && well && c->seat.term && council_others_doubt(c->council, clock_now(c->clock)))
         node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->health_policy));
 }
 

@@ -50,6 +50,11 @@ enum authority council_authority(const struct council *c, usec_t now)
     return holds_office(c, now) && !c->trouble ? AUTHORITY_HELD : AUTHORITY_LOST;
 }
 
+uint64_t council_term_held(const struct council *c, usec_t now)
+{
+    return council_authority(c, now) == AUTHORITY_HELD ? c->term : 0;
+}
+
 usec_t council_permit(const struct council *c)
 {
     return c->policy.counted ? USEC_NEVER : c->permit_until;

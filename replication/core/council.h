@@ -153,6 +153,9 @@ usec_t council_look_at(const struct council *c);
 
 /* May we decide? HELD for as long as nobody else can hold it. */
 enum authority council_authority(const struct council *c, usec_t now);
+/* The term in which we may; 0: none. An office that ran out and was taken again has another one, though nobody may have seen
+ * it LOST. */
+uint64_t council_term_held(const struct council *c, usec_t now);
 /* Until when clients may write, and hear of commits; USEC_NEVER in quorum mode. */
 usec_t council_permit(const struct council *c);
 

@@ -233,13 +233,11 @@ static void claim_nodes(struct sim *s, const struct sim_daemon *d)
             s->nodes[i].term = d->m.seat.k.term;
 }
 
-static void look_at_office(struct sim *s, struct sim_daemon *d)
+static void set_office(struct sim *s, struct sim_daemon *d, uint64_t held)
 {
     struct sim_seat *a = &d->m.seat;
-    const bool has = sim_seat_authority(s, d) == AUTHORITY_HELD;
-    if (a->decides == has)
-        return;
-    a->decides = has;
+    const bool has = held != 0;
+    a->term = held;
     if (has) {
         if (a->k.term >= s->daemons[s->decider].m.seat.k.term) /* its answer may have been late */
             s->decider = d->index;
@@ -251,6 +249,15 @@ static void look_at_office(struct sim *s, struct sim_daemon *d)
         sim_run_drop(s, d);
     else if (has && a->k.state.reign)
         take_record(s, d, false);
+}
+
+static void look_at_office(struct sim *s, struct sim_daemon *d)
+{
+    const uint64_t held = council_term_held(&d->m.seat.k, sim_manager_now(s, d));
+    if (d->m.seat.term && d->m.seat.term != held)
+        set_office(s, d, 0);
+    if (d->m.seat.term != held)
+        set_office(s, d, held);
 }
 
 /* ---- questions and answers ---- */

@@ -150,11 +150,11 @@ struct sim_action {
 /* Its place among several (seat.c). */
 struct sim_seat {
     struct council k;
-    uint64_t request; /* under way in the store */
-    int64_t revision; /* of the state that was taken last, */
-    uint64_t reign;   /* its reign */
-    uint64_t epoch;   /* and the epoch of its first snapshot */
-    bool decides;
+    uint64_t request;           /* under way in the store */
+    int64_t revision;           /* of the state that was taken last, */
+    uint64_t reign;             /* its reign */
+    uint64_t epoch;             /* and the epoch of its first snapshot */
+    uint64_t term;              /* in which it decided when it looked last; 0: it did not */
     char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
     uint64_t epoch_min;         /* for it */
     usec_t permit;              /* the workers look at it */

@@ -358,6 +358,18 @@ static void test_bell(void **state)
     assert_false(ask(w, 1));
 }
 
+static void test_taken_again(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    settle(w, 0);
+    assert_int_equal(council_term_held(&w->c[0], w->now), 1);
+    w->now += 4 * SEC;
+    assert_int_equal(council_term_held(&w->c[0], w->now), 0);
+    settle(w, 0);
+    assert_int_equal(council_term_held(&w->c[0], w->now), 2);
+}
+
 static void test_leave(void **state)
 {
     (void)state;
@@ -475,9 +487,9 @@ int main(void)
         cmocka_unit_test(test_old_wish), cmocka_unit_test(test_permit_and_barrier),
         cmocka_unit_test(test_vanished), cmocka_unit_test(test_counted),
         cmocka_unit_test(test_unknown),  cmocka_unit_test(test_wish_on_old_state),
-        cmocka_unit_test(test_bell),     cmocka_unit_test(test_leave),
-        cmocka_unit_test(test_restored), cmocka_unit_test(test_trouble),
-        cmocka_unit_test(test_text),
+        cmocka_unit_test(test_bell),     cmocka_unit_test(test_taken_again),
+        cmocka_unit_test(test_leave),    cmocka_unit_test(test_restored),
+        cmocka_unit_test(test_trouble),  cmocka_unit_test(test_text),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);
