@@ -55,9 +55,16 @@ SANFLAGS := --coverage -O0
 HARDEN :=
 endif
 
+# The way of a request leads through many small functions in many files, so the daemon is optimised as a whole (LTO= does without).
+# Objects also have plain code, from which the tests are linked quickly.
+ifeq ($(SAN),)
+LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects)
+LTO := $(LTO)
+endif
+
 CFLAGS ?= -O2 -g
 ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
-ALL_LDFLAGS := $(LDFLAGS) $(if $(SAN),,$(LDHARDEN)) $(SANFLAGS) -pthread
+ALL_LDFLAGS := $(LDFLAGS) $(if $(LTO),-fno-lto) $(if $(SAN),,$(LDHARDEN)) $(SANFLAGS) -pthread
 
 # V=1 shows the commands.
 Q := $(if $(V),,@)
@@ -86,9 +93,12 @@ FUZZ_BIN := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(FUZZ_SRC))
 
 all: $(B)/tanist ## build the binary (build/tanist)
 
-$(B)/tanist: $(call obj,$(SHELL_SRC)) $(B)/libpure.a
+$(B)/tanist: $(call obj,$(SHELL_SRC) $(PURE_SRC))
 	$(call say,LINK,$@)
-	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $^ $(PKG_LIBS)
+	$(Q)$(CC) $(filter-out -fno-lto,$(ALL_LDFLAGS)) $(LTO) -o $@ $^ $(PKG_LIBS)
+
+$(call obj,$(wildcard replication/base/*.c replication/publish.c replication/core/topology.c proxy/worker.c \
+	$(addprefix proxy/,$(addsuffix /*.c,client conf core net pool session wire)))): ALL_CFLAGS += $(LTO)
 
 $(B)/libpure.a: $(call obj,$(PURE_SRC))
 	$(Q)rm -f $@ && ar rcs $@ $^
