@@ -324,8 +324,10 @@ void client_batch_reset(struct client *c, bool retry)
         pstmt_unref(c->batch->made[i].stmt);
     for (unsigned i = 0; i < c->batch->n_closed; i++)
         named_unref(c->batch->closed[i]);
-    free(c->batch->values);
-    *c->batch = (struct batch){.retry = retry};
+    if (UNLIKELY(c->batch->values != NULL))
+        free(c->batch->values);
+    memcpy(c->batch, &no_batch, offsetof(struct batch, made));
+    c->batch->retry = retry;
     client_retain_end(c);
     c->held_n = 0;
     c->session.asks = 0;

@@ -344,8 +344,10 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
 static int inspect_target(struct client *c, const struct frame *f, const uint8_t *body)
 {
     struct msg_target t;
+    if (f->body_len == 0 || body[0] != 'S')
+        return 0;
     const int rc = decode_target(body, f->body_len, &t);
-    if (rc < 0 || t.kind != 'S')
+    if (rc < 0)
         return rc;
     const struct pstmt *st = f->type == 'D' ? stmt_of(c, t.name) : NULL;
     if (UNLIKELY(st && session_names_matter(&st->cls))) /* "EXECUTE x", parsed on another server */

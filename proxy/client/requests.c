@@ -208,6 +208,14 @@ static bool inspect(struct client *c, const struct frame *f)
     return rc >= 0;
 }
 
+static size_t forward_inspected(struct client *c, const struct frame *f)
+{
+    const size_t used = forward(c, f);
+    if (used == 0) /* it comes again, and has been looked at */
+        c->inspected += f->total;
+    return used;
+}
+
 static size_t step_linked(struct client *c, const struct frame *f)
 {
     struct server *s = c->session.server;
@@ -264,10 +272,7 @@ static size_t step_linked(struct client *c, const struct frame *f)
     }
     if (!batch_opened(c->batch))
         batch_move(c->batch, BATCH_OPEN);
-    const size_t used = forward(c, f);
-    if (used == 0) /* it comes again, and has been looked at */
-        c->inspected += f->total;
-    return used;
+    return forward_inspected(c, f);
 }
 
 /* DEALLOCATE of a name that lives in the session needs no server. */
@@ -333,6 +338,38 @@ static bool is_cut_parse(const struct inbuf *in)
     return in->p[0] == MSG_F_PARSE && be32(in->p + 1) >= in->n;
 }
 
+/* Once a message in the middle of a batch was forwarded, step has nothing new to say of the others that were inspected with it. */
+static bool follows_on(struct client *c, struct frame *f)
+{
+    const struct server *s = c->session.server;
+    if (c->batch->phase != BATCH_OPEN || !s || s->pl.n >= PL_HIGH || c->session.then ||
+        frame_next(c->view, c->view_n, FRAME_FRONTEND, f) != FRAME_OK || f->total > c->inspected ||
+        f->total > c->view_n)
+        return false;
+    c->inspected -= f->total;
+    client_aim(c);
+    return true;
+}
+
+/* Until something is awaited. */
+static void step_all(struct client *c)
+{
+    struct frame f = {0};
+    for (bool amid = false;;) {
+        const size_t inspected = c->batch->phase == BATCH_OPEN ? c->inspected : 0;
+        const size_t used = amid && follows_on(c, &f) ? forward_inspected(c, &f) : step(c);
+        if (used == 0)
+            return;
+        BUG_ON(used > c->view_n);
+        if (UNLIKELY(c->replay != NULL))
+            client_replay_used(c, c->view, used);
+        c->view += used;
+        c->view_n -= used;
+        c->batch->used += used;
+        amid = c->inspected + used == inspected;
+    }
+}
+
 static void run(struct client *c)
 {
     if (!client_batch_take(c)) {
@@ -341,17 +378,7 @@ static void run(struct client *c)
     }
     do {
         c->run = RUNS;
-        for (;;) {
-            const size_t used = step(c);
-            if (used == 0)
-                break;
-            BUG_ON(used > c->view_n);
-            if (UNLIKELY(c->replay != NULL))
-                client_replay_used(c, c->view, used);
-            c->view += used;
-            c->view_n -= used;
-            c->batch->used += used;
-        }
+        step_all(c);
     } while (c->run == RUNS_AGAIN && c->state == CLIENT_READY);
     c->run = RUN_NOT;
     if (c->session.server)

@@ -24,13 +24,18 @@
 
 enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
+static bool may_hold(const struct client *c)
+{
+    return client_xid_asked(c) || c->batch->commit == BATCH_UNSYNCED;
+}
+
 /* Does it say anything of the commit? Not if that comes later, nor if nobody waited for it. */
 static bool holds(struct chunk *k, const uint8_t *msg, size_t n)
 {
     struct client *c = k->c;
     const bool asked = client_xid_asked(c);
-    if (LIKELY(!asked && c->batch->commit != BATCH_UNSYNCED) || n > sizeof(c->held) ||
-        reply_moves(k) || (asked && c->batch->completed != c->batch->asked))
+    if (LIKELY(!may_hold(c)) || n > sizeof(c->held) || reply_moves(k) ||
+        (asked && c->batch->completed != c->batch->asked))
         return false;
     reply_release(k);
     memcpy(c->held, msg, n);
@@ -70,7 +75,7 @@ static bool is_unsynced(struct chunk *k, const uint8_t *body, size_t n)
     return true;
 }
 
-void reply_fakes(struct chunk *k)
+void reply_tell_fakes(struct chunk *k)
 {
     struct pl_entry e;
     while (pipeline_take_fake(&k->s->pl, &e)) {
@@ -197,6 +202,22 @@ static bool is_tag(const uint8_t *msg, size_t have, const char *tag)
     return have == FRAME_HEADER + n && memcmp(msg + FRAME_HEADER, tag, n) == 0;
 }
 
+/* CommandComplete of a statement of the client. */
+static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
+{
+    struct batch *b = k->c->batch;
+    struct session *ss = &k->c->session;
+    b->rows += cost_rows((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
+    b->completed++;
+    if (UNLIKELY(ss->undo != UNDO_NOT))
+        session_on_tag(ss, (const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
+    if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
+        (is_tag(msg, have, "DISCARD ALL") || is_tag(msg, have, "DEALLOCATE ALL")))
+        session_drop_names(ss);
+    if (UNLIKELY(ss->naming) && is_tag(msg, have, "DEALLOCATE"))
+        session_on_deallocated(ss);
+}
+
 /* The answer to our question for a transaction id, or for what became of one. */
 static void take_xid(struct chunk *k, const struct frame *f, size_t have)
 {
@@ -248,23 +269,12 @@ static void on_head(struct chunk *k, const struct frame *f, size_t have)
         else if (done.kind != PL_NONE)
             expect_over(s, &done);
         if (f->type == 'C' && !drop) {
-            struct batch *b = k->c->batch;
-            b->rows += cost_rows((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
-            if (UNLIKELY(k->c->session.undo != UNDO_NOT))
-                session_on_tag(&k->c->session, (const char *)msg + FRAME_HEADER,
-                               have - FRAME_HEADER);
-            if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
-                (is_tag(msg, have, "DISCARD ALL") || is_tag(msg, have, "DEALLOCATE ALL")))
-                session_drop_names(&k->c->session);
-            if (UNLIKELY(k->c->session.naming) && is_tag(msg, have, "DEALLOCATE"))
-                session_on_deallocated(&k->c->session);
-        }
-        if ((f->type == 'C' || f->type == 'I') && !drop)
-            k->c->batch->completed++;
-        if (f->type == 'C' && !drop)
+            on_complete(k, msg, have);
             drop = holds(k, msg, have);
-        else if (!drop)
+        } else if (!drop) {
+            k->c->batch->completed += f->type == 'I';
             reply_release(k);
+        }
         if (f->type == 'G' || f->type == 'W')
             on_copy_in(k);
         else if (f->type == 'C')
@@ -283,13 +293,35 @@ static void on_head(struct chunk *k, const struct frame *f, size_t have)
         reply_fakes(k);
 }
 
-/* Rows of a query that is the client's own need no more than their length. */
-static bool plain_rows(const struct server *s)
+/* Whole messages that answer the client's own requests as expected go on as one piece. All else is left to scan. */
+static void pass_plain(struct chunk *k)
 {
-    if (pipeline_empty(&s->pl))
-        return false;
-    const uint8_t head = s->pl.ring[s->pl.head].kind;
-    return head == PL_QUERY || head == PL_EXECUTE;
+    struct server *s = k->s;
+    const struct client *c = k->c;
+    const uint8_t *const from = k->p + k->at, *const end = k->p + k->n;
+    const uint8_t *msg = from;
+    struct pl_entry done;
+    struct frame f;
+    if (UNLIKELY(c->held_n > 0))
+        return;
+    for (; end - msg >= FRAME_HEADER; msg += f.total) {
+        if (frame_next(msg, (size_t)(end - msg), FRAME_BACKEND, &f) != FRAME_OK ||
+            f.total > (size_t)(end - msg) ||
+            (f.type == 'C' && (may_hold(c) || s->copy != COPY_NOT)))
+            break;
+        const enum pl_plain what = pipeline_reply_plain(&s->pl, f.type, &done);
+        if (what == PL_NOT_PLAIN)
+            break;
+        if (what == PL_ENDS && done.tag != TAG_NONE)
+            expect_over(s, &done);
+        if (f.type == 'C')
+            on_complete(k, msg, f.total);
+    }
+    if (msg == from)
+        return;
+    k->at += (size_t)(msg - from);
+    reply_pass(k, from, (size_t)(msg - from));
+    reply_fakes(k);
 }
 
 /* A row of what the session has. False: it is not all there yet. */
@@ -329,6 +361,7 @@ static void scan(struct chunk *k)
             scan_rest_of_message(k);
             continue;
         }
+        pass_plain(k);
         struct frame f = {0};
         const size_t left = k->n - k->at;
         const uint8_t *msg = k->p + k->at;
@@ -338,11 +371,6 @@ static void scan(struct chunk *k)
         if (r == FRAME_BAD) {
             reply_out_of_step(k, msg[0]);
             return;
-        }
-        if (f.type == 'D' && f.total <= left && plain_rows(s)) {
-            reply_pass(k, msg, f.total);
-            k->at += f.total;
-            continue;
         }
         if (f.type == 'D' && s->look) {
             if (!look_row_of(k, &f, left))

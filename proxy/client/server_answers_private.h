@@ -57,7 +57,12 @@ static inline void reply_release(struct chunk *k)
 }
 
 /* Tells what the client is to hear without the server, up to the next request of the server's. */
-void reply_fakes(struct chunk *k);
+void reply_tell_fakes(struct chunk *k);
+static inline void reply_fakes(struct chunk *k)
+{
+    if (UNLIKELY(pipeline_fake_due(&k->s->pl)))
+        reply_tell_fakes(k);
+}
 /* Takes out of the pipeline what the server skips after an error. */
 void reply_skip_rest(struct chunk *k);
 /* The server has sent what it cannot have sent: it is gone, and so may be the client (k->dead). */

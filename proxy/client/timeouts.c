@@ -207,15 +207,17 @@ static void look(struct client *c, usec_t now)
     }
 }
 
-/* By slot, not by the list: closing one client may close any other. */
+/* By slot, not by the list: closing one client may close any other. Their number is a power of two. */
 void client_timeouts_tick(struct worker *w, usec_t now)
 {
     const uint32_t n = w->n_slots < SWEEP_MAX ? w->n_slots : SWEEP_MAX;
-    for (uint32_t i = 0; i < n; i++) {
-        if (w->sweep >= w->n_slots)
-            w->sweep = 0;
-        struct client *c = w->slots[w->sweep++];
-        if (c)
-            look(c, now);
+    const uint32_t from = w->sweep + n <= w->n_slots ? w->sweep : 0;
+    size_t left = w->clients.count;
+    w->sweep = from + n;
+    for (uint32_t i = from; i < from + n && left > 0; i++) {
+        if (UNLIKELY(w->slots[i] != NULL)) {
+            look(w->slots[i], now);
+            left--;
+        }
     }
 }

@@ -39,7 +39,7 @@ void pipeline_push(struct pipeline *p, enum pl_kind kind, uint64_t ref, uint32_t
         p->turns++;
 }
 
-static void pop(struct pipeline *p, struct pl_entry *out)
+static inline void pop(struct pipeline *p, struct pl_entry *out)
 {
     BUG_ON(p->n == 0);
     *out = *at(p, 0);
@@ -162,6 +162,24 @@ enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry
     if (head == PL_HIDDEN_QUERY)
         return PL_SWALLOW;
     return reply_extended(p, type, head, done);
+}
+
+enum pl_plain pipeline_reply_plain(struct pipeline *p, uint8_t type, struct pl_entry *done)
+{
+    static const uint8_t plain[PL_NR][UINT8_MAX + 1] = {
+        [PL_QUERY] =
+            {['T'] = PL_GOES_ON, ['D'] = PL_GOES_ON, ['d'] = PL_GOES_ON, ['C'] = PL_GOES_ON},
+        [PL_PARSE] = {['1'] = PL_ENDS},
+        [PL_BIND] = {['2'] = PL_ENDS},
+        [PL_DESCRIBE] = {['t'] = PL_GOES_ON, ['T'] = PL_ENDS, ['n'] = PL_ENDS},
+        [PL_EXECUTE] = {['D'] = PL_GOES_ON, ['d'] = PL_GOES_ON, ['C'] = PL_ENDS},
+    };
+    if (p->n == 0 || p->skipping)
+        return PL_NOT_PLAIN;
+    const enum pl_plain what = plain[at(p, 0)->kind][type];
+    if (what == PL_ENDS)
+        pop(p, done);
+    return what;
 }
 
 enum pl_verdict pipeline_error(struct pipeline *p)

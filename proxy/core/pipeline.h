@@ -95,11 +95,16 @@ static inline bool pipeline_hidden(const struct pipeline *p)
     return p->n > 0 && (ours >> p->ring[p->head].kind & 1);
 }
 
-/* Is the oldest entry one whose reply must be made up now? Pops it into *out. Asked before and behind every message. */
+/* Is the oldest entry one whose reply must be made up now? Asked before and behind every message. */
+static inline bool pipeline_fake_due(const struct pipeline *p)
+{
+    return p->n > 0 && p->ring[p->head].kind == PL_CLOSE_FAKE && !p->skipping;
+}
+/* Pops it into *out. */
 void pipeline_pop_fake(struct pipeline *p, struct pl_entry *out);
 static inline bool pipeline_take_fake(struct pipeline *p, struct pl_entry *out)
 {
-    if (p->n == 0 || p->skipping || p->ring[p->head].kind != PL_CLOSE_FAKE)
+    if (!pipeline_fake_due(p))
         return false;
     pipeline_pop_fake(p, out);
     return true;
@@ -108,6 +113,14 @@ static inline bool pipeline_take_fake(struct pipeline *p, struct pl_entry *out)
 /* A message of the server. If it ended an entry, *done is that entry (kind PL_NONE otherwise). Error responses go to
  * pipeline_error. Messages that may come at any time (N, A, S) are the caller's. */
 enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry *done);
+
+/* The same, quickly, for the usual answers to the client's own requests, which are all forwarded. */
+enum pl_plain {
+    PL_NOT_PLAIN = 0, /* nothing was done: ask pipeline_reply */
+    PL_GOES_ON,
+    PL_ENDS /* *done is its entry */
+};
+enum pl_plain pipeline_reply_plain(struct pipeline *p, uint8_t type, struct pl_entry *done);
 
 /* ErrorResponse: PL_SWALLOW if it belongs to a hidden query, or to a quiet request, which is taken as skipped then. After an error in the extended protocol the server skips the
  * requests up to the next Sync, those that are still to be sent included: call pipeline_take_skipped until it returns

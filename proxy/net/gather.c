@@ -26,20 +26,33 @@ void gather_flush(struct gather *g)
     gather_drop(g);
 }
 
-void gather_ref(struct gather *g, const void *p, size_t n)
+static bool ends_at(const struct gather *g, const void *p)
+{
+    return g->n > 0 && (const uint8_t *)g->iov[g->n - 1].iov_base + g->iov[g->n - 1].iov_len == p;
+}
+
+static NOINLINE void add_piece(struct gather *g, const void *p, size_t n)
 {
     if (n == 0)
         return;
-    if (g->n > 0) {
-        struct iovec *last = &g->iov[g->n - 1];
-        if ((const uint8_t *)last->iov_base + last->iov_len == p) {
-            last->iov_len += n;
-            return;
-        }
+    /* Behind a made-up message a short one is copied: each further piece costs the kernel more than that. */
+    if (n <= GATHER_COPIED && n <= GATHER_SCRATCH - g->used && ends_at(g, g->scratch + g->used)) {
+        memcpy(g->scratch + g->used, p, n);
+        g->used += n;
+        g->iov[g->n - 1].iov_len += n;
+        return;
     }
     if (g->n == GATHER_IOV)
         gather_flush(g);
     g->iov[g->n++] = (struct iovec){.iov_base = (void *)(uintptr_t)p, .iov_len = n};
+}
+
+void gather_ref(struct gather *g, const void *p, size_t n)
+{
+    if (ends_at(g, p))
+        g->iov[g->n - 1].iov_len += n;
+    else
+        add_piece(g, p, n);
 }
 
 struct writer gather_writer(struct gather *g, size_t need)

@@ -12,7 +12,7 @@
 
 struct stream;
 
-enum { GATHER_IOV = 128, GATHER_SCRATCH = 128 * 1024 };
+enum { GATHER_IOV = 128, GATHER_SCRATCH = 128 * 1024, GATHER_COPIED = 256 };
 
 struct gather {
     struct stream *to;
@@ -26,7 +26,7 @@ struct gather {
 void gather_begin(struct gather *g, struct stream *to);
 /* Lends p until gather_flush. Adjacent pieces become one. */
 void gather_ref(struct gather *g, const void *p, size_t n);
-/* A writer over at least `need` bytes of scratch (need <= GATHER_SCRATCH); end it with gather_wrote. */
+/* A writer over at least `need` bytes of scratch (need <= GATHER_SCRATCH); end it with gather_wrote before anything else. */
 struct writer gather_writer(struct gather *g, size_t need);
 void gather_wrote(struct gather *g, const struct writer *w);
 void gather_flush(struct gather *g);

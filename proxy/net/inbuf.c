@@ -51,6 +51,8 @@ bool inbuf_prepend(struct inbuf *b, const uint8_t *p, size_t n)
 
 void inbuf_free(struct inbuf *b)
 {
+    if (!b->p)
+        return;
     free(b->p);
     *b = (struct inbuf){0};
 }

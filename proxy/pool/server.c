@@ -339,17 +339,22 @@ bool server_usable(const struct server *s)
             roles_settled(g));
 }
 
+static NOINLINE bool grow_pipeline(struct server *s)
+{
+    const uint32_t cap = s->pl.cap * 2;
+    struct pl_entry *ring = cap <= PL_MAX ? malloc(cap * sizeof(*ring)) : NULL;
+    if (!ring)
+        return false;
+    struct pl_entry *old = pipeline_move(&s->pl, ring, cap);
+    if (old != s->pl_inline)
+        free(old);
+    return true;
+}
+
 bool server_expect(struct server *s, enum pl_kind kind, uint64_t ref, uint32_t tag)
 {
-    if (pipeline_full(&s->pl)) {
-        const uint32_t cap = s->pl.cap * 2;
-        struct pl_entry *ring = cap <= PL_MAX ? malloc(cap * sizeof(*ring)) : NULL;
-        if (!ring)
-            return false;
-        struct pl_entry *old = pipeline_move(&s->pl, ring, cap);
-        if (old != s->pl_inline)
-            free(old);
-    }
+    if (UNLIKELY(pipeline_full(&s->pl)) && !grow_pipeline(s))
+        return false;
     pipeline_push(&s->pl, kind, ref, tag);
     return true;
 }

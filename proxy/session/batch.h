@@ -83,7 +83,6 @@ struct batch {
     int8_t to_node;              /* one more than the node that a hint names; 0: none */
     usec_t max_lag;              /* of a hint; 0: none */
     struct pstmt *stmt, *parsed; /* the last ones bound and parsed, with a reference */
-    struct made made[BATCH_MADE_MAX]; /* named statements that it parses */
     unsigned n_made;
     struct pstmt *
         unnamed; /* what the last unnamed Parse that was looked at made, with a reference; NULL: none yet */
@@ -100,7 +99,6 @@ struct batch {
     bool retry; /* it does; not once more */
     struct pstmt
         *unnamed_before; /* the session's when it began, with a reference; if it is retained */
-    struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
     unsigned n_closed;
 
     /* What was answered. */
@@ -117,6 +115,10 @@ struct batch {
     uint64_t rows;
     usec_t waited;
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
+
+    /* Last, and not cleared for the next batch: n_made and n_closed say how many count. */
+    struct made made[BATCH_MADE_MAX];       /* named statements that it parses */
+    struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
 };
 
 static inline void batch_move(struct batch *b, enum batch_phase to)

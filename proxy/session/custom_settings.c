@@ -96,14 +96,12 @@ void session_learn_values(struct pool_group *g, const uint8_t *rest, size_t len)
             look_name_add(&g->custom, value);
 }
 
-bool session_would_notice(const struct session *ss, const struct server *s)
+static NOINLINE bool knows_other_names(const struct session *ss, const struct server *s)
 {
     const struct params *own = &ss->params->p;
     uint16_t at = 0;
     uint32_t kv = 0;
     const char *n, *v;
-    if (LIKELY(!(ss->asks & TOUCH_CUSTOM)))
-        return false;
     if (s->knew < ss->group->custom.len && s->used_by != ss->serial)
         return true; /* a name that was learned later may have been set there */
     while (s->strays && look_name_next(s->strays, &at, &n))
@@ -113,4 +111,9 @@ bool session_would_notice(const struct session *ss, const struct server *s)
         if (strchr(n, '.') && !params_get(own, n))
             return true;
     return false;
+}
+
+bool session_would_notice(const struct session *ss, const struct server *s)
+{
+    return UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s);
 }

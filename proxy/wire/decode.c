@@ -6,7 +6,7 @@
 #include "../../replication/base/err.h"
 
 /* A string of the protocol; p == NULL if there is none. */
-static struct slice decode_str(struct reader *r)
+static inline struct slice decode_str(struct reader *r)
 {
     const char *s = read_cstr(r);
     return s ? (struct slice){s, (size_t)((const char *)r->p - s) - 1} : (struct slice){0};

@@ -90,7 +90,8 @@ static inline const char *read_cstr(struct reader *r)
 {
     if (r->bad)
         return NULL;
-    const uint8_t *nul = memchr(r->p, 0, (size_t)(r->end - r->p));
+    /* Most names of portals and statements are empty. */
+    const uint8_t *nul = r->p != r->end && !*r->p ? r->p : memchr(r->p, 0, (size_t)(r->end - r->p));
     if (!nul) {
         r->bad = true;
         return NULL;

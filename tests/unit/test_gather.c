@@ -61,7 +61,8 @@ static void test_order(void **state)
     scratch("12");
     scratch("34"); /* neighbours in scratch */
     assert_int_equal(g.n, 2);
-    gather_ref(&g, text + 4, 2);
+    gather_ref(&g, text + 4, 2); /* short, behind scratch: copied */
+    assert_int_equal(g.n, 2);
     assert_int_equal(n_calls, 0);
     assert_false(g.sent);
     gather_flush(&g);

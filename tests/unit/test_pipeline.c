@@ -562,6 +562,34 @@ static void test_random_sessions(void **state)
     }
 }
 
+/* For every request and every answer the short way does nothing, or what pipeline_reply does. */
+static void test_plain_is_the_same(void **state)
+{
+    (void)state;
+    int taken = 0;
+    for (unsigned i = 0; i < 2 * 256 * (PL_NR - 1); i++) {
+        struct pl_entry rings[2][2], done[2] = {{0}, {0}};
+        struct pipeline p[2];
+        const uint8_t type = (uint8_t)(i / 2);
+        for (int k = 0; k < 2; k++) {
+            pipeline_init(&p[k], rings[k], 2);
+            pipeline_push(&p[k], (enum pl_kind)(1 + i / 512), 7, 9);
+            pipeline_push(&p[k], PL_SYNC, 0, 0);
+            p[k].skipping = i % 2;
+        }
+        const enum pl_plain what = pipeline_reply_plain(&p[0], type, &done[0]);
+        if (what != PL_NOT_PLAIN) {
+            assert_int_equal(pipeline_reply(&p[1], type, &done[1]), PL_FORWARD);
+            taken++;
+        }
+        assert_int_equal(what == PL_ENDS, done[1].kind != PL_NONE);
+        assert_int_equal(done[0].ref, done[1].ref);
+        assert_int_equal(p[0].n, p[1].n);
+        assert_int_equal(p[0].turns, p[1].turns);
+    }
+    assert_int_equal(taken, 12);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -571,6 +599,7 @@ int main(void)
         cmocka_unit_test(test_take_any),
         cmocka_unit_test(test_fates),
         cmocka_unit_test(test_growth),
+        cmocka_unit_test(test_plain_is_the_same),
         cmocka_unit_test(test_programmer_errors),
         cmocka_unit_test(test_random_sessions),
     };
