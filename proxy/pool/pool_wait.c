@@ -10,7 +10,7 @@
 #include "stuck.h"
 #include "../worker.h"
 
-enum { BEST_OF = 8, HANDED_ON_MAX = 1000 };
+enum { BEST_OF = 64, HANDED_ON_MAX = 1000 };
 
 /* Others are served before a client that must not notice what a server has heard of, but not for longer. */
 static const usec_t PASSED_OVER = 100 * USEC_PER_MS;
@@ -190,7 +190,8 @@ bool pool_recalls(const struct server *s)
     return s->pool->group->paused || pool_close_needed(s);
 }
 
-/* The idle server that suits best, else the one used last. Only a few are looked at. */
+/* The idle server that suits best, else the one used last. Looking at BEST_OF costs far less than the reset of another
+ * session's server, whose owner then takes the next one's. */
 static struct server *best_idle(const struct pool *p, const struct lease *l)
 {
     struct server *best = NULL;

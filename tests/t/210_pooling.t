@@ -289,4 +289,16 @@ my $quiet = poll_until(
     });
 ok($quiet, 'no server is busy at the end') or diag(explain([ $t->console('SHOW POOLS') ]));
 $t->stop;
+
+# Each change of hands would cost a reset.
+{
+    my $roomy = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, routing => { read_write_split => 'off' } });
+    $roomy->start;
+    my @w   = map { $roomy->wire } 1 .. 16;
+    my $pid = q(SELECT pid FROM pg_stat_activity WHERE state = 'active' AND usename = 'app' AND query LIKE '%my own%');
+    my @had = map { $_->query('BEGIN'); $_->value($pid) } @w;
+    $_->query('COMMIT') for @w;
+    is_deeply([ map { $_->value($pid) } @w ], \@had, 'sixteen sessions that take turns each find their server connection again');
+    $roomy->stop;
+}
 done_testing();
