@@ -202,6 +202,8 @@ static void take_state(struct cluster *c)
     const bool decides = cluster_authority(c) == AUTHORITY_HELD;
     const bool anew = c->seat.reign != k->state.reign;
     c->seat.revision = k->state_revision;
+    if (anew && decides && assigned_overtakes(&k->state, &c->failover.memory))
+        cluster_run_drop(c);
     if (k->state.reign && (!decides || (anew && k->state.writer[0])))
         take_record(c, decides ? FROM_US : FROM_DECIDER);
     if (anew && k->state.writer[0] && !decides)

@@ -477,8 +477,12 @@ void cluster_run_drop(struct cluster *c)
     failover_init(&c->failover, &c->memory);
     c->n_events = 0;
     c->drain_epoch = 0;
-    err_set(&e, ERR_CANCELED, "%s decides for cluster %s by now and goes on with it",
-            cluster_decider(c), c->conf.name);
+    if (cluster_term(c))
+        err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
+                c->council->state.writer, c->conf.name);
+    else
+        err_set(&e, ERR_CANCELED, "%s decides for cluster %s by now and goes on with it",
+                cluster_decider(c), c->conf.name);
     log_event(LOG_WARNING, "failover.dropped", LOG_KV(RUN_KV(c)), 1, "%s", e.text);
     end_command(c, &e, "");
 }

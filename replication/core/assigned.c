@@ -27,3 +27,8 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
         what->holding = true;
     }
 }
+
+bool assigned_overtakes(const struct council_state *s, const struct decide_memory *of_run)
+{
+    return s->writer[0] && strcmp(s->writer, of_run->writer) != 0;
+}

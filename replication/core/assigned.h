@@ -17,4 +17,8 @@ struct assigned {
 /* Sets writer, holding and epoch_min. */
 void assigned_publish(const struct assigned *a, struct decide_publish *what);
 
+/* A new reign names another writer than the run knows: the run began while that assignment was on its way to the store. Its first
+ * step would record the writer before. */
+bool assigned_overtakes(const struct council_state *s, const struct decide_memory *of_run);
+
 #endif

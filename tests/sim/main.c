@@ -166,11 +166,24 @@ static bool bug_is_found(enum sim_bug bug)
     return !run_seeds(&o, &t);
 }
 
+/* Rare ones that once broke a rule. They tell the same story only as long as the model draws the same numbers. */
+static bool known_seeds_hold(void)
+{
+    static const uint64_t seeds[] = {
+        44007, /* a failover begins while another writer is on its way to the store */
+        63213, /* the office is taken again before its loss was seen */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(seeds); i++)
+        if (!run_one(&(struct options){0}, seeds[i]))
+            return false;
+    return true;
+}
+
 static int tap(const struct options *o)
 {
     struct sums t = {0};
     int n = 0;
-    bool good = run_seeds(o, &t);
+    bool good = run_seeds(o, &t) && known_seeds_hold();
     printf("%sok %d - seeds %llu..%llu\n", good ? "" : "not ", ++n, (unsigned long long)o->from,
            (unsigned long long)o->to);
     if (!good)

@@ -205,6 +205,8 @@ static void take_state(struct sim *s, struct sim_daemon *d)
     const bool anew = a->reign != k->state.reign;
     a->revision = k->state_revision;
     const bool decides = sim_seat_authority(s, d) == AUTHORITY_HELD;
+    if (anew && decides && assigned_overtakes(&k->state, &d->m.run.memory))
+        sim_run_drop(s, d);
     if (k->state.reign && (!decides || (anew && k->state.writer[0])))
         take_record(s, d, decides);
     (void)sim_manager_publish(s, d, TOPO_NO_WRITER, true, 0, 0);
