@@ -1,6 +1,6 @@
 # tanist. `make help` lists the targets.
 #
-# Variables: CC=gcc|clang   WERROR=1   V=1   SAN=address|thread   B=build folder   T=seconds of each fuzz target
+# Variables: CC=gcc|clang   WERROR=1   V=1   LTO=   SAN=address|thread   B=build folder   T=seconds of each fuzz target
 #            TESTS=tests/t/100_wire.t (for e2e)   SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   PREFIX, DESTDIR, SYSCONFDIR (for install)
 SHELL := /bin/bash
 .DEFAULT_GOAL := all
