@@ -43,6 +43,7 @@ for my $round (1, 2) {
     ok($load->wait_acks(5), "round $round: clients are at work");
     # Before that, each statement is followed by a question, and who loses its server then is disconnected.
     ok($t->wait_for_event('catalog.loaded', 0), "round $round: the catalog is loaded");
+    ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), "round $round: the quorum has settled");
     my $mark = $t->log_offset;
     $c->kill9($old);
     my $new = $t->wait_for_event('failover.done', $mark);
