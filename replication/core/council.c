@@ -123,12 +123,14 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
     change(t, key, c->text[1]);
 }
 
-/* Registers that nobody has written for long are of processes that ended without a word. */
+/* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
+ * shown as long, unless many restarts in a row would fill the council with them. */
 static void forget_one(const struct council *c, struct register_txn *t, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++) {
         const struct council_member *m = &c->members[i];
-        if (m->vanished || now - m->changed_at < FORGET_AFTER * c->policy.patience)
+        const bool crowds = m->drained == COUNCIL_GONE && c->n_members > COUNCIL_MEMBERS_MAX / 4;
+        if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.patience))
             continue;
         char key[REGISTER_KEY_MAX];
         snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
@@ -340,7 +342,8 @@ static void drop_expired(struct council *c, usec_t now)
     int n = 0;
     for (int i = 0; i < c->n_members; i++) {
         const struct council_member *m = &c->members[i];
-        if (!m->vanished || now - m->changed_at < c->policy.patience + MARGIN)
+        if (!m->vanished ||
+            (m->drained != COUNCIL_GONE && now - m->changed_at < c->policy.patience + MARGIN))
             c->members[n++] = *m;
     }
     c->n_members = n;
