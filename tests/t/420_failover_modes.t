@@ -85,8 +85,8 @@ ok($c->poll_sql('pg1', 'SELECT count(*) > 1 FROM beat'), 'somebody else writes')
 $mark = $t->log_offset;
 $relay->set(mode => 'reset');
 ok(verdict('down-vetoed', $mark), 'refused: the veto is an event');
-$relay->set(mode => 'pass');
 my $w0 = waiting_write('refused');
+$relay->set(mode => 'pass');
 is($w0->result->{error}, undef, 'refused: healed, the write is done');
 is(promoted($mark), 0, 'refused: nothing was promoted');
 my $epoch = cluster_row()->{epoch};
