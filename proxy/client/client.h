@@ -11,13 +11,13 @@
 #include <stdint.h>
 
 #include "../../replication/base/list.h"
+#include "../core/batch.h"
 #include "../core/classify.h"
 #include "../core/route.h"
 #include "../net/inbuf.h"
 #include "../net/stream.h"
 #include "../pool/lease.h"
 #include "../pool/prepared.h"
-#include "../session/batch.h"
 #include "../session/session.h"
 #include "deferred_begin.h"
 #include "home_server.h"
@@ -231,11 +231,6 @@ static inline void client_drop_rest(struct client *c, uint32_t left)
 /* A cancel request for a statement that has not been sent anywhere. */
 void client_cancel_wait(struct client *c);
 
-/* Everything that the batch asked for has been answered, it is over as a transaction, and only ReadyForQuery is missing: of a
- * Query, CommandComplete of the last statement comes after its commit, and so it does of an explicit COMMIT. Of other extended
- * requests it says nothing, because their transaction ends at Sync. */
-bool client_batch_done(const struct client *c);
-
 /* A message of ours: an error or a notice; one without a body, by its type; CommandComplete. */
 void client_say(struct client *c, const struct errresp *e);
 void client_say_empty(struct client *c, uint8_t type);
@@ -256,11 +251,6 @@ void client_lose(struct client *c);
 /* The retained batch comes again, as if it had not been used yet. */
 void client_run_again(struct client *c, bool on_primary);
 
-/* Outside of a transaction, the id of its commit was asked for in front of that. */
-static inline bool client_xid_asked(const struct client *c)
-{
-    return c->batch->learned > 0 && c->session.tx == 'I';
-}
 /* So many bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
 bool client_retain(struct client *c, size_t n);
 /* It may not any more. The worker has the buffer for the next one. */

@@ -192,7 +192,7 @@ bool client_xid_commits(const struct client *c)
 {
     const struct batch *b = c->batch;
     return b->xid != 0 ||
-           (client_xid_asked(c) && c->session.server &&
+           (batch_xid_asked(c->batch, c->session.tx) && c->session.server &&
             stream_holds_back(&c->session.server->st)) ||
            (c->session.tx == 'T' && batch_opened(b) && b->bits == CLASS_TX_COMMIT);
 }

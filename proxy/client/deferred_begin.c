@@ -404,25 +404,9 @@ void client_begin_left(struct client *c)
     }
 }
 
-bool client_begin_lacks_ids(const struct msg_error *m)
+bool client_begin_strands(struct client *c)
 {
-    return slice_eq(m->routine, "GetNewTransactionId") || slice_eq(m->routine, "GetNewObjectId");
-}
-
-bool client_begin_lacks_data(const struct msg_error *m)
-{
-    return (slice_eq(m->sqlstate, "58P01") && slice_eq(m->routine, "mdopenfork")) ||
-           (slice_eq(m->sqlstate, "0A000") &&
-            (slice_eq(m->routine, "get_relation_info") || slice_eq(m->routine, "BeginCopyTo")));
-}
-
-bool client_begin_strands(struct client *c, const struct msg_error *m)
-{
-    const bool recovery =
-        (slice_eq(m->sqlstate, "25006") && slice_eq(m->routine, "PreventCommandDuringRecovery")) ||
-        (slice_eq(m->sqlstate, "55000") && slice_eq(m->routine, "LockAcquireExtended")) ||
-        client_begin_lacks_ids(m) || client_begin_lacks_data(m);
-    if (!recovery || c->session.tx != 'T' || !may_leave(c))
+    if (c->session.tx != 'T' || !may_leave(c))
         return false;
     learn(c);
     return true;

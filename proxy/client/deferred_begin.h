@@ -12,7 +12,6 @@
 struct classification;
 struct client;
 struct errresp;
-struct msg_error;
 
 enum { BEGIN_TEXT_MAX = 252 };
 
@@ -60,12 +59,8 @@ void client_begin_again(struct client *c);
 void client_begin_left(struct client *c);
 /* The batch is over, and the server said that the transaction is so. */
 void client_begin_settle(struct client *c, uint8_t status);
-/* Would the primary not have said this error of a replica? Then the transaction must run again. */
-bool client_begin_strands(struct client *c, const struct msg_error *m);
-/* XX000: a server in recovery gives no ids, which PostgreSQL finds out that late for large objects, say. */
-bool client_begin_lacks_ids(const struct msg_error *m);
-/* Nor has it the data of unlogged tables; some versions find out by the missing file. */
-bool client_begin_lacks_data(const struct msg_error *m);
+/* A replica has refused what the primary would have done. True: the transaction must run again. */
+bool client_begin_strands(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */
 extern const struct errresp client_begin_stranded;
 

@@ -26,14 +26,14 @@ enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
 static bool may_hold(const struct client *c)
 {
-    return client_xid_asked(c) || c->batch->commit == BATCH_UNSYNCED;
+    return batch_xid_asked(c->batch, c->session.tx) || c->batch->commit == BATCH_UNSYNCED;
 }
 
 /* Does it say anything of the commit? Not if that comes later, nor if nobody waited for it. */
 static bool holds(struct chunk *k, const uint8_t *msg, size_t n)
 {
     struct client *c = k->c;
-    const bool asked = client_xid_asked(c);
+    const bool asked = batch_xid_asked(c->batch, c->session.tx);
     if (LIKELY(!may_hold(c)) || n > sizeof(c->held) || reply_moves(k) ||
         (asked && c->batch->completed != c->batch->asked))
         return false;

@@ -4,6 +4,8 @@
 
 #include "../../replication/base/log.h"
 #include "../../replication/manager.h"
+#include "../core/error_meaning.h"
+#include "../core/loss.h"
 #include "../pool/pool.h"
 #include "../session/expect.h"
 #include "../wire/decode.h"
@@ -25,39 +27,6 @@ bool reply_error_may_move(const struct chunk *k)
     return t && k->s->pool->node != t->writer;
 }
 
-/* The replica cannot do it, and never could: the statement is not a read after all. */
-static bool refuses(const struct msg_error *m)
-{
-    return slice_eq(m->sqlstate, "25006") || slice_eq(m->sqlstate, "55000") ||
-           client_begin_lacks_ids(m) || client_begin_lacks_data(m) ||
-           (slice_eq(m->sqlstate, "0A000") && !slice_eq(m->routine, "RevalidateCachedQuery"));
-}
-
-/* Errors after which the same batch may run on another node: besides, a recovery conflict, or something that another session
- * made or changed and that the replica may not have heard of (class 42, and a cached plan). */
-static bool runs_elsewhere(const struct chunk *k, const struct msg_error *m)
-{
-    return reply_error_may_move(k) &&
-           (refuses(m) || slice_eq(m->sqlstate, "0A000") || slice_eq(m->sqlstate, "40001") ||
-            slice_eq(m->sqlstate, "3F000") ||
-            (m->sqlstate.n == 5 && memcmp(m->sqlstate.p, "42", 2) == 0));
-}
-
-/* The whole server goes, in the middle of anything: pg_wal is full, say. */
-static bool is_panic(const struct msg_error *m)
-{
-    return slice_eq(m->severity, "PANIC");
-}
-
-/* Not what a client did against the protocol: a Parse that crossed with the beginning of a COPY, say. */
-static bool session_ends(const struct msg_error *m)
-{
-    const char *code = m->sqlstate.p;
-    return is_panic(m) || (m->sqlstate.n == 5 && !slice_eq(m->sqlstate, "08P01") &&
-                           (memcmp(code, "57P0", 4) == 0 || memcmp(code, "08", 2) == 0 ||
-                            memcmp(code, "40001", 5) == 0));
-}
-
 static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *msg, size_t total)
 {
     struct err e;
@@ -65,14 +34,15 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
     struct server *s = k->s;
     if (slice_eq(m->sqlstate, "57P01"))
         home_terminated(s);
-    const bool nothing_done =
-        !is_panic(m) && k->c->batch->completed == 0 && !k->c->batch->delivered && !k->g->sent;
+    const bool nothing_done = !slice_eq(m->severity, "PANIC") && k->c->batch->completed == 0 &&
+                              !k->c->batch->delivered && !k->g->sent;
+    const bool server_goes = error_meaning_of(m) & MEANS_SERVER_GOES;
     const bool bound =
         k->c->session.pin != PIN_NONE || s->pool->group->conf.pool_mode == POOL_SESSION;
-    if (bound || !session_ends(m)) {
+    if (bound || !server_goes) {
         /* It is about this session (a time-out, a wrong setting), or the session cannot go on elsewhere: the client
          * hears what it would hear directly. */
-        if (session_ends(m))
+        if (server_goes)
             manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
         reply_pass(k, msg, total);
         gather_flush(k->g);
@@ -87,7 +57,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
         s->close_after = true;
         return;
     }
-    if (client_batch_done(k->c) || k->c->batch->xid)
+    if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
         gather_flush(
             k->g); /* the client may hear of its success; or of rows, if it turns out one */
     else
@@ -213,10 +183,11 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         return;
     }
     const struct slice refusal = refused_name(k, &m);
-    if (!reply_moves(k) && runs_elsewhere(k, &m)) {
+    const unsigned meaning = error_meaning_of(&m);
+    if (!reply_moves(k) && (meaning & MEANS_TRY_PRIMARY) && reply_error_may_move(k)) {
         gather_drop(k->g);
         k->c->batch->error = BATCH_MOVES;
-        if (refuses(&m))
+        if (meaning & MEANS_NO_READ)
             client_learn(k->c);
     }
     s->copy = COPY_NOT;
@@ -229,7 +200,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         reply_pass(k, msg, have);
     else if (k->c->batch->canceled_at && slice_eq(m.sqlstate, "57014"))
         pass_own(k, &timed_out);
-    else if (UNLIKELY(k->c->on_replica) && client_begin_strands(k->c, &m))
+    else if ((meaning & MEANS_RECOVERY) && client_begin_strands(k->c))
         pass_own(k, &client_begin_stranded);
     else if (UNLIKELY(refusal.n > 0))
         pass_copy(k, refusal);

@@ -95,3 +95,14 @@ enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
                                                            : POOLPOLICY_OVER_NONE;
     return over(t->client_idle, c->ready_at, now) ? POOLPOLICY_OVER_IDLE : POOLPOLICY_OVER_NONE;
 }
+
+enum poolpolicy_clean poolpolicy_clean_next(const struct poolpolicy_dirt *d)
+{
+    if (d->refused || d->copying)
+        return CLEAN_FAILED;
+    if (d->running)
+        return CLEAN_ENDS;
+    if (d->in_transaction)
+        return d->last == CLEAN_ROLLBACK ? CLEAN_FAILED : CLEAN_ROLLBACK;
+    return d->session ? CLEAN_DISCARD : CLEAN_CHECK;
+}

@@ -97,4 +97,23 @@ struct poolpolicy_client {
 enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
                                             const struct poolpolicy_timeouts *t, usec_t now);
 
+/* Steps that make a server fit for the next client; each is proved by ReadyForQuery. */
+enum poolpolicy_clean {
+    CLEAN_ENDS = 0, /* what runs there comes to its end */
+    CLEAN_ROLLBACK,
+    CLEAN_DISCARD,
+    CLEAN_CHECK, /* nothing is left to do; tests compare it with what we believe of it */
+    CLEAN_FAILED /* it is closed */
+};
+
+struct poolpolicy_dirt {
+    enum poolpolicy_clean last;
+    bool refused, copying;
+    bool running; /* a request, or a cancel request for one */
+    bool in_transaction;
+    bool session; /* it may have what a rollback does not undo */
+};
+
+enum poolpolicy_clean poolpolicy_clean_next(const struct poolpolicy_dirt *d);
+
 #endif

@@ -7,6 +7,7 @@
 
 #include "../../replication/base/list.h"
 #include "../core/pipeline.h"
+#include "../core/poolpolicy.h"
 #include "../core/signature.h"
 #include "../net/inbuf.h"
 #include "prepared.h"
@@ -48,9 +49,6 @@ enum server_rest {
 };
 
 enum { KNEW_ALL = UINT16_MAX };
-
-/* The last step of cleaning that was begun. */
-enum server_clean { CLEAN_ENDS = 0, CLEAN_ROLLBACK, CLEAN_DISCARD, CLEAN_CHECK };
 
 struct server {
     struct list_node node; /* in one of the pool's lists */
@@ -106,9 +104,9 @@ struct server {
     enum server_rest rest;  /* they */
     struct look_seen *look; /* what it answered so far about its session */
     uint16_t names_checked;
-    enum server_clean clean;
-    bool discard;     /* DISCARD ALL is one of its steps */
-    usec_t cancel_at; /* and what it still does is cancelled then; 0: never, or done */
+    enum poolpolicy_clean clean; /* the last step that was begun */
+    bool discard;                /* DISCARD ALL is one of its steps */
+    usec_t cancel_at;            /* and what it still does is cancelled then; 0: never, or done */
     usec_t connected_at, last_used, deadline;
     usec_t ready_at;            /* the login was over */
     uint32_t jitter;            /* its share of server_lifetime's spread */

@@ -38,32 +38,46 @@ static void discard(struct server *s)
     ask(s, "DISCARD ALL");
 }
 
+static void release(struct server *s)
+{
+    if (s->clean == CLEAN_CHECK)
+        server_check_end(s);
+    else if (server_check_begin(s))
+        return;
+    s->state = SERVER_CANCELING;
+    s->deadline = 0;
+    s->unnamed = s->unnamed_done = 0; /* nobody knows what became of it */
+    s->last_used = worker_now();
+    pool_release(s->pool, s);
+}
+
 void server_clean_step(struct server *s)
 {
+    const struct poolpolicy_dirt dirt = {.last = s->clean,
+                                         .refused = s->refused.code != 0,
+                                         .copying = s->copy != COPY_NOT,
+                                         .running = !pipeline_empty(&s->pl) || s->cancels > 0,
+                                         .in_transaction = s->tx != 'I',
+                                         .session = s->discard};
     BUG_ON(s->state != SERVER_CLEANING || s->lease);
-    if (s->refused.code || s->copy != COPY_NOT) {
-        server_close(s, "could not be cleaned");
-        return;
-    }
-    if (!pipeline_empty(&s->pl) || s->cancels > 0)
+    if (!dirt.running)
+        s->cancel_at = 0;
+    switch (poolpolicy_clean_next(&dirt)) {
+    case CLEAN_ENDS:
         return; /* the answer, or the end of the cancel request, comes here again */
-    s->cancel_at = 0;
-    const bool checked = s->clean == CLEAN_CHECK;
-    if (checked)
-        server_check_end(s);
-    if (s->tx != 'I' && s->clean == CLEAN_ROLLBACK) {
-        server_close(s, "could not be rolled back");
-    } else if (s->tx != 'I') {
+    case CLEAN_ROLLBACK:
         s->clean = CLEAN_ROLLBACK;
         ask(s, "ROLLBACK");
-    } else if (s->discard) {
+        return;
+    case CLEAN_DISCARD:
         discard(s);
-    } else if (checked || !server_check_begin(s)) {
-        s->state = SERVER_CANCELING;
-        s->deadline = 0;
-        s->unnamed = s->unnamed_done = 0; /* nobody knows what became of it */
-        s->last_used = worker_now();
-        pool_release(s->pool, s);
+        return;
+    case CLEAN_CHECK:
+        release(s);
+        return;
+    case CLEAN_FAILED:
+        server_close(s, "could not be cleaned");
+        return;
     }
 }
 

@@ -11,12 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/batch.h"
 #include "../core/sqllex.h"
 #include "../pool/catalogs.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
 #include "../wire/decode.h"
-#include "batch.h"
 #include "session.h"
 
 static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../core/batch.h"
 #include "../core/sqllex.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
@@ -10,7 +11,6 @@
 #include "../wire/frame.h"
 #include "../wire/msgtype.h"
 #include "../worker.h"
-#include "batch.h"
 #include "expect.h"
 #include "listen.h"
 #include "session_private.h"

@@ -262,13 +262,32 @@ static void test_client_over(void **state)
     }
 }
 
+static void test_clean(void **state)
+{
+    static const struct {
+        struct poolpolicy_dirt dirt;
+        enum poolpolicy_clean next;
+    } rows[] = {
+        {{.running = true, .in_transaction = true, .session = true}, CLEAN_ENDS},
+        {{.in_transaction = true, .session = true}, CLEAN_ROLLBACK},
+        {{.last = CLEAN_ROLLBACK, .session = true}, CLEAN_DISCARD},
+        {{.last = CLEAN_DISCARD}, CLEAN_CHECK},
+        {{.last = CLEAN_ROLLBACK, .in_transaction = true}, CLEAN_FAILED},
+        {{.last = CLEAN_DISCARD, .refused = true}, CLEAN_FAILED},
+        {{.running = true, .copying = true}, CLEAN_FAILED},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        assert_int_equal(poolpolicy_clean_next(&rows[i].dirt), rows[i].next);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_capacity),    cmocka_unit_test(test_node_budget),
         cmocka_unit_test(test_lifetime),    cmocka_unit_test(test_server),
         cmocka_unit_test(test_yields),      cmocka_unit_test(test_yields_settle),
-        cmocka_unit_test(test_client_over),
+        cmocka_unit_test(test_client_over), cmocka_unit_test(test_clean),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* A batch: what a session asks at once, a Query or extended messages up to Sync, as it was seen so far. Its client keeps the account; its
- * server is made to match it. Worker's thread. */
-#ifndef TANIST_SESSION_BATCH_H
-#define TANIST_SESSION_BATCH_H
+ * server is made to match it. Pure. */
+#ifndef TANIST_CORE_BATCH_H
+#define TANIST_CORE_BATCH_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "../../replication/base/bug.h"
 #include "../../replication/base/clock.h"
-#include "../core/classify.h"
+#include "classify.h"
 
 struct named;
 struct pstmt;
@@ -136,6 +136,11 @@ static inline void batch_move(struct batch *b, enum batch_phase to)
 static inline bool batch_opened(const struct batch *b)
 {
     return b->phase >= BATCH_OPEN;
+}
+/* Outside of a transaction, the id of its commit was asked for in front of that. */
+static inline bool batch_xid_asked(const struct batch *b, uint8_t tx)
+{
+    return b->learned > 0 && tx == 'I';
 }
 static inline void batch_failed(struct batch *b)
 {

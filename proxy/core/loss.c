@@ -1,0 +1,47 @@
+#include "loss.h"
+
+#include "batch.h"
+
+static bool only(const struct batch *b, unsigned bits)
+{
+    return (b->bits & ~bits) == 0;
+}
+
+bool loss_batch_done(const struct batch *b, uint8_t tx)
+{
+    if (!batch_opened(b) || b->error != BATCH_FINE || (b->facts & (BATCH_CHAINS | BATCH_PARTIAL)) ||
+        b->completed == 0 || b->completed != b->asked || batch_xid_asked(b, tx) ||
+        b->commit == BATCH_UNSYNCED)
+        return false;
+    if (b->bits == CLASS_TX_COMMIT && b->asked == 1)
+        return true;
+    if (tx != 'I')
+        return false;
+    return b->bits == CLASS_READ ||
+           (b->form != BATCH_EXTENDED && only(b, CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
+}
+
+enum loss_verdict loss_judge(const struct loss *l)
+{
+    const struct batch *b = l->batch;
+    const bool in_tx = l->tx != 'I', commits = b->facts & BATCH_COMMITS;
+    const bool unseen = l->retained && !b->delivered, patient = l->runs < LOSS_RUNS_MAX;
+
+    if (batch_opened(b) && l->answered)
+        return LOSS_DONE;
+    if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
+        return LOSS_IN_DOUBT;
+    if (!batch_opened(b))
+        return in_tx && !l->deferred ? LOSS_TRANSACTION : LOSS_NOTHING;
+    if (l->deferred && unseen && (!commits || l->on_replica))
+        return patient ? LOSS_AGAIN : LOSS_TRANSACTION;
+    if (loss_batch_done(b, l->tx))
+        return LOSS_DONE;
+    if ((in_tx || (b->bits & CLASS_TX_BEGIN)) && !commits)
+        return LOSS_TRANSACTION;
+
+    const bool reads = only(b, CLASS_READ), undone = l->aborted && !(b->facts & BATCH_PARTIAL);
+    if (!in_tx && unseen && patient && (reads || (undone && only(b, CLASS_READ | CLASS_WRITE))))
+        return LOSS_AGAIN;
+    return reads || undone || l->on_replica ? LOSS_ABORTED : LOSS_IN_DOUBT;
+}

@@ -1,0 +1,39 @@
+/* What it means for a client that its server is gone. Pure. doc/failover.md has the cases for users. */
+#ifndef TANIST_CORE_LOSS_H
+#define TANIST_CORE_LOSS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct batch;
+
+/* A batch that was lost so often in a row may be what ends its servers. */
+enum { LOSS_RUNS_MAX = 3 };
+
+struct loss {
+    const struct batch *batch;
+    uint8_t tx;    /* what the client was told last: I, T or E */
+    uint8_t runs;  /* so often the batch has run again */
+    bool deferred; /* the transaction can begin again on another server */
+    bool retained; /* the batch's bytes are still there */
+    bool on_replica;
+    bool answered; /* the server had answered everything; only notifications were awaited */
+    bool aborted;  /* the server said FATAL before it completed anything */
+};
+
+enum loss_verdict {
+    LOSS_NOTHING = 1, /* the client need not know */
+    LOSS_DONE,        /* only ReadyForQuery is missing */
+    LOSS_AGAIN,       /* the batch runs again, unseen */
+    LOSS_ABORTED,     /* certainly not committed; the client is in no transaction now */
+    LOSS_TRANSACTION, /* the same, but it stays in a failed one */
+    LOSS_IN_DOUBT     /* it may be committed (doubt.h) */
+};
+
+enum loss_verdict loss_judge(const struct loss *l);
+
+/* Is the batch answered and over as a transaction, but for ReadyForQuery? CommandComplete proves that of a Query and of
+ * COMMIT. Other extended requests commit later, at Sync. */
+bool loss_batch_done(const struct batch *b, uint8_t tx);
+
+#endif

@@ -1,0 +1,127 @@
+/* What a client hears when its server is gone. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include "../../proxy/core/batch.h"
+#include "../../proxy/core/loss.h"
+
+/* How a case differs from a Query that was sent to the primary, is kept, and has no answer yet. */
+enum {
+    IN_TX = 1 << 0,
+    DEFERRED = 1 << 1,
+    UNSENT = 1 << 2,
+    TOO_LONG = 1 << 3,
+    ROWS_TOLD = 1 << 4,
+    COMPLETE = 1 << 5,
+    EXTENDED = 1 << 6,
+    FATAL = 1 << 7,
+    REPLICA = 1 << 8,
+    PARTIAL = 1 << 9,
+    UNSYNCED = 1 << 10,
+    XID_ASKED = 1 << 11,
+    OFTEN = 1 << 12,
+    ANSWERED = 1 << 13,
+    CASES = 1 << 14
+};
+
+enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
+
+static enum loss_verdict judge(unsigned bits, unsigned how)
+{
+    const struct batch b = {
+        .bits = bits,
+        .facts = (bits & COMMIT ? BATCH_COMMITS : 0U) | (how & PARTIAL ? BATCH_PARTIAL : 0U),
+        .phase = how & UNSENT ? BATCH_RESTS : BATCH_WHOLE,
+        .form = how & EXTENDED ? BATCH_EXTENDED : BATCH_SIMPLE,
+        .asked = 1,
+        .completed = (how & COMPLETE) != 0,
+        .delivered = how & ROWS_TOLD,
+        .commit = how & UNSYNCED ? BATCH_UNSYNCED : BATCH_UNCERTAIN,
+        .learned = (how & XID_ASKED) != 0,
+    };
+    return loss_judge(&(struct loss){
+        .batch = &b,
+        .tx = how & (IN_TX | DEFERRED) ? 'T' : 'I',
+        .runs = how & OFTEN ? LOSS_RUNS_MAX : 0,
+        .deferred = how & DEFERRED,
+        .retained = !(how & TOO_LONG),
+        .on_replica = how & REPLICA,
+        .answered = how & ANSWERED,
+        .aborted = how & FATAL,
+    });
+}
+
+static void test_cases(void **state)
+{
+    static const struct {
+        unsigned bits, how;
+        enum loss_verdict verdict;
+    } rows[] = {
+        {0, UNSENT, LOSS_NOTHING},
+        {0, UNSENT | DEFERRED, LOSS_NOTHING},
+        {0, UNSENT | IN_TX, LOSS_TRANSACTION},
+
+        {READ, 0, LOSS_AGAIN},
+        {READ, ROWS_TOLD, LOSS_ABORTED},
+        {READ, TOO_LONG, LOSS_ABORTED},
+        {READ, OFTEN, LOSS_ABORTED},
+        {READ, COMPLETE | EXTENDED, LOSS_DONE},
+
+        {WRITE, 0, LOSS_IN_DOUBT},
+        {WRITE, FATAL, LOSS_AGAIN},
+        {WRITE, COMPLETE, LOSS_DONE},
+        {WRITE, COMPLETE | EXTENDED, LOSS_IN_DOUBT},
+        {WRITE, COMPLETE | EXTENDED | ANSWERED, LOSS_DONE},
+        {WRITE, COMPLETE | XID_ASKED, LOSS_IN_DOUBT},
+        {CLASS_UNKNOWN, FATAL, LOSS_ABORTED},
+        {CLASS_UNKNOWN, FATAL | PARTIAL, LOSS_IN_DOUBT},
+        {CLASS_UNKNOWN, REPLICA, LOSS_ABORTED},
+
+        {BEGIN | WRITE, 0, LOSS_TRANSACTION},
+        {WRITE, DEFERRED, LOSS_AGAIN},
+        {WRITE, DEFERRED | OFTEN, LOSS_TRANSACTION},
+        {WRITE, IN_TX | COMPLETE, LOSS_TRANSACTION},
+        {WRITE | COMMIT, DEFERRED, LOSS_IN_DOUBT},
+        {COMMIT, IN_TX, LOSS_IN_DOUBT},
+        {COMMIT, IN_TX | FATAL, LOSS_ABORTED},
+        {COMMIT, IN_TX | COMPLETE, LOSS_DONE},
+        {COMMIT, IN_TX | COMPLETE | UNSYNCED, LOSS_IN_DOUBT},
+        {COMMIT, DEFERRED | REPLICA, LOSS_AGAIN},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const enum loss_verdict got = judge(rows[i].bits, rows[i].how);
+        if (got != rows[i].verdict)
+            fail_msg("row %zu: %d", i, got);
+    }
+}
+
+/* What the primary may have committed is neither run twice nor called lost; no answer is told twice. */
+static void test_promises(void **state)
+{
+    static const unsigned kinds[] = {READ, WRITE, CLASS_UNKNOWN, COMMIT, BEGIN | WRITE | COMMIT};
+    (void)state;
+    for (unsigned how = 0; how < CASES; how++) {
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+            const enum loss_verdict v = judge(kinds[i], how);
+            const bool commits =
+                (kinds[i] & COMMIT) || (kinds[i] != READ && !(how & (IN_TX | DEFERRED)));
+            if (commits && !(how & (UNSENT | REPLICA | FATAL)))
+                assert_true(v == LOSS_DONE || v == LOSS_IN_DOUBT);
+            if (v == LOSS_AGAIN)
+                assert_false(how & (ROWS_TOLD | TOO_LONG | OFTEN | UNSYNCED));
+            if (v == LOSS_DONE)
+                assert_true(how & (COMPLETE | ANSWERED));
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases),
+                                       cmocka_unit_test(test_promises)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
