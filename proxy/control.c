@@ -7,6 +7,7 @@
 #include "../replication/base/log.h"
 #include "../replication/base/str.h"
 #include "../replication/manager.h"
+#include "client/own_answers.h"
 #include "pool/cancel.h"
 #include "client/client.h"
 #include "pool/limits.h"

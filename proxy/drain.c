@@ -113,7 +113,7 @@ static void release_held(struct worker *w, int cluster)
     for (size_t n = l->count; n > 0 && !list_empty(l); n--) {
         struct client *c = LIST_ENTRY(list_first(l), struct client, session.lease.node);
         const usec_t since = c->session.lease.since, waited = c->session.lease.asked_at;
-        const bool notified = c->wait_notified;
+        const bool notified = c->wait.notified;
         client_wait_end(c);
         c->session.lease.asked_at = 0; /* query_wait_timeout begins with the queue of a pool */
         client_process(c);
@@ -121,7 +121,7 @@ static void release_held(struct worker *w, int cluster)
             continue;
         c->session.lease.since = since; /* it has been waiting all along */
         c->session.lease.asked_at = waited;
-        c->wait_notified = notified;
+        c->wait.notified = notified;
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "../replication/base/attrs.h"
 #include "client/client.h"
+#include "client/phase.h"
 #include "client/server_lease.h"
 #include "pool/pool.h"
 #include "pool/server.h"
@@ -36,7 +37,7 @@ COLS(statements, "database", "user", "statement", "calls", "errors", "rows", "ti
     "type", "user", "database", "replication", "state", "addr", "port", "local_addr",           \
         "local_port", "connect_time", "request_time", "wait", "wait_us", "close_needed", "ptr", \
         "link", "remote_pid", "tls", "application_name", "prepared_statements", "id"
-COLS(clients, CONNECTION, "pin", "node", "waits_for");
+COLS(clients, CONNECTION, "pin", "node", "waits_for", "phase");
 COLS(servers, CONNECTION, "node");
 COLS(sockets, CONNECTION, "recv_pos", "pkt_pos", "pkt_remain", "send_pos", "send_remain",
      "pkt_avail", "send_avail");
@@ -281,8 +282,9 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     else if (permit_waits(c))
         table_cell(t, route_reason_token(RR_NO_PERMIT));
     else
-        table_cell(t, c->session.lease.in ? route_reason_token((enum route_reason)c->wait_reason)
+        table_cell(t, c->session.lease.in ? route_reason_token((enum route_reason)c->wait.reason)
                                           : "");
+    table_cell(t, client_phase_name(c));
 }
 
 void stats_rows_clients(struct worker *w, struct table *t)

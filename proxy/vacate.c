@@ -6,6 +6,7 @@
 #include "../replication/base/bug.h"
 #include "../replication/base/log.h"
 #include "../replication/manager.h"
+#include "client/own_answers.h"
 #include "pool/catalogs.h"
 #include "client/client.h"
 #include "core/dbcommand.h"

@@ -6,6 +6,8 @@
 
 #include "../replication/base/bug.h"
 #include "../replication/base/log.h"
+#include "client/kept_request.h"
+#include "client/own_answers.h"
 #include "pool/cancel.h"
 #include "auth.h"
 #include "client/client.h"
@@ -261,6 +263,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     config_ref(w->conf);
     prng_init(&w->prng, seed);
     list_init(&w->clients);
+    list_init(&w->homeless);
     list_init(&w->pools);
     list_init(&w->vacates);
     list_init(&w->cancels);
@@ -273,7 +276,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     spread_init(w);
     slab_init(&w->client_slab, "clients", sizeof(struct client),
               (size_t)p->conf->tanist.max_client_conn + PROXY_CROWD_MAX);
-    slab_init(&w->batch_slab, "requests", sizeof(struct batch), w->client_slab.max);
+    slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
     slab_init(&w->begin_slab, "transactions", sizeof(struct begin_text), w->client_slab.max);
     pstmt_cache_init(&w->pstmts);
     loop_on_mail(&w->loop, on_mail);

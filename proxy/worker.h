@@ -74,6 +74,7 @@ struct worker {
     usec_t fresh_due;
     struct prng prng;
     struct list clients;
+    struct list homeless;  /* those whose home was ended, until it is known why (home_server.h) */
     struct list cancels;   /* cancel requests under way to nodes (cancel.c) */
     struct client **slots; /* by cancel-key slot */
     uint32_t n_slots, next_slot;

@@ -13,6 +13,7 @@
 #include "../worker.h"
 #include "client.h"
 #include "login.h"
+#include "own_answers.h"
 
 static void refuse(struct client *c)
 {

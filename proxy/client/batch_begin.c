@@ -11,6 +11,8 @@
 #include "client.h"
 #include "deferred_begin.h"
 #include "inspect.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "server_lease.h"
 #include "weak_commits.h"
 
@@ -41,7 +43,7 @@ bool client_batch_reads(const struct client *c)
 
 static void hold(struct client *c, const struct route_out *r)
 {
-    c->wait_reason = (uint8_t)r->reason;
+    c->wait.reason = (uint8_t)r->reason;
     c->group->stats.held++;
     client_wait_in(c, &c->w->held[c->group->cluster]);
 }
@@ -155,7 +157,7 @@ bool client_batch_begin(struct client *c, size_t *answered)
         return false;
     }
     if (r.kind == ROUTE_QUEUE || !spread_take(c->w, c->group->cluster, r.node, &c->session.lease)) {
-        c->wait_reason = RR_FULL;
+        c->wait.reason = RR_FULL;
         spread_wait(c->w, c->group->cluster, &c->session.lease,
                     r.kind == ROUTE_QUEUE ? r.wanted : UINT64_MAX);
         return false;
@@ -165,7 +167,7 @@ bool client_batch_begin(struct client *c, size_t *answered)
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
         return false;
     }
-    c->wait_reason = (uint8_t)r.reason;
+    c->wait.reason = (uint8_t)r.reason;
     if (!pool_checkout(p, &c->session.lease))
         return false;
     return link_ready(c, end, flush);

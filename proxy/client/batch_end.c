@@ -10,8 +10,10 @@
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
+#include "kept_request.h"
 #include "moves_on.h"
 #include "notifications.h"
+#include "own_answers.h"
 #include "role_changed.h"
 #include "server_lease.h"
 #include "statement_costs.h"
@@ -46,7 +48,7 @@ static void settle_batch(struct client *c, uint8_t status)
     struct worker *w = c->w;
     struct server *s = c->session.server;
     const usec_t now = worker_now();
-    if (c->wait_reason == RR_GOES_ON)
+    if (c->wait.reason == RR_GOES_ON)
         client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
                                                  .reason = RR_GOES_ON,
                                                  .node = s->pool->node});

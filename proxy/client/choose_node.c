@@ -12,6 +12,7 @@
 #include "../worker.h"
 #include "client.h"
 #include "commit_in_doubt.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 /* A session that reads without a pause stays on its replica. When others are behind in their shares it waits for a sample, to choose
@@ -66,8 +67,8 @@ void client_route_close(struct client *c)
 
 static bool can_wait(const struct client *c, usec_t now)
 {
-    if (c->fresh_until)
-        return now < c->fresh_until && c->awaits != AWAITS_SHOWN;
+    if (c->wait.until)
+        return now < c->wait.until && c->wait.kind != AWAITS_SHOWN;
     return c->group->rules.freshness_wait > 0 &&
            c->w->fresh[c->group->cluster].count < CLIENT_FRESH_WAITERS_MAX;
 }
@@ -75,9 +76,9 @@ static bool can_wait(const struct client *c, usec_t now)
 /* For the primary, when no replica will do. */
 static bool can_wait_shown(const struct client *c, usec_t now)
 {
-    if (c->awaits == AWAITS_SHOWN)
-        return now < c->fresh_until;
-    return now < c->began + c->w->conf->routing.monotonic_wait &&
+    if (c->wait.kind == AWAITS_SHOWN)
+        return now < c->wait.until;
+    return now < c->reads.began + c->w->conf->routing.monotonic_wait &&
            c->w->fresh[c->group->cluster].count < CLIENT_FRESH_WAITERS_MAX;
 }
 
@@ -98,28 +99,28 @@ static bool wants_writer(const struct client *c, const struct topology *t)
 /* The node that the session's reads stay on; 0: none. */
 static int home_of(const struct client *c)
 {
-    return c->read_generation == c->w->spread[c->group->cluster].generation ? c->read_home : 0;
+    return c->reads.generation == c->w->spread[c->group->cluster].generation ? c->reads.home : 0;
 }
 
 static void stay(struct client *c, const struct route_out *out)
 {
     if (out->kind != ROUTE_TO_NODE || (out->reason != RR_READ && out->reason != RR_SHARE))
         return;
-    c->read_home = (int16_t)(out->node + 1);
-    c->read_generation = c->w->spread[c->group->cluster].generation;
+    c->reads.home = (int16_t)(out->node + 1);
+    c->reads.generation = c->w->spread[c->group->cluster].generation;
 }
 
 static void turned(struct client *c, const struct route_in *in, const struct route_out *out)
 {
-    const bool turning = c->awaits == AWAITS_TURN;
+    const bool turning = c->wait.kind == AWAITS_TURN;
     if (out->turns && !turning)
         turns_take(&c->w->spread[c->group->cluster].turns, in->now);
     if ((out->chose || turning || in->turn) && !out->turns) {
-        c->turned_at = in->now;
-        c->kept_reads = 0;
+        c->reads.turned_at = in->now;
+        c->reads.kept = 0;
     }
     if (out->turns != turning)
-        c->awaits = out->turns ? AWAITS_TURN : AWAITS_FRESH;
+        c->wait.kind = out->turns ? AWAITS_TURN : AWAITS_FRESH;
 }
 
 /* The next reads may go there without a look at all nodes, as long as nothing new comes (stays). */
@@ -131,8 +132,8 @@ static void keep(struct client *c, const struct route_in *in, const struct route
                        !in->primary_weight && !s->limited &&
                        in->topo->nodes[out->node].weight > 0 &&
                        c->w->conf->routing.balance_by != BALANCE_BY_SESSION;
-    c->kept_news = plain ? s->news : 0;
-    c->kept_node = (int16_t)out->node;
+    c->reads.kept_news = plain ? s->news : 0;
+    c->reads.kept_node = (int16_t)out->node;
 }
 
 /* A read that follows another one: no snapshot has come since that could free the session from its replica, nor is it its turn to
@@ -141,20 +142,20 @@ static bool stays(const struct client *c, usec_t now)
 {
     const struct spread *s = &c->w->spread[c->group->cluster];
     const struct batch *b = c->batch;
-    return c->kept_news == s->news && b->read && !(b->facts & BATCH_PRIMARY) && !b->retry &&
-           !b->to_node && !b->max_lag && !c->fresh_until &&
-           freshness_binds(&c->session.floor, c->kept_node) &&
-           !turns_may(&s->turns, c->turned_at, now) &&
+    return c->reads.kept_news == s->news && b->read && !(b->facts & BATCH_PRIMARY) && !b->retry &&
+           !b->to_node && !b->max_lag && !c->wait.until &&
+           freshness_binds(&c->session.floor, c->reads.kept_node) &&
+           !turns_may(&s->turns, c->reads.turned_at, now) &&
            client_route_level(c) == CONSISTENCY_SESSION && !c->own.has_max_lag &&
            client_route_mode(c) != ROUTE_PRIMARY && !c->group->avoid;
 }
 
 static struct route_out stay_there(struct client *c, const struct topology *t, usec_t now)
 {
-    const int node = c->kept_node;
+    const int node = c->reads.kept_node;
     const struct topo_node *n = &t->nodes[node];
-    c->began = now;
-    c->kept_reads++;
+    c->reads.began = now;
+    c->reads.kept++;
     balance_charge(&c->w->balance[c->group->cluster], node,
                    n->weight * topo_share(n, c->w->conf->repl.lag.slow_start, now));
     return (struct route_out){.kind = ROUTE_TO_NODE, .reason = RR_READ, .node = node};
@@ -190,16 +191,16 @@ static struct route_in input(struct client *c, usec_t now)
         .split = r->read_write_split,
         .level = level,
         .now = now,
-        .began = c->began,
+        .began = c->reads.began,
         .max_lag = lag_limit(c),
         .only = c->batch->to_node ? UINT64_C(1) << (c->batch->to_node - 1) : 0,
         .may_wait = can_wait(c, now),
         .may_wait_shown = !freshness_shown(&c->session.floor) && can_wait_shown(c, now),
         .given_up = atomic_load_explicit(&w->proxy->given_up[cluster], memory_order_relaxed),
         .wait = c->group->rules.freshness_wait,
-        .turn = turns_may(&w->spread[cluster].turns, c->turned_at, now),
-        .turning = c->awaits == AWAITS_TURN,
-        .reads = c->kept_reads,
+        .turn = turns_may(&w->spread[cluster].turns, c->reads.turned_at, now),
+        .turning = c->wait.kind == AWAITS_TURN,
+        .reads = c->reads.kept,
         .forbidden = c->group->forbidden,
         .full = UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
         .home = home_of(c),
@@ -260,8 +261,8 @@ struct route_out client_route(struct client *c)
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     if (t && stays(c, now))
         return stay_there(c, t, now);
-    if (!c->fresh_until) { /* else it waits since, for the same thing */
-        c->began = now;
+    if (!c->wait.until) { /* else it waits since, for the same thing */
+        c->reads.began = now;
         if (c->batch->read && client_route_level(c) == CONSISTENCY_GLOBAL)
             freshness_primary(&c->session.floor, async_anywhere(c), now);
     }
@@ -286,10 +287,10 @@ struct route_out client_route(struct client *c)
     if (UNLIKELY(c->w->conf->routing.balance_by == BALANCE_BY_SESSION))
         stay(c, &out);
     else
-        c->read_home = 0;
+        c->reads.home = 0;
     if (out.kind != ROUTE_WAIT) {
-        c->fresh_until = 0;
-        c->awaits = AWAITS_FRESH;
+        c->wait.until = 0;
+        c->wait.kind = AWAITS_FRESH;
     }
     return out;
 }
@@ -331,32 +332,32 @@ static void arm(struct worker *w, usec_t at)
 void client_route_wait(struct client *c, enum route_reason why)
 {
     usec_t wait = c->group->rules.freshness_wait;
-    if (c->awaits == AWAITS_TURN && wait > TURN_WAIT)
+    if (c->wait.kind == AWAITS_TURN && wait > TURN_WAIT)
         wait = TURN_WAIT;
-    if (why == RR_SHOWN && c->awaits != AWAITS_SHOWN) {
-        c->awaits = AWAITS_SHOWN;
-        c->fresh_until = 0;
+    if (why == RR_SHOWN && c->wait.kind != AWAITS_SHOWN) {
+        c->wait.kind = AWAITS_SHOWN;
+        c->wait.until = 0;
         wait = c->w->conf->routing.monotonic_wait;
     }
-    const usec_t until = c->fresh_until ? c->fresh_until : c->began + wait;
-    c->wait_reason = (uint8_t)why;
+    const usec_t until = c->wait.until ? c->wait.until : c->reads.began + wait;
+    c->wait.reason = (uint8_t)why;
     client_wait_in(c, &c->w->fresh[c->group->cluster]);
-    c->fresh_until = until;
+    c->wait.until = until;
     arm(c->w, until);
 }
 
 void client_route_settling(struct client *c, usec_t until)
 {
-    c->wait_reason = RR_DIRTY;
+    c->wait.reason = RR_DIRTY;
     client_route_pause(c, until);
-    c->awaits = AWAITS_FLOOR;
+    c->wait.kind = AWAITS_FLOOR;
 }
 
 void client_route_pause(struct client *c, usec_t until)
 {
     manager_want_sample(c->w->proxy->manager, c->group->cluster);
     client_wait_in(c, &c->w->fresh[c->group->cluster]);
-    c->fresh_until = until;
+    c->wait.until = until;
     arm(c->w, until);
 }
 
@@ -365,7 +366,7 @@ static bool still_waits(struct client *c, usec_t now)
     if (UNLIKELY(c->doubt != NULL))
         return !client_doubt_ready(c);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (c->awaits == AWAITS_FLOOR) {
+    if (c->wait.kind == AWAITS_FLOOR) {
         if (t)
             freshness_update(&c->session.floor, t, now);
         return !freshness_settled(&c->session.floor);
@@ -386,10 +387,10 @@ static void look_again(struct worker *w, int cluster)
     for (struct list_node *n = list_first(l), *after; n; n = after) {
         struct client *c = LIST_ENTRY(n, struct client, session.lease.node);
         after = list_next(l, n);
-        if (now < c->fresh_until && still_waits(c, now)) {
-            next = next && next < c->fresh_until ? next : c->fresh_until;
-            behind |= c->awaits == AWAITS_SHOWN;
-            turning &= c->awaits == AWAITS_TURN;
+        if (now < c->wait.until && still_waits(c, now)) {
+            next = next && next < c->wait.until ? next : c->wait.until;
+            behind |= c->wait.kind == AWAITS_SHOWN;
+            turning &= c->wait.kind == AWAITS_TURN;
             continue;
         }
         list_remove(l, n);
@@ -406,11 +407,11 @@ static void look_again(struct worker *w, int cluster)
         arm(w, next);
     while (!list_empty(&ready)) {
         struct client *c = LIST_ENTRY(list_first(&ready), struct client, session.lease.node);
-        const usec_t until = c->fresh_until;
-        const enum client_awaits awaited = c->awaits;
+        const usec_t until = c->wait.until;
+        const enum client_awaits awaited = c->wait.kind;
         client_wait_end(c);
-        c->fresh_until = c->doubt ? 0 : until; /* that pause is no wait of its next read */
-        c->awaits = awaited == AWAITS_SHOWN ? awaited : AWAITS_FRESH;
+        c->wait.until = c->doubt ? 0 : until; /* that pause is no wait of its next read */
+        c->wait.kind = awaited == AWAITS_SHOWN ? awaited : AWAITS_FRESH;
         client_process(c);
     }
 }
@@ -449,35 +450,35 @@ bool client_route_linked(struct client *c)
     const int node = s->pool->node;
     c->on_replica =
         t && node < t->n_nodes && node != t->writer && t->nodes[node].role == ROLE_REPLICA;
-    c->read_incarnation = 0;
+    c->reads.incarnation = 0;
     if (!c->on_replica) {
-        c->fresh_until = 0;
+        c->wait.until = 0;
         return true;
     }
     const bool known = freshness_knows(&t->nodes[node], s->ready_at);
     if (known)
-        c->read_incarnation = t->nodes[node].incarnation;
+        c->reads.incarnation = t->nodes[node].incarnation;
     const bool asks = client_route_level(c) >= CONSISTENCY_BOUNDED ||
                       (client_route_level(c) == CONSISTENCY_SESSION &&
                        (c->session.floor.lsn || c->session.floor.open));
     if (known || !asks) {
-        c->fresh_until = 0;
+        c->wait.until = 0;
         return true;
     }
     const usec_t now = worker_now();
     const usec_t wait = c->group->rules.freshness_wait;
-    const usec_t until = c->fresh_until ? c->fresh_until : now + wait;
+    const usec_t until = c->wait.until ? c->wait.until : now + wait;
     manager_want_sample(c->w->proxy->manager, c->group->cluster);
     client_let_go(c);
     if (c->state == CLIENT_CLOSED)
         return false;
     if (now < until && wait > 0) {
-        c->fresh_until = until;
+        c->wait.until = until;
         client_route_wait(c, RR_NEW);
         return false;
     }
     c->batch->retry = true;
-    c->fresh_until = 0;
+    c->wait.until = 0;
     c->run = RUNS_AGAIN; /* it chooses again, the primary now */
     return false;
 }
@@ -500,7 +501,7 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     const int node = s->pool->node; /* behind the last node if a reload took it away meanwhile */
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
     if (same && c->on_replica && node != t->writer)
-        freshness_replica(&c->session.floor, node, c->read_incarnation, now);
+        freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
     else /* VACUUM and its like may change pg_class without a transaction id: their end waits for no flush */
         freshness_primary(&c->session.floor,
                           async_anywhere(c) || (c->session.defines & DEFINES_NUMBERS), now);

@@ -22,7 +22,9 @@
 #include "choose_node.h"
 #include "commit_in_doubt.h"
 #include "home_server.h"
+#include "kept_request.h"
 #include "moves_on.h"
+#include "own_answers.h"
 #include "replication_relay.h"
 #include "server_lease.h"
 #include "transaction_replay.h"
@@ -112,38 +114,6 @@ static bool slot_take(struct worker *w, struct client *c)
     return true;
 }
 
-static const struct batch no_batch;
-
-static void set_batch(struct client *c, const struct batch *b)
-{
-    c->batch = (struct batch *)(uintptr_t)b;
-    c->session.batch = b;
-}
-
-static bool has_batch(const struct client *c)
-{
-    return c->batch != &no_batch;
-}
-
-bool client_batch_take(struct client *c)
-{
-    if (has_batch(c))
-        return true;
-    struct batch *b = slab_get(&c->w->batch_slab);
-    if (b)
-        set_batch(c, b);
-    return b != NULL;
-}
-
-static void give_batch(struct client *c)
-{
-    if (!has_batch(c))
-        return;
-    client_batch_reset(c, false);
-    slab_put(&c->w->batch_slab, c->batch);
-    set_batch(c, &no_batch);
-}
-
 bool client_set_names(struct client *c, const char *user, const char *database,
                       const char *application_name)
 {
@@ -173,7 +143,7 @@ static void unmake(struct client *c)
     struct worker *w = c->w;
     if (w->slots && w->slots[c->slot] == c)
         w->slots[c->slot] = NULL;
-    give_batch(c);
+    client_request_end(c);
     free(c->names);
     slab_put(&w->client_slab, c);
 }
@@ -203,8 +173,8 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
                       : 0;
     stream_name(fd, false, peer, sizeof(peer));
     c->peer = peer;
-    set_batch(c, &no_batch);
-    if (!client_set_names(c, "", "", "") || !client_batch_take(c) || !slot_take(w, c) ||
+    client_request_init(c);
+    if (!client_set_names(c, "", "", "") || !client_request_take(c) || !slot_take(w, c) ||
         crypto_random(c->key, sizeof(c->key)) < 0) {
         close(fd);
         unmake(c);
@@ -261,7 +231,7 @@ void client_close(struct client *c, const char *why)
     stream_close(&c->st);
     tls_ctx_unref(c->tls_ctx);
     client_login_free(c);
-    give_batch(c);
+    client_request_end(c);
     inbuf_free(&c->notes);
     session_free(&c->session);
     inbuf_free(&c->in);
@@ -281,57 +251,6 @@ void client_close(struct client *c, const char *why)
     proxy_count_client(w->proxy, c->crowded, -1);
     c->grave.free = bury;
     loop_defer_free(&w->loop, &c->grave);
-}
-
-void client_batch_rest(struct client *c)
-{
-    if (c->state == CLIENT_READY && !c->session.server && !c->session.lease.in && !c->doubt &&
-        !c->replay && c->in.n == 0 && c->forward_left == 0 && !batch_opened(c->batch))
-        give_batch(c);
-}
-
-bool client_retain(struct client *c, size_t n)
-{
-    struct worker *w = c->w;
-    if (n > CLIENT_RETAIN_MAX)
-        return false;
-    if (!c->retain.p && w->n_spare > 0)
-        c->retain = w->spare[--w->n_spare];
-    return inbuf_keep(&c->retain, c->view, n);
-}
-
-void client_retain_end(struct client *c)
-{
-    struct worker *w = c->w;
-    if (c->retain.cap > 0 && c->retain.cap <= WORKER_SPARE_SIZE && w->n_spare < WORKER_SPARES) {
-        c->retain.n = 0;
-        w->spare[w->n_spare++] = c->retain;
-        c->retain = (struct inbuf){0};
-    } else {
-        inbuf_free(&c->retain);
-    }
-}
-
-void client_batch_reset(struct client *c, bool retry)
-{
-    if (!has_batch(c))
-        return;
-    pstmt_unref(c->batch->stmt);
-    pstmt_unref(c->batch->parsed);
-    pstmt_unref(c->batch->unnamed);
-    pstmt_unref(c->batch->unnamed_before);
-    for (unsigned i = 0; i < c->batch->n_made; i++)
-        pstmt_unref(c->batch->made[i].stmt);
-    for (unsigned i = 0; i < c->batch->n_closed; i++)
-        named_unref(c->batch->closed[i]);
-    if (UNLIKELY(c->batch->values != NULL))
-        free(c->batch->values);
-    memcpy(c->batch, &no_batch, offsetof(struct batch, made));
-    c->batch->retry = retry;
-    client_retain_end(c);
-    c->held_n = 0;
-    c->session.asks = 0;
-    session_names_reset(&c->session);
 }
 
 /* -- link --------------------------------------------------------------------------------------------------------- */
@@ -409,23 +328,6 @@ void client_on_refused(struct lease *l, const struct err *e)
         client_error(c, code, e->text, NULL);
 }
 
-void client_run_again(struct client *c, bool on_primary)
-{
-    const size_t n = c->batch->used < c->retain.n ? c->batch->used : c->retain.n;
-    const bool ok = inbuf_prepend(&c->in, c->retain.p, n);
-    session_set_unnamed(&c->session, c->batch->unnamed_before);
-    session_settle_unnamed(&c->session);
-    named_forget_since(&c->session.named, c->session.batch_no);
-    for (unsigned i = 0; i < c->batch->n_closed; i++)
-        named_restore(&c->session.named, c->batch->closed[i]);
-    client_batch_reset(c, on_primary);
-    c->group->stats.retries++;
-    if (ok)
-        client_process(c);
-    else
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to run the statement again", NULL);
-}
-
 void client_on_left(struct session *ss, const struct err *refused)
 {
     struct client *c = client_with(ss);
@@ -463,9 +365,9 @@ void client_send_fakes(struct client *c, struct server *s)
             expect_over(s, &e);
             continue;
         }
-        if (c->held_n > 0)
-            stream_send(&c->st, c->held, c->held_n);
-        c->held_n = 0;
+        if (c->batch->held_n > 0)
+            stream_send(&c->st, c->batch->held, c->batch->held_n);
+        c->batch->held_n = 0;
         client_say_empty(c, MSG_B_CLOSE_COMPLETE);
         c->batch->delivered = true;
         expect_over(s, &e);

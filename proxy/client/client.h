@@ -25,7 +25,6 @@
 
 struct batch;
 struct doubt;
-struct errresp;
 struct extended;
 struct limit;
 struct login;
@@ -36,7 +35,6 @@ struct replay;
 struct server;
 struct tls_ctx;
 struct worker;
-struct writer;
 
 enum client_state {
     CLIENT_NONE = 0,
@@ -56,8 +54,6 @@ enum client_state {
 
 enum {
     CLIENT_INSPECT_MAX = 1024 * 1024,
-    CLIENT_RETAIN_MAX = 64 * 1024,
-    CLIENT_HELD_MAX = 80, /* a CommandComplete */
     CLIENT_KEY_MAX = 32,
     CLIENT_PARSE_MAX =
         64 * 1024 * 1024, /* a Parse is read as a whole, because it may be needed again */
@@ -88,79 +84,91 @@ enum client_skip {
 /* Its requests are worked on, by a caller up the stack, who begins anew if something has changed. */
 enum client_run { RUN_NOT = 0, RUNS, RUNS_AGAIN };
 
+/* What it waits for; the queue that it stands in is its lease's. */
+struct wait {
+    usec_t until;            /* in worker.fresh: it gives up then; 0: it does not wait there */
+    enum client_awaits kind; /* the same */
+    uint8_t reason;          /* enum route_reason, of the wait or of the node that was chosen */
+    bool notified;           /* query_wait_notify */
+};
+
+/* Where its reads went, for choose_node.c. */
+struct reads {
+    usec_t began;        /* the batch came to be routed */
+    usec_t turned_at;    /* it last looked for a better replica */
+    int64_t incarnation; /* of the replica that it is on; 0: not known */
+    uint32_t kept_news;  /* of spread.news: it was sent to kept_node by these; 0: by none */
+    uint32_t kept;       /* reads on kept_node since turned_at */
+    uint32_t generation; /* balance_by = session: of spread.generation, for home */
+    int16_t home;        /* one more than the node that they stay on; 0: none */
+    int16_t kept_node;
+};
+
+/* Tens of thousands of them may be idle: what is needed only during a request belongs in kept_request.h. */
 struct client {
-    struct loop_free grave;
-    struct list_node all;
     struct worker *w;
+    struct pool_group *group;
     struct stream st;
-    struct tls_ctx *tls_ctx; /* of the listener; NULL: no TLS */
     enum client_state state;
+
+    /* Its requests. */
+    enum client_run run;
+    struct inbuf in;     /* not used yet */
+    const uint8_t *view; /* while they are worked on: the rest of in, or of the worker's buffer */
+    size_t view_n;
+    size_t inspected;      /* bytes of view that batch accounts for already */
+    struct batch *batch;   /* kept_request.h */
+    uint32_t stands_at;    /* bytes of in that had come when client_timeouts_tick looked last */
+    uint32_t forward_left; /* bytes of a message that was looked at already: they follow it */
+    bool forward_drop;     /* they are for nobody */
+    uint8_t skip;          /* enum client_skip */
+    uint8_t lost_runs;     /* what it asks was lost so often, one server after the other */
+
+    /* Its transaction. */
+    bool on_replica;
+    bool tx_session;   /* it may have changed settings */
+    uint8_t tx_commit; /* enum classify_commit; only while worker->weak */
+    uint8_t tx_end;    /* enum client_tx_end */
+    uint8_t parsed;    /* enum client_parsed */
+    struct begin begin;
+    struct doubt *doubt;   /* commit_in_doubt.h; NULL: none */
+    struct replay *replay; /* transaction_replay.h; NULL: none */
+    struct inbuf notes;    /* notifications that wait for its end */
+    usec_t tx_since;       /* 0: it is in none */
+    usec_t request_at;
+    usec_t ready_at; /* when it was last told to go on */
+
+    struct wait wait;
+    struct reads reads;
+    struct own_settings own; /* SET tanist.* */
+    struct session session;
+
+    /* Who it is, and how it came in. */
+    int route_mode;            /* enum route_mode, of the listener */
+    enum client_rights rights; /* to the console */
     uint32_t slot;
-    uint8_t key
-        [CLIENT_KEY_MAX]; /* with which it may be cancelled; protocol 3.0 knows four bytes of it */
+    uint32_t role;               /* OID, when it logged in; 0: not known */
+    uint32_t key_pid;            /* that it was told: cancel_pid, or that of its home */
+    uint8_t key[CLIENT_KEY_MAX]; /* cancels its statements; protocol 3.0 knows four bytes of it */
     uint8_t key_len;
-    enum client_rights
-        rights; /* to the console; from the start, if it comes over the control socket as the daemon's own user or root */
     uint8_t minor;            /* of the protocol that was agreed on */
+    uint8_t replication;      /* enum relay_kind */
     uint8_t encryption_asked; /* so often */
     bool needs_tls;           /* the listener's port takes no others */
     bool crowded;             /* there were max_client_conn clients already */
-    int route_mode;           /* enum route_mode, of the listener */
-    struct login *login;
-    struct pool_group *group;
-    uint32_t role;            /* OID, when it logged in; 0: not known */
-    struct server *relay;     /* of a replication client */
-    uint8_t replication;      /* enum relay_kind */
-    struct limit *home_limit; /* counts it among those that were told a pid */
-    uint32_t key_pid;         /* that it was told: cancel_pid, or that of its home */
-    struct inbuf in;          /* requests not used yet */
-    const uint8_t
-        *view; /* while requests are worked on: the rest of in, or of the worker's buffer */
-    size_t view_n;
-    size_t inspected;  /* bytes of view that batch accounts for already */
-    size_t stands_at;  /* bytes of in that had come when client_timeouts_tick looked last */
-    bool console_busy; /* a command of it is being answered */
-    struct extended *console_ext; /* its statements; NULL until the first */
-    uint32_t forward_left; /* bytes of a message that was looked at already: they follow it */
-    struct inbuf retain;   /* the batch, if it may run again */
-    struct batch *
-        batch; /* an empty one that must not be written to, while the client has and waits for nothing */
-    uint8_t held_n;           /* bytes of held: a CommandComplete that waits for its commit */
-    struct doubt *doubt;      /* commit_in_doubt.h; NULL: none */
-    struct replay *replay;    /* transaction_replay.h; NULL: none */
-    struct own_settings own;  /* SET tanist.* */
-    uint8_t tx_commit;        /* enum classify_commit, since then; only while worker->weak */
-    bool on_replica;          /* the batch, or the transaction, was sent to a replica */
-    int64_t read_incarnation; /* of that replica; 0: not known */
-    usec_t began;             /* moment at which the batch came to be routed */
     bool async_counted;       /* among proxy->async_sessions */
-    usec_t turned_at;         /* moment at which it last looked for a better replica */
-    enum client_awaits awaits;
-    usec_t fresh_until; /* it waits for a fresh enough replica until then; 0: not */
-    struct session session;
-    struct begin begin;
-    enum client_tx_end tx_end; /* of a transaction whose server is gone */
-    enum client_skip skip;
-    enum client_parsed parsed; /* in such a transaction */
-    enum client_run run;
-    uint8_t lost_runs;   /* what it asks was lost so often, one server after the other */
-    bool forward_drop;   /* the rest of the message is for nobody */
-    bool tx_session;     /* something of the transaction may have changed settings */
-    uint8_t wait_reason; /* enum route_reason */
-    usec_t connected_at, request_at, deadline;
-    usec_t ready_at;          /* when it was last told to go on */
-    usec_t tx_since;          /* when the transaction began that it is in; 0: it is in none */
-    uint32_t kept_news;       /* of spread.news: it was sent to kept_node by these; 0: by none */
-    uint32_t kept_reads;      /* on kept_node, since it last looked for a better one */
-    uint32_t read_generation; /* balance_by = session: of spread.generation, for read_home */
-    int16_t read_home;        /* one more than the node that its reads stay on; 0: none */
-    int16_t kept_node;
-    bool wait_notified;
-    struct home_end home_end;
-    struct inbuf notes; /* notifications that came while it was in a transaction */
-    uint8_t held[CLIENT_HELD_MAX];
-    char *names; /* what these point into */
+    bool console_busy;        /* a command of it is being answered */
+    char *names;              /* what these point into */
     const char *peer, *user, *database, *application_name;
+    usec_t connected_at, deadline;
+    struct tls_ctx *tls_ctx; /* of the listener; NULL: no TLS */
+    struct login *login;
+    struct extended *console_ext; /* its statements at the console; NULL until the first */
+    struct server *relay;         /* of a replication client */
+    struct limit *home_limit;     /* counts it among those that were told a pid */
+    struct home_end home_end;
+    struct list_node all;
+    struct loop_free grave;
 };
 
 static inline struct client *client_with(struct session *ss)
@@ -180,10 +188,6 @@ struct client_entry {
     bool forwarded; /* it begins with a header of the PROXY protocol */
 };
 
-/* It is about to work on requests, or has rested for a while: there is room for what must be known of them only in between. False:
- * no memory. */
-bool client_batch_take(struct client *c) MUST_CHECK;
-void client_batch_rest(struct client *c);
 /* Takes fd, and the reference of entry->tls if there is a client. */
 struct client *client_new(struct worker *w, int fd, const struct client_entry *entry);
 /* What the start-up packet says, cut to 63 bytes each. False: no memory. */
@@ -191,21 +195,8 @@ bool client_set_names(struct client *c, const char *user, const char *database,
                       const char *application_name) MUST_CHECK;
 /* Closes everything of it; its server is cleaned or closed. Idempotent. */
 void client_close(struct client *c, const char *why);
-/* FATAL to the client, then close once it was sent. */
-void client_fatal(struct client *c, int code, const char *message, const char *hint);
-/* The same for one that breaks the protocol. */
-void client_breaks_protocol(struct client *c, const char *what);
-/* ERROR, and ReadyForQuery if the client waits for it. Unsent requests of the batch are dropped. */
-void client_error(struct client *c, int code, const char *message, const char *hint);
-/* The same, and a server may be linked: its transaction is lost. */
-void client_refuse(struct client *c, int code, const char *message, const char *hint);
 /* Its database is another one since a reload, or the daemon stops: it is disconnected, unless it is in the middle of something. */
 bool client_leaves_moved(struct client *c);
-
-/* BackendKeyData: what cancels the client's statements. */
-void client_write_key(const struct client *c, struct writer *w);
-/* ReadyForQuery with the state that the client believes in. */
-void client_send_ready(struct client *c);
 
 /* Requests: works on what there is until more is needed or somebody must be waited for. */
 void client_process(struct client *c);
@@ -230,33 +221,6 @@ static inline void client_drop_rest(struct client *c, uint32_t left)
 }
 /* A cancel request for a statement that has not been sent anywhere. */
 void client_cancel_wait(struct client *c);
-
-/* A message of ours: an error or a notice; one without a body, by its type; CommandComplete. */
-void client_say(struct client *c, const struct errresp *e);
-void client_say_empty(struct client *c, uint8_t type);
-void client_say_done(struct client *c, const char *tag);
-void client_say_no_parameters(struct client *c); /* ParameterDescription */
-/* Its commit may be done or not. */
-void client_say_in_doubt(struct client *c);
-extern const struct errresp client_lost_transaction;
-/* An ErrorResponse, and nothing else. */
-void client_tell(struct client *c, int code, const char *message, const char *hint);
-/* What its lost server owed has been told: ReadyForQuery, or everything up to Sync is skipped; and it goes on. */
-void client_told(struct client *c);
-/* Its transaction stays failed until it ends it. */
-void client_lose_transaction(struct client *c, enum client_tx_end end);
-/* Its transaction is lost, and nothing of the batch is under way: it hears of it with its next request. */
-void client_lose(struct client *c);
-
-/* The retained batch comes again, as if it had not been used yet. */
-void client_run_again(struct client *c, bool on_primary);
-
-/* So many bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
-bool client_retain(struct client *c, size_t n);
-/* It may not any more. The worker has the buffer for the next one. */
-void client_retain_end(struct client *c);
-/* The account of a batch begins anew. retry: the next one goes to the primary. */
-void client_batch_reset(struct client *c, bool retry);
 
 /* From its session: struct session_ops. */
 void client_on_matched(struct session *ss, const struct err *refused);

@@ -18,6 +18,8 @@
 #include "../worker.h"
 #include "choose_node.h"
 #include "client.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 /* Between two questions while the transaction is still in progress, or nobody can be asked. */
@@ -31,7 +33,7 @@ struct doubt {
     bool on_server; /* its own server lives, and is asked */
     bool unsynced;  /* our own commit was not waited for either */
     uint8_t held_n;
-    uint8_t held[CLIENT_HELD_MAX];
+    uint8_t held[BATCH_HELD_MAX];
 };
 
 void client_doubt_free(struct client *c)
@@ -182,9 +184,9 @@ static bool make(struct client *c)
         d->fact.learned = b->started;
     d->deadline = worker_now() + c->w->conf->repl.failover.client_hold;
     d->whole = b->phase == BATCH_WHOLE;
-    d->held_n = c->held_n;
-    memcpy(d->held, c->held, c->held_n);
-    c->held_n = 0;
+    d->held_n = c->batch->held_n;
+    memcpy(d->held, c->batch->held, c->batch->held_n);
+    c->batch->held_n = 0;
     c->doubt = d;
     return true;
 }

@@ -12,6 +12,7 @@
 #include "../wire/frame.h"
 #include "../worker.h"
 #include "client.h"
+#include "own_answers.h"
 
 enum { COMMAND_MAX = 64 * 1024 };
 

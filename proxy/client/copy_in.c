@@ -8,6 +8,7 @@
 #include "../wire/frame.h"
 #include "batch_begin.h"
 #include "extended_protocol.h"
+#include "own_answers.h"
 
 /* Nothing of it goes to the server: that may have ended the COPY with an error by now, and would run it. */
 static size_t refuse(struct client *c, uint8_t type)

@@ -24,7 +24,9 @@
 #include "choose_node.h"
 #include "client.h"
 #include "inspect.h"
+#include "kept_request.h"
 #include "notifications.h"
+#include "own_answers.h"
 #include "server_lease.h"
 #include "transaction_replay.h"
 

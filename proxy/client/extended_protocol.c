@@ -16,6 +16,8 @@
 #include "../wire/frame.h"
 #include "../worker.h"
 #include "client.h"
+#include "kept_request.h"
+#include "own_answers.h"
 
 /* The message as it is; what has not arrived follows as it comes. */
 size_t client_pass(struct client *c, const struct frame *f)
@@ -268,8 +270,8 @@ static size_t forward_bind(struct client *c, const struct frame *f, const uint8_
     if (h == HAVE_WAIT)
         return 0;
     if (UNLIKELY(p && (p->cls.facts & FACT_DEALLOCATES))) {
-        pstmt_unref(c->session.drops);
-        c->session.drops = pstmt_ref((struct pstmt *)(uintptr_t)p);
+        pstmt_unref(c->session.sql->drops);
+        c->session.sql->drops = pstmt_ref((struct pstmt *)(uintptr_t)p);
     }
     c->group->stats.binds++;
     if (h == HAVE_CHANGED)
@@ -378,7 +380,7 @@ static size_t forward_describe(struct client *c, const struct frame *f, const ui
 static bool names_vanish(struct client *c, uint8_t type)
 {
     struct server *s = c->session.server;
-    if (LIKELY(!(c->batch->facts & FACT_DROPS_PREPARED) && !c->session.drops) || type == 'E')
+    if (LIKELY(!(c->batch->facts & FACT_DROPS_PREPARED) && !c->session.sql->drops) || type == 'E')
         return false;
     gather_flush(&c->w->gather);
     client_send_fakes(c, s);

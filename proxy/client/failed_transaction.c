@@ -10,6 +10,7 @@
 #include "../wire/msgtype.h"
 #include "../worker.h"
 #include "client.h"
+#include "own_answers.h"
 
 static void refuse(struct client *c)
 {
@@ -88,7 +89,7 @@ static int on_parse(struct client *c, const uint8_t *body, size_t n)
     if (decode_parse(body, n, &m) < 0)
         return ERR_PROTO;
     classify(c, m.sql, &k);
-    c->parsed = end_of(&k);
+    c->parsed = (uint8_t)end_of(&k);
     if (c->parsed == PARSED_OTHER) {
         skip(c);
         return 0;
@@ -124,7 +125,7 @@ static int on_bind(struct client *c, const uint8_t *body, size_t n)
     c->parsed = PARSED_OTHER;
     if (p) {
         classify(c, (struct slice){p->sql, p->sql_len}, &k);
-        c->parsed = end_of(&k);
+        c->parsed = (uint8_t)end_of(&k);
     }
     if (c->parsed != PARSED_OTHER)
         client_say_empty(c, MSG_B_BIND_COMPLETE);

@@ -9,6 +9,7 @@
 #include "../worker.h"
 #include "cancel_request.h"
 #include "client.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 void home_client_gone(struct client *c)
@@ -61,12 +62,6 @@ enum {
 
 static const char terminated[] = "terminating connection due to administrator command";
 
-static void begin_wait(struct client *c)
-{
-    list_init(&c->home_end.waits);
-    client_wait_in(c, &c->home_end.waits);
-}
-
 void home_terminated(struct server *s)
 {
     struct client *c = s->home_of ? client_of(s->home_of) : NULL;
@@ -77,7 +72,7 @@ void home_terminated(struct server *s)
     c->home_end = (struct home_end){
         .at = worker_now(), .node = node, .incarnation = t->nodes[node].incarnation};
     if (!c->session.server && !c->session.lease.in && !c->doubt)
-        begin_wait(c);
+        client_wait_in(c, &c->w->homeless);
 }
 
 bool home_awaits(struct client *c, bool aborted)
@@ -86,7 +81,7 @@ bool home_awaits(struct client *c, bool aborted)
     if (LIKELY(e->at == 0) || e->lost || c->doubt)
         return false;
     e->lost = aborted ? HOME_ABORTED : HOME_LOST;
-    begin_wait(c);
+    client_wait_in(c, &c->w->homeless);
     return true;
 }
 
@@ -109,7 +104,7 @@ void home_tick(struct client *c, usec_t now)
         manager_want_sample(c->w->proxy->manager, cluster);
         return;
     }
-    const bool waits = c->session.lease.in == &c->home_end.waits;
+    const bool waits = c->session.lease.in == &c->w->homeless;
     if (waits)
         client_wait_end(c);
     if (v == VERDICT_ENDED) {

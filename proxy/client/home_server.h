@@ -28,9 +28,8 @@ enum home_lost {
 };
 struct home_end {
     usec_t at; /* 0: it does not wait */
-    int node;
     int64_t incarnation;
-    struct list waits; /* of this client, or empty */
+    int node;
     enum home_lost lost;
 };
 

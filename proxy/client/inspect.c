@@ -14,6 +14,8 @@
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "statement_costs.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
@@ -190,8 +192,8 @@ void client_inspect_nothing(struct client *c, uint8_t type)
 {
     if (type == 'Q' || type == 'F')
         batch_add(c, type == 'Q' ? &anything : &call);
-    if (type == 'Q' && c->session.naming < NAMES_ALL)
-        c->session.naming = NAMES_ALL;
+    if (type == 'Q' && c->session.sql->naming < NAMES_ALL)
+        c->session.sql->naming = NAMES_ALL;
     batch_unknown(c);
     c->batch->facts |= BATCH_COMMITS | BATCH_PARTIAL;
 }
@@ -402,12 +404,13 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
 
 void client_learn(struct client *c)
 {
+    const struct inbuf *kept = &client_request(c)->retained;
     struct slice sql;
     if (c->batch->stmt) {
         c->batch->stmt->learned_until = worker_now() + WORKER_LEARNED_FOR;
         c->w->stats.learned++;
     } else if (c->batch->form != BATCH_EXTENDED &&
-               decode_string(c->retain.p + FRAME_HEADER, c->retain.n - FRAME_HEADER, &sql) == 0) {
+               decode_string(kept->p + FRAME_HEADER, kept->n - FRAME_HEADER, &sql) == 0) {
         worker_learn(c->w, sql);
     }
 }

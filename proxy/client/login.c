@@ -21,6 +21,7 @@
 #include "client.h"
 #include "home_server.h"
 #include "moves_on.h"
+#include "own_answers.h"
 #include "replication_relay.h"
 #include "server_lease.h"
 

@@ -20,6 +20,7 @@
 #include "choose_node.h"
 #include "client.h"
 #include "login.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 enum { ROOM = 16 * 1024 }; /* for most sessions */
@@ -32,7 +33,7 @@ static bool may_go(const struct client *c)
            stream_kept(&c->st) == 0 && c->in.n == 0 && c->forward_left == 0 &&
            !batch_opened(c->batch) && !c->batch->started && c->skip == SKIP_NOTHING &&
            c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication && !c->home_end.at &&
-           c->notes.n == 0 && c->held_n == 0;
+           c->notes.n == 0 && c->batch->held_n == 0;
 }
 
 static void fill(const struct client *c, struct carried *k)

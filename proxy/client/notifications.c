@@ -14,6 +14,7 @@
 #include "../worker.h"
 #include "cancel_request.h"
 #include "client.h"
+#include "own_answers.h"
 
 enum { NOTES_MAX = 1024 * 1024 };
 

@@ -1,4 +1,5 @@
-/* What a client is told by us instead of a server: errors, and the end of a batch that nobody answers. */
+#include "own_answers.h"
+
 #include "../../replication/base/bug.h"
 #include "../pool/cancel.h"
 #include "../pool/pool.h"
@@ -10,6 +11,7 @@
 #include "../worker.h"
 #include "cancel_request.h"
 #include "client.h"
+#include "kept_request.h"
 #include "notifications.h"
 #include "replication_relay.h"
 #include "server_lease.h"
@@ -138,7 +140,7 @@ void client_lose_transaction(struct client *c, enum client_tx_end end)
 {
     client_begin_forget(c);
     client_replay_free(c);
-    c->tx_end = end;
+    c->tx_end = (uint8_t)end;
     c->session.tx = 'E';
 }
 

@@ -35,11 +35,20 @@ static enum client_phase phase_of(const struct client *c)
 
 enum has { HAS_NONE = 1, HAS_ONE, HAS_MAYBE };
 
-static const enum has has_server[PHASE_NR] = {
-    [PHASE_IDLE] = HAS_MAYBE,    [PHASE_READ] = HAS_MAYBE, [PHASE_WAITING] = HAS_NONE,
-    [PHASE_PREPARING] = HAS_ONE, [PHASE_SENT] = HAS_ONE,   [PHASE_SETTLING] = HAS_ONE,
-    [PHASE_DOUBT] = HAS_MAYBE,   [PHASE_LOST] = HAS_NONE,
+static const struct {
+    const char *name;
+    enum has server;
+} phases[PHASE_NR] = {
+    [PHASE_IDLE] = {"idle", HAS_MAYBE},      [PHASE_READ] = {"read", HAS_MAYBE},
+    [PHASE_WAITING] = {"waiting", HAS_NONE}, [PHASE_PREPARING] = {"preparing", HAS_ONE},
+    [PHASE_SENT] = {"sent", HAS_ONE},        [PHASE_SETTLING] = {"settling", HAS_ONE},
+    [PHASE_DOUBT] = {"doubt", HAS_MAYBE},    [PHASE_LOST] = {"lost", HAS_NONE},
 };
+
+const char *client_phase_name(const struct client *c)
+{
+    return c->state == CLIENT_READY ? phases[phase_of(c)].name : "";
+}
 
 /* What keeps a server for a client that asks for nothing. */
 static bool keeps(const struct client *c)
@@ -53,8 +62,8 @@ static NOINLINE void check(const struct client *c)
     const enum client_phase p = phase_of(c);
     const struct server *s = c->session.server;
     BUG_ON(s && (s->lease != &c->session.lease || s->state != SERVER_LINKED));
-    BUG_ON(has_server[p] == HAS_ONE && !s);
-    BUG_ON(has_server[p] == HAS_NONE && s);
+    BUG_ON(phases[p].server == HAS_ONE && !s);
+    BUG_ON(phases[p].server == HAS_NONE && s);
     BUG_ON(p == PHASE_IDLE && s && !keeps(c));
     BUG_ON(p == PHASE_LOST && c->session.tx != 'E');
     BUG_ON(c->session.then && !s);

@@ -17,6 +17,7 @@
 #include "../worker.h"
 #include "cancel_request.h"
 #include "client.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 /* -- beginning ------------------------------------------------------------------------------------------------------ */

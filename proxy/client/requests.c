@@ -19,6 +19,8 @@
 #include "deferred_begin.h"
 #include "extended_protocol.h"
 #include "inspect.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "phase.h"
 #include "transaction_replay.h"
 #include "weak_commits.h"
@@ -249,7 +251,7 @@ static size_t step_linked(struct client *c, const struct frame *f)
         c->batch->started = now;
         if (c->session.tx == 'I')
             c->request_at = now;
-        c->wait_reason = RR_GOES_ON;
+        c->wait.reason = RR_GOES_ON;
         client_aim(c);
     }
     const unsigned before =
@@ -372,7 +374,7 @@ static void step_all(struct client *c)
 
 static void run(struct client *c)
 {
-    if (!client_batch_take(c)) {
+    if (!client_request_take(c)) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
@@ -405,6 +407,7 @@ static void run(struct client *c)
         stream_pause(&c->st);
     else
         stream_resume(&c->st);
+    client_request_rest(c);
     client_check(c);
 }
 

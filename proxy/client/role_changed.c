@@ -4,6 +4,7 @@
 #include "../wire/errresp.h"
 #include "../worker.h"
 #include "client.h"
+#include "own_answers.h"
 
 bool client_roles_end(struct client *c)
 {

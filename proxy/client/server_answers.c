@@ -17,6 +17,7 @@
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
 #include "notifications.h"
+#include "own_answers.h"
 #include "phase.h"
 #include "server_answers_private.h"
 #include "server_lease.h"
@@ -34,12 +35,12 @@ static bool holds(struct chunk *k, const uint8_t *msg, size_t n)
 {
     struct client *c = k->c;
     const bool asked = batch_xid_asked(c->batch, c->session.tx);
-    if (LIKELY(!may_hold(c)) || n > sizeof(c->held) || reply_moves(k) ||
+    if (LIKELY(!may_hold(c)) || n > sizeof(c->batch->held) || reply_moves(k) ||
         (asked && c->batch->completed != c->batch->asked))
         return false;
     reply_release(k);
-    memcpy(c->held, msg, n);
-    c->held_n = (uint8_t)n;
+    memcpy(c->batch->held, msg, n);
+    c->batch->held_n = (uint8_t)n;
     return true;
 }
 
@@ -50,9 +51,9 @@ static void tell_fake(struct chunk *k)
     uint8_t out[8];
     struct writer w = writer_of(out, sizeof(out));
     encode_empty(&w, MSG_B_CLOSE_COMPLETE);
-    if (UNLIKELY(c->held_n > 0) && c->held_n + w.n <= sizeof(c->held)) {
-        memcpy(c->held + c->held_n, out, w.n);
-        c->held_n += (uint8_t)w.n;
+    if (UNLIKELY(c->batch->held_n > 0) && c->batch->held_n + w.n <= sizeof(c->batch->held)) {
+        memcpy(c->batch->held + c->batch->held_n, out, w.n);
+        c->batch->held_n += (uint8_t)w.n;
         return;
     }
     reply_release(k);
@@ -214,7 +215,7 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
     if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
         (is_tag(msg, have, "DISCARD ALL") || is_tag(msg, have, "DEALLOCATE ALL")))
         session_drop_names(ss);
-    if (UNLIKELY(ss->naming) && is_tag(msg, have, "DEALLOCATE"))
+    if (UNLIKELY(ss->sql->naming) && is_tag(msg, have, "DEALLOCATE"))
         session_on_deallocated(ss);
 }
 
@@ -302,7 +303,7 @@ static void pass_plain(struct chunk *k)
     const uint8_t *msg = from;
     struct pl_entry done;
     struct frame f;
-    if (UNLIKELY(c->held_n > 0))
+    if (UNLIKELY(c->batch->held_n > 0))
         return;
     for (; end - msg >= FRAME_HEADER; msg += f.total) {
         if (frame_next(msg, (size_t)(end - msg), FRAME_BACKEND, &f) != FRAME_OK ||

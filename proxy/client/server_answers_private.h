@@ -48,12 +48,12 @@ static inline void reply_pass(struct chunk *k, const uint8_t *p, size_t n)
 /* A CommandComplete that waited for its commit. */
 static inline void reply_release(struct chunk *k)
 {
-    if (LIKELY(k->c->held_n == 0))
+    if (LIKELY(k->c->batch->held_n == 0))
         return;
-    struct writer w = gather_writer(k->g, k->c->held_n);
-    write_bytes(&w, k->c->held, k->c->held_n);
+    struct writer w = gather_writer(k->g, k->c->batch->held_n);
+    write_bytes(&w, k->c->batch->held, k->c->batch->held_n);
     gather_wrote(k->g, &w);
-    k->c->held_n = 0;
+    k->c->batch->held_n = 0;
 }
 
 /* Tells what the client is to hear without the server, up to the next request of the server's. */

@@ -14,6 +14,7 @@
 #include "../wire/frame.h"
 #include "deferred_begin.h"
 #include "home_server.h"
+#include "kept_request.h"
 #include "server_answers_private.h"
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
@@ -21,7 +22,8 @@ enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 bool reply_error_may_move(const struct chunk *k)
 {
     const struct client *c = k->c;
-    if (c->retain.n == 0 || c->batch->delivered || k->g->sent || !c->batch->read || c->batch->retry)
+    if (client_request(c)->retained.n == 0 || c->batch->delivered || k->g->sent ||
+        !c->batch->read || c->batch->retry)
         return false;
     const struct topology *t = worker_topo(k->s->w, k->s->pool->group->cluster);
     return t && k->s->pool->node != t->writer;
@@ -171,7 +173,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         return;
     }
     if (k->c->batch->form == BATCH_CONVERTED)
-        k->c->held_n = 0; /* a Query fails as a whole */
+        k->c->batch->held_n = 0; /* a Query fails as a whole */
     reply_release(k);
     if (head && head->tag == TAG_GIVEN && have == f->total && have <= REFUSAL_MAX)
         session_keep_refusal(&k->c->session, (struct named *)(uintptr_t)head->ref, msg, have);

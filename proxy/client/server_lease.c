@@ -27,15 +27,15 @@ void client_lease_waits(struct lease *l)
 {
     struct client *c = client_of(l);
     if (l->asked_at == 0)
-        c->wait_notified = false;
+        c->wait.notified = false;
     stream_pause(&c->st);
 }
 
 void client_lease_waited(struct lease *l)
 {
     struct client *c = client_of(l);
-    c->fresh_until = 0;
-    c->awaits = AWAITS_FRESH;
+    c->wait.until = 0;
+    c->wait.kind = AWAITS_FRESH;
     if (c->group)
         c->group->stats.wait_time += (uint64_t)(worker_now() - l->since);
     time_count(&c->w->stats.waits, worker_now() - l->since);

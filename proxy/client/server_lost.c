@@ -11,6 +11,8 @@
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "home_server.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "transaction_replay.h"
 
 static enum loss_verdict judge(const struct client *c, bool aborted)
@@ -19,7 +21,7 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
                                      .tx = c->session.tx,
                                      .runs = c->lost_runs,
                                      .deferred = c->session.deferred,
-                                     .retained = c->retain.n > 0,
+                                     .retained = client_request(c)->retained.n > 0,
                                      .on_replica = c->on_replica,
                                      .answered = c->session.sync_in != NULL,
                                      .aborted = aborted});

@@ -17,6 +17,7 @@
 #include "cancel_request.h"
 #include "client.h"
 #include "login.h"
+#include "own_answers.h"
 #include "replication_relay.h"
 
 enum { OUT_MAX = 12 * 1024 };

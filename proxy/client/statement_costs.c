@@ -83,7 +83,7 @@ static void log_slow(const struct client *c, usec_t took)
            LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
                   {"node", t && node < t->n_nodes ? t->nodes[node].name : NULL}, {"ms", ms},
                   {"wait_ms", waited}, {"rows", rows},
-                  {"reason", route_reason_token((enum route_reason)c->wait_reason)}),
+                  {"reason", route_reason_token((enum route_reason)c->wait.reason)}),
            "%s",
            b->values ? b->values
            : row     ? row->text

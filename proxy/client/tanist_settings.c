@@ -14,6 +14,7 @@
 #include "../worker.h"
 #include "choose_node.h"
 #include "client.h"
+#include "own_answers.h"
 
 static const usec_t FLOOR_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
 
@@ -76,7 +77,7 @@ static void apply(struct client *c, const struct settings_command *k, struct ans
         return;
     case SETTINGS_FLOOR:
         /* A floor is only ever raised: a session cannot forget what it has seen. */
-        c->kept_news = 0;
+        c->reads.kept_news = 0;
         if (!k->is_default && freshness_take_token(&c->session.floor, k->value) != 0)
             fail(a, ERRRESP_INVALID_PARAMETER_VALUE,
                  "tanist.floor takes what SHOW tanist.floor gives, such as 1/0/3000148", NULL);
@@ -238,11 +239,11 @@ static bool must_settle(struct client *c, const struct settings_command *k)
         manager_want_sample(c->w->proxy->manager, c->group->cluster);
         return false;
     }
-    if (freshness_settled(&c->session.floor) || (c->fresh_until && now >= c->fresh_until)) {
-        c->fresh_until = 0;
+    if (freshness_settled(&c->session.floor) || (c->wait.until && now >= c->wait.until)) {
+        c->wait.until = 0;
         return false;
     }
-    client_route_settling(c, c->fresh_until ? c->fresh_until : now + FLOOR_WAIT);
+    client_route_settling(c, c->wait.until ? c->wait.until : now + FLOOR_WAIT);
     return true;
 }
 

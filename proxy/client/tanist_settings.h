@@ -15,10 +15,10 @@ struct frame;
 /* What a session chose for its reads. Zero is: as configured. */
 struct own_settings {
     enum consistency level;
-    int route; /* enum route_mode */
-    bool has_max_lag;
+    int route;      /* enum route_mode */
     usec_t max_lag; /* a promise, as in level bounded; 0: none */
-    int16_t node;   /* index + 1 of the node that served the last statement; 0: none yet */
+    bool has_max_lag;
+    int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
 };
 
 /* The first message of a batch, at the head of the view. True: it was one of these; *used bytes of it are answered, 0 if more

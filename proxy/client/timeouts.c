@@ -15,10 +15,9 @@
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
 #include "home_server.h"
+#include "own_answers.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
-
-static const usec_t RESTS = USEC_PER_SEC; /* a client that has asked for nothing for so long */
 
 static bool waits_for_room(const struct client *c)
 {
@@ -39,7 +38,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
     const struct poolpolicy_client v = {
         .waiting = c->session.lease.at != NULL || waits_for_room(c),
         .held = c->session.lease.in != NULL,
-        .notified = c->wait_notified,
+        .notified = c->wait.notified,
         .running = running,
         .commits = client_xid_commits(c),
         .in_transaction = c->session.tx != 'I',
@@ -93,10 +92,10 @@ static void on_wait_over(struct client *c)
 static void notify(struct client *c)
 {
     char text[200];
-    c->wait_notified = true;
+    c->wait.notified = true;
     if (!c->session.lease.at)
         snprintf(text, sizeof(text), "this request is held: %s",
-                 route_reason_text((enum route_reason)c->wait_reason));
+                 route_reason_text((enum route_reason)c->wait.reason));
     else if (c->group->paused)
         snprintf(text, sizeof(text), "database \"%s\" is paused, this request waits", c->database);
     else
@@ -151,7 +150,7 @@ static void send_unfinished(struct client *c)
     const size_t n =
         c->state == CLIENT_READY && !c->session.server && !c->session.lease.in ? c->in.n : 0;
     const bool stands = n > 0 && n == c->stands_at;
-    c->stands_at = n;
+    c->stands_at = (uint32_t)n;
     if (UNLIKELY(stands))
         client_process(c);
 }
@@ -200,8 +199,6 @@ static void look(struct client *c, usec_t now)
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
             stream_expect_any(&c->session.server->st);
-        if (now - c->ready_at > RESTS)
-            client_batch_rest(c);
         send_unfinished(c);
         return;
     }

@@ -10,6 +10,8 @@
 #include "../pool/server.h"
 #include "../worker.h"
 #include "client.h"
+#include "kept_request.h"
+#include "own_answers.h"
 #include "server_lease.h"
 
 enum { REPLAY_ATTEMPTS_MAX = 5 };

@@ -8,6 +8,7 @@
 #include "../wire/errresp.h"
 #include "../worker.h"
 #include "client.h"
+#include "own_answers.h"
 
 int client_weak_policy(const struct config *conf)
 {

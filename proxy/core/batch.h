@@ -19,7 +19,7 @@ struct made {
     uint64_t name;      /* slice_hash */
     struct pstmt *stmt; /* with a reference */
 };
-enum { BATCH_MADE_MAX = 8, BATCH_CLOSED_MAX = 8 };
+enum { BATCH_MADE_MAX = 8, BATCH_CLOSED_MAX = 8, BATCH_HELD_MAX = 80 };
 
 /* What its texts and messages do, besides enum classify_fact. */
 enum batch_fact {
@@ -104,6 +104,7 @@ struct batch {
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */
     bool delivered;            /* a byte of it went to the client */
+    uint8_t held_n;
     enum batch_error error;
     enum batch_commit commit;
     uint64_t xid;   /* of its commit; 0: not known */
@@ -116,9 +117,10 @@ struct batch {
     usec_t waited;
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
 
-    /* Last, and not cleared for the next batch: n_made and n_closed say how many count. */
+    /* Last, and not cleared for the next batch: n_made, n_closed and held_n say how many count. */
     struct made made[BATCH_MADE_MAX];       /* named statements that it parses */
     struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
+    uint8_t held[BATCH_HELD_MAX];           /* a CommandComplete that waits for its commit */
 };
 
 static inline void batch_move(struct batch *b, enum batch_phase to)

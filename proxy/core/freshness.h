@@ -38,7 +38,8 @@ enum consistency {
 struct freshness {
     lsn_t lsn; /* the floor; 0: none */
     uint32_t timeline;
-    bool async_commit; /* may commit without waiting for its flush */
+    uint32_t lost_timeline; /* of lost */
+    bool async_commit;      /* may commit without waiting for its flush */
     bool dirty;
     bool dirty_async; /* dirty: the flush position does not bound it */
     bool open;
@@ -49,8 +50,7 @@ struct freshness {
     lsn_t seen;          /* the primary may not show that yet; 0: nothing */
     usec_t seen_at;      /* nor what replicas showed then; 0: nothing */
     lsn_t seen_upto;     /* which was no more than that; 0: not known */
-    lsn_t lost; /* a floor that was on a lost suffix, until the session was told; 0: none */
-    uint32_t lost_timeline;
+    lsn_t lost;        /* a floor that was on a lost suffix, until the session was told; 0: none */
     uint64_t xid;      /* of the last write that no position bounds yet; 0: none, or not known */
     usec_t xid_at;     /* it had been assigned then */
     uint64_t lost_xid; /* one that is lost, until the session was told; 0: none */

@@ -287,7 +287,6 @@ void stream_sendv(struct stream *s, const struct iovec *iov, int n)
     s->next_least = 0;
     if (stream_kept(s) == 0 && s->state == STREAM_OPEN)
         done = write_some(s, iov, n);
-    s->sent += total;
     if (UNLIKELY(done < total)) {
         for (int i = 0; i < n; i++) {
             const size_t skip = done < iov[i].iov_len ? done : iov[i].iov_len;

@@ -40,8 +40,8 @@ struct stream {
     const struct stream_ops *ops;
     struct loop *loop;
     struct stream_poll *poll; /* NULL while closed or between loops */
-    int fd;                   /* -1 when closed */
     struct tls *tls;
+    int fd; /* -1 when closed */
     enum { STREAM_CLOSED = 0, STREAM_CONNECTING, STREAM_HANDSHAKE, STREAM_OPEN } state;
     bool paused, masked, above_high, tls_wants_write, dead;
     bool more; /* is about to be sent */
@@ -51,7 +51,7 @@ struct stream {
     int least, next_least; /* stream_expect: of the socket now, and as from the next output */
     uint8_t *out;
     size_t out_pos, out_len, out_cap;
-    uint64_t received, sent; /* bytes, for statistics */
+    uint64_t received; /* bytes */
 };
 
 /* Sends at once, and notices a machine that is gone. What a listening socket accepts has it from that one. */

@@ -116,20 +116,20 @@ static bool put(struct session *ss, bool within)
             return false;
         ss->matched = true;
     }
-    if (ss->naming == NAMES_VIEWED && !within && !session_prepare_close_all(ss))
+    if (ss->sql->naming == NAMES_VIEWED && !within && !session_prepare_close_all(ss))
         return false;
-    if (ss->naming >= NAMES_ALL)
+    if (ss->sql->naming >= NAMES_ALL)
         return give_all(ss, within);
-    struct named *n = ss->name[0] ? named_find(&ss->named, slice_of(ss->name)) : NULL;
+    struct named *n = ss->sql->name[0] ? named_find(&ss->named, slice_of(ss->sql->name)) : NULL;
     return !n || give(ss, n, within);
 }
 
 /* May something fail that is given to the server now? */
 static bool gives(const struct session *ss)
 {
-    if ((!ss->matched && ss->made.all) || ss->naming >= NAMES_ALL)
+    if ((!ss->matched && ss->made.all) || ss->sql->naming >= NAMES_ALL)
         return true;
-    return ss->name[0] && named_find(&ss->named, slice_of(ss->name));
+    return ss->sql->name[0] && named_find(&ss->named, slice_of(ss->sql->name));
 }
 
 /* What fails must not end the transaction that the client is in. */
@@ -150,5 +150,5 @@ bool session_send_names(struct session *ss)
 
 bool session_names_within(struct session *ss)
 {
-    return ss->naming == NAMES_NONE || put(ss, true);
+    return ss->sql->naming == NAMES_NONE || put(ss, true);
 }

@@ -222,7 +222,8 @@ void session_free(struct session *ss)
     session_noticed_nothing(ss);
     listen_sync_end(ss);
     listen_drop(ss);
-    session_free_names(ss);
+    named_clear(&ss->named);
+    named_clear(&ss->made);
     session_set_unnamed(ss, NULL);
     params_unref(ss->params);
     params_unref(ss->told);
@@ -268,7 +269,7 @@ bool session_precede(struct session *ss, struct slice next)
         return false;
     if (UNLIKELY(ss->subs.count > 0) && !session_replay_channels(ss, next, ss->tx != 'I'))
         return false;
-    return LIKELY(!ss->naming) || session_send_names(ss);
+    return LIKELY(!ss->sql->naming) || session_send_names(ss);
 }
 
 void session_wrote(struct session *ss)
@@ -301,8 +302,9 @@ static bool begins(const struct session *ss)
  * Flush, where more of the batch comes that nobody has looked at. */
 static bool needs_names(const struct session *ss)
 {
-    return UNLIKELY(ss->naming) || (UNLIKELY(ss->made.all != NULL || ss->server->sqlnames.n > 0) &&
-                                    (begins(ss) || (ss->batch->facts & BATCH_FLUSH)));
+    return UNLIKELY(ss->sql->naming) ||
+           (UNLIKELY(ss->made.all != NULL || ss->server->sqlnames.n > 0) &&
+            (begins(ss) || (ss->batch->facts & BATCH_FLUSH)));
 }
 
 static session_then on_applied;

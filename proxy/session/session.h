@@ -1,6 +1,6 @@
 /* A session's state that lives in servers: settings, and what binds it to one server. Worker's thread.
  *
- * The session knows its settings (client->params) and what pins it. Statements that may change either are noticed
+ * The session knows its settings (params) and what pins it. Statements that may change either are noticed
  * (session_note); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
  * (session_look, core/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
  * label (server->params) of a server that nobody uses equals its real settings. */
@@ -74,12 +74,23 @@ struct session_ops {
     void (*missed)(struct session *ss, unsigned ms);
 };
 
+/* What SQL says of prepared statements in one batch (sql_names.c). Zero is: nothing. */
+struct sql_names {
+    enum session_naming naming;
+    struct pstmt *drops;   /* a DEALLOCATE that is under way by Execute; with a reference */
+    struct named *refused; /* the last that the server did not take; with a reference */
+    struct named_map seen; /* by PREPARE, as the server says at the batch's end */
+    struct sqlname_set seen_on_server;
+    char name[NAMED_LEN_MAX + 1]; /* NAMES_ONE */
+};
+
 struct session {
     /* Lent by whoever has it. */
     const struct session_ops *ops;
     struct worker *w;
     struct pool_group *group; /* NULL until its login */
     const struct batch *batch;
+    struct sql_names *sql; /* of that batch */
     uint64_t serial;
 
     /* What it is, and stays between two transactions: carry.c writes it down for another process. */
@@ -90,52 +101,42 @@ struct session {
     struct named_map named; /* statements that it has by Parse */
     struct named_map made;  /* by PREPARE */
     struct pstmt *unnamed;  /* when all that was sent is done */
+    struct list subs;       /* channels that are heard for it elsewhere (listen.c) */
     struct session_prepared prepared;
-    bool wrote;       /* at all, so that some server may have its currval() */
-    struct list subs; /* channels that are heard for it elsewhere (listen.c) */
+    bool wrote; /* at all, so that some server may have its currval() */
 
-    /* What ties it to a server, a request or a transaction: nothing of it is there while it rests (session_rests). */
+    /* The rest ties it to a transaction or a server, and means nothing while it rests (session_rests). */
+    uint8_t tx;        /* what the client believes: I, T or E */
+    bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
+    bool tx_wrote;     /* since the transaction began */
+    uint8_t unasked;   /* transactions that wrote since it last asked for currval() */
+    bool matched;      /* the linked server has the session's names, and nobody else's */
+    uint8_t awaiting;  /* type of a request that waits for our Describe of its statement; 0: none */
+    uint8_t cancelled; /* so often a cancel has hit our question */
     struct lease lease; /* of a server, or of whatever else it waits for */
     struct server *server;
-    session_then *then;         /* NULL: nothing was asked */
-    uint8_t tx;                 /* what the client believes: I, T or E */
-    bool deferred;              /* its BEGIN was answered; a server gets it with the next batch */
-    bool tx_wrote;              /* since the transaction began */
-    uint8_t defines;            /* its transaction changes what names mean: enum classify_defines */
-    uint64_t batch_no;          /* of the last batch that got a server */
-    struct pstmt *unnamed_done; /* as far as answers tell */
-    uint8_t
-        awaiting; /* the type of a request that waits until a server has told what its statement returns; 0: none */
-    unsigned touches, releases; /* enum classify_touch, since the transaction began */
-    unsigned pinned;            /* what was found to bind it: enum classify_touch, LOOK_STATE */
-    enum pin pin;               /* the same, as it is told */
-    unsigned
-        facts; /* FACT_ALL_SETTINGS: others than those of names may have changed; FACT_RESETS_ROLE: the role is reset, perhaps */
-    uint8_t
-        refill; /* enum session_refill: a start-up parameter may be back at the default of its role. (That code resets one is seen at the end of its transaction.) */
-    enum session_naming naming; /* by the statements of the batch */
-    struct pstmt *drops; /* a DEALLOCATE of one that is under way by Execute; with a reference */
-    bool matched;        /* the linked server has the session's names, and nobody else's */
-    char name[NAMED_LEN_MAX + 1]; /* the one that the batch names */
-    struct named_map seen;        /* by PREPARE, as the server says at this moment */
-    struct sqlname_set seen_on_server;
-    struct named
-        *refused; /* the last that a server could not be given for this batch; with a reference */
-    unsigned
-        asks; /* the batch does: TOUCH_SEQUENCE, for currval() or lastval(); TOUCH_CUSTOM, whether a custom setting is there; TOUCH_SETTINGS, for any setting, perhaps, by whatever code */
+    uint64_t batch_no;             /* of the last batch that got a server */
+    struct pstmt *unnamed_done;    /* as far as answers tell */
+    session_then *then;            /* NULL: nothing was asked */
     enum session_then_what asking; /* what `then` waits for */
-    uint8_t unasked;               /* transactions in which it wrote since it last did */
-    uint8_t cancelled;             /* so often the answer was that */
-    struct look_names *names;      /* settings that may have changed; NULL: none */
-    bool unlistens;                /* the transaction may do more with channels than add some */
-    enum session_replayed
-        replayed;           /* its channels are on the server too, until its transaction ends */
-    enum session_undo undo; /* does a rollback take them away? */
-    bool unlisten;          /* the server listens to what is heard elsewhere now */
-    bool
-        told_listening; /* a LISTEN was answered, but its transaction goes on: until that ends the server tells */
-    /* It waits until it has all that was sent before (listen_sync): its ReadyForQuery does, or its batch. */
-    struct list *sync_in; /* NULL: it does not wait */
+    unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
+
+    /* What its transaction may have changed, and what a look at the server has found (look.c). */
+    struct look_names *names;   /* settings; NULL: none */
+    unsigned touches, releases; /* enum classify_touch */
+    unsigned facts;  /* FACT_ALL_SETTINGS: others than those of names; FACT_RESETS_ROLE */
+    unsigned pinned; /* what binds it: enum classify_touch, LOOK_STATE */
+    enum pin pin;    /* the same, as it is told */
+    uint8_t defines; /* enum classify_defines */
+    uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
+
+    /* Its channels (channels.c). */
+    bool unlistens;       /* the transaction may do more with them than add some */
+    bool unlisten;        /* the server listens to what is heard elsewhere now */
+    bool told_listening;  /* a LISTEN was answered; the server tells until the transaction ends */
+    uint8_t replayed;     /* enum session_replayed: they are on the server too, until then */
+    uint8_t undo;         /* enum session_undo: does a rollback take them away? */
+    struct list *sync_in; /* it waits for all that was sent before (listen_sync); NULL: not */
     struct list_node of_sync;
     uint64_t sync_no;
 };

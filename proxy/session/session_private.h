@@ -47,6 +47,5 @@ bool session_take_channels(struct session *ss, const struct look_seen *seen) MUS
 void session_look_names(struct session *ss);
 void session_see_name(struct session *ss, struct slice name, struct slice text);
 void session_adopt_names(struct session *ss, bool ok);
-void session_free_names(struct session *ss);
 
 #endif

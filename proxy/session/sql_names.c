@@ -25,8 +25,8 @@ enum {
 
 static void names_at_least(struct session *ss, enum session_naming n)
 {
-    if (ss->naming < n)
-        ss->naming = n;
+    if (ss->sql->naming < n)
+        ss->sql->naming = n;
 }
 
 void session_note_names(struct session *ss, const struct classification *k)
@@ -42,9 +42,9 @@ void session_note_names(struct session *ss, const struct classification *k)
         names_at_least(ss, NAMES_ALL);
         return;
     }
-    if (ss->name[0] && !slice_eq(plain, ss->name))
+    if (ss->sql->name[0] && !slice_eq(plain, ss->sql->name))
         names_at_least(ss, NAMES_ALL);
-    snprintf(ss->name, sizeof(ss->name), "%.*s", (int)plain.n, plain.p);
+    snprintf(ss->sql->name, sizeof(ss->sql->name), "%.*s", (int)plain.n, plain.p);
 }
 
 void session_defines(struct session *ss)
@@ -55,21 +55,22 @@ void session_defines(struct session *ss)
 
 static void forget_refusal(struct session *ss)
 {
-    if (ss->refused)
-        named_unref(ss->refused);
-    ss->refused = NULL;
+    if (ss->sql->refused)
+        named_unref(ss->sql->refused);
+    ss->sql->refused = NULL;
 }
 
 void session_names_reset(struct session *ss)
 {
-    ss->naming = NAMES_NONE;
-    if (UNLIKELY(ss->drops != NULL)) {
-        pstmt_unref(ss->drops);
-        ss->drops = NULL;
-    }
-    ss->name[0] = 0;
-    if (UNLIKELY(ss->refused != NULL))
-        forget_refusal(ss);
+    struct sql_names *sql = ss->sql;
+    if (LIKELY(!sql->naming && !sql->drops && !sql->refused && !sql->seen.all &&
+               !sql->seen_on_server.e))
+        return;
+    pstmt_unref(sql->drops);
+    forget_refusal(ss);
+    named_clear(&sql->seen);
+    sqlname_fini(&sql->seen_on_server);
+    *sql = (struct sql_names){0};
 }
 
 /* -- the unnamed one -------------------------------------------------------------------------------------------------- */
@@ -147,7 +148,7 @@ void session_keep_refusal(struct session *ss, struct named *n, const uint8_t *ms
 {
     named_refused(n, msg, len);
     forget_refusal(ss);
-    ss->refused = n;
+    ss->sql->refused = n;
     named_ref(n);
 }
 
@@ -165,19 +166,19 @@ struct slice session_why_refused(const struct session *ss, struct slice message)
     if ((why = refusal_of(n, message)).n > 0)
         return why;
     /* The batch may have dropped it since. */
-    return ss->refused ? refusal_of(ss->refused, message) : why;
+    return ss->sql->refused ? refusal_of(ss->sql->refused, message) : why;
 }
 
 /* -- after a batch -------------------------------------------------------------------------------------------------- */
 
 void session_on_deallocated(struct session *ss)
 {
-    struct pstmt *p = ss->drops;
-    struct slice name = slice_of(ss->name);
+    struct pstmt *p = ss->sql->drops;
+    struct slice name = slice_of(ss->sql->name);
     char written[LEX_NAME_MAX + 1], plain[NAMED_LEN_MAX + 1];
-    ss->drops = NULL;
+    ss->sql->drops = NULL;
     const bool known =
-        p ? lex_name_written(p->cls.prepared, written, &name) : ss->naming < NAMES_ALL;
+        p ? lex_name_written(p->cls.prepared, written, &name) : ss->sql->naming < NAMES_ALL;
     snprintf(plain, sizeof(plain), "%.*s", (int)name.n, name.p);
     pstmt_unref(p);
     if (!known) { /* which was it? */
@@ -212,18 +213,18 @@ void session_drop_names(struct session *ss)
 
 void session_look_names(struct session *ss)
 {
-    named_clear(&ss->seen);
-    sqlname_clear(&ss->seen_on_server);
+    named_clear(&ss->sql->seen);
+    sqlname_clear(&ss->sql->seen_on_server);
 }
 
 static struct named *seen_made(struct session *ss, struct slice name, struct slice text)
 {
     struct slice own;
-    if (ss->seen.bytes + text.n > NAMES_BYTES_MAX || ss->seen_on_server.n >= NAMES_MAX ||
+    if (ss->sql->seen.bytes + text.n > NAMES_BYTES_MAX || ss->sql->seen_on_server.n >= NAMES_MAX ||
         !look_prepare_text(text, name, params_backslash(ss->told), &own))
         return NULL;
     struct pstmt *p = pstmt_get(&ss->w->pstmts, own, NULL, 0, params_backslash(ss->told));
-    struct named *n = p ? named_add(&ss->seen, name, p) : NULL;
+    struct named *n = p ? named_add(&ss->sql->seen, name, p) : NULL;
     pstmt_unref(p);
     if (!n)
         return NULL;
@@ -239,7 +240,7 @@ void session_see_name(struct session *ss, struct slice name, struct slice text)
     char buf[NAMED_LEN_MAX + 1];
     snprintf(buf, sizeof(buf), "%.*s", (int)name.n, name.p);
     const struct sqlname *had = sqlname_find(&ss->server->sqlnames, buf);
-    /* Another session'ss, if nobody had to look at it here. */
+    /* Another session's, if nobody had to look at it here. */
     const bool foreign = had && had->id != SQLNAME_DOUBTFUL && !session_means(ss, had);
     uint64_t id = had ? had->id : SQLNAME_DOUBTFUL;
     bool too_many = false;
@@ -248,7 +249,7 @@ void session_see_name(struct session *ss, struct slice name, struct slice text)
         too_many = !n;
         id = n ? session_made_id(n) : SQLNAME_DOUBTFUL;
     }
-    if (!sqlname_add(&ss->seen_on_server, buf, id) || too_many)
+    if (!sqlname_add(&ss->sql->seen_on_server, buf, id) || too_many)
         ss->server->look->found |= TOUCH_PREPARED;
 }
 
@@ -259,7 +260,7 @@ static void forget_dropped(struct session *ss)
     for (unsigned i = 0; i < had->n; i++) {
         struct named *n =
             session_means(ss, &had->e[i]) ? named_find(&ss->named, slice_of(had->e[i].name)) : NULL;
-        if (n && !sqlname_find(&ss->seen_on_server, had->e[i].name))
+        if (n && !sqlname_find(&ss->sql->seen_on_server, had->e[i].name))
             named_remove(&ss->named, n);
     }
 }
@@ -272,11 +273,11 @@ static void keep_absent(struct session *ss)
     {
         const struct sqlname *e = sqlname_find(&ss->server->sqlnames, n->name);
         if ((n->refusal_n == 0 && ss->matched) || (e && e->id != SQLNAME_DOUBTFUL) ||
-            named_find(&ss->seen, slice_of(n->name)))
+            named_find(&ss->sql->seen, slice_of(n->name)))
             continue;
         named_ref(n);
         named_remove(&ss->made, n);
-        named_restore(&ss->seen, n);
+        named_restore(&ss->sql->seen, n);
         named_unref(n);
     }
 }
@@ -286,21 +287,12 @@ void session_adopt_names(struct session *ss, bool ok)
     if (ok) {
         forget_dropped(ss);
         keep_absent(ss);
-        named_swap(&ss->made, &ss->seen);
-        sqlname_swap(&ss->server->sqlnames, &ss->seen_on_server);
+        named_swap(&ss->made, &ss->sql->seen);
+        sqlname_swap(&ss->server->sqlnames, &ss->sql->seen_on_server);
     } else {
         sqlname_clear(&ss->server->sqlnames);
         named_clear(&ss->made);
     }
     ss->matched = ss->matched || ss->made.all == NULL;
     session_look_names(ss);
-}
-
-void session_free_names(struct session *ss)
-{
-    session_names_reset(ss);
-    named_clear(&ss->named);
-    named_clear(&ss->made);
-    session_look_names(ss);
-    sqlname_fini(&ss->seen_on_server);
 }

@@ -30,7 +30,7 @@ my @averages = map { s/^received$/recv/r } @stats;
 my %columns = (
     POOLS => [ qw(database user cl_active cl_waiting cl_active_cancel_req cl_waiting_cancel_req sv_active sv_active_cancel
             sv_being_canceled sv_idle sv_used sv_tested sv_login maxwait maxwait_us pool_mode load_balance_hosts) ],
-    CLIENTS   => [ @conn, qw(pin node waits_for) ],
+    CLIENTS   => [ @conn, qw(pin node waits_for phase) ],
     SERVERS   => [ @conn, 'node' ],
     DATABASES => [ qw(name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode
             load_balance_hosts max_connections current_connections max_client_connections current_client_connections paused

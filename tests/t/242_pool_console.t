@@ -54,6 +54,7 @@ is(row('STATE', key => 'paused')->{value}, 'no', 'SHOW STATE speaks of all');
 send_query($_, $write) for @w;
 ok(poll_until(sub { 6 == grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }), 'queries wait');
 is((grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS'))[0]{waits_for}, 'paused', 'SHOW CLIENTS says for what');
+is(row('CLIENTS', state => $_)->{phase}, $_, "phase $_") for qw(waiting idle);
 is($second->value('SELECT 2'), 2, 'the other database works');
 my $late = $t->wire('app', parameters => { application_name => 'late' });
 is($late->{status}, 'I', 'new clients get in');

@@ -22,6 +22,7 @@ $t->set('listen reads', address => '127.0.0.1', port => $reads, route => 'replic
 $t->start;
 
 sub waiting { my @w = grep { ($_->{waits_for} // '') eq 'no-permit' } $t->console('SHOW CLIENTS'); return scalar @w }
+sub in_phase { my ($phase) = @_; return scalar grep { ($_->{phase} // '') eq $phase } $t->console('SHOW CLIENTS') }
 sub rows { my ($where) = @_; return $c->sql('pg1', "SELECT count(*) FROM kv WHERE $where", 'app') }
 
 # The permit is gone for sure when a write waits.
@@ -61,6 +62,7 @@ $between->send_message('Q', Wire::cstr(q(INSERT INTO kv VALUES ('next'))));
 $pinned->send_message('Q', Wire::cstr('INSERT INTO mine VALUES (1)'));
 ok(poll_until(sub { rows("k = 'write'") }), 'the primary has written');
 ok(poll_until(sub { waiting() == 6 }), 'each of them waits') or diag(waiting());
+is(in_phase('read'), 2, 'two with a request for the server that they have');
 ok($_->silent_for(0), 'and has heard nothing') for $between, $within, $writer, $pinned;
 give();
 ok(poll_until(sub { $h->get('/primary')->{status} == 200 }), '/primary');
@@ -76,9 +78,11 @@ $within->send_message('Q', Wire::cstr('SELECT pg_sleep(3)'));
 $writer->send_message('Q', Wire::cstr(q(INSERT INTO kv SELECT 'doubt' FROM pg_sleep(3))));
 $scout = withhold();
 $between->send_message('Q', Wire::cstr('SELECT 1'));
-is($scout->result->{error}{C}, '57P03', 'a write that has waited for client_hold is refused');
+# Not the scout's write: that may have been under way when the permit ran out.
+is($idle->query(q(INSERT INTO kv VALUES ('lost 3')))->{error}{C}, '57P03', 'a write that has waited for client_hold is refused');
 is($_->result->{error}{C}, '40001', 'a transaction is lost') for $between, $within;
 is($writer->result->{error}{C}, '08007', 'and of a write that was under way nothing is known');
+is(in_phase('lost'), 2, 'SHOW CLIENTS tells who must roll back');
 is($_->query('ROLLBACK')->{error}, undef, 'they go on') for $between, $within;
 give();
 is($_->query(q(INSERT INTO kv VALUES (clock_timestamp())))->{error}, undef, 'and write again') for $between, $within, $writer;

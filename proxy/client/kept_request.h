@@ -1,0 +1,38 @@
+/* What a client needs only while it asks for something or has a server. Worker's thread.
+ *
+ * In between, client.batch and session.sql point into an empty request that is shared and read-only. */
+#ifndef TANIST_CLIENT_KEPT_REQUEST_H
+#define TANIST_CLIENT_KEPT_REQUEST_H
+
+#include "client.h"
+
+struct kept_request {
+    struct inbuf retained; /* the batch as it came, while it may run again */
+    struct sql_names sql;
+    struct batch batch;
+};
+
+static inline struct kept_request *client_request(const struct client *c)
+{
+    return CONTAINER_OF(c->batch, struct kept_request, batch);
+}
+
+/* A new client has the empty one. */
+void client_request_init(struct client *c);
+/* It has one of its own. False: no memory. */
+bool client_request_take(struct client *c) MUST_CHECK;
+/* It has the empty one again: if nothing is under way, or in any case. */
+void client_request_rest(struct client *c);
+void client_request_end(struct client *c);
+
+/* The account of a batch begins anew. retry: the next one goes to the primary. */
+void client_batch_reset(struct client *c, bool retry);
+
+/* So many bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
+bool client_retain(struct client *c, size_t n);
+/* It may not any more. The worker has the buffer for the next one. */
+void client_retain_end(struct client *c);
+/* The retained batch comes again, as if it had not been used yet. */
+void client_run_again(struct client *c, bool on_primary);
+
+#endif
