@@ -20,6 +20,7 @@
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
+#include "../wire/msgtype.h"
 #include "../worker.h"
 #include "choose_node.h"
 #include "client.h"
@@ -338,6 +339,15 @@ bool client_begin_must_leave(const struct client *c, unsigned before)
 
 /* -- on a server ---------------------------------------------------------------------------------------------------- */
 
+/* A transaction that has failed must fail on its next server too, which takes an error there. A Query that begins with
+ * ROLLBACK cannot tell the difference. */
+static bool must_fail(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return c->session.tx == 'E' && (c->view[0] != MSG_F_QUERY || b->first != CLASS_TX_ROLLBACK ||
+                                    (b->facts & BATCH_CHAINS));
+}
+
 /* The empty SELECT takes a snapshot, since what must come before one is refused behind it. */
 bool client_begin_send(struct client *c)
 {
@@ -359,9 +369,9 @@ bool client_begin_send(struct client *c)
         strbuf_adds(&s, b->text->sql);
     if (b->read)
         strbuf_adds(&s, "\n;SELECT");
-    const bool failed = c->session.tx == 'E'; /* so it must on this server, too */
+    const bool failed = must_fail(c);
     if (failed)
-        strbuf_adds(&s, "\n;ROLLBACK TO SAVEPOINT \"the transaction failed on a replica\"");
+        strbuf_adds(&s, "\n;ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\"");
     return !s.truncated && server_hide_as(c->session.server, sql, failed ? TAG_FAILS : TAG_NONE);
 }
 

@@ -42,13 +42,16 @@ size_t client_pass_expecting(struct client *c, const struct frame *f, enum pl_ki
 /* -- names ---------------------------------------------------------------------------------------------------------- */
 
 /* In place of a request that we refuse: one that fails, so that the server's transaction ends as PostgreSQL would end it. The
- * error that the client sees is ours. */
+ * error that the client sees is ours, and the server's log has the same words as the name that it does not find. */
 static bool fail_instead(struct client *c, enum entry_tag tag)
 {
     if (!session_expect(&c->session, PL_DESCRIBE, 0, tag))
         return false;
-    struct writer w = gather_writer(&c->w->gather, 64);
-    encode_describe(&w, 'S', PSTMT_NAME_UNKNOWN);
+    struct writer w = gather_writer(&c->w->gather, 128);
+    encode_describe(&w, 'S',
+                    tag == TAG_CHANGED
+                        ? PSTMT_NAME_PREFIX "refuses: cached plan must not change result type"
+                        : PSTMT_NAME_PREFIX "refuses: max_prepared_memory is used up");
     gather_wrote(&c->w->gather, &w);
     return true;
 }

@@ -294,6 +294,18 @@ ok(poll_until(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->q
 $w->query('ALTER ROLE app RESET default_transaction_isolation');
 ok(poll_until(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'replica' }), 'and its end');
 
+# ---- An error on the replica is none in the primary's log ----
+{
+    my $l = $t->wire;
+    $l->query('BEGIN');
+    is(at($l), 'replica', 'a transaction on the replica');
+    my $from = -s $c->node('pg1')->logfile;
+    $l->query('SELECT 1/0');
+    is_deeply($l->query('ROLLBACK; UPDATE t SET a = a WHERE false')->{tags}, [ 'ROLLBACK', 'UPDATE 0' ], 'fails, and ends on the primary');
+    unlike(PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile, $from), qr/ERROR/, 'which logs no error');
+    $l->terminate;
+}
+
 # ---- The replica dies within the transaction ----
 my ($writes, $reads, $failed) = map { $t->wire } 1 .. 3;
 for my $l ($writes, $reads, $failed) {

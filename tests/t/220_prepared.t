@@ -296,6 +296,7 @@ is($t->safe_psql('app', "SELECT \$1::int + \$2::int \\bind 40 2 \\g\n"), '42', '
     $e = $greedy[0]->result->{error} // {};
     is($e->{C}, '53200', 'more than an eighth is refused');
     like($e->{H} // '', qr/max_prepared_memory/, 'and the hint names the setting');
+    ok((grep { $_->log_contains(qr/ERROR.*max_prepared_memory is used up/) } $c->nodes), q(as does the server's log));
     my ($modest, $late) = ($t->wire, $t->wire);
     $texts->($modest, 1, 'modest');
     $modest->send_raw(P('mine', 'SELECT 7') . B('', 'mine') . E('') . S());
