@@ -58,7 +58,7 @@ endif
 # The way of a request leads through many small functions in many files, so the daemon is optimised as a whole (LTO= does without).
 # Objects also have plain code, from which the tests are linked quickly.
 ifeq ($(SAN),)
-LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects)
+LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects -finline-limit=160 -fno-plt)
 LTO := $(LTO)
 endif
 

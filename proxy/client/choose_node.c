@@ -168,7 +168,7 @@ static bool looks(const struct client *c)
     return c->batch->read || (c->batch->bits & ~reads) == 0;
 }
 
-static struct route_in input(struct client *c, usec_t now)
+static NOINLINE struct route_in input(struct client *c, usec_t now)
 {
     struct worker *w = c->w;
     const int cluster = c->group->cluster;

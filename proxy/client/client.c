@@ -227,6 +227,7 @@ void client_close(struct client *c, const char *why)
         client_let_go(c);
     BUG_ON(c->session.server != NULL);
     relay_end_client(c);
+    lease_forget_last(&c->session.lease);
     c->state = CLIENT_CLOSED;
     stream_close(&c->st);
     tls_ctx_unref(c->tls_ctx);

@@ -38,11 +38,30 @@ bool client_request_take(struct client *c)
     return r != NULL;
 }
 
+/* Of all that it refers to. */
+static ALWAYS_INLINE void let_go(struct client *c)
+{
+    const struct batch *b = c->batch;
+    pstmt_unref(b->stmt);
+    pstmt_unref(b->parsed);
+    pstmt_unref(b->unnamed);
+    pstmt_unref(b->unnamed_before);
+    for (unsigned i = 0; i < b->n_made; i++)
+        pstmt_unref(b->made[i].stmt);
+    for (unsigned i = 0; i < b->n_closed; i++)
+        named_unref(b->closed[i]);
+    if (UNLIKELY(b->values != NULL))
+        free(b->values);
+    client_retain_end(c);
+    c->session.asks = 0;
+    session_names_reset(&c->session);
+}
+
 void client_request_end(struct client *c)
 {
     if (!has_own(c))
         return;
-    client_batch_reset(c, false);
+    let_go(c);
     slab_put(&c->w->batch_slab, client_request(c));
     client_request_init(c);
 }
@@ -59,21 +78,9 @@ void client_batch_reset(struct client *c, bool retry)
     struct batch *b = c->batch;
     if (!has_own(c))
         return;
-    pstmt_unref(b->stmt);
-    pstmt_unref(b->parsed);
-    pstmt_unref(b->unnamed);
-    pstmt_unref(b->unnamed_before);
-    for (unsigned i = 0; i < b->n_made; i++)
-        pstmt_unref(b->made[i].stmt);
-    for (unsigned i = 0; i < b->n_closed; i++)
-        named_unref(b->closed[i]);
-    if (UNLIKELY(b->values != NULL))
-        free(b->values);
+    let_go(c);
     memcpy(b, &empty.batch, offsetof(struct batch, made));
     b->retry = retry;
-    client_retain_end(c);
-    c->session.asks = 0;
-    session_names_reset(&c->session);
 }
 
 bool client_retain(struct client *c, size_t n)
@@ -91,7 +98,9 @@ void client_retain_end(struct client *c)
 {
     struct worker *w = c->w;
     struct inbuf *kept = &client_request(c)->retained;
-    if (kept->cap > 0 && kept->cap <= WORKER_SPARE_SIZE && w->n_spare < WORKER_SPARES) {
+    if (!kept->p)
+        return;
+    if (kept->cap <= WORKER_SPARE_SIZE && w->n_spare < WORKER_SPARES) {
         kept->n = 0;
         w->spare[w->n_spare++] = *kept;
         *kept = (struct inbuf){0};

@@ -10,11 +10,11 @@ struct errresp;
 struct writer;
 
 /* FATAL to the client, then close once it was sent. */
-void client_fatal(struct client *c, int code, const char *message, const char *hint);
+COLD void client_fatal(struct client *c, int code, const char *message, const char *hint);
 /* The same for one that breaks the protocol. */
 void client_breaks_protocol(struct client *c, const char *what);
 /* ERROR, and ReadyForQuery if the client waits for it. Unsent requests of the batch are dropped. */
-void client_error(struct client *c, int code, const char *message, const char *hint);
+COLD void client_error(struct client *c, int code, const char *message, const char *hint);
 /* The same, and a server may be linked: its transaction is lost. */
 void client_refuse(struct client *c, int code, const char *message, const char *hint);
 
@@ -24,7 +24,7 @@ void client_write_key(const struct client *c, struct writer *w);
 void client_send_ready(struct client *c);
 
 /* A message of ours: an error or a notice; one without a body, by its type; CommandComplete. */
-void client_say(struct client *c, const struct errresp *e);
+COLD void client_say(struct client *c, const struct errresp *e);
 void client_say_empty(struct client *c, uint8_t type);
 void client_say_done(struct client *c, const char *tag);
 void client_say_no_parameters(struct client *c); /* ParameterDescription */

@@ -436,7 +436,7 @@ void client_on_readable(struct stream *st)
 {
     struct client *c = CONTAINER_OF(st, struct client, st);
     struct worker *w = c->w;
-    struct err e = {0};
+    struct err e;
     uint8_t *at = w->buf;
     size_t cap = WORKER_BUF;
     if (c->in.n > 0) {

@@ -253,8 +253,10 @@ static bool is_setting(struct client *c, const struct frame *f, struct settings_
     struct msg_parse m;
     struct slice sql;
     if (f->type == 'Q')
-        return decode_string(body, f->body_len, &sql) == 0 &&
-               settings_parse(sql, params_backslash(c->session.told), k);
+        return f->body_len > 0 &&
+               settings_parse((struct slice){(const char *)body, f->body_len - 1},
+                              params_backslash(c->session.told), k) &&
+               decode_string(body, f->body_len, &sql) == 0;
     return decode_parse(body, f->body_len, &m) == 0 && m.name.n == 0 &&
            settings_parse(m.sql, params_backslash(c->session.told), k);
 }

@@ -12,7 +12,7 @@ static void u8(const struct form *f, uint8_t *v)
 {
     if (f->w)
         write_u8(f->w, *v);
-    else
+    else if (f->r)
         *v = read_u8(f->r);
 }
 
@@ -30,7 +30,7 @@ static void u32(const struct form *f, uint32_t *v)
 {
     if (f->w)
         write_u32(f->w, *v);
-    else
+    else if (f->r)
         *v = read_u32(f->r);
 }
 
@@ -57,7 +57,7 @@ static void text(const struct form *f, struct slice *s)
     u32(f, &n);
     if (f->w)
         write_bytes(f->w, s->p, s->n);
-    else
+    else if (f->r)
         *s = (struct slice){(const char *)read_bytes(f->r, n), n};
     u8(f, &end);
     if (f->r && (f->r->bad || end != 0)) {

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <arpa/inet.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "../../replication/base/bug.h"
@@ -22,6 +23,16 @@ struct stream_poll {
 };
 
 static void on_poll(uv_poll_t *handle, int status, int events);
+
+/* In a program with threads, the C library makes recv and send points of cancellation, at two locked instructions each. We
+ * cancel no thread. Sanitizers need the library's, to check the buffers. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define RECV(fd, p, n)        recv(fd, p, n, 0)
+#define SEND(fd, p, n, flags) send(fd, p, n, flags)
+#else
+#define RECV(fd, p, n)        syscall(SYS_recvfrom, fd, p, n, 0, NULL, NULL)
+#define SEND(fd, p, n, flags) syscall(SYS_sendto, fd, p, n, flags, NULL, 0)
+#endif
 
 static void on_poll_closed(uv_handle_t *h)
 {
@@ -250,7 +261,7 @@ static size_t write_some(struct stream *s, const struct iovec *iov, int n)
         struct msghdr m = {.msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (size_t)n};
         ssize_t rc;
         if (n == 1)
-            rc = send(s->fd, iov[0].iov_base, iov[0].iov_len, flags);
+            rc = SEND(s->fd, iov[0].iov_base, iov[0].iov_len, flags);
         else
             rc = sendmsg(s->fd, &m, flags);
         if (rc >= 0)
@@ -287,13 +298,13 @@ void stream_sendv(struct stream *s, const struct iovec *iov, int n)
     s->next_least = 0;
     if (stream_kept(s) == 0 && s->state == STREAM_OPEN)
         done = write_some(s, iov, n);
-    if (UNLIKELY(done < total)) {
-        for (int i = 0; i < n; i++) {
-            const size_t skip = done < iov[i].iov_len ? done : iov[i].iov_len;
-            done -= skip;
-            if (skip < iov[i].iov_len && !s->dead)
-                keep(s, (const uint8_t *)iov[i].iov_base + skip, iov[i].iov_len - skip);
-        }
+    if (LIKELY(done == total && !s->tls))
+        return;
+    for (int i = 0; i < n; i++) {
+        const size_t skip = done < iov[i].iov_len ? done : iov[i].iov_len;
+        done -= skip;
+        if (skip < iov[i].iov_len && !s->dead)
+            keep(s, (const uint8_t *)iov[i].iov_base + skip, iov[i].iov_len - skip);
     }
     rearm(s);
 }
@@ -343,7 +354,7 @@ long stream_recv(struct stream *s, void *buf, size_t cap, struct err *e)
             s->received += (uint64_t)n;
         return n;
     }
-    const ssize_t n = recv(s->fd, buf, cap, 0);
+    const ssize_t n = RECV(s->fd, buf, cap);
     if (n >= 0) {
         s->received += (uint64_t)n;
         return n;

@@ -4,6 +4,7 @@
 
 #include "../../replication/base/bug.h"
 #include "../worker.h"
+#include "server.h"
 
 void lease_wait(struct lease *l, struct list *queue)
 {
@@ -24,4 +25,12 @@ void lease_leave(struct lease *l)
     l->in = NULL;
     l->at = NULL;
     l->ops->waited(l);
+}
+
+void lease_forget_last(struct lease *l)
+{
+    if (!l || !l->last)
+        return;
+    l->last->last_of = NULL;
+    l->last = NULL;
 }

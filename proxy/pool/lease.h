@@ -59,11 +59,14 @@ struct lease {
     usec_t asked_at;     /* its request began to wait, on whatever nodes; 0: it does not wait */
     struct limit *place; /* that it has on a node with max_in_flight, until a server has it */
     struct server *home; /* home.h; NULL: none */
+    struct server *last; /* that it had, and nobody since; NULL: none */
     enum lease_homing homing;
 };
 
 void lease_wait(struct lease *l, struct list *queue);
 /* Does nothing if it does not wait. */
 void lease_leave(struct lease *l);
+/* Before it or its last server ends. NULL is fine. */
+void lease_forget_last(struct lease *l);
 
 #endif

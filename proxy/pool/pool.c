@@ -228,14 +228,9 @@ struct params_ref *pool_params(struct pool_group *g, const struct params *p)
     return r;
 }
 
-struct pool *pool_of(struct pool_group *g, int node)
+static COLD struct pool *pool_make(struct pool_group *g, const struct topology *t, int node)
 {
-    const struct topology *t = worker_topo(g->w, g->cluster);
-    BUG_ON(!t || node < 0 || node >= t->n_nodes);
-    struct pool *p = g->pools[node];
-    if (p)
-        return p;
-    p = calloc(1, sizeof(*p));
+    struct pool *p = calloc(1, sizeof(*p));
     struct limit *l =
         p ? limits_get(g->w->proxy->limits, &(struct limit_key){.node = t->nodes[node].name,
                                                                 .database = g->database,
@@ -259,6 +254,13 @@ struct pool *pool_of(struct pool_group *g, int node)
     g->pools[node] = p;
     set_limits(p, g->w->conf);
     return p;
+}
+
+struct pool *pool_of(struct pool_group *g, int node)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    BUG_ON(!t || node < 0 || node >= t->n_nodes);
+    return g->pools[node] ? g->pools[node] : pool_make(g, t, node);
 }
 
 void pool_groups_fini(struct worker *w)

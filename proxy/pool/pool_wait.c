@@ -194,8 +194,11 @@ bool pool_recalls(const struct server *s)
  * session's server, whose owner then takes the next one's. */
 static struct server *best_idle(const struct pool *p, const struct lease *l)
 {
-    struct server *best = NULL;
+    struct server *best = l->last;
     int score = -1, left = BEST_OF;
+    if (best && best->pool == p && best->state == SERVER_IDLE && suits(l, best) >= LEASE_BEST)
+        return best;
+    best = NULL;
     for (struct list_node *n = list_first(&p->idle); n && left-- > 0; n = list_next(&p->idle, n)) {
         struct server *s = LIST_ENTRY(n, struct server, node);
         const int now = suits(l, s);

@@ -114,22 +114,13 @@ struct pstmt *pstmt_ref(struct pstmt *p)
     return p;
 }
 
-static NOINLINE void pstmt_rests(struct pstmt *p)
+NOINLINE void pstmt_rests(struct pstmt *p)
 {
     struct pstmt_cache *c = p->cache;
     list_push_back(&c->unused, &p->unused);
     c->unused_bytes += pstmt_size(p);
     while (c->unused.count > PSTMT_CACHE_MAX || c->unused_bytes > PSTMT_CACHE_BYTES_MAX)
         pstmt_free(c, LIST_ENTRY(list_first(&c->unused), struct pstmt, unused));
-}
-
-void pstmt_unref(struct pstmt *p)
-{
-    if (!p)
-        return;
-    BUG_ON(p->refs == 0);
-    if (--p->refs == 0)
-        pstmt_rests(p);
 }
 
 bool pstmt_has_room(const struct pstmt_cache *c, const struct named_map *own, size_t len,

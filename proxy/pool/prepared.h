@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <uthash.h>
 
+#include "../../replication/base/bug.h"
 #include "../../replication/base/clock.h"
 #include "../../replication/base/list.h"
 #include "../../replication/base/str.h"
@@ -64,7 +65,14 @@ void pstmt_cache_fini(struct pstmt_cache *c);
 struct pstmt *pstmt_get(struct pstmt_cache *c, struct slice sql, const uint8_t *types,
                         uint16_t n_types, bool backslash) MUST_CHECK;
 struct pstmt *pstmt_ref(struct pstmt *p);
-void pstmt_unref(struct pstmt *p); /* NULL is fine */
+void pstmt_rests(struct pstmt *p); /* for pstmt_unref */
+/* NULL is fine. */
+static ALWAYS_INLINE void pstmt_unref(struct pstmt *p)
+{
+    BUG_ON(p && p->refs == 0);
+    if (p && --p->refs == 0)
+        pstmt_rests(p);
+}
 
 struct named_map;
 /* May a session that has these names prepare len bytes more, when all texts of the worker's sessions may take max? One session

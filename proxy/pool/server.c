@@ -95,7 +95,7 @@ static void wait_for_permit(struct server *s)
 
 size_t server_receive(struct server *s)
 {
-    struct err e = {0};
+    struct err e;
     uint8_t *buf = s->w->buf;
     const size_t have = s->in.n;
     if (UNLIKELY(!server_permitted(s))) {
@@ -251,6 +251,7 @@ static void release_all(struct server *s)
 {
     s->state = SERVER_CLOSED;
     home_server_gone(s);
+    lease_forget_last(s->last_of);
     cancel_forget(s);
     stream_close(&s->st);
     if (s->pl.ring != s->pl_inline)
@@ -404,7 +405,12 @@ void server_link(struct server *s, struct lease *l)
 {
     BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
     to_list(s, SERVER_LINKED, &s->pool->busy);
-    s->lease = l;
+    if (l->last != s) {
+        lease_forget_last(l);
+        lease_forget_last(s->last_of);
+    }
+    s->lease = s->last_of = l;
+    l->last = s;
     l->ops->linked(l, s);
     spread_link(s, l);
     s->tx = 'I';
@@ -449,6 +455,7 @@ void server_detach(struct server *s)
 {
     BUG_ON(s->state != SERVER_IDLE);
     home_server_gone(s);
+    lease_forget_last(s->last_of);
     list_remove(&s->pool->idle, &s->node);
     stream_detach(&s->st);
 }

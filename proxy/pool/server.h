@@ -59,6 +59,7 @@ struct server {
     struct worker *w;
     struct lease *
         lease; /* whose it is, when LINKED, or from its first moment to its last (replication_relay.h); NULL: nobody's */
+    struct lease *last_of; /* lease.last */
     struct lease *home_of; /* home.h */
     struct stream st;
     enum server_state state;
@@ -123,10 +124,10 @@ struct server *server_open(struct pool *p, struct err *e) MUST_CHECK;
 int server_open_again(struct server *s, struct err *e) MUST_CHECK;
 /* Closes at once, gives the token back, forgets it everywhere. Nobody has it any more, unless it was made for one lease, which
  * has ended then. why goes to the log. */
-void server_close(struct server *s, const char *why);
+COLD void server_close(struct server *s, const char *why);
 
 /* The connection ended or is out of step: it is closed, and whoever has it hears so (lease_ops.lost, for aborted, too). */
-void server_broken(struct server *s, const struct err *e, bool aborted);
+COLD void server_broken(struct server *s, const struct err *e, bool aborted);
 
 /* Nobody waits any longer for the permit that it needs (server_permitted): as if the network had ended the connection. */
 void server_unpermitted(struct server *s);

@@ -14,6 +14,7 @@
 #define UNUSED                 __attribute__((unused))
 #define ALWAYS_INLINE          inline __attribute__((always_inline))
 #define NOINLINE               __attribute__((noinline)) /* keeps a large frame out of a hot caller */
+#define COLD                   __attribute__((cold)) /* the ways to it are laid out apart from the usual ones */
 #define LIKELY(x)              __builtin_expect(!!(x), 1)
 #define UNLIKELY(x)            __builtin_expect(!!(x), 0)
 

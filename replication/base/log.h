@@ -39,8 +39,8 @@ typedef void (*log_tap)(enum log_level level, const char *event, const char *lin
 void log_set_tap(log_tap tap, void *arg);
 
 /* kv may be NULL when n is 0. fmt gives msg. */
-void log_event(enum log_level level, const char *event, const struct log_kv *kv, int n,
-               const char *fmt, ...) PRINTF_LIKE(5, 6);
+COLD void log_event(enum log_level level, const char *event, const struct log_kv *kv, int n,
+                    const char *fmt, ...) PRINTF_LIKE(5, 6);
 
 /* Names for settings: "info" -> LOG_INFO; 0 if unknown. */
 enum log_level log_level_parse(const char *name);
