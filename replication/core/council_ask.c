@@ -1,0 +1,194 @@
+/* What a member asks the store next. */
+#include <stdio.h>
+#include <string.h>
+
+#include "../base/bug.h"
+#include "../base/str.h"
+#include "council_private.h"
+#include "council_text.h"
+
+static const usec_t RACE = 100 * USEC_PER_MS;
+/* Bells of many members must not make everybody read all the time. */
+static const usec_t LOOK_GAP = 5 * USEC_PER_MS;
+
+static void own_key(const struct council *c, char key[REGISTER_KEY_MAX])
+{
+    snprintf(key, REGISTER_KEY_MAX, "member/%s.%llx", c->self.name,
+             (unsigned long long)c->self.boot);
+}
+
+static void compare(struct register_txn *t, const char *key, int64_t revision)
+{
+    BUG_ON(t->n_compares == REGISTER_OPS_MAX);
+    struct register_compare *r = &t->compares[t->n_compares++];
+    (void)str_copy(r->key, sizeof(r->key), key);
+    r->revision = revision;
+}
+
+static void change(struct register_txn *t, const char *key, const char *value)
+{
+    BUG_ON(t->n_changes == REGISTER_OPS_MAX);
+    struct register_change *r = &t->changes[t->n_changes++];
+    (void)str_copy(r->key, sizeof(r->key), key);
+    r->value = value;
+}
+
+static void put_office(struct council *c, struct register_txn *t, const struct council_office *o)
+{
+    struct strbuf b;
+    strbuf_init(&b, c->text[0], sizeof(c->text[0]));
+    council_write_office(o, &b);
+    compare(t, "decider", c->decider_revision);
+    change(t, "decider", c->text[0]);
+}
+
+static struct council_office our_office(const struct council *c, uint64_t term, usec_t now)
+{
+    struct council_office o = {.boot = c->self.boot, .term = term, .safe = c->safe};
+    if (term == c->term)
+        o.held = now - c->decider_since;
+    (void)str_copy(o.name, sizeof(o.name), c->self.name);
+    return o;
+}
+
+static void put_member(struct council *c, struct register_txn *t, usec_t now)
+{
+    char key[REGISTER_KEY_MAX];
+    struct strbuf b;
+    struct council_member m = {.boot = c->self.boot,
+                               .drained = c->leaving ? COUNCIL_GONE : c->drained,
+                               .heard_at = c->heard_at,
+                               .decides = c->policy.decides,
+                               .doubts = c->doubts};
+    (void)str_copy(m.name, sizeof(m.name), c->self.name);
+    (void)str_copy(m.address, sizeof(m.address), c->self.address);
+    (void)str_copy(m.version, sizeof(m.version), c->self.version);
+    c->sent = m.drained;
+    c->said_doubts = m.doubts;
+    own_key(c, key);
+    strbuf_init(&b, c->text[1], sizeof(c->text[1]));
+    council_write_member(&m, now, &b);
+    compare(t, key, c->member_revision);
+    change(t, key, c->text[1]);
+}
+
+/* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
+ * shown as long, unless many restarts in a row would fill the council with them. */
+static void forget_one(const struct council *c, struct register_txn *t, usec_t now)
+{
+    for (int i = 0; i < c->n_members; i++) {
+        const struct council_member *m = &c->members[i];
+        const bool crowds = m->drained == COUNCIL_GONE && c->n_members > COUNCIL_MEMBERS_MAX / 4;
+        if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.patience))
+            continue;
+        char key[REGISTER_KEY_MAX];
+        snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
+        compare(t, key, m->revision);
+        change(t, key, NULL);
+        return;
+    }
+}
+
+static void fill_renew(struct council *c, struct register_txn *t, usec_t now)
+{
+    if (!c->leaving)
+        compare(t, "state", c->followed);
+    put_member(c, t, now);
+    if (!holds_office(c, now))
+        return;
+    struct council_office o = our_office(c, c->term, now);
+    if (c->leaving || !c->policy.decides)
+        o.name[0] = '\0';
+    put_office(c, t, &o);
+    if (!c->leaving)
+        forget_one(c, t, now);
+}
+
+static void fill_record(struct council *c, struct register_txn *t, usec_t now, uint64_t random)
+{
+    struct strbuf b;
+    struct council_state *w = &c->wish;
+    const bool same = strcmp(w->writer, c->state.writer) == 0 && w->holding == c->state.holding;
+    /* An empty store goes on from our journal, so that the others find it no older than theirs. */
+    w->reign = c->newest.reign + (same && c->state.reign ? 0 : 1);
+    w->term = c->term;
+    if (!w->mark)
+        w->mark = random | 1;
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    council_write_state(w, &b);
+    BUG_ON(b.truncated);
+    const struct council_office o = our_office(c, c->term, now);
+    put_office(c, t, &o);
+    compare(t, "state", c->state_revision);
+    change(t, "state", c->text[2]);
+}
+
+/* Is the office free for us? Whoever held it last counted its time from an earlier moment than we do. */
+static bool may_take(const struct council *c, usec_t now)
+{
+    const struct council_policy *p = &c->policy;
+    if (!p->decides || c->leaving || holds_office(c, now))
+        return false;
+    if (!c->decider_revision || !c->decider[0] || c->decider_boot == c->self.boot)
+        return true;
+    return now - c->decider_changed_at >= p->vacancy + c->race_for;
+}
+
+usec_t council_look_at(const struct council *c)
+{
+    return c->rung && !c->asked ? c->sent_at + LOOK_GAP * c->n_members : USEC_NEVER;
+}
+
+static enum council_ask choose(const struct council *c, usec_t now)
+{
+    if (c->left || now < c->retry_at)
+        return COUNCIL_NOTHING;
+    if (!c->store)
+        return COUNCIL_READ;
+    if (c->trouble)
+        return now >= c->renew_at ? COUNCIL_READ : COUNCIL_NOTHING;
+    if (c->leaving)
+        return COUNCIL_LEAVE;
+    if (c->wished && holds_office(c, now))
+        return COUNCIL_RECORD;
+    if (may_take(c, now))
+        return COUNCIL_TAKE;
+    const bool news = c->said != c->drained || c->said_doubts != c->doubts ||
+                      (holds_office(c, now) && !c->policy.decides);
+    if ((now >= c->renew_at || news) && c->followed == c->state_revision)
+        return COUNCIL_RENEW;
+    return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
+}
+
+bool council_next(struct council *c, usec_t now, uint64_t random, struct register_txn *t)
+{
+    if (c->asked)
+        return false;
+    t->n_compares = t->n_changes = 0;
+    c->asked = choose(c, now);
+    switch (c->asked) {
+    case COUNCIL_NOTHING:
+        return false;
+    case COUNCIL_READ:
+        break;
+    case COUNCIL_RENEW:
+    case COUNCIL_LEAVE:
+        fill_renew(c, t, now);
+        break;
+    case COUNCIL_TAKE: {
+        const uint64_t last = c->term > c->state.term ? c->term : c->state.term;
+        const struct council_office o = our_office(c, last + 1, now);
+        put_office(c, t, &o);
+        break;
+    }
+    case COUNCIL_RECORD:
+        fill_record(c, t, now, random);
+        break;
+    case COUNCIL_ASK_NR:
+        BUG("no question");
+    }
+    c->rung = false;
+    c->sent_at = now;
+    c->race_for = (usec_t)(random >> 16) % RACE;
+    return true;
+}

@@ -1,0 +1,193 @@
+/* What a member learns from the store's answer: of the others, and of its own rights. */
+#include <string.h>
+
+#include "../base/bug.h"
+#include "../base/str.h"
+#include "council_private.h"
+#include "council_text.h"
+
+static const usec_t RETRY = 50 * USEC_PER_MS;
+
+static enum council_trouble learn_office(struct council *c, const struct register_row *r,
+                                         usec_t now)
+{
+    struct council_office o;
+    if (r->revision == c->decider_revision)
+        return COUNCIL_FINE;
+    if (!council_read_office(r->value, &o))
+        return COUNCIL_UNREADABLE;
+    if (o.term != c->term)
+        c->decider_since = now - o.held;
+    c->decider_revision = r->revision;
+    c->decider_changed_at = now;
+    c->decider_boot = o.boot;
+    c->term = o.term;
+    c->safe = o.safe;
+    (void)str_copy(c->decider, sizeof(c->decider), o.name);
+    return COUNCIL_FINE;
+}
+
+static struct council_member *find_member(struct council *c, const struct council_member *m)
+{
+    for (int i = 0; i < c->n_members; i++)
+        if (c->members[i].boot == m->boot && strcmp(c->members[i].name, m->name) == 0)
+            return &c->members[i];
+    return NULL;
+}
+
+static enum council_trouble learn_member(struct council *c, const struct register_row *r,
+                                         usec_t now)
+{
+    struct council_member m;
+    if (!council_read_member(r->value, now, &m))
+        return COUNCIL_UNREADABLE;
+    if (m.boot == c->self.boot && strcmp(m.name, c->self.name) == 0) {
+        c->member_revision = r->revision;
+        return COUNCIL_FINE;
+    }
+    struct council_member *old = find_member(c, &m);
+    if (!old) {
+        if (c->n_members == COUNCIL_MEMBERS_MAX)
+            return COUNCIL_CROWDED;
+        old = &c->members[c->n_members++];
+        old->revision = 0;
+    }
+    if (old->revision != r->revision) {
+        m.revision = r->revision;
+        m.changed_at = now;
+        *old = m;
+    }
+    old->vanished = false;
+    return COUNCIL_FINE;
+}
+
+static enum council_trouble learn_state(struct council *c, const struct register_row *r)
+{
+    struct council_state s;
+    if (r->revision == c->state_revision)
+        return COUNCIL_FINE;
+    if (!council_read_state(r->value, &s))
+        return COUNCIL_UNREADABLE;
+    const struct council_mark mark = {s.reign, r->revision};
+    if (council_mark_before(mark, c->newest))
+        return COUNCIL_BEHIND;
+    c->newest = mark;
+    c->state = s;
+    c->state_revision = r->revision;
+    return COUNCIL_FINE;
+}
+
+static enum council_trouble learn_row(struct council *c, const struct register_row *r, usec_t now)
+{
+    if (strcmp(r->key, "state") == 0)
+        return learn_state(c, r);
+    if (strcmp(r->key, "decider") == 0)
+        return learn_office(c, r, now);
+    return strncmp(r->key, "member/", 7) == 0 ? learn_member(c, r, now) : COUNCIL_FINE;
+}
+
+/* Whose register is gone may have renewed it just before, while we did not look: it is waited for anew, unless it had been silent
+ * for so long that one of us has forgotten it. */
+static void look_for_vanished(struct council *c, const bool *before, int n, usec_t now)
+{
+    for (int i = 0; i < n; i++) {
+        struct council_member *m = &c->members[i];
+        if (m->vanished && !before[i] &&
+            now - m->changed_at < (FORGET_AFTER - 1) * c->policy.patience)
+            m->changed_at = now;
+    }
+}
+
+/* Whose register is gone may have a permit for a while. */
+static void drop_expired(struct council *c, usec_t now)
+{
+    int n = 0;
+    for (int i = 0; i < c->n_members; i++) {
+        const struct council_member *m = &c->members[i];
+        if (!m->vanished ||
+            (m->drained != COUNCIL_GONE && now - m->changed_at < c->policy.patience + MARGIN))
+            c->members[n++] = *m;
+    }
+    c->n_members = n;
+}
+
+static bool has_row(const struct register_answer *a, const char *key)
+{
+    for (int i = 0; i < a->n_rows; i++)
+        if (strcmp(a->rows[i].key, key) == 0)
+            return true;
+    return false;
+}
+
+static enum council_trouble learn_rows(struct council *c, const struct register_answer *a,
+                                       usec_t now)
+{
+    /* Nobody of us deletes these two. */
+    if ((c->store && a->store != c->store) || a->revision < c->revision ||
+        (c->state_revision && !has_row(a, "state")) ||
+        (c->decider_revision && !has_row(a, "decider")))
+        return COUNCIL_OTHER_STORE;
+    c->store = a->store;
+    c->revision = a->revision;
+    c->member_revision = 0;
+    bool before[COUNCIL_MEMBERS_MAX];
+    const int n = c->n_members;
+    for (int i = 0; i < n; i++) {
+        before[i] = c->members[i].vanished;
+        c->members[i].vanished = true;
+    }
+    enum council_trouble trouble = COUNCIL_FINE;
+    for (int i = 0; i < a->n_rows && !trouble; i++)
+        trouble = learn_row(c, &a->rows[i], now);
+    look_for_vanished(c, before, n, now);
+    drop_expired(c, now);
+    return trouble;
+}
+
+/* ---- our rights ---- */
+
+static void learn_rights(struct council *c, enum council_ask asked, bool done)
+{
+    const bool ours = c->decider[0] && c->decider_boot == c->self.boot;
+    if (!ours)
+        c->office_until = 0;
+    if (!done)
+        return;
+    if (asked == COUNCIL_TAKE || asked == COUNCIL_RECORD || (asked == COUNCIL_RENEW && ours))
+        c->office_until = c->sent_at + c->policy.office;
+    if (asked == COUNCIL_TAKE) {
+        c->wished = false; /* of an earlier time in office: others have decided since */
+        c->renew_at -= c->policy.renew / 2;
+    }
+    if (asked == COUNCIL_RENEW) {
+        c->said = c->sent;
+        c->permit_until = c->sent_at + c->policy.patience;
+        c->renew_at = c->sent_at + (ours ? c->policy.renew / 2 : c->policy.renew);
+    }
+}
+
+void council_learn(struct council *c, const struct register_answer *a, usec_t now)
+{
+    const enum council_ask asked = c->asked;
+    BUG_ON(!asked);
+    c->asked = COUNCIL_NOTHING;
+    /* A member of the store that lags behind may answer a reading, never a write. */
+    const bool stale = asked == COUNCIL_READ && a->store == c->store && a->revision < c->revision;
+    if (a->outcome == REGISTER_UNKNOWN || stale) {
+        c->retry_at = now + RETRY;
+        return;
+    }
+    if (c->trouble != COUNCIL_OTHER_STORE)
+        c->trouble = learn_rows(c, a, now);
+    if (c->trouble) {
+        c->office_until = c->permit_until = 0;
+        c->renew_at = now + c->policy.renew;
+        return;
+    }
+    learn_rights(c, asked, a->outcome == REGISTER_DONE);
+    if (c->wished &&
+        ((c->wish.mark && c->state.mark == c->wish.mark) || c->state.reign != c->wished_on))
+        c->wished = false;
+    if (asked == COUNCIL_LEAVE && a->outcome == REGISTER_DONE)
+        c->left = true;
+}
