@@ -329,12 +329,18 @@ static void open_own(struct link *l, const struct target *t, const char *user)
     }
 }
 
-/* tanist knows the new functions, so reads that call them go to replicas. */
-static bool catalog_loaded(struct tester *t)
+static bool is_read(struct tester *t, const char *explain)
 {
     static const char known[] = "may run on a replica";
-    return link_try(&t->console, "EXPLAIN ROUTE (DATABASE app) SELECT f_read('t')") &&
+    return link_try(&t->console, explain) &&
            memmem(t->console.got.p, t->console.got.n, known, sizeof(known) - 1) != NULL;
+}
+
+/* They were made past tanist. It knows the functions, which replicas may run, and the sequences, which they may not read. */
+static bool catalog_loaded(struct tester *t)
+{
+    return is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT f_read('t')") &&
+           !is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT last_value FROM s0.q");
 }
 
 /* Sessions keep what currval() tells only once somebody has asked for it (doc/next.md): on all workers. */
@@ -377,6 +383,7 @@ void tester_open(struct tester *t, const struct tester_options *o)
     set_paused(t, false);
     setup_run(&t->twin, t->o.n_clients);
     setup_run(&t->primary, t->o.n_clients);
+    setup_round(&t->twin, &t->primary, t->o.n_clients);
     wait_replayed(t);
     const struct target console = {
         .host = "127.0.0.1", .port = o->port, .database = "tanist", .password = "tanist-secret"};
