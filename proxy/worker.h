@@ -15,6 +15,7 @@
 #include "control.h"
 #include "core/balance.h"
 #include "core/classify_memo.h"
+#include "core/freshness.h"
 #include "core/statements.h"
 #include "core/doubt.h"
 #include "net/gather.h"
@@ -66,6 +67,7 @@ struct worker {
     struct balance_state balance[REPL_CLUSTERS_MAX];
     uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
     struct spread spread[REPL_CLUSTERS_MAX];
+    struct unflushed unflushed[REPL_CLUSTERS_MAX]; /* client/async_commits.h; at 0: nothing */
     uv_timer_t room_timer;
     struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
     struct list

@@ -7,6 +7,7 @@
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
@@ -35,8 +36,11 @@ void client_tell_defined(struct client *c)
         atomic_fetch_add_explicit(&w->proxy->defaults, 1, memory_order_relaxed);
         roles_changed(w, c->group->cluster);
     }
-    if (defines & DEFINES_NUMBERS)
+    if (defines & DEFINES_NUMBERS) {
         atomic_fetch_add_explicit(&w->proxy->ddl, 1, memory_order_relaxed);
+        /* VACUUM and its like change pg_class without a transaction id, and wait for no flush. */
+        c->session.floor.dirty_async = true;
+    }
     if (defines & (DEFINES_NAMES | DEFINES_CODE))
         catalogs_changed(w, c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
     if (defines & DEFINES_DATABASE)
@@ -115,6 +119,8 @@ void client_on_looked(struct session *ss)
 {
     struct client *c = client_with(ss);
     uint8_t out[REPORTS_ROOM];
+    if (ss->floor.async_commit) /* a function may have set it */
+        client_async_begin(c);
     if (UNLIKELY(ss->defines) && ss->server->tx == 'I')
         client_tell_defined(c);
     struct writer w = writer_of(out, sizeof(out));

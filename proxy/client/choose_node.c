@@ -10,6 +10,7 @@
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "own_answers.h"
@@ -39,30 +40,6 @@ static usec_t bound_of(const struct client *c)
     if (c->own.has_max_lag)
         return c->own.max_lag;
     return client_route_level(c) >= CONSISTENCY_BOUNDED ? c->group->rules.max_lag : 0;
-}
-
-static bool async_anywhere(const struct client *c)
-{
-    return atomic_load_explicit(&c->w->proxy->async_sessions[c->group->cluster],
-                                memory_order_relaxed) > 0;
-}
-
-void client_route_async(struct client *c)
-{
-    c->session.floor.dirty_async = c->session.floor.async_commit = true;
-    if (c->async_counted || !c->group)
-        return;
-    c->async_counted = true;
-    atomic_fetch_add_explicit(&c->w->proxy->async_sessions[c->group->cluster], 1,
-                              memory_order_relaxed);
-}
-
-void client_route_close(struct client *c)
-{
-    if (c->async_counted)
-        atomic_fetch_sub_explicit(&c->w->proxy->async_sessions[c->group->cluster], 1,
-                                  memory_order_relaxed);
-    c->async_counted = false;
 }
 
 static bool can_wait(const struct client *c, usec_t now)
@@ -264,7 +241,7 @@ struct route_out client_route(struct client *c)
     if (!c->wait.until) { /* else it waits since, for the same thing */
         c->reads.began = now;
         if (c->batch->read && client_route_level(c) == CONSISTENCY_GLOBAL)
-            freshness_primary(&c->session.floor, async_anywhere(c), now);
+            freshness_primary(&c->session.floor, client_async_anywhere(c), now);
     }
     const struct route_in in = input(c, now);
     if (!in.topo)
@@ -418,6 +395,7 @@ static void look_again(struct worker *w, int cluster)
 
 void client_route_wake(struct worker *w, int cluster)
 {
+    client_async_look(w, cluster);
     if (!list_empty(&w->fresh[cluster]))
         look_again(w, cluster);
 }
@@ -502,9 +480,8 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
     if (same && c->on_replica && node != t->writer)
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
-    else /* VACUUM and its like may change pg_class without a transaction id: their end waits for no flush */
-        freshness_primary(&c->session.floor,
-                          async_anywhere(c) || (c->session.defines & DEFINES_NUMBERS), now);
+    else
+        freshness_primary(&c->session.floor, client_async_anywhere(c), now);
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
     c->own.node = (int16_t)(node + 1);

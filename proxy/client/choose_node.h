@@ -39,11 +39,6 @@ bool client_route_linked(struct client *c);
 /* The transaction, or the statement outside of one, is over: where it ran bounds what it wrote and saw. */
 void client_route_settle(struct client *c, const struct server *s, usec_t now);
 
-/* The session may from now on commit without waiting for the flush; floor.async_commit tells when that is over. */
-void client_route_async(struct client *c);
-/* The session ends. */
-void client_route_close(struct client *c);
-
 /* Those who wait look again: a new snapshot came. */
 void client_route_wake(struct worker *w, int cluster);
 void client_route_init(struct worker *w); /* on its loop */

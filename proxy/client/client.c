@@ -18,6 +18,7 @@
 #include "../wire/errresp.h"
 #include "../wire/msgtype.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "cancel_request.h"
 #include "choose_node.h"
 #include "commit_in_doubt.h"
@@ -241,7 +242,7 @@ void client_close(struct client *c, const char *why)
     client_replay_free(c);
     extended_free(c->console_ext);
     c->console_ext = NULL;
-    client_route_close(c);
+    client_async_end(c);
     if (c->group) {
         c->group->n_clients--;
         limits_client_goes(w->proxy->limits, c->database, c->user);

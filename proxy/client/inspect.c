@@ -11,6 +11,7 @@
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
@@ -131,7 +132,7 @@ static void batch_add(struct client *c, const struct classification *text)
     if (UNLIKELY(c->session.subs.count > 0) && (k->bits & CLASS_TX_SAVEPOINT))
         c->session.touches |= TOUCH_LISTEN;
     if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
-        client_route_async(c);
+        client_async_begin(c);
         if (k->commit > b->commit_text)
             b->commit_text = (uint8_t)k->commit;
     }

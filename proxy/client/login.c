@@ -17,6 +17,7 @@
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"
 #include "home_server.h"
@@ -285,6 +286,8 @@ void client_login_welcome(struct client *c)
                             client_route_mode(c) == ROUTE_REPLICA ? "on" : "off");
     client_write_key(c, &w);
     encode_ready(&w, 'I');
+    if (c->session.params->unflushed)
+        client_async_begin(c);
     c->state = CLIENT_READY;
     c->role = g->role.now.role;
     c->deadline = 0;

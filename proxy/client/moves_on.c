@@ -16,6 +16,7 @@
 #include "../session/listen.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "async_commits.h"
 #include "cancel_request.h"
 #include "choose_node.h"
 #include "client.h"
@@ -179,7 +180,7 @@ bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n)
         return true;
     }
     if (c->session.floor.async_commit)
-        client_route_async(c);
+        client_async_begin(c);
     c->state = CLIENT_ARRIVING;
     client_login_welcome(c);
     return true;

@@ -73,6 +73,16 @@ lsn_t freshness_position(const struct topo_sample *s, bool async)
     return s->flush_covers && !async ? s->flush_lsn : lsn_of_insert(s->insert_lsn);
 }
 
+bool freshness_flushed(struct unflushed *u, const struct topo_sample *s)
+{
+    const lsn_t end = lsn_of_insert(s->insert_lsn);
+    if (s->sent_at <= u->at)
+        return false;
+    if (u->upto == 0 || end < u->upto) /* a crash or a failover has cut the WAL */
+        u->upto = end;
+    return s->flush_lsn >= u->upto;
+}
+
 /* On the timeline of the snapshot. */
 static void raise_to(struct freshness *f, const struct topology *t, lsn_t lsn)
 {

@@ -89,6 +89,14 @@ static inline bool freshness_settled(const struct freshness *f)
 /* The position that bounds all acknowledged commits before the sample. async: somebody may commit without a flush. */
 lsn_t freshness_position(const struct topo_sample *s, bool async);
 
+/* Commits that were acknowledged before a moment, perhaps without a flush. */
+struct unflushed {
+    usec_t at;
+    lsn_t upto; /* they end before it; 0: not known yet */
+};
+/* Learns from a sample. True: they are flushed. */
+bool freshness_flushed(struct unflushed *u, const struct topo_sample *s);
+
 /* What was sampled of the node holds for a connection only if it was asked for after the connection was there: the server may
  * have been restarted in between, and replays less at first. */
 static inline bool freshness_knows(const struct topo_node *n, usec_t connected_at)

@@ -220,6 +220,8 @@ struct params_ref *pool_params(struct pool_group *g, const struct params *p)
     r->committed = isolation && !r->serializable && !r->repeatable;
     const char *commit = params_get(p, "synchronous_commit");
     r->commit = commit ? (uint8_t)classify_commit_value(slice_of(commit)) : COMMIT_KEPT;
+    r->unflushed = r->commit >= COMMIT_MAYBE && !slice_ieq(slice_of(commit), "local") &&
+                   !slice_ieq(slice_of(commit), "remote_write");
     r->path = params_get(&r->p, "search_path");
     const char *conforming = params_get(p, "standard_conforming_strings");
     r->backslash = conforming && strcmp(conforming, "off") == 0;

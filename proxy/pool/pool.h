@@ -34,7 +34,8 @@ struct params_ref {
     bool read_only;    /* the same */
     bool backslash;    /* standard_conforming_strings is off */
     uint8_t commit;    /* enum classify_commit: what synchronous_commit is set to */
-    bool repeatable, committed; /* the same; neither: what role and database say */
+    bool unflushed;    /* to off, however it is spelled */
+    bool repeatable, committed; /* the isolation; neither: what role and database say */
     const char *path;           /* search_path; NULL: what role and database say */
     struct params_ref *told;    /* of start-up parameters that a server has taken: reports.h */
     struct list_node node;      /* in the group's list, which holds a reference */

@@ -209,8 +209,7 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     s->params = label;
     params_unref(ss->params);
     ss->params = want;
-    const char *commit = params_get(&want->p, "synchronous_commit");
-    ss->floor.async_commit = commit && (strcmp(commit, "off") == 0 || strcmp(commit, "local") == 0);
+    ss->floor.async_commit = want->unflushed;
     ss->floor.dirty_async |= ss->floor.async_commit; /* so had what has just ended, perhaps */
     return true;
 }

@@ -111,6 +111,24 @@ static void flush_or_insert(void **state)
             }
 }
 
+static bool flushed(struct unflushed *u, usec_t at, lsn_t flush, lsn_t insert)
+{
+    return freshness_flushed(
+        u, &(struct topo_sample){.sent_at = at, .flush_lsn = flush, .insert_lsn = insert});
+}
+
+static void commits_without_a_flush(void **state)
+{
+    struct unflushed u = {.at = 10};
+    (void)state;
+    assert_false(flushed(&u, 10, 50, 50)); /* asked too early */
+    assert_false(flushed(&u, 11, 50, 70));
+    assert_false(flushed(&u, 12, 60, 80));
+    assert_true(flushed(&u, 13, 70, 90)); /* however much came since */
+    assert_true(
+        flushed(&(struct unflushed){.at = 10, .upto = 70}, 14, 60, 60)); /* the rest is lost */
+}
+
 /* -- open reads ------------------------------------------------------------------------------------------------------- */
 
 static void open_reads(void **state)
@@ -534,6 +552,7 @@ int main(void)
         cmocka_unit_test(another_cluster),
         cmocka_unit_test(only_later_samples_bound),
         cmocka_unit_test(flush_or_insert),
+        cmocka_unit_test(commits_without_a_flush),
         cmocka_unit_test(open_reads),
         cmocka_unit_test(unknown_incarnations_bound_nothing),
         cmocka_unit_test(the_primary_may_show_less),

@@ -1,0 +1,20 @@
+/* Sessions with synchronous_commit = off. While there is one, the primary's flush position does not bound what clients were
+ * told, so floors are taken from its insert position. Worker's thread. */
+#ifndef TANIST_CLIENT_ASYNC_COMMITS_H
+#define TANIST_CLIENT_ASYNC_COMMITS_H
+
+#include <stdbool.h>
+
+struct client;
+struct worker;
+
+/* From now on the session may commit without a flush. Idempotent. */
+void client_async_begin(struct client *c);
+/* It ends, but counts until its last commit is flushed. */
+void client_async_end(struct client *c);
+/* A snapshot has come, which may show that. */
+void client_async_look(struct worker *w, int cluster);
+/* Does any session of its cluster count, on whatever worker? */
+bool client_async_anywhere(const struct client *c);
+
+#endif

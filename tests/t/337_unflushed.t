@@ -1,0 +1,73 @@
+# What is acknowledged before its WAL is flushed has not reached a replica. Reads that must see it go to the primary.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use TestEnv qw(poll_until);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nbgwriter_lru_maxpages = 0\nwal_buffers = 4MB\n");
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE t AS SELECT generate_series(1, 10) AS a;
+ALTER TABLE t OWNER TO app;
+CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
+SQL
+$c->wait_catchup;
+my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off' } });
+$t->start;
+
+my $walwriter = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'));
+END { kill 'CONT', $walwriter if $walwriter }
+
+# It is stopped in its sleep, where it holds no lock.
+sub stop_flushing
+{
+    my $sleeps = "SELECT wait_event = 'WalWriterMain' FROM pg_stat_activity WHERE pid = $walwriter";
+    poll_until(sub { kill 'STOP', $walwriter; return 1 if $c->sql('pg1', $sleeps) eq 't'; kill 'CONT', $walwriter; return 0 })
+      or die "the WAL writer does not sleep\n";
+    return;
+}
+
+sub flush_all
+{
+    kill 'CONT', $walwriter;
+    $c->sql('pg1', 'CHECKPOINT');
+    return;
+}
+
+sub reads_on_replica
+{
+    my ($w, $what) = @_;
+    return ok(poll_until(sub { $w->value('SELECT here()') == $c->node('pg2')->port }), $what);
+}
+
+my $w = $t->wire;
+reads_on_replica($w, 'a session reads on the replica');
+stop_flushing();
+$w->query('VACUUM t');
+is($w->value(q(SELECT reltuples FROM pg_class WHERE relname = 't')), 10, 'it sees what its VACUUM has counted');
+flush_all();
+
+$w->query(q(SET tanist.consistency = 'global'));
+reads_on_replica($w, 'so it does at level global');
+stop_flushing();
+my $hasty = $t->wire;
+$hasty->query($_) for 'SET synchronous_commit = off', 'INSERT INTO t VALUES (11)';
+$hasty->terminate;
+ok(poll_until(sub { 1 == grep { $_->{database} eq 'app' } $t->console('SHOW CLIENTS') }), 'another one commits without a flush, and leaves');
+is($w->value('SELECT max(a) FROM t'), 11, 'level global sees that commit');
+flush_all();
+reads_on_replica($w, 'and reads on the replica again');
+
+$hasty = $t->wire('app', parameters => { options => '-c synchronous_commit=off' });
+reads_on_replica($hasty, 'a session with that as a start-up parameter');
+stop_flushing();
+$hasty->query('INSERT INTO t VALUES (12)');
+is($hasty->value('SELECT max(a) FROM t'), 12, 'sees its write');
+is($w->value('SELECT max(a) FROM t'), 12, 'as does level global');
+flush_all();
+
+$t->stop;
+done_testing();
