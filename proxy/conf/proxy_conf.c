@@ -480,6 +480,7 @@ static void *config_named_get(const struct named_spec *s, const char *name, bool
         return NULL;
     }
     char *element = (char *)s->array + (size_t)(*s->n)++ * s->size;
+    memset(element, 0, s->size);
     (void)str_copy(element, s->name_cap, name);
     *is_new = true;
     return element;

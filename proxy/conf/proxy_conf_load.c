@@ -409,9 +409,10 @@ static struct config *config_new(struct conf_diags *diags)
 {
     struct config *c = calloc(1, sizeof *c);
     if (c) {
-        c->databases = calloc(CONF_DATABASES_MAX, sizeof *c->databases);
-        c->pools = calloc(CONF_POOLS_MAX, sizeof *c->pools);
-        c->users = calloc(CONF_USERS_MAX, sizeof *c->users);
+        /* Each is cleared when it is used: clearing all would make megabytes resident. */
+        c->databases = malloc(CONF_DATABASES_MAX * sizeof *c->databases);
+        c->pools = malloc(CONF_POOLS_MAX * sizeof *c->pools);
+        c->users = malloc(CONF_USERS_MAX * sizeof *c->users);
         if (c->databases && c->pools && c->users)
             return c;
         config_free(c);
