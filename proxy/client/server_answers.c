@@ -14,6 +14,7 @@
 #include "../wire/msgtype.h"
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
+#include "cancel_request.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
 #include "notifications.h"
@@ -438,6 +439,8 @@ static bool after_question(struct chunk *k)
         then(&c->session, e.code ? &e : NULL);
     else if (e.code)
         on_refusal(c, &e);
+    else if (UNLIKELY(c->batch->cancel_waits))
+        cancel_batch(c);
     return !then && !e.code;
 }
 

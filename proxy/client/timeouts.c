@@ -5,12 +5,12 @@
 #include "../../replication/base/bug.h"
 #include "../../replication/base/log.h"
 #include "../core/poolpolicy.h"
-#include "../pool/cancel.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "cancel_request.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
@@ -110,7 +110,7 @@ static void on_query_over(struct client *c, usec_t now)
     c->batch->canceled_at = now;
     c->group->stats.timeouts++;
     if (c->session.server->cancels == 0)
-        cancel_server(c->session.server);
+        cancel_batch(c);
 }
 
 /* What ends a session, and the setting that says so. */

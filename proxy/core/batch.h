@@ -89,7 +89,8 @@ struct batch {
 
     /* What was sent. */
     usec_t started;
-    bool read; /* it was routed as one */
+    bool read;         /* it was routed as one */
+    bool cancel_waits; /* for the server to come to it */
     enum batch_phase phase;
     enum batch_form form;
     size_t used;        /* bytes that were forwarded */

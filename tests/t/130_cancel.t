@@ -113,6 +113,27 @@ $hold[0]->cancel;
 is($hold[0]->query('INSERT INTO t VALUES (7)')->{tags}[0], 'INSERT 0 1', 'a cancel between two statements of a transaction hits neither');
 is($hold[0]->query('COMMIT')->{tags}[0], 'COMMIT', 'and it commits');
 
+# ---- While the server is given the session's settings ----
+
+# One server is left, and it changes hands. It has never called set_config(), so a lock on pg_proc stops it there.
+$hold[0]->query('BEGIN; INSERT INTO t VALUES (7)');
+my $tuned = $t->wire;
+$tuned->query("SET work_mem = '5MB'");
+$other->query('INSERT INTO t VALUES (7)');
+my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
+$locker->query('BEGIN; LOCK pg_proc');
+send_query($tuned, sleeper('tuned'));
+ok($c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE query LIKE '%set_config%work_mem%' AND wait_event_type = 'Lock')),
+    'the settings are on their way, and the query behind them');
+$tuned->cancel;
+ok(poll_until(sub { !grep { $_->{sv_active_cancel} } $t->console('SHOW POOLS') }), 'no cancel is on its way');
+$locker->terminate;
+$r = $tuned->result;
+is("$r->{error}{S} $r->{error}{C}", 'ERROR 57014', 'the cancel hits the query');
+is($tuned->value('SHOW work_mem'), '5MB', 'and the session goes on with its settings');
+$tuned->terminate;
+$hold[0]->query('ROLLBACK');
+
 # ---- Races: the canceller and the end of the query; other sessions use the same two servers ----
 
 my @bystanders = map { $t->wire } 1 .. 4;
@@ -126,7 +147,8 @@ for my $round (1 .. 50) {
     select undef, undef, undef, 0.0002 * $round;
     $w->cancel;
     my $r = $w->result;
-    if (!$r->{error}) { $done++ }
+    if ($r->{closed}) { $wrong++ }
+    elsif (!$r->{error}) { $done++ }
     elsif ($r->{error}{C} eq '57014') { $cancelled++ }
     else { $wrong++ }
     for my $b (@bystanders) {
@@ -136,7 +158,7 @@ for my $round (1 .. 50) {
     # What comes next on whatever server is not hit by a late signal.
     for my $b (@bystanders, $w) {
         my $r = $b->query('INSERT INTO t VALUES (3)');
-        $hurt++ if $r->{error};
+        $hurt++ if $r->{error} || $r->{closed};
     }
 }
 is($wrong, 0, "50 rounds: cancelled ($cancelled) or done ($done), nothing else");
