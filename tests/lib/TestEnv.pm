@@ -121,6 +121,39 @@ BEGIN {
     delete @ENV{ grep { /^TANIST_/ && !/^TANIST_(?:BUILD|TEST_MAX|WRAPPER|KEEP|CONSISTENCY_READS)$/ } keys %ENV };
 }
 
+# The tests of tests/t work in memory where there is room. On a disk, their copies of data directories stall the fsync of a journal or of
+# etcd for a second and more, which tanist takes for a failure. Benchmarks and the long chaos runs stay on the disk.
+my ($memory, $memory_owner);
+
+sub memory_has_room
+{
+    my $wanted_kb = 8 * 1024 * 1024;
+    my ($room) = `df -Pk /dev/shm 2>/dev/null` =~ /(\d+)\s+\d+%/;
+    my ($free) = `cat /proc/meminfo` =~ /^MemAvailable:\s+(\d+)/m;
+    return -w '/dev/shm' && ($room // 0) > $wanted_kb && ($free // 0) > $wanted_kb && `cat /proc/mounts` !~ m{ /dev/shm .*\bnoexec\b};
+}
+
+INIT {
+    if ($0 =~ /\.t$/ && memory_has_room()) {
+        ($memory, $memory_owner) = (File::Temp::tempdir('tanist-XXXXXX', DIR => '/dev/shm'), $$);
+        chmod 0755, $memory;
+        mkdir "$memory/tmp_check" and symlink "$memory/tmp_check", $ENV{TESTDATADIR} or die "$ENV{TESTDATADIR}: $!\n";
+        $ENV{TMPDIR} = $memory;
+    }
+}
+
+# After the END of all that was loaded later, so the servers have stopped: logs, and what a failed test keeps, go to the disk.
+END {
+    my $status = $?;
+    if ($memory && $memory_owner == $$) {
+        File::Temp::cleanup();
+        unlink $ENV{TESTDATADIR};
+        system('mv', "$memory/tmp_check", $ENV{TESTDATADIR});
+        system('mv', $memory, "$ENV{TESTDATADIR}/tmp");
+    }
+    $? = $status;
+}
+
 # Polls `$code` until it is true; returns that value, or nothing after `$seconds`.
 sub poll_until
 {
