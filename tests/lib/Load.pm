@@ -93,7 +93,7 @@ sub _run
         for my $sql (@sql) {
             my $r = $w->query($sql);
             if ($r->{closed}) {
-                $note->('closed', $t0, $r->{error} ? "$r->{error}{C} $r->{error}{M}" : $w->{read_error} // '');
+                $note->('closed', $t0, "$r->{error}{C} $r->{error}{M}");
                 return;
             }
             $error = $r->{error};

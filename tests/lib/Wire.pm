@@ -314,6 +314,8 @@ sub result
             return \%r;
         }
     }
+    # A test that only asks for the error must not take this for a success.
+    $r{error} //= { S => 'FATAL', C => 'closed', M => $self->{read_error} // 'the connection was closed' };
     $r{closed} = 1;
     return \%r;
 }
