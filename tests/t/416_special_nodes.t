@@ -20,7 +20,9 @@ $t->set('database second', cluster => 'second', dbname => 'app');
 $t->set('node pg2', priority => 10);
 $t->set('node pg4', promotable => 'off');
 
-# pg3 is an hour late, pg5 streams from pg2.
+# pg3 is an hour late, pg5 streams from pg2. While pg3 waits for the time of a commit PostgreSQL starts no WAL receiver there, so it gets
+# no commit to wait for until it follows the next primary.
+$c->wait_catchup;
 $c->sql('pg3', 'ALTER SYSTEM SET recovery_min_apply_delay = \'1h\'');
 $c->sql('pg3', 'SELECT pg_reload_conf()');
 $c->sql('pg2', "SELECT pg_create_physical_replication_slot('pg5')");
@@ -58,12 +60,13 @@ for my $name (qw(pg3 pg4)) {
 
 my $epoch = cluster_row('second')->{epoch};
 my $mark = $t->log_offset;
+$c->wait_catchup;    # who has more than pg2 could not follow it
 $c->kill9('pg1');
 ok($t->wait_for_event('failover.done', $mark, cluster => 'prod', node => 'pg2'), 'pg2 takes over');
-$t->safe_psql('app', 'INSERT INTO t VALUES (1)');
 for my $name (qw(pg3 pg4 pg5)) {
     ok(follows($name, 'pg2', $c), "$name follows it");
 }
+$t->safe_psql('app', 'INSERT INTO t VALUES (1)');
 is($c->sql('pg3', 'SHOW recovery_min_apply_delay'), '1h', 'pg3 is as late as before');
 ok($t->wait_for_event('slot.lost', $mark, slot => 'backup', kind => 'physical'), 'the slot of a backup tool is missed');
 ok($t->wait_for_event('slot.lost', $mark, slot => 'feed', kind => 'logical'), 'and that of a subscriber');

@@ -128,7 +128,8 @@ $mark = $t->log_offset;
 my $storm = $c->background_sql('pg1',
     q(DO $$BEGIN LOOP PERFORM pg_stat_clear_snapshot(), pg_terminate_backend(pid) FROM pg_stat_activity
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid(); PERFORM pg_sleep(0.01); END LOOP; END$$));
-ok($t->wait_for_event('probe.failed', $mark, sqlstate => '57P01'), 'sessions end: tanist is met, too');
+# Between two probes or within one. Only the first failure of a kind is logged, and it may have come without a word from the server.
+ok($t->wait_for_event(qr/^probe\.(?:closed|failed)$/, $mark, node => 'pg1'), 'sessions end: tanist is met, too');
 ok(asked('pg1', 30), 'sessions end: for long');
 is(scalar $t->events('failover.detected', $mark), 0, 'sessions end: the primary is not given up');
 kill 'TERM', $storm;

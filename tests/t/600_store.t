@@ -237,8 +237,10 @@ SKIP: {
     my $s = EtcdCluster->new(members => 1, tls => { ca => "$dir/ca.crt", cert => "$dir/member.crt", key => "$dir/member.key" });
     my @own = ("cert_file=$dir/tanist.crt", "key_file=$dir/tanist.key");
     my %tls = (good => client($s->tls_urls, "ca_file=$dir/ca.crt", @own), stranger => client($s->tls_urls, @own), nobody => client($s->tls_urls, "ca_file=$dir/ca.crt"));
-    is(txn($tls{good}, 'prod')->{outcome}, 'done', 'TLS with a certificate on both sides');
-    like(txn($tls{stranger}, 'prod')->{text}, qr/^unknown .*certificate/, 'a member whose authority is not known');
+    # On a busy machine a handshake may take longer than a request waits.
+    ok(poll_until(sub { txn($tls{good}, 'prod')->{outcome} eq 'done' }), 'TLS with a certificate on both sides');
+    poll_until(sub { $r = txn($tls{stranger}, 'prod'); $r->{text} !~ /timed out|timeout/i });
+    like($r->{text}, qr/^unknown .*certificate/, 'a member whose authority is not known');
     is(txn($tls{nobody}, 'prod')->{outcome}, 'unknown', 'a client without a certificate');
     close_client($_) for values %tls;
 }

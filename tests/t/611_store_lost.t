@@ -43,11 +43,12 @@ for my $mode ('asynchronous', 'quorum') {
     my @wires = map { $_->wire } @t;
     ok(poll_until(sub { ($t[0]->console('SHOW CLUSTERS'))[0]{writer} eq 'pg1' }), "$mode: pg1 is the primary");
     ok(defined insert($_), "$mode: a write") for @wires;
+    ok(poll_until(sub { 2 == grep { (($_->console('SHOW CLUSTERS'))[0]{failover_safe} // '') eq 't' } @t }), "$mode: it is formed") if $mode eq 'quorum';
+    my ($decider) = grep { $_->decides } @t;
     my %mark = map { $_ => $_->log_offset } @t;
     my $lost = time;
     $etcd->kill9($_) for 'm1', 'm2';
     ok(defined insert($_), "$mode: it goes on without the store") for @wires;
-    my ($decider) = grep { $_->decides } @t;
     ok($decider->wait_for_event('office.lost', $mark{$decider}), "$mode: nobody decides any more");
     if ($mode eq 'quorum') {
         poll_until(sub { time - $lost > 6 });    # longer than any permit
