@@ -183,6 +183,17 @@ sub wait_topology
         });
 }
 
+# Until these nodes could be promoted. After a change of the primary that is later than they stream or serve reads: tanist must have seen
+# them on the new timeline.
+sub wait_candidates
+{
+    my ($self, @names) = @_;
+    for my $name (@names) {
+        my @said;
+        poll_until(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
+    }
+}
+
 # Reaps the process if it ended.
 sub alive
 {

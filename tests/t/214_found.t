@@ -35,6 +35,7 @@ my $plain = compare();
 
 # Another session uses the server, and leaves it with its own settings.
 my $other = $t->wire('app', parameters => { application_name => 'other', DateStyle => 'German', TimeZone => 'Asia/Tokyo' });
+$other->value("SET tanist.consistency = 'eventual'");    # or a late replica sends it to the primary, whose only server may be pinned
 sub disturb { return sub { $other->value('SELECT 1') } }
 
 # What a client is told of its settings.
@@ -163,9 +164,13 @@ $plain->same('DISCARD of something else leaves the sequences', Q('BEGIN'), Q('CR
 $plain->same('EXPLAIN of a write, and a write behind a comment', Q('EXPLAIN (costs off) INSERT INTO t VALUES (1)'), Q('/* one */ INSERT INTO t VALUES (1)'),
     Q('WITH w AS (SELECT 2) INSERT INTO t SELECT * FROM w'), Q('EXPLAIN (analyze, costs off, timing off, summary off) DELETE FROM t'));
 
-# As soon as the catalog is known to have such a rule, a Query that writes is sent as it is.
+# As soon as the catalog is known to have such a rule, a Query that writes is sent as it is. A reading that is under way may lack it:
+# the function tells which one has it.
+sub functions { return (($t->events('catalog.loaded'))[-1]{msg} =~ /(\d+) function names/)[0] }
+my $known = functions();
 $c->sql('pg1', 'CREATE TABLE ruled (id int); CREATE RULE tells AS ON INSERT TO ruled DO ALSO SELECT NEW.id AS told; GRANT ALL ON ruled TO app', 'app');
-ok(poll_until(sub { $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }), 'a rule returns rows');
+$c->sql('pg1', 'CREATE FUNCTION behind_the_rule() RETURNS int IMMUTABLE LANGUAGE sql AS $$SELECT 1$$', 'app');
+ok(poll_until(sub { functions() > $known && $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }), 'a rule returns rows');
 $plain->same('what a rule returns', Q('INSERT INTO ruled VALUES (7)'));
 
 $other->terminate;

@@ -55,7 +55,7 @@ my $held = "INSERT INTO t VALUES (1, 'x')";
 
 # ---- idle_transaction_timeout ----
 
-settings(idle_transaction_timeout => '300ms');
+settings(idle_transaction_timeout => '1s');
 my $w = $t->wire;
 $w->query("BEGIN; $held");
 ends($w, '25P03', qr/idle-in-transaction/, 'idle_transaction_timeout');
@@ -63,7 +63,7 @@ reused($pid, 'idle_transaction_timeout');
 is($c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 0, 'and the transaction is rolled back');
 $w = $t->wire;
 $w->query("BEGIN; $held");
-is($w->query('SELECT pg_sleep(0.6)')->{error}, undef, 'a transaction that works is not idle');
+is($w->query('SELECT pg_sleep(1.5)')->{error}, undef, 'a transaction that works is not idle');
 $w->query('SELECT 1/0');
 is($w->{status}, 'E', 'a transaction that failed');
 ends($w, '25P03', qr/idle-in-transaction/, 'idle_transaction_timeout of a failed one');
@@ -71,7 +71,7 @@ reused($pid, 'a failed one');
 
 # ---- transaction_timeout ----
 
-settings(transaction_timeout => '400ms');
+settings(transaction_timeout => '1s');
 $w = $t->wire;
 $w->query("BEGIN; $held");
 send_query($w, 'SELECT pg_sleep(600) /* long */');
@@ -93,7 +93,7 @@ $w = $t->wire;
 send_query($w, 'SELECT pg_sleep(600) FROM txid_current()');
 ends($w, '25P04', qr/transaction timeout/, 'transaction_timeout of a single statement');
 $w = $t->wire;
-is($w->query('SELECT pg_sleep(0.05) FROM txid_current()')->{error}, undef, 'many short transactions are not one long one') for 1 .. 10;
+is($w->query('SELECT pg_sleep(0.13) FROM txid_current()')->{error}, undef, 'many short transactions are not one long one') for 1 .. 10;
 $w->terminate;
 
 # ---- query_timeout ----

@@ -52,6 +52,7 @@ sub hang_commits
     $c->sql('pg1', "ALTER SYSTEM SET synchronous_standby_names = 'pg3'");
     $c->sql('pg1', 'SELECT pg_reload_conf()');
     $c->poll_sql('pg1', "SELECT sync_state = 'sync' FROM pg_stat_replication WHERE application_name = 'pg3'") or die "pg3 is not synchronous\n";
+    $c->sql('pg1', 'CHECKPOINT');    # backends wait only once the checkpointer has read the setting
     $c->freeze('pg3');
 }
 

@@ -81,6 +81,8 @@ sub serve
 }
 # That the replicas are known, too.
 sub all_well { return poll_until(sub { (run('tanist status'))[0] == 0 && (run('tanist topology --format tsv'))[1] =~ /(?:\breplica\b.*){2}/s }) }
+# A reader is slower than replicas are in coming to a new timeline.
+sub could_switch { my @to = @_; return poll_until(sub { (run("tanist switchover --dry-run @to"))[0] == 0 }) }
 # The page may have had it taken over by another process.
 sub finish { return unless $daemon; run('tanist stop --yes'); $daemon->finish; undef $daemon; return }
 END { my $status = $?; finish(); $? = $status }
@@ -130,7 +132,7 @@ sub home
     $standard //= slurp_file("$dir/tanist.conf");
     write_file("$dir/tanist.conf", $standard);
     serve('tanist serve');
-    run('tanist switchover --to pg1 --yes') if !$c->running('pg1') || $c->in_recovery($c->node('pg1'));
+    could_switch('--to pg1') and run('tanist switchover --to pg1 --yes') if !$c->running('pg1') || $c->in_recovery($c->node('pg1'));
     ok(all_well(), 'pg1 is the primary, with two replicas') or BAIL_OUT((run('tanist topology'))[1]);
     return;
 }
@@ -147,6 +149,7 @@ sub command
         return '';
     }
     run('tanist pause') if $line eq 'tanist resume';    # or there is nothing to resume
+    could_switch($line =~ /(--to \w+)/) if $line =~ /^tanist switchover/;
     $real .= ' --yes' if $line =~ /^tanist switchover/;
     $real =~ s/^curl /curl -fsS /;
     my ($rc, $out) = run($real);

@@ -40,7 +40,7 @@ is(insert($_), undef, "writes through $_->{name}") for @t;
 # ---- Switchover ----
 
 my @wires = map { $_->wire } @t;
-ok(poll_until(sub { ($decider->cli('switchover', '--dry-run', '--to', 'pg2'))[0] == 0 }), 'pg2 could take over');
+$decider->wait_candidates('pg2');
 my ($rc, $out, $err) = $decider->cli('switchover', '--yes', '--to', 'pg2');
 is($rc, 0, 'a switchover') or diag($out, $err);
 is($_->query('INSERT INTO t VALUES (2)')->{error}, undef, 'the same sessions write on') for @wires;
@@ -49,9 +49,7 @@ ok(poll_until(sub { $c->running('pg1') && $c->in_recovery('pg1') }), 'the old on
 
 # ---- Failover ----
 
-# A replica is a candidate once it streams on the new timeline.
-$c->wait_streaming(2);
-ok(poll_until(sub { 3 == grep { $_->{readable} eq 't' || $_->{node} eq 'pg2' } $decider->console('SHOW NODES') }), 'both follow pg2');
+$decider->wait_candidates('pg1', 'pg3');
 my $at = time;
 $c->kill9('pg2');
 ok($c->gone('pg2'), 'the primary dies');
