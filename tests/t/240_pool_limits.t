@@ -157,7 +157,7 @@ is(backends(q(datname = 'app' AND usename = 'app')), 3, 'one user has all three'
 $_->query('COMMIT') for @w;
 my $o = $t->wire('app', user => 'other');
 is($o->value('SELECT current_user FROM txid_current()'), 'other', 'they are idle, so another user gets one');
-cmp_ok(backends(q(datname = 'app')), '<=', 3, 'within the limit');
+ok(poll_until(sub { backends(q(datname = 'app')) <= 3 }, 5), 'within the limit, once the backend that was closed has ended');
 # Busy without end: clients that send again at once, so that somebody always waits; the newcomer is served all the same.
 settings({ pool_size => 4 }, { max_db_connections => 1 });
 ok(poll_until(sub { backends(q(datname = 'app')) <= 1 }), 'a smaller limit') or diag(backends('true'));

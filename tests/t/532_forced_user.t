@@ -69,6 +69,7 @@ is(whoami('shared', 'web', 'legacy-secret'), '28P01', 'clients still prove who t
 is(whoami('shared', 'plain', 'plain-secret'), 'legacy', 'for all of them');
 my ($one, $two) = ($t->wire('shared', user => 'web', password => q(it"s a secret)), $t->wire('shared', user => 'plain', password => 'plain-secret'));
 ok(!$one->query('INSERT INTO t VALUES (1)')->{error}, 'with its rights');
+$c->wait_catchup;
 is($two->value('SELECT count(*) FROM t'), '1', 'in one pool');
 sub rows { my ($what) = @_; my $r = $boss->query("SHOW $what"); return map { my $row = $_; +{ map { $r->{names}[$_] => $row->[$_] } 0 .. $#$row } } @{ $r->{rows} } }
 is(join(' ', map { $_->{user} } grep { $_->{database} eq 'shared' } rows('POOLS')), 'legacy', 'SHOW POOLS has it once, under the role');
