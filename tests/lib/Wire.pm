@@ -314,8 +314,8 @@ sub result
             return \%r;
         }
     }
-    # A test that only asks for the error must not take this for a success.
-    $r{error} //= { S => 'FATAL', C => 'closed', M => $self->{read_error} // 'the connection was closed' };
+    # A test that only asks for the error must not take this for a success, nor another one for a FATAL that was sent.
+    $r{error} //= { S => 'none', C => 'closed', M => $self->{read_error} // 'the connection was closed' };
     $r{closed} = 1;
     return \%r;
 }
@@ -328,7 +328,6 @@ sub value
     my ($self, $sql, $seconds) = @_;
     my $r = $self->query($sql, $seconds);
     die "$sql: $r->{error}{C}: $r->{error}{M}\n" if $r->{error};
-    die "$sql: the connection was closed\n" if $r->{closed};
     return $r->{rows}[0] && $r->{rows}[0][0];
 }
 
