@@ -122,7 +122,7 @@ BEGIN {
 }
 
 # The tests of tests/t work in memory where there is room. On a disk, their copies of data directories stall the fsync of a journal or of
-# etcd for a second and more, which tanist takes for a failure. Benchmarks and the long chaos runs stay on the disk.
+# etcd for a second and more, longer than tanist waits for etcd. Benchmarks and the long chaos runs stay on the disk.
 my ($memory, $memory_owner);
 
 sub memory_has_room
