@@ -303,7 +303,7 @@ static void pass_plain(struct chunk *k)
     const uint8_t *const from = k->p + k->at, *const end = k->p + k->n;
     const uint8_t *msg = from;
     struct pl_entry done;
-    struct frame f;
+    struct frame f = {0};
     if (UNLIKELY(c->batch->held_n > 0))
         return;
     for (; end - msg >= FRAME_HEADER; msg += f.total) {
