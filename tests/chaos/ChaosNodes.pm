@@ -14,7 +14,7 @@ package ChaosNodes;
 
 use strict;
 use warnings;
-use TestEnv qw(poll_until);
+use TestEnv qw(poll_until true_within);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -357,7 +357,7 @@ END {
         my ($pid) = (<$in> // '') =~ /^(\d+)/ or next;
         kill 'CONT', @{ $n->{frozen} // [] };
         kill 'QUIT', $pid;
-        poll_until(sub { _state($pid) =~ /[ZX-]/ }, 10);
+        true_within(sub { _state($pid) =~ /[ZX-]/ }, 10);
     }
     system('umount', '-l', $_->{small}) for grep { $_->{small} } @ChaosNodes::Node::all;
     $? = $status;

@@ -14,7 +14,7 @@ package Tanist;
 
 use strict;
 use warnings;
-use TestEnv qw($binary poll_until sanitizer_reports);
+use TestEnv qw($binary sanitizer_reports true_within);
 use File::Temp ();
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
@@ -159,7 +159,7 @@ sub start
     }
     $self->{pid} = $pid;
     return 1 if exists $o{wait} && !$o{wait};
-    my $e = poll_until(sub { !$self->alive || $self->find_event($ready_event, $mark) });
+    my $e = true_within(sub { !$self->alive || $self->find_event($ready_event, $mark) });
     $e &&= $self->wait_topology($mark) if $self->{cluster} && $e && $self->alive && ($o{topology} // 1);
     return 1 if $e && $self->alive;
     my $text = $self->log_text($mark);
@@ -175,7 +175,7 @@ sub wait_topology
     my $c = $self->{cluster};
     my @up = grep { $c->running($_) } $c->names;
     return 1 unless @up;
-    return poll_until(
+    return true_within(
         sub {
             my %seen = map { $_->{node} => 1 } $self->events('node.up', $mark);
             return !$self->alive
@@ -190,7 +190,7 @@ sub wait_candidates
     my ($self, @names) = @_;
     for my $name (@names) {
         my @said;
-        poll_until(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
+        true_within(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
     }
 }
 
@@ -211,7 +211,7 @@ sub alive
 sub wait_exit
 {
     my ($self, $seconds) = @_;
-    poll_until(sub { !$self->alive }, $seconds);
+    true_within(sub { !$self->alive }, $seconds);
     return $self->{pid} ? undef : $self->{status};
 }
 
@@ -251,7 +251,7 @@ sub takeover
     $self->{args} = [@{ $args // [] }, '--takeover'];
     my $ok = $self->start(%o);
     $self->{args} = $args;
-    $ok &&= poll_until(sub { !$self->alive || $self->find_event('takeover.serves', $mark) }) && $self->alive;
+    $ok &&= true_within(sub { !$self->alive || $self->find_event('takeover.serves', $mark) }) && $self->alive;
     $self->{pid} = $old unless $ok;
     return $ok ? $old : 0;
 }
@@ -261,7 +261,7 @@ sub ended
 {
     my ($self, $pid, $seconds) = @_;
     my $status;
-    poll_until(sub { return 0 unless waitpid($pid, POSIX::WNOHANG()) == $pid; $status = $?; return 1 }, $seconds);
+    true_within(sub { return 0 unless waitpid($pid, POSIX::WNOHANG()) == $pid; $status = $?; return 1 }, $seconds);
     return $status;
 }
 
@@ -330,15 +330,16 @@ sub decides
 
 sub find_event { my ($self, @a) = @_; return ($self->events(@a))[0] }
 
-# The first such event from an offset on, waited for.
+# The first such event from an offset on, waited for. If none comes it returns nothing, or dies if the caller ignores the result.
 sub wait_for_event
 {
     my ($self, $event, $from, %kv) = @_;
-    my $e = poll_until(sub { $self->find_event($event, $from, %kv) || ($self->alive ? undef : { gone => 1 }) });
+    my $e = true_within(sub { $self->find_event($event, $from, %kv) || ($self->alive ? undef : { gone => 1 }) });
     if (!$e || $e->{gone}) {
         my @tail = split /\n/, $self->log_text($from);
         splice @tail, 0, @tail - 30 if @tail > 30;
         diag("no event $event (", join(' ', %kv), ') in time; the log ends with:', "\n", join "\n", @tail);
+        die "no event $event\n" unless defined wantarray;
         return;
     }
     return $e;

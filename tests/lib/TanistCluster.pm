@@ -12,7 +12,7 @@ package TanistCluster;
 
 use strict;
 use warnings;
-use TestEnv qw(poll_until);
+use TestEnv qw($shared poll_until);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;

@@ -12,10 +12,14 @@ use Exporter 'import';
 use File::Basename qw(basename dirname);
 use File::Temp ();
 use POSIX ();
+use Scalar::Util qw(looks_like_number);
 use Time::HiRes qw(time sleep);
 
-our @EXPORT_OK = qw($top $build $binary deadline poll_until sanitizer_reports);
+our @EXPORT_OK = qw($top $build $binary $shared deadline eventually_ok poll_until sanitizer_reports true_within);
 our ($top, $build, $binary);
+
+# The folder that all tests of this user share, also between checkouts: port locks and template clusters.
+our $shared;
 
 # Seconds that anything may take before a test gives up; and a whole test file.
 our $timeout;
@@ -101,11 +105,19 @@ BEGIN {
     $ENV{TESTDATADIR} = "$ENV{TESTDIR}/tmp_check";    # where PostgreSQL 17 and later look
     $ENV{TESTLOGDIR}  = "$ENV{TESTDATADIR}/log";
 
+    $shared = '/var/tmp/tanist-tests-' . (getpwuid($>) // $>);
+    mkdir $shared, 0700;
+    die "$shared must be a folder of this user\n" if -l $shared || !-d _ || !-o _;
+    $ENV{PG_TEST_PORT_DIR} ||= "$shared/ports";
+
     my ($pg_config) = grep { -x } $ENV{PG_CONFIG} // (), '/usr/lib/postgresql/15/bin/pg_config';
     $pg_config //= 'pg_config';
     chomp(my ($bindir, $pkglibdir) = `$pg_config --bindir --pkglibdir`);
     die "pg_config: no server installation; run 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
     $ENV{PATH}       = "$bindir:$ENV{PATH}";
+    # The Perl modules of 15 drive servers of every version: those of 13 and 14 lack functions, and some builds have none.
+    ($pkglibdir) = grep { -d "$_/pgxs/src/test/perl" } '/usr/lib/postgresql/15/lib', $pkglibdir
+        or die "PostgreSQL's Perl modules for tests are missing; run 'make deps'\n";
     $ENV{PG_REGRESS} = "$pkglibdir/pgxs/src/test/regress/pg_regress";
     unshift @INC, "$pkglibdir/pgxs/src/test/perl";
 
@@ -154,10 +166,11 @@ END {
     $? = $status;
 }
 
-# Polls `$code` until it is true; returns that value, or nothing after `$seconds`.
-sub poll_until
+# Polls `$code` until it is true; returns that value, or nothing after `$seconds`. Only for callers that go on after a timeout.
+sub true_within
 {
     my ($code, $seconds) = @_;
+    undef $seconds unless looks_like_number($seconds);
     my $end = time + ($seconds // $timeout);
     my $pause = 0.005;
     while (1) {
@@ -167,6 +180,32 @@ sub poll_until
         sleep $pause;
         $pause = $pause * 1.5 if $pause < 0.1;
     }
+}
+
+# Where the running code was called from, innermost first.
+sub _callers
+{
+    my @at;
+    for (my $i = 1; my (undef, $file, $line) = caller $i; $i++) {
+        push @at, basename($file) . ":$line";
+    }
+    return join ', from ', @at;
+}
+
+# Polls `$code` until it is true, and returns that value. Dies after `$seconds`.
+sub poll_until
+{
+    my ($code, $seconds) = @_;
+    return true_within($code, $seconds) || die 'a wait timed out after ' . ($seconds // $timeout) . ' s at ' . _callers() . "\n";
+}
+
+# One assertion: `$code` becomes true within `$seconds`. Returns whether it did.
+sub eventually_ok
+{
+    my ($code, $name, $seconds) = @_;
+    my $value = true_within($code, $seconds);
+    require Test::Builder;
+    return Test::Builder->new->ok(!!$value, $name);
 }
 
 # A function that says how many seconds are left of `$seconds`.

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use IPC::Run ();
 use Test::More;
 
@@ -51,7 +51,7 @@ $other->terminate;
 
 # Cancel.
 $w->send_message('Q', Wire::cstr('SELECT pg_sleep(600)'));
-ok(poll_until(sub { grep { $c->sql($_, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") } $c->names }),
+eventually_ok(sub { grep { $c->sql($_, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") } $c->names },
     'a query sleeps');
 ok($w->cancel, 'a cancel request');
 is($w->result->{error}{C}, '57014', 'cancelled');
@@ -90,9 +90,9 @@ ok($t->wait_for_event('switchover.done', $mark, node => 'pg2'), 'it is reported'
 is($w->query("INSERT INTO t VALUES (3, 'three')")->{tags}[0], 'INSERT 0 1', 'the same client writes');
 
 # An unplanned one, once pg3 is seen on the new timeline: before that it is not shown to be an heir.
-ok(poll_until(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == 2 } $t->console('SHOW NODES') }),
+eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == 2 } $t->console('SHOW NODES') },
     'the other replica follows the new primary');
-ok(poll_until(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_possible} eq 't' }), 'and can take over from it');
+eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_possible} eq 't' }, 'and can take over from it');
 $mark = $t->log_offset;
 $c->kill9('pg2');
 my $e = $t->wait_for_event('failover.done', $mark);

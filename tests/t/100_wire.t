@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -299,6 +299,6 @@ $w->terminate;
 
 is_quiet('at the end');
 $witness->terminate;
-ok(poll_until(sub { $t->fds <= $fds + 12 }), 'no descriptors leaked') or diag("$fds before, " . $t->fds . ' now');
+eventually_ok(sub { $t->fds <= $fds + 12 }, 'no descriptors leaked') or diag("$fds before, " . $t->fds . ' now');
 $t->stop;
 done_testing();

@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -142,7 +142,7 @@ is_out(try_login('app', user => 'moving', password => 'moving-secret'), '28P01',
 $w = try_login('app', user => 'moving', password => 'second');
 $c->sql('pg1', q(ALTER ROLE moving PASSWORD 'second'));
 $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'moving'));
-poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'moving')) eq '0' }, 'no server is left');
+poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'moving')) eq '0' });
 my $refused = $w->query('SELECT txid_current()')->{error};
 is("$refused->{S} $refused->{C}", 'FATAL 28P01', 'a session without a server is ended, so that its driver connects again');
 is_in(try_login('app', user => 'moving', password => 'second'), 'and gets in');
@@ -233,7 +233,7 @@ is($w->{error}{C}, '53300', 'one client more than max_client_conn');
 is($w->{error}{S}, 'FATAL', 'is refused');
 is(scalar(grep { $_->value('SELECT 1') == 1 } @in), 5, 'the others work');
 (pop @in)->terminate;
-ok(poll_until(sub { my $w = $small->wire('app', fail_ok => 1); $w->{error} ? 0 : push @in, $w }), 'one left: the next one gets in');
+eventually_ok(sub { my $w = $small->wire('app', fail_ok => 1); $w->{error} ? 0 : push @in, $w }, 'one left: the next one gets in');
 my ($crc, $cout) = $small->cli('status');
 is($crc, 0, 'the command line gets in although the port is full');
 $_->terminate for @in;

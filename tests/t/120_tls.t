@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -200,7 +200,7 @@ unlike($w->{in}, qr/R\0\0\0/, 'and not taken for a login');
 $w = Wire->open('127.0.0.1', $port{require});
 is($w->negotiate(Wire::GSS_REQUEST) . $w->negotiate(Wire::SSL_REQUEST), 'NS', 'GSSENCRequest first');
 $w->close;
-ok(poll_until(sub { $t->fds <= $fds + 5 }), 'no descriptor of theirs is left');
+eventually_ok(sub { $t->fds <= $fds + 5 }, 'no descriptor of theirs is left');
 
 # ---- More clients than max_client_conn: each is told in the way that it can read ----
 
@@ -222,7 +222,7 @@ for ([ 'plain', $full->port, 'disable' ], [ 'no TLS there', $full->port, 'prefer
     like($err, qr/FATAL:  no more connections allowed \(max_client_conn\)/, "full, $what: with the reason");
 }
 (pop @in)->terminate;
-ok(poll_until(sub { ($full->psql('app', 'SELECT 1', port => $port{full}, sslmode => 'require'))[0] == 0 }), 'full: one leaves, the next one gets in');
+eventually_ok(sub { ($full->psql('app', 'SELECT 1', port => $port{full}, sslmode => 'require'))[0] == 0 }, 'full: one leaves, the next one gets in');
 $_->terminate for @in;
 $full->stop;
 

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use POSIX ();
@@ -66,7 +66,7 @@ SKIP: {
         exec 'setpriv', '--pdeathsig', 'TERM', $haproxy, '-db', '-f', "$dir/cfg" or POSIX::_exit(127);
     }
     for my $i (0 .. 2) {
-        ok(poll_until(sub { ($t->psql('app', 'SELECT 7', port => $front[$i], sslmode => 'require'))[1] eq '7' }), "$how[$i], with TLS behind it");
+        eventually_ok(sub { ($t->psql('app', 'SELECT 7', port => $front[$i], sslmode => 'require'))[1] eq '7' }, "$how[$i], with TLS behind it");
     }
     my $far = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $front[1], LocalAddr => '127.0.0.9') or die $!;
     my $port = $far->sockport;

@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -89,7 +89,7 @@ sub stats { my ($r) = grep { $_->{database} eq 'app' } $t->console('SHOW STATS')
 sub node { my ($n) = @_; my ($r) = grep { $_->{node} eq $n } $t->console('SHOW NODES'); return $r }
 
 my $app = $t->wire('app', parameters => { application_name => 'counter' });
-ok(poll_until(sub { $app->value('SELECT 1'); node('pg2')->{reads} > 0 }), 'reads go to the replica');
+eventually_ok(sub { $app->value('SELECT 1'); node('pg2')->{reads} > 0 }, 'reads go to the replica');
 $c->wait_catchup;
 my ($s0, $p0, $r0) = (stats(), node('pg1'), node('pg2'));
 $app->value("SELECT $_") for 1 .. 7;
@@ -138,7 +138,7 @@ is($config{'tanist.workers'}{changeable}, 'no', 'that needs a restart');
 is($config{'routing.max_lag_bytes'}{changeable}, 'yes', 'and one that does not');
 ok(!(grep { ($_->{value} // '') =~ /secret/ } values %config), 'no secrets');
 $app->terminate;
-ok(poll_until(sub { !grep { $_->{application_name} eq 'counter' } $t->console('SHOW CLIENTS') }), 'a client that left is not shown');
+eventually_ok(sub { !grep { $_->{application_name} eq 'counter' } $t->console('SHOW CLIENTS') }, 'a client that left is not shown');
 
 # ---- Input that is not a command ----
 

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
@@ -50,7 +50,7 @@ $t->start;
 
 # How many connections a freshly known catalog needs: the functions above are known when here() goes to a replica.
 my $w = $t->wire;
-ok(poll_until(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }), 'the catalog is loaded: reads go to replicas');
+eventually_ok(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }, 'the catalog is loaded: reads go to replicas');
 
 # The node that answers, simple and extended.
 sub node_of
@@ -142,7 +142,7 @@ CREATE FUNCTION many(int, int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT inet
 CREATE FUNCTION old.many(int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT inet_server_port()';
 SQL
 $w = $t->wire;
-ok(poll_until(sub { node_of($w, 'SELECT many()') ne 'pg1' }), 'volatile with two arguments, stable without: a read');
+eventually_ok(sub { node_of($w, 'SELECT many()') ne 'pg1' }, 'volatile with two arguments, stable without: a read');
 for my $how (\&node_of, \&node_of_extended) {
     is($how->($w, 'SELECT many(1, 2)'), 'pg1', 'with two it is none');
     is($how->($w, 'SELECT many(1)'), 'pg1', 'with one it is volatile in some schema');
@@ -164,10 +164,10 @@ is(node_of($w, 'SELECT fresh()'), 'pg1', 'a function made a moment ago, volatile
 $w->query(q(CREATE FUNCTION fresh2() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'));
 is(replica(node_of($w, 'SELECT fresh2()')) =~ /^(?:pg1|a replica)$/ ? 1 : 0, 1, 'a stable one works at once, wherever');
 my $other = $t->wire;
-ok(poll_until(sub { node_of($other, 'SELECT fresh2()') ne 'pg1' }), 'and is soon known as a read to others');
+eventually_ok(sub { node_of($other, 'SELECT fresh2()') ne 'pg1' }, 'and is soon known as a read to others');
 is(node_of($other, 'SELECT fresh()'), 'pg1', 'the volatile one stays on the primary');
 $w->query('ALTER FUNCTION fresh2() VOLATILE');
-ok(poll_until(sub { node_of($other, 'SELECT fresh2()') eq 'pg1' }), 'altered to volatile: on the primary soon');
+eventually_ok(sub { node_of($other, 'SELECT fresh2()') eq 'pg1' }, 'altered to volatile: on the primary soon');
 $_->terminate for $w, $other;
 
 # ---- A function that lies ----
@@ -262,9 +262,9 @@ is($ex{route}{value}, 'pg1', 'leaves the primary');
 $w = $t->wire;
 $w->query('INSERT INTO log VALUES (3)');
 my $floor = $w->value('SHOW tanist.floor');
-ok(poll_until(sub {
+eventually_ok(sub {
     %ex = map { $_->{item} => $_ } $t->console("EXPLAIN ROUTE (DATABASE app, FLOOR '$floor') SELECT here()");
-    $ex{route}{value} eq 'pg2, pg3' }), 'the floor of a session that wrote is reached soon') or diag(explain(\%ex));
+    $ex{route}{value} eq 'pg2, pg3' }, 'the floor of a session that wrote is reached soon') or diag(explain(\%ex));
 is($ex{floor}{value}, $floor, 'and shown');
 $w->terminate;
 
@@ -286,7 +286,7 @@ $w->terminate;
 $t->set('tanist', log_routes => 'on');
 $t->reload;
 $w = $t->wire;
-ok(poll_until(sub { $w->query('SELECT here_volatile()'); $t->log_text =~ /route\.chosen.*node=pg1.*class=volatile-function/ }), 'log_routes');
+eventually_ok(sub { $w->query('SELECT here_volatile()'); $t->log_text =~ /route\.chosen.*node=pg1.*class=volatile-function/ }, 'log_routes');
 $w->query($_) for 'BEGIN', 'INSERT INTO log VALUES (4)', 'INSERT INTO log VALUES (5)', 'COMMIT';
 is(scalar $t->events('route.chosen', 0, reason => 'goes-on', class => 'dml', node => 'pg1'), 1, 'the second statement of a transaction has its line, too');
 unlike($t->log_text, qr/here_volatile/, 'without SQL text');
@@ -346,14 +346,14 @@ my $writer = $t->wire;
 $writer->query(q(INSERT INTO t VALUES (2000, 'x')));
 is(node_of($writer, 'SELECT here()'), 'pg1', 'one that wrote reads from the primary');
 $c->resume_replay($_) for 'pg2', 'pg3';
-ok(poll_until(sub { node_of($writer, 'SELECT here()') ne 'pg1' }), 'and from replicas again once they have replayed it');
+eventually_ok(sub { node_of($writer, 'SELECT here()') ne 'pg1' }, 'and from replicas again once they have replayed it');
 is($writer->value('SELECT b FROM t WHERE a = 2000'), 'x', 'which is there');
 # A replica alone behind: the other one serves.
 $c->wait_catchup;
 $c->pause_replay('pg2');
 $writer->query(q(UPDATE t SET b = 'y' WHERE a = 2000));
 my %seen;
-ok(poll_until(sub { $seen{ node_of($writer, 'SELECT here()') }++; $seen{pg3} }), 'the replica that has it serves the read');
+eventually_ok(sub { $seen{ node_of($writer, 'SELECT here()') }++; $seen{pg3} }, 'the replica that has it serves the read');
 is($writer->value('SELECT b FROM t WHERE a = 2000'), 'y', 'always the new value') for 1 .. 20;
 ok(!$seen{pg2}, 'never the one that has not');
 $c->resume_replay('pg2');
@@ -367,10 +367,10 @@ $c->wait_catchup;
 $w = $t->wire;
 # A session changes its replica now and then, not with each read.
 %seen = ();
-ok(poll_until(sub { my $at = node_of($w, 'SELECT here()'); %seen = () if $at eq 'pg1'; $seen{$at}++; $seen{pg2} && $seen{pg3} }), 'both replicas serve');
+eventually_ok(sub { my $at = node_of($w, 'SELECT here()'); %seen = () if $at eq 'pg1'; $seen{$at}++; $seen{pg2} && $seen{pg3} }, 'both replicas serve');
 $c->pause_replay('pg2');
 $c->sql('pg1', 'INSERT INTO log VALUES (0)', 'app');
-ok(poll_until(sub { my ($n) = grep { $_->{node} eq 'pg2' } $t->console('SHOW LAG'); $n->{eligible} eq 'f' }), 'a paused replica is taken out');
+eventually_ok(sub { my ($n) = grep { $_->{node} eq 'pg2' } $t->console('SHOW LAG'); $n->{eligible} eq 'f' }, 'a paused replica is taken out');
 my ($lag) = grep { $_->{node} eq 'pg2' } $t->console('SHOW LAG');
 like($lag->{reason}, qr/max_lag/, 'with the reason');
 is($lag->{paused}, 't', 'and that it is paused');
@@ -379,10 +379,10 @@ $seen{ node_of($w, 'SELECT here()') }++ for 1 .. 30;
 ok($seen{pg3} && !$seen{pg2}, 'it gets no reads, the other one does') or diag(explain(\%seen));
 $c->pause_replay('pg3');
 $c->sql('pg1', 'INSERT INTO log VALUES (0)', 'app');
-ok(poll_until(sub { node_of($w, 'SELECT here()') eq 'pg1' }), 'when_no_replica = primary');
+eventually_ok(sub { node_of($w, 'SELECT here()') eq 'pg1' }, 'when_no_replica = primary');
 $t->set('routing', when_no_replica => 'error');
 $t->reload;
-ok(poll_until(sub { node_of($w, 'SELECT here()') =~ /^error 57P03/ }), 'when_no_replica = error');
+eventually_ok(sub { node_of($w, 'SELECT here()') =~ /^error 57P03/ }, 'when_no_replica = error');
 is($w->{status}, 'I', 'and the session goes on');
 is(node_of_extended($w, 'SELECT here()'), node_of($w, 'SELECT here()'), 'the same in the extended protocol');
 is(node_of($w, 'SELECT here_volatile()'), 'pg1', 'writes are not concerned');
@@ -390,13 +390,13 @@ $w->terminate;
 $t->set('routing', when_no_replica => 'wait');
 $t->reload;
 my $waiting = $t->wire;
-ok(poll_until(
+eventually_ok(
         sub {
             $waiting->send_message('Q', Wire::cstr('SELECT here()'));
             return 1 if grep { $_->{state} eq 'waiting' || $_->{waits_for} } $t->console('SHOW CLIENTS');
             $waiting->result if !$waiting->silent_for(0.05);
             return 0;
-        }), 'when_no_replica = wait: it waits');
+        }, 'when_no_replica = wait: it waits');
 $c->resume_replay('pg2');
 $r = $waiting->result;
 is($name{ $r->{rows}[0][0] // 0 }, 'pg2', 'and is served when a replica is back') or diag(explain($r));
@@ -429,19 +429,19 @@ $t->set('routing', consistency => 'eventual');
 $t->set('routing', balance => 'round_robin');
 $t->reload;
 my $s;
-ok(poll_until(sub { $s = spread(40); ($s->{pg2} // 0) == 20 && ($s->{pg3} // 0) == 20 }), 'round_robin takes turns') or diag(explain($s));
+eventually_ok(sub { $s = spread(40); ($s->{pg2} // 0) == 20 && ($s->{pg3} // 0) == 20 }, 'round_robin takes turns') or diag(explain($s));
 $t->set('node pg2', weight => 3);
 $t->reload;
-ok(poll_until(sub { $s = spread(40); ($s->{pg2} // 0) == 30 && ($s->{pg3} // 0) == 10 }), 'by weight') or diag(explain($s));
+eventually_ok(sub { $s = spread(40); ($s->{pg2} // 0) == 30 && ($s->{pg3} // 0) == 10 }, 'by weight') or diag(explain($s));
 $t->set('node pg2', weight => 0);
 $t->reload;
-ok(poll_until(sub { $s = spread(40); ($s->{pg3} // 0) == 40 }), 'weight 0: only when no other can') or diag(explain($s));
+eventually_ok(sub { $s = spread(40); ($s->{pg3} // 0) == 40 }, 'weight 0: only when no other can') or diag(explain($s));
 $t->set('routing', balance => 'least_busy');
 $t->reload;
-ok(poll_until(sub { $s = spread(40); ($s->{pg3} // 0) == 40 }), 'weight 0 with least_busy') or diag(explain($s));
+eventually_ok(sub { $s = spread(40); ($s->{pg3} // 0) == 40 }, 'weight 0 with least_busy') or diag(explain($s));
 $t->set('node pg3', weight => 0);
 $t->reload;
-ok(poll_until(sub { $s = spread(40); ($s->{pg1} // 0) == 0 }), 'all have weight 0: they serve') or diag(explain($s));
+eventually_ok(sub { $s = spread(40); ($s->{pg1} // 0) == 0 }, 'all have weight 0: they serve') or diag(explain($s));
 $t->set("node $_", weight => undef) for 'pg2', 'pg3';
 $t->set('routing', consistency => 'session');
 
@@ -449,14 +449,14 @@ $t->set('routing', consistency => 'session');
 
 $t->set('routing', read_write_split => 'off');
 $t->reload;
-ok(poll_until(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }), 'read_write_split = off: all on the primary') or diag(explain($s));
+eventually_ok(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }, 'read_write_split = off: all on the primary') or diag(explain($s));
 $t->set('routing', read_write_split => 'on', consistency => 'primary');
 $t->reload;
-ok(poll_until(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }), 'consistency = primary: the same') or diag(explain($s));
+eventually_ok(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }, 'consistency = primary: the same') or diag(explain($s));
 $t->set('routing', consistency => 'session', write_functions => 'knocks', read_functions => 'here_volatile, set_config');
 is(($t->reload)[0], 0, 'reload with lists of functions');
 $w = $t->wire;
-ok(poll_until(sub { node_of($w, 'SELECT here_volatile()') ne 'pg1' }), 'read_functions');
+eventually_ok(sub { node_of($w, 'SELECT here_volatile()') ne 'pg1' }, 'read_functions');
 is(node_of($w, 'SELECT knocks()'), 'pg1', 'write_functions');
 my $stranger = $t->wire;
 $w->query("SELECT set_config('work_mem', '7MB', false)");

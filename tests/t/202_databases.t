@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -37,9 +37,9 @@ my $w = $t->wire('later');
 ok(reads_on_replica($w), 'one that is made later has reads on replicas');
 
 $c->sql('pg1', 'DROP DATABASE later WITH (FORCE)');
-ok(poll_until(sub { !eval { $w->query('SELECT f()')->{rows}[0] } }), 'it is gone');
+eventually_ok(sub { !eval { $w->query('SELECT f()')->{rows}[0] } }, 'it is gone');
 sub class { my ($r) = grep { $_->{item} eq 'class' } $t->console("EXPLAIN ROUTE (DATABASE later) $_[0]"); return $r->{value} }
-ok(poll_until(sub { eval { $w->query('SELECT made_up()') }; !eval { class('SELECT f()') } || !$t->alive }), 'and forgotten');
+eventually_ok(sub { eval { $w->query('SELECT made_up()') }; !eval { class('SELECT f()') } || !$t->alive }, 'and forgotten');
 like($@, qr/there is no database "later"/, 'EXPLAIN says so');
 ok($t->alive, 'by all workers');
 create(2);
@@ -63,9 +63,9 @@ my ($stays, $idle, $waits, $busy) = ($t->wire, map { $t->wire('name') } 1 .. 3);
 is($_->value($where), 'app', 'a client is there') for $stays, $idle, $waits, $busy;
 $busy->query("BEGIN; $where");
 $admin->send_message('Q', Wire::cstr('PAUSE name'));
-ok(poll_until(sub { paused('name') }), 'it is paused');
+eventually_ok(sub { paused('name') }, 'it is paused');
 $waits->send_message('Q', Wire::cstr($where));
-ok(poll_until(sub { grep { $_->{waits_for} eq 'paused' } $t->console('SHOW CLIENTS') }), 'a statement waits');
+eventually_ok(sub { grep { $_->{waits_for} eq 'paused' } $t->console('SHOW CLIENTS') }, 'a statement waits');
 $t->set('database name', dbname => 'later');
 reload('[database name] is another one');
 leaves($idle, 'an idle client');

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use IO::Select;
 use Time::HiRes qw(time);
 use Test::More;
@@ -56,7 +56,7 @@ is($c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 16 * 5, 'every insert was do
 # Two that hold both servers: the others wait, and are served when one ends.
 for my $i (0, 1) { $w[$i]->query('BEGIN'); $w[$i]->query('INSERT INTO t VALUES (0)') }
 send_query($w[$_], "INSERT INTO t VALUES (-1) RETURNING $_") for 2 .. 15;
-ok(poll_until(sub { my ($p) = grep { $_->{database} eq 'app' && $_->{user} eq 'app' } $t->console('SHOW POOLS'); $p->{cl_waiting} == 14 }), 'SHOW POOLS: 14 wait');
+eventually_ok(sub { my ($p) = grep { $_->{database} eq 'app' && $_->{user} eq 'app' } $t->console('SHOW POOLS'); $p->{cl_waiting} == 14 }, 'SHOW POOLS: 14 wait');
 is($c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app')), '2', 'and 2 servers');
 $w[0]->query('COMMIT');
 is(join(',', map { $w[$_]->result->{rows}[0][0] } 2 .. 15), join(',', 2 .. 15), 'one COMMIT, and all 14 are served over one server');
@@ -65,10 +65,10 @@ $w[1]->query('ROLLBACK');
 # A client that leaves while it waits takes nothing along.
 for my $i (0, 1) { $w[$i]->query('BEGIN'); $w[$i]->query('INSERT INTO t VALUES (0)') }
 send_query($w[$_], 'INSERT INTO t VALUES (-2)') for 2 .. 15;
-ok(poll_until(sub { 14 == grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }), 'SHOW CLIENTS: 14 wait');
+eventually_ok(sub { 14 == grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }, 'SHOW CLIENTS: 14 wait');
 $w[$_]->close for 2 .. 8;
 $w[$_]->reset for 9 .. 12;
-ok(poll_until(sub { 3 == grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }), 'eleven left');
+eventually_ok(sub { 3 == grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }, 'eleven left');
 $w[$_]->query('ROLLBACK') for 0, 1;
 is(scalar(grep { !$_->result->{error} } @w[ 13 .. 15 ]), 3, 'the others are served');
 is($c->sql('pg1', 'SELECT count(*) FROM t WHERE a = -2', 'app'), '3', 'those that left wrote nothing');
@@ -93,7 +93,7 @@ is($s[2]->{status}, 'I', 'and keeps its connection');
     cmp_ok($spent->() - $before, '<', time - $idle, 'SHOW STATS: that is no part of its transaction');
 }
 $s[0]->terminate;
-ok(poll_until(sub { my $r = $s[2]->query('SHOW application_name'); !$r->{error} && ($r->{rows}[0][0] eq '' || diag(explain($r->{rows})) || 1) }), 'the next one gets the server');
+eventually_ok(sub { my $r = $s[2]->query('SHOW application_name'); !$r->{error} && ($r->{rows}[0][0] eq '' || diag(explain($r->{rows})) || 1) }, 'the next one gets the server');
 is($s[2]->value('SHOW application_name'), '', 'and nothing of the last session is left');
 $_->terminate for @s[ 1, 2 ];
 
@@ -124,7 +124,7 @@ for my $p (@pins) {
             is(join(',', pinned()), '', "$pin: unpins");
         } else {
             $how eq 'leave' ? $w->terminate : 0;
-            ok(poll_until(sub { !pinned() }), "$pin: gone with the session");
+            eventually_ok(sub { !pinned() }, "$pin: gone with the session");
         }
         # Whoever uses the servers next sees none of it.
         my @next = map { $t->wire } 1 .. 2;

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 $ENV{TANIST_CHECK_LABELS} = 1;
@@ -33,7 +33,7 @@ sub heard {
 }
 
 my $w = $t->wire;
-ok(poll_until(sub { $w->query('SELECT count(*) FROM t'); grep { $_->{node} eq 'pg2' && $_->{reads} > 0 } $t->console('SHOW NODES') }), 'reads go to the replica');
+eventually_ok(sub { $w->query('SELECT count(*) FROM t'); grep { $_->{node} eq 'pg2' && $_->{reads} > 0 } $t->console('SHOW NODES') }, 'reads go to the replica');
 
 my ($own, $twin) = ($t->wire, direct());
 for my $sql (
@@ -90,7 +90,7 @@ is($many[0]->query('INSERT INTO t VALUES (12)')->{tags}[0], 'INSERT 0 1', 'a tra
 is($many[0]->query('COMMIT')->{tags}[0], 'COMMIT', 'and commits there');
 is($many[1]->value('SELECT count(*) FROM t WHERE a = 12'), 1, 'a read-only one reads');
 $many[1]->query('COMMIT');
-ok(poll_until(sub { $many[1]->query(q(NOTIFY news, 'new primary')); @{ $ear->query('SELECT 1')->{notifications} } > 0 }), 'who listened listens on the new primary');
+eventually_ok(sub { $many[1]->query(q(NOTIFY news, 'new primary')); @{ $ear->query('SELECT 1')->{notifications} } > 0 }, 'who listened listens on the new primary');
 $_->terminate for @many[ 0, 1 ], $w, $ear;
 $t->stop;
 done_testing;

@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Compare;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 $ENV{TANIST_CHECK_LABELS} = 1;    # a server that keeps what is not told of it ends tanist
@@ -170,7 +170,7 @@ sub functions { return (($t->events('catalog.loaded'))[-1]{msg} =~ /(\d+) functi
 my $known = functions();
 $c->sql('pg1', 'CREATE TABLE ruled (id int); CREATE RULE tells AS ON INSERT TO ruled DO ALSO SELECT NEW.id AS told; GRANT ALL ON ruled TO app', 'app');
 $c->sql('pg1', 'CREATE FUNCTION behind_the_rule() RETURNS int IMMUTABLE LANGUAGE sql AS $$SELECT 1$$', 'app');
-ok(poll_until(sub { functions() > $known && $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }), 'a rule returns rows');
+eventually_ok(sub { functions() > $known && $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }, 'a rule returns rows');
 $plain->same('what a rule returns', Q('INSERT INTO ruled VALUES (7)'));
 
 $other->terminate;

@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "max_prepared_transactions = 10\n");
@@ -74,7 +74,7 @@ sub same
 }
 
 my $w = $t->wire;
-ok(poll_until(sub { $w->value('SELECT here()') == $replica }), 'reads go to the replica');
+eventually_ok(sub { $w->value('SELECT here()') == $replica }, 'reads go to the replica');
 
 my $begun = 'SELECT count(*) FROM t';
 my @begin = ('BEGIN READ ONLY', $begun);
@@ -210,7 +210,7 @@ like(dump_of(), qr/setval\('public\.s', 1, true\)/, 'sequences are dumped as the
 $other->query('CREATE UNLOGGED TABLE u AS SELECT 7 AS a');
 like(dump_of(), qr/COPY public\.u .*\n7\n/, 'with an unlogged table');
 dump_of('-j2', '-Fd', '-f', $t->dir . '/dump');
-ok(poll_until(sub { my ($r) = grep { $_->{item} eq 'class' } $t->console('EXPLAIN ROUTE (DATABASE dump) SELECT * FROM u'); $r->{value} ne 'read' }), 'it is known');
+eventually_ok(sub { my ($r) = grep { $_->{item} eq 'class' } $t->console('EXPLAIN ROUTE (DATABASE dump) SELECT * FROM u'); $r->{value} ne 'read' }, 'it is known');
 is(begins_at($d), 'primary', 'where one is, they begin on the primary');
 is($d->query('COPY u TO STDOUT')->{copy}, "7\n", 'and can read it');
 $d->query('ROLLBACK');
@@ -290,9 +290,9 @@ is($w->value('SELECT count(*) FROM t'), 10, 'nothing was written by the way');
 
 # A role whose default is another isolation: nobody knows what BEGIN begins.
 $w->query(q(ALTER ROLE app SET default_transaction_isolation = 'repeatable read'));
-ok(poll_until(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'primary' }), 'a default of the role is noticed');
+eventually_ok(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'primary' }, 'a default of the role is noticed');
 $w->query('ALTER ROLE app RESET default_transaction_isolation');
-ok(poll_until(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'replica' }), 'and its end');
+eventually_ok(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'replica' }, 'and its end');
 
 # ---- An error on the replica is none in the primary's log ----
 {

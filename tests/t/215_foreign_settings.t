@@ -9,7 +9,7 @@ use Tanist;
 use Compare;
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -120,12 +120,12 @@ $t->reload;
     my @w = map { $t->wire } 1 .. 2;
     my @asks = map { "SELECT $_" } 10 .. 19;
     my @sent;
-    ok(poll_until(sub { # once after the catalog was read, servers are made to forget
+    eventually_ok(sub { # once after the catalog was read, servers are made to forget
         my $from = -s $c->node('pg1')->logfile;
         $w[ $_ % 2 ]->value($asks[$_]) for 0 .. $#asks;
         @sent = grep { !/^EXECUTE tanist_/ } slurp_file($c->node('pg1')->logfile, $from) =~ /statement: (.*)/g;
         return "@sent" eq "@asks";
-    }), 'two sessions that take turns send what they ask, and nothing else') or diag("@sent");
+    }, 'two sessions that take turns send what they ask, and nothing else') or diag("@sent");
     $_->terminate for @w;
 }
 $t->stop;

@@ -12,7 +12,7 @@ use IPC::Run ();
 use POSIX ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -42,7 +42,7 @@ is($w[0]->value('SELECT a FROM t WHERE a = 1'), 1, 'reads go where they go');
 $w[0]->query('BEGIN');
 $w[0]->query('UPDATE t SET a = 10 WHERE a = 1');
 send_query($w[1], 'UPDATE t SET a = 11 WHERE a = 1');
-ok(poll_until(sub { $w[2]->value("SELECT pg_blocking_pids($w[1]{backend_pid})") eq "{$w[0]{backend_pid}}" }),
+eventually_ok(sub { $w[2]->value("SELECT pg_blocking_pids($w[1]{backend_pid})") eq "{$w[0]{backend_pid}}" },
     'pg_blocking_pids tells who waits for whom');
 ok($w[1]->cancel, 'a cancel request with a real pid');
 is($w[1]->result->{error}{C}, '57014', 'cancels');
@@ -81,12 +81,12 @@ $more->terminate;
 my $victim = $t->wire;
 $_->terminate for @w;
 @w = ();
-ok(poll_until(sub {
+eventually_ok(sub {
     my $w = $t->wire;
     my $good = $w->{backend_pid} < 2**24 && pid_now($w) == $w->{backend_pid};
     $w->terminate;
     return $good;
-}), 'homes of sessions that ended are given again');
+}, 'homes of sessions that ended are given again');
 my ($a, $b) = map { $t->wire } 1 .. 2;
 my $ended = qr/FATAL.*57P01.*terminating connection due to administrator command/s;
 is($b->value("SELECT pg_terminate_backend($a->{backend_pid})"), 't', 'the home of an idle session is terminated');
@@ -96,7 +96,7 @@ like($a->{in}, $ended, 'which hears what PostgreSQL says');
 $a = $t->wire;
 $b->query($_) for 'BEGIN', 'UPDATE t SET a = 100 WHERE a = 1';
 send_query($a, 'UPDATE t SET a = 101 WHERE a = 1');
-ok(poll_until(sub { $b->value("SELECT pg_blocking_pids($a->{backend_pid})") eq "{$b->{backend_pid}}" }), 'a session waits for a lock');
+eventually_ok(sub { $b->value("SELECT pg_blocking_pids($a->{backend_pid})") eq "{$b->{backend_pid}}" }, 'a session waits for a lock');
 is($b->value("SELECT pg_terminate_backend($a->{backend_pid})"), 't', 'and is terminated');
 $b->query('ROLLBACK');
 ok($a->closed_in(30), 'it ends');
@@ -107,9 +107,9 @@ $a = $t->wire;
 send_query($a, 'INSERT INTO t SELECT 5 FROM (SELECT pg_sleep(600)) s');
 ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"), 'a query runs');
 $c->node('pg1')->restart;
-ok(poll_until(sub { $a->cancel; !$a->silent_for(0.1) }), 'it is answered after the restart');
+eventually_ok(sub { $a->cancel; !$a->silent_for(0.1) }, 'it is answered after the restart');
 $a->result;
-ok(poll_until(sub { !$_->query('SELECT 1 FROM t LIMIT 1 FOR UPDATE')->{error} }), 'sessions outlive a restart') for $a, $b;
+eventually_ok(sub { !$_->query('SELECT 1 FROM t LIMIT 1 FOR UPDATE')->{error} }, 'sessions outlive a restart') for $a, $b;
 $_->terminate for $a, $b;
 ($a, $b) = map { $t->wire } 1 .. 2;
 $a->query('CREATE TEMP TABLE tmp (a int)');
@@ -172,7 +172,7 @@ SKIP: {
     $until->(qr/listens/);
     my $before = $records->();
     $c->sql('pg1', q(NOTIFY ch, 'news'), 'app');
-    ok(poll_until(sub { $records->() > $before }), 'a notification comes');
+    eventually_ok(sub { $records->() > $before }, 'a notification comes');
     $in = "SELECT 'next';\n";
     $until->(qr/next.*"ch" with payload "news"/s);    # psql tells it behind the result
     pass('is heard');

@@ -9,7 +9,7 @@ use Tanist;
 use Wire;
 use Compare;
 use PostgreSQL::Test::Utils;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => 'max_prepared_transactions = 5');
@@ -147,7 +147,7 @@ is(pins(), '', 'and nobody was pinned');
     $w->query(join ';', map { "LISTEN many_$_" } $_ * 100 .. $_ * 100 + 99) for 0 .. 9;
     is(pins(), '', 'a session with 1000 channels holds no server');
     $c->sql('pg1', $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
-    ok(poll_until(sub { $w->value('SHOW log_statement') eq 'all' }), 'the server writes down what it is asked');
+    eventually_ok(sub { $w->value('SHOW log_statement') eq 'all' }, 'the server writes down what it is asked');
     my $log = $c->node('pg1')->logfile;
     my $said = sub {
         my ($sql) = @_;

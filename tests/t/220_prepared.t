@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -267,7 +267,7 @@ $w->send_raw(P('here', 'SELECT here()') . S());
 $w->result;
 my %seen;
 my @replicas = map { $c->node($_)->port } 'pg2', 'pg3';
-ok(poll_until(sub { $w->send_raw(B('', 'here') . E('') . S()); $seen{ $w->result->{rows}[0][0] }++; $seen{$_} || return 0 for @replicas; 1 }), 'one statement runs on both replicas');
+eventually_ok(sub { $w->send_raw(B('', 'here') . E('') . S()); $seen{ $w->result->{rows}[0][0] }++; $seen{$_} || return 0 for @replicas; 1 }, 'one statement runs on both replicas');
 # Servers that are gone are replaced, names stay.
 $c->sql($_, q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app')) for $c->names;
 $w->send_raw(B('', 'm3', 39) . E('') . S());
@@ -304,7 +304,7 @@ is($t->safe_psql('app', "SELECT \$1::int + \$2::int \\bind 40 2 \\g\n"), '42', '
     $e = $texts->($late, 2, 'late');
     is($e ? $e->{C} : '', '53200', 'who asks for more than its even share is not');
     $_->terminate for @greedy;
-    ok(poll_until(sub { !$texts->($t->wire, 2, 'after') }), 'until the others have left');
+    eventually_ok(sub { !$texts->($t->wire, 2, 'after') }, 'until the others have left');
 }
 $t->stop;
 done_testing();

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -49,7 +49,7 @@ is($client && "$client->{user} $client->{state} $client->{application_name}", 'r
 my ($server) = grep { $_->{replication} eq 'physical' } $t->console('SHOW SERVERS');
 is($server && "$server->{user} $server->{state} $server->{application_name} $server->{port}", "replicator active a walreceiver $port{pg1}", 'SHOW SERVERS');
 $w->terminate;
-ok(poll_until(sub { !grep { $_->{replication} ne 'none' } $t->console('SHOW SERVERS'), $t->console('SHOW CLIENTS') }), 'both are gone with the client');
+eventually_ok(sub { !grep { $_->{replication} ne 'none' } $t->console('SHOW SERVERS'), $t->console('SHOW CLIENTS') }, 'both are gone with the client');
 
 $w = replication('database');
 $r = $w->query('IDENTIFY_SYSTEM');
@@ -86,9 +86,9 @@ mkdir "$dir/wal";
 is($rc, 0, 'pg_receivewal --create-slot') or diag $out;
 my $receive = IPC::Run::start([ 'pg_receivewal', '-h', $t->host, '-p', $t->port, '-U', 'replicator', '-D', "$dir/wal", '--slot', 'through', '--no-loop' ], '<', \undef, '>&', \$out,
     IPC::Run::timeout($TestEnv::timeout));
-ok(poll_until(sub { $receive->pump_nb; glob "$dir/wal/*.partial" }), 'pg_receivewal begins');
+eventually_ok(sub { $receive->pump_nb; glob "$dir/wal/*.partial" }, 'pg_receivewal begins');
 $c->sql('pg1', 'INSERT INTO t SELECT generate_series(101, 20000); SELECT pg_switch_wal()', 'app');
-ok(poll_until(sub { $receive->pump_nb; grep { !/partial/ } glob "$dir/wal/*" }), 'a whole segment has arrived') or diag $out;
+eventually_ok(sub { $receive->pump_nb; grep { !/partial/ } glob "$dir/wal/*" }, 'a whole segment has arrived') or diag $out;
 $receive->signal('INT');
 ok($receive->finish, 'it ends as it should') or diag $out;
 ($rc, $out) = program('pg_receivewal', '--drop-slot', '--slot', 'through');
@@ -107,9 +107,9 @@ my $stream = '';
 my $h = IPC::Run::start([ 'pg_recvlogical', '-h', $t->host, '-p', $t->port, '-U', 'replicator', '-d', 'app', '--start', '--slot', 'logical', '-f', '-', '--no-loop' ], '<', \undef, '>', \$stream, '2>', \$out,
     IPC::Run::timeout($TestEnv::timeout));
 $c->sql('pg1', 'INSERT INTO t VALUES (40001)', 'app');
-ok(poll_until(sub { $h->pump_nb; $stream =~ /40001/ }), 'a row arrives at once');
+eventually_ok(sub { $h->pump_nb; $stream =~ /40001/ }, 'a row arrives at once');
 $c->sql('pg1', 'INSERT INTO t SELECT generate_series(50001, 90000)', 'app');
-ok(poll_until(sub { $h->pump_nb; $stream =~ /:90000$/m }), 'and many of them');
+eventually_ok(sub { $h->pump_nb; $stream =~ /:90000$/m }, 'and many of them');
 
 # ---- Who must wait ----
 
@@ -124,7 +124,7 @@ my $waits = sub {
     my ($why, $end) = @_;
     my $answer = '';
     my $p = IPC::Run::start([ 'psql', '-XAtc', 'SHOW port', $conn ], '<', \undef, '>&', \$answer, IPC::Run::timeout($TestEnv::timeout));
-    ok(poll_until(sub { grep { $_->{database} eq 'small' && $_->{replication} eq 'logical' && $_->{state} eq 'login' } $t->console('SHOW CLIENTS') }), "it waits: $why");
+    eventually_ok(sub { grep { $_->{database} eq 'small' && $_->{replication} eq 'logical' && $_->{state} eq 'login' } $t->console('SHOW CLIENTS') }, "it waits: $why");
     $end->();
     $p->finish;
     is($answer, "$port{pg1}\n", 'and is served then');
@@ -142,9 +142,9 @@ sub client_called { my ($r) = grep { $_->{application_name} eq $_[0] } $t->conso
     my $x = replication('database', parameters => { application_name => 'sleeper' });
     $x->send_message('Q', Wire::cstr('SELECT pg_sleep(3600)'));
     my $sleeps = q(SELECT count(*) FROM pg_stat_activity WHERE application_name = 'sleeper' AND state = 'active');
-    ok(poll_until(sub { $c->sql('pg1', $sleeps) == 1 }), 'a replication connection runs a statement');
+    eventually_ok(sub { $c->sql('pg1', $sleeps) == 1 }, 'a replication connection runs a statement');
     $t->console('KILL_CLIENT ' . client_called('sleeper'));
-    ok(poll_until(sub { $c->sql('pg1', $sleeps) == 0 }), 'which ends with its client');
+    eventually_ok(sub { $c->sql('pg1', $sleeps) == 0 }, 'which ends with its client');
 }
 
 # A client that is killed in the middle of a long message finds nothing of ours within it.
@@ -155,7 +155,7 @@ sub client_called { my ($r) = grep { $_->{application_name} eq $_[0] } $t->conso
     my $sender = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE application_name = 'cut'));
     $x->send_message('Q', Wire::cstr('START_REPLICATION SLOT cut LOGICAL 0/0'));
     my $got = '';
-    ok(poll_until(sub { sysread $x->{socket}, $got, 1 << 16, length $got; length $got > 1_000_000 }), 'a part of the message is there');
+    eventually_ok(sub { sysread $x->{socket}, $got, 1 << 16, length $got; length $got > 1_000_000 }, 'a part of the message is there');
     kill 'STOP', $sender; # it waits for us to read
     sysread $x->{socket}, my $skipped, 1 << 20 until $x->silent_for(0.3);
     $t->console('KILL_CLIENT ' . client_called('cut'));
@@ -170,7 +170,7 @@ my $wr = replication('true');
 $wr->query('IDENTIFY_SYSTEM');
 $c->kill9('pg1');
 ok($wr->closed_in($TestEnv::timeout), 'the primary dies: its replication connections end');
-ok(poll_until(sub { $h->pump_nb; !$h->pumpable }), 'streams, too');
+eventually_ok(sub { $h->pump_nb; !$h->pumpable }, 'streams, too');
 eval { $h->finish };
 my $new;
 poll_until(sub { $new = eval { replication('database', fail_ok => 1) }; return $new && !$new->{error} });
@@ -181,7 +181,7 @@ isnt($old, $port{pg1}, 'which is another node');
 # A switchover: the connection to the old primary ends, and does not hold it up.
 my ($to) = grep { $port{$_} != $old && $_ ne 'pg1' } $c->names;
 my @said;
-ok(poll_until(sub { @said = $t->cli('switchover', '--to', $to, '--yes'); return $said[0] == 0 }), "switchover to $to") or diag "@said";
+eventually_ok(sub { @said = $t->cli('switchover', '--to', $to, '--yes'); return $said[0] == 0 }, "switchover to $to") or diag "@said";
 ok($new->closed_in($TestEnv::timeout), 'a switchover ends them');
 
 $t->stop;

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use IPC::Run ();
 use Test::More;
 
@@ -41,7 +41,7 @@ for my $minor (0, 2) {
     my $w = $t->wire('app', version => version($minor));
     my $backends = sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%' AND state = 'active')) };
     $w->send_message('Q', Wire::cstr('SELECT pg_sleep(300)'));
-    ok(poll_until(sub { $backends->() eq '1' }), "3.$minor: a statement runs");
+    eventually_ok(sub { $backends->() eq '1' }, "3.$minor: a statement runs");
     my @wrong = (substr($w->{secret}, 0, -1) . chr(ord(substr $w->{secret}, -1) ^ 1), $w->{secret} . 'x', 'x' x 256);
     push @wrong, substr $w->{secret}, 0, 4 if $minor;
     $w->cancel(secret => $_) for @wrong;

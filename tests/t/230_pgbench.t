@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
 
@@ -93,7 +93,7 @@ my $n = committed();
 is($rc, 0, 'a last -S run of 4000 transactions');
 my $m;
 my $fetched = sub { my $k = committed(); $m = $k; return $k->{pg2}[0] + $k->{pg3}[0] - $n->{pg2}[0] - $n->{pg3}[0] };
-ok(poll_until(sub { $fetched->() >= $share * 4000 }), 'pg_stat_database of the replicas has them') or diag(explain([ $n, $m ]));
+eventually_ok(sub { $fetched->() >= $share * 4000 }, 'pg_stat_database of the replicas has them') or diag(explain([ $n, $m ]));
 cmp_ok($m->{pg1}[0] - $n->{pg1}[0], '<', (1 - $share) * 4000, 'the primary had next to none, the tests\' own questions included');
 
 # New connections all the time.

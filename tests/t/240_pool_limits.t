@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use IO::Select;
 use Time::HiRes qw(time);
 use Test::More;
@@ -44,17 +44,17 @@ sub settings
 
 settings({ min_pool_size => 3 });
 my $w = $t->wire;
-ok(poll_until(sub { backends(q(usename = 'app')) == 3 && backends(q(usename = 'app'), 'pg2') == 3 }), 'min_pool_size: 3 servers on each node that it may use, for a client that asked for nothing');
+eventually_ok(sub { backends(q(usename = 'app')) == 3 && backends(q(usename = 'app'), 'pg2') == 3 }, 'min_pool_size: 3 servers on each node that it may use, for a client that asked for nothing');
 is(row('DATABASES', name => 'app')->{min_pool_size}, 3, 'SHOW DATABASES: min_pool_size') if $w->value('SELECT 1');
 $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' LIMIT 2));
-ok(poll_until(sub { backends(q(usename = 'app')) == 3 }), 'and again 3 when some are gone');
+eventually_ok(sub { backends(q(usename = 'app')) == 3 }, 'and again 3 when some are gone');
 settings({ min_pool_size => 3, server_idle_timeout => '100ms' });
 my $mark = $t->log_offset;
 my @w = map { $t->wire } 1 .. 4;
 $_->query('BEGIN; INSERT INTO t VALUES (1)') for @w;
 is(backends(q(usename = 'app')), 4, 'more when needed');
 $_->query('ROLLBACK') for @w;
-ok(poll_until(sub { backends(q(usename = 'app')) == 3 }), 'server_idle_timeout closes what is above min_pool_size');
+eventually_ok(sub { backends(q(usename = 'app')) == 3 }, 'server_idle_timeout closes what is above min_pool_size');
 $w->value('SELECT 1') for 1 .. 20;
 is(backends(q(usename = 'app')), 3, 'and no more than that');
 $_->terminate for @w, $w;
@@ -62,11 +62,11 @@ $_->terminate for @w, $w;
 # ---- server_idle_timeout, server_lifetime ----
 
 settings({ server_idle_timeout => '100ms' });
-ok(poll_until(sub { backends('true') == 0 && backends('true', 'pg2') == 0 }), 'without min_pool_size all idle servers go');
+eventually_ok(sub { backends('true') == 0 && backends('true', 'pg2') == 0 }, 'without min_pool_size all idle servers go');
 settings({ server_lifetime => '1s' });
 $w = $t->wire;
 my %pid;
-ok(poll_until(sub { $pid{ $w->query('INSERT INTO t VALUES (0) RETURNING pg_backend_pid()')->{rows}[0][0] // '' }++; return keys %pid >= 3 }), 'server_lifetime: a busy client gets new servers');
+eventually_ok(sub { $pid{ $w->query('INSERT INTO t VALUES (0) RETURNING pg_backend_pid()')->{rows}[0][0] // '' }++; return keys %pid >= 3 }, 'server_lifetime: a busy client gets new servers');
 ok(!exists $pid{''}, 'and no error');
 $w->query('BEGIN; INSERT INTO t VALUES (0)');
 my $pid = $w->value('SELECT pg_backend_pid()');
@@ -86,7 +86,7 @@ my $began = time;
 send_query($w[$_], "BEGIN; INSERT INTO t VALUES ($_); SELECT pg_backend_pid()") for 1 .. 3;
 IO::Select->new(map { $w[$_]{socket} } 1 .. 3)->can_read($TestEnv::timeout);
 cmp_ok(time - $began, '>=', 0.25, 'the reserve is used after reserve_pool_timeout') ;
-ok(poll_until(sub { backends(q(usename = 'app')) == 3 && waiting() == 1 }), 'as far as it goes: 3 servers, one client waits');
+eventually_ok(sub { backends(q(usename = 'app')) == 3 && waiting() == 1 }, 'as far as it goes: 3 servers, one client waits');
 is(row('DATABASES', name => 'app')->{reserve_pool_size}, 2, 'SHOW DATABASES: reserve_pool_size');
 my ($cl) = grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
 is($cl->{waits_for}, 'pool_size', 'SHOW CLIENTS says what it waits for');
@@ -95,12 +95,12 @@ $w[$_]->close for 1 .. 3;
 $w[0]->close;
 ok(idle(), 'all is released');
 settings({ pool_size => 2 });
-ok(poll_until(sub { backends(q(usename = 'app')) <= 2 }), 'a smaller pool_size closes what is too much');
+eventually_ok(sub { backends(q(usename = 'app')) <= 2 }, 'a smaller pool_size closes what is too much');
 
 # ---- query_wait_notify, query_wait_timeout ----
 
 settings({ pool_size => 1, query_wait_notify => '100ms', query_wait_timeout => '600ms' });
-ok(poll_until(sub { backends(q(usename = 'app')) <= 1 }), 'one server at most');
+eventually_ok(sub { backends(q(usename = 'app')) <= 1 }, 'one server at most');
 @w = map { $t->wire } 1 .. 2;
 $w[0]->query('BEGIN; INSERT INTO t VALUES (1)');
 send_query($w[1], 'INSERT INTO t VALUES (2)');
@@ -157,10 +157,10 @@ is(backends(q(datname = 'app' AND usename = 'app')), 3, 'one user has all three'
 $_->query('COMMIT') for @w;
 my $o = $t->wire('app', user => 'other');
 is($o->value('SELECT current_user FROM txid_current()'), 'other', 'they are idle, so another user gets one');
-ok(poll_until(sub { backends(q(datname = 'app')) <= 3 }, 5), 'within the limit, once the backend that was closed has ended');
+eventually_ok(sub { backends(q(datname = 'app')) <= 3 }, 'within the limit, once the backend that was closed has ended', 5);
 # Busy without end: clients that send again at once, so that somebody always waits; the newcomer is served all the same.
 settings({ pool_size => 4 }, { max_db_connections => 1 });
-ok(poll_until(sub { backends(q(datname = 'app')) <= 1 }), 'a smaller limit') or diag(backends('true'));
+eventually_ok(sub { backends(q(datname = 'app')) <= 1 }, 'a smaller limit') or diag(backends('true'));
 {
     my $stop = 0;
     my @busy = map { $t->wire } 1 .. 4;
@@ -194,7 +194,7 @@ $most = 0;
 is($bad, 0, 'max_user_connections = 2, two databases: all are served');
 @w = (map({ $t->wire('app') } 1 .. 3), map { $t->wire('second') } 1 .. 3);
 send_query($_, 'BEGIN; SELECT txid_current()') for @w;
-ok(poll_until(sub { waiting() == 4 }), 'of 6 transactions of the user, 2 run');
+eventually_ok(sub { waiting() == 4 }, 'of 6 transactions of the user, 2 run');
 is(backends(q(usename = 'app')), 2, 'on 2 servers');
 my %for = map { $_->{waits_for} => 1 } grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
 is(join(',', keys %for), 'max_user_connections', 'the others wait for max_user_connections');
@@ -211,7 +211,7 @@ is(scalar @served, 6, 'one after the other all get theirs');
 $_->terminate for @w;
 @w = map { $t->wire('app', user => 'other') } 1 .. 2;
 send_query($_, 'BEGIN; SELECT txid_current()') for @w;
-ok(poll_until(sub { waiting() == 1 }), '[user other] has a limit of its own');
+eventually_ok(sub { waiting() == 1 }, '[user other] has a limit of its own');
 $_->close for @w;
 $t->drop_section('user other');
 
@@ -222,7 +222,7 @@ my $max = $c->sql('pg1', q(SELECT current_setting('max_connections')::int - curr
 settings({ pool_size => 100 }, { node_headroom => $max - 6 });
 @w = (map({ $t->wire } 1 .. 5), map { $t->wire('app', user => 'other') } 1 .. 5);
 send_query($_, 'BEGIN; SELECT txid_current()') for @w;
-ok(poll_until(sub { waiting() == 4 }), 'node_headroom: of 10 transactions 6 run') or diag(waiting());
+eventually_ok(sub { waiting() == 4 }, 'node_headroom: of 10 transactions 6 run') or diag(waiting());
 is(backends('true'), 6, 'on 6 servers');
 %for = map { $_->{waits_for} => 1 } grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
 is(join(',', keys %for), 'node_headroom', 'the others wait for the node');
@@ -234,7 +234,7 @@ settings({ pool_size => 100 });
 $w[0]->query('BEGIN; SELECT txid_current()');
 $c->sql('pg1', 'ALTER ROLE app CONNECTION LIMIT 2');
 settings({ pool_size => 100, server_login_retry => '100ms' });
-ok(poll_until(sub { backends(q(usename = 'app')) >= 1 }), 'one works');
+eventually_ok(sub { backends(q(usename = 'app')) >= 1 }, 'one works');
 send_query($w[$_], "SELECT $_ FROM txid_current()") for 1 .. 5;
 is(join(',', map { $w[$_]->result->{rows}[0][0] // 'none' } 1 .. 5), '1,2,3,4,5', '53300 from the node: its clients share the servers that there are');
 $w[0]->query('COMMIT');
@@ -251,7 +251,7 @@ my $old = join '', <$in>;
 close $in;
 sub write_hba { my ($text) = @_; open my $out, '>', $hba or die; print $out $text; close $out; $c->sql('pg2', 'SELECT pg_reload_conf()') }
 settings({ pool_size => 4, server_idle_timeout => '50ms', server_login_retry => '200ms' });
-ok(poll_until(sub { backends('true', 'pg2') == 0 }), 'no server is left on the replica');
+eventually_ok(sub { backends('true', 'pg2') == 0 }, 'no server is left on the replica');
 $c->sql('pg1', 'ALTER ROLE third CONNECTION LIMIT 0');
 $c->wait_catchup;
 $mark = $t->log_offset;
@@ -287,7 +287,7 @@ $c->sql('pg1', q(ALTER DATABASE second ALLOW_CONNECTIONS false; SELECT pg_termin
 $c->wait_catchup;
 my $closed = qr/database "second" is not currently accepting connections/;
 like(refusal($t->wire('second', user => 'other', fail_ok => 1)), qr/^FATAL 55000 $closed/, 'ALLOW_CONNECTIONS false: a login');
-ok(poll_until(sub { refusal($w->query('INSERT INTO u VALUES (5)')) =~ /^ERROR 55000 $closed/ }), 'a statement');
+eventually_ok(sub { refusal($w->query('INSERT INTO u VALUES (5)')) =~ /^ERROR 55000 $closed/ }, 'a statement');
 $c->sql('pg1', 'ALTER DATABASE second ALLOW_CONNECTIONS true');
 $w->terminate;
 
@@ -333,7 +333,7 @@ like(refused('postgres', 'other'), qr/too many clients of user "other" \(max_use
 is(row('DATABASES', name => 'app')->{max_client_connections}, 3, 'SHOW DATABASES');
 is(row('USERS', name => 'other')->{max_user_client_connections}, 1, 'SHOW USERS');
 $w[0]->terminate;
-ok(poll_until(sub { refused('app', 'app') eq '' }), 'there is room again when one has left');
+eventually_ok(sub { refused('app', 'app') eq '' }, 'there is room again when one has left');
 $_->terminate for @w[ 1, 2 ];
 settings({}, { max_db_client_connections => undef, max_user_client_connections => undef });
 

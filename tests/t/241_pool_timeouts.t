@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok true_within);
 use IO::Select;
 use POSIX ();
 use Test::More;
@@ -118,7 +118,7 @@ is($w->query('SELECT pg_sleep(0.05)')->{error}, undef, 'a short one is not hit')
 # A query that the node does not end: the client is told, and goes.
 $c->freeze('pg1');
 send_query($w, 'INSERT INTO t VALUES (99) ');
-$c->thaw('pg1') if !poll_until(sub { length $w->{in} || IO::Select->new($w->{socket})->can_read(0) }, 30);
+$c->thaw('pg1') if !true_within(sub { length $w->{in} || IO::Select->new($w->{socket})->can_read(0) }, 30);
 ok(1, 'a node that stands still');
 $c->thaw('pg1');
 $r = eval { $w->result } // { error => { C => 'none' } };
@@ -228,7 +228,7 @@ $w = $t->wire;
 $w->query("BEGIN; $held");
 my $half = Wire::message('Q', Wire::cstr("SELECT '" . 'x' x 3_000_000 . "'"));
 $w->send_raw(substr $half, 0, 2_000_000);
-ok(poll_until(sub { my ($cl) = grep { $_->{state} eq 'active' && $_->{database} eq 'app' } $t->console('SHOW CLIENTS'); $cl }), 'half a message is sent');
+eventually_ok(sub { my ($cl) = grep { $_->{state} eq 'active' && $_->{database} eq 'app' } $t->console('SHOW CLIENTS'); $cl }, 'half a message is sent');
 $w->reset;
 replaced('a client that vanishes in the middle of a message');
 is($c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 0, 'nothing is committed');
@@ -258,7 +258,7 @@ for my $round (1 .. 60) {
 waitpid $_, 0 for @children;
 is($bad, 0, 'beside 12 clients that are killed in their transactions, another one works');
 is($c->sql('pg1', q(SELECT count(*), count(*) FILTER (WHERE b = 'good') FROM t), 'app'), '60|60', 'none of theirs is committed');
-ok(poll_until(sub { !grep { $_->{cl_waiting} || $_->{sv_active} || $_->{sv_login} || $_->{sv_tested} || $_->{sv_being_canceled} } grep { $_->{database} eq 'app' } $t->console('SHOW POOLS') }), 'no server is left in use');
+eventually_ok(sub { !grep { $_->{cl_waiting} || $_->{sv_active} || $_->{sv_login} || $_->{sv_tested} || $_->{sv_being_canceled} } grep { $_->{database} eq 'app' } $t->console('SHOW POOLS') }, 'no server is left in use');
 is($c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state LIKE 'idle in%')), 0, 'nor in a transaction');
 $_->terminate for $good, $server;
 $t->stop;

@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use IO::Select;
 use Test::More;
 
@@ -23,7 +23,7 @@ sub locked { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE 
 my ($first, @others) = map { $t->wire } 1 .. 6;
 is($first->query('SELECT pg_advisory_lock(1)')->{tags}[0], 'SELECT 1', 'one instance has the lock');
 send_query($_, 'SELECT pg_advisory_lock(1)') for @others;
-ok(poll_until(sub { locked() == 5 }), 'the others wait for it, more than pool_size has places for');
+eventually_ok(sub { locked() == 5 }, 'the others wait for it, more than pool_size has places for');
 my $work = $t->wire;
 is($work->query('INSERT INTO t VALUES (1)')->{tags}[0], 'INSERT 0 1', 'who has the lock can work on another connection');
 ok(grep({ ($_->{event} // '') eq 'pool.stuck' } $t->events(undef, 0)), 'the log says why there are more server connections');
@@ -39,7 +39,7 @@ is(keys %waits, 0, 'one after the other');
 
 # Long work is no lock: the pool keeps its size.
 $_->terminate for $work, $first, @others;
-ok(poll_until(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") <= 4 }), 'the reserve is given back');
+eventually_ok(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") <= 4 }, 'the reserve is given back');
 my @busy = map { $t->wire } 1 .. 6;
 send_query($_, 'SELECT pg_sleep(2.5)') for @busy;
 $_->result for @busy;

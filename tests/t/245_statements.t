@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -14,7 +14,7 @@ $c->sql('pg1', 'CREATE TABLE t (a int, b text); GRANT ALL ON t TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 2 }, 'pool app.*' => { log_slower_than => '300ms' } });
 $t->start;
 my $w = $t->wire('app');
-ok(poll_until(sub { $w->value('SELECT 1'); (grep { $_->{node} eq 'pg2' && $_->{reads} > 0 } $t->console('SHOW NODES')) }), 'reads go to the replica');
+eventually_ok(sub { $w->value('SELECT 1'); (grep { $_->{node} eq 'pg2' && $_->{reads} > 0 } $t->console('SHOW NODES')) }, 'reads go to the replica');
 
 sub row { my ($text) = @_; my ($r) = grep { $_->{statement} eq $text } $t->console('SHOW STATEMENTS'); return $r // {} }
 

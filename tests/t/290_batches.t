@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -150,7 +150,7 @@ same('a name that is not known', be('s') . $sync, 1);
         is(summary(@got), '1 2 D:1 C:SELECT 1 E:42601', "$what: a read, an error");
         is(talk($p, $known ? $seed : '', 1), 'Z:I', "$what: the rest is not run");
         is(talk($p, pbe('', 'SELECT 3') . $sync, 1), '1 2 D:3 C:SELECT 1 Z:I', "$what: the session reads");
-        ok(poll_until(sub { my @pins = $t->console("SHOW PINS"); !@pins }), "$what: nobody is bound");
+        eventually_ok(sub { my @pins = $t->console("SHOW PINS"); !@pins }, "$what: nobody is bound");
         is(talk($p, q_('CREATE TABLE made (a int); DROP TABLE made'), 1), 'C:CREATE TABLE C:DROP TABLE Z:I', "$what: the session writes");
     }
 }

@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use JSON::PP;
 
@@ -61,12 +61,12 @@ $t = Tanist->new(cluster => $c);
 $t->start;
 ok($t->wait_for_event('node.down', 0, node => $_), "all down: event for $_") for qw(pg1 pg2 pg3);
 ok($t->alive, 'all down: the daemon runs');
-ok(poll_until(sub { advice($t) =~ /no node answers/ }), 'all down: status says so') or diag(advice($t));
+eventually_ok(sub { advice($t) =~ /no node answers/ }, 'all down: status says so') or diag(advice($t));
 # Nobody can log in to the console by SCRAM now; the control socket needs no password.
 my ($rc, $out, $err) = $t->cli('topology');
 like($out, qr/pg1.*\bdown\b/, 'all down: the command line shows it') or diag("$rc $out $err");
 $c->start($_) for qw(pg1 pg2 pg3);
-ok(poll_until(sub { eval { writes($t) } }), 'started: writes work');
+eventually_ok(sub { eval { writes($t) } }, 'started: writes work');
 ok(readable($t, $_), "started: $_ is readable") for qw(pg2 pg3);
 $t->stop;
 
@@ -85,11 +85,11 @@ like($e->{msg}, qr/password authentication failed/, 'a wrong password of the mon
 is($e->{sqlstate}, '28P01', 'with its SQLSTATE') or diag($e->{line});
 ok($t->alive, 'the daemon runs');
 my $status = '';
-ok(poll_until(sub { $status = advice($t); $status =~ /does not let tanist log in: check monitor/ }), 'status says what to mend') or diag($status);
+eventually_ok(sub { $status = advice($t); $status =~ /does not let tanist log in: check monitor/ }, 'status says what to mend') or diag($status);
 $t->set('cluster prod', monitor => "'user=tanist dbname=postgres passfile=" . $t->dir . "/monitor.pgpass'");
 ($rc, $out, $err) = $t->reload;
 is($rc, 0, 'the right one, by reload') or diag($err);
-ok(poll_until(sub { eval { writes($t) } }), 'and it works');
+eventually_ok(sub { eval { writes($t) } }, 'and it works');
 $t->stop;
 
 # ---- A node of another cluster ----
@@ -98,7 +98,7 @@ my $foreign = TanistCluster->new(name => 'foreign', replicas => 0);
 $t = Tanist->new(cluster => $c);
 $t->set('node stranger', cluster => 'prod', host => '127.0.0.1', port => $foreign->node('pg1')->port);
 $t->start;
-ok(poll_until(sub { (node_row($t, 'stranger')->{reason} // '') =~ /system/ }), 'another system identifier is the reason')
+eventually_ok(sub { (node_row($t, 'stranger')->{reason} // '') =~ /system/ }, 'another system identifier is the reason')
     or diag(explain(node_row($t, 'stranger')));
 is(node_row($t, 'stranger')->{readable}, 'f', 'and it serves nothing');
 is(writer($t), 'pg1', 'the writer is ours');
@@ -111,19 +111,19 @@ $t->stop;
 my $hosts = join ',', map { '127.0.0.1:' . $c->node($_)->port } qw(pg3 pg2 pg1);
 $t = Tanist->new(conninfo => "postgresql://tanist:tanist-secret\@$hosts/postgres");
 $t->start;
-ok(poll_until(sub { eval { writes($t) } }), 'a URI of three hosts: a write');
-ok(poll_until(sub { $t->find_event('catalog.loaded') }), 'and a catalog');
+eventually_ok(sub { eval { writes($t) } }, 'a URI of three hosts: a write');
+eventually_ok(sub { $t->find_event('catalog.loaded') }, 'and a catalog');
 is($t->wire->value('SELECT count(*) FROM t'), $c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 'and a read');
 
 # A replica is asked for the catalog, so that no snapshot stands in the way of VACUUM; the primary if none has replayed the change.
 sub asked { return join ' ', grep { $c->sql($_, q{SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'WITH RECURSIVE node(%'}) > 0 } $c->names }
 sub changed_and_asked { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); return asked() } # the connection stays for a second
-ok(poll_until(sub { changed_and_asked() =~ /^pg[23]$/ }), 'a replica is asked for the catalog');
+eventually_ok(sub { changed_and_asked() =~ /^pg[23]$/ }, 'a replica is asked for the catalog');
 $c->pause_replay($_) for qw(pg2 pg3);
 my $seen = $t->log_offset;
-ok(poll_until(sub { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); $t->find_event('catalog.loaded', $seen) }),
+eventually_ok(sub { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); $t->find_event('catalog.loaded', $seen) },
     'it is loaded after a change, though no replica has it');
-ok(poll_until(sub { changed_and_asked() =~ /pg1/ }), 'from the primary');
+eventually_ok(sub { changed_and_asked() =~ /pg1/ }, 'from the primary');
 $c->resume_replay($_) for qw(pg2 pg3);
 $t->stop;
 
@@ -146,7 +146,7 @@ $t = Tanist->new(cluster => $c);
 $t->drop_section('node pg1');
 $t->start(topology => 0);
 my $missing = '127.0.0.1:' . $c->node('pg1')->port;
-ok(poll_until(sub { $status = advice($t); $status =~ /a replica of \Q$missing\E, which is not in the configuration/ }),
+eventually_ok(sub { $status = advice($t); $status =~ /a replica of \Q$missing\E, which is not in the configuration/ },
     'without the primary in the file: its address is told') or diag($status);
 $t->stop;
 
@@ -156,13 +156,13 @@ $c->stop('pg1');
 $t = Tanist->new(cluster => $c);
 $t->start(topology => 0);
 ok($t->wait_for_event('node.down', 0, node => 'pg1'), 'the primary is down before anybody has seen it');
-ok(poll_until(sub { $status = advice($t); $status =~ /pg1 .*may be the primary: start it/ }), 'status says to start it, not to promote another one')
+eventually_ok(sub { $status = advice($t); $status =~ /pg1 .*may be the primary: start it/ }, 'status says to start it, not to promote another one')
     or diag($status);
 my @failover = $t->cli('failover', '--to', 'pg2', '--accept-data-loss', '--yes');
 isnt($failover[0], 0, 'a failover is refused');
 like("@failover", qr/pg_promote/, 'with the way out');
 $c->promote('pg2');
-ok(poll_until(sub { eval { writes($t) } }), 'who is promoted by hand is adopted');
+eventually_ok(sub { eval { writes($t) } }, 'who is promoted by hand is adopted');
 is(writer($t), 'pg2', 'as the writer');
 $t->stop;
 

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -80,7 +80,7 @@ most_land(landings(50), 50, 'reads go to the replicas', 'pg2', 'pg3');
 
 $c->pause_replay('pg2');
 write_kb(100);
-ok(poll_until(sub { (lag_row('pg2')->{lag_bytes} // 0) >= 100_000 }), 'a lag below the limit is seen');
+eventually_ok(sub { (lag_row('pg2')->{lag_bytes} // 0) >= 100_000 }, 'a lag below the limit is seen');
 is(lag_row('pg2')->{eligible}, 't', 'and allowed');
 ok(gets_reads('pg2'), 'and reads go there');
 
@@ -123,7 +123,7 @@ write_kb(400);
 ok(lag_is('pg2', 0), 'over the limit again');
 $t->set(routing => max_lag_bytes => sprintf('%dB', lag_row('pg2')->{lag_bytes} * 10 / 9));
 is(($t->reload)[0], 0, 'the limit is raised until the lag is 90 % of it');
-ok(poll_until(sub { lag_row('pg2')->{max_lag_bytes} > lag_row('pg2')->{lag_bytes} }), 'the new limit is in force');
+eventually_ok(sub { lag_row('pg2')->{max_lag_bytes} > lag_row('pg2')->{lag_bytes} }, 'the new limit is in force');
 is(lag_row('pg2')->{eligible}, 'f', 'lag below the limit and above lag_resume: still out');
 $t->set(routing => max_lag_bytes => sprintf('%dB', lag_row('pg2')->{lag_bytes} * 10 / 6));
 is(($t->reload)[0], 0, 'then to where it is 60 %');
@@ -196,7 +196,7 @@ sub patient
     return $port;
 }
 
-ok(poll_until(sub { patient('node=pg2') == $port{pg2} }), 'a user with a wider limit may still read there');
+eventually_ok(sub { patient('node=pg2') == $port{pg2} }, 'a user with a wider limit may still read there');
 is(patient('node=pg2 max_lag=100ms'), $port{pg1}, 'but not with a hint for a narrower one');
 is(patient('node=pg2, max_lag=1h'), $port{pg2}, 'with a wide one it may');
 $t->drop_section('pool *.other');
@@ -245,13 +245,13 @@ is(landings(20)->{ $port{pg1} }, 20, 'no replica is eligible: the primary reads'
 $t->set(routing => when_no_replica => 'error');
 is(($t->reload)[0], 0, 'when_no_replica = error');
 my $e;
-ok(poll_until(sub { $e = $t->wire->query('SELECT v FROM kv')->{error} }), 'reads are refused');
+eventually_ok(sub { $e = $t->wire->query('SELECT v FROM kv')->{error} }, 'reads are refused');
 like($e->{M} . ($e->{H} // ''), qr/replica/, 'with a reason') or diag(explain($e));
 $t->set(routing => when_no_replica => 'wait');
 is(($t->reload)[0], 0, 'when_no_replica = wait');
 my $waits = $t->wire;
 $waits->send_message('Q', Wire::cstr('SELECT v FROM kv WHERE k = 1'));
-ok(poll_until(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }), 'a read waits');
+eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a read waits');
 $c->resume_replay($_) for qw(pg2 pg3);
 is($waits->result->{rows}[0][0], '2000', 'and is answered when a replica is back');
 

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use IPC::Run ();
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -30,7 +30,7 @@ my $t = Tanist->new(cluster => $c,
     settings => { routing => { slow_start => 'off', max_lag => 'off', max_lag_bytes => 0, read_functions => 'hold' } });
 $t->start;
 my $w = $t->wire;
-ok(poll_until(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }), 'the catalog is loaded: reads go to replicas');
+eventually_ok(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }, 'the catalog is loaded: reads go to replicas');
 
 sub nodes { return map { $_->{node} => $_ } $t->console('SHOW NODES') }
 sub reads { my %n = nodes(); return map { $_ => $n{$_}{reads} } keys %n }
@@ -139,7 +139,7 @@ sub after_reads
     my ($n) = @_;
     my %before = reads();
     my %now;
-    ok(poll_until(sub { %now = reads(); my $sum = 0; $sum += $now{$_} - $before{$_} for keys %now; return $sum >= $n }), "$n more reads");
+    eventually_ok(sub { %now = reads(); my $sum = 0; $sum += $now{$_} - $before{$_} for keys %now; return $sum >= $n }, "$n more reads");
     return map { $_ => $now{$_} - $before{$_} } keys %now;
 }
 
@@ -189,7 +189,7 @@ ok($t->wait_for_event('node.returned', $mark, node => $slow), 'it answers again,
 is(scalar $t->events('node.down', $mark), 0, 'it was never down');
 becomes('with a small share', sub { $got{$slow} * 3 < $got{$other} });
 reconfigure(routing => { slow_start => '1s' });
-ok(poll_until(sub { my %now = nodes(); !grep { $now{$_}{share} ne '100%' } @replicas }), 'then it has all of it');
+eventually_ok(sub { my %now = nodes(); !grep { $now{$_}{share} ne '100%' } @replicas }, 'then it has all of it');
 becomes('and reads like the others', sub { $got{$slow} > $got{$other} / 2 });
 is($bench_err, '', 'no client met an error');
 $bench->kill_kill;
@@ -232,7 +232,7 @@ $lock{$_}->query_safe('SELECT pg_advisory_lock(1)') for @replicas;
 my @held = map { $t->wire } 1 .. 7;
 $_->send_message('Q', Wire::cstr('SELECT hold()')) for @held;
 sub waiting { return scalar grep { ($_->{waits_for} // '') eq 'max-in-flight' } $t->console('SHOW CLIENTS') }
-ok(poll_until(sub { waiting() == 3 }), 'max_in_flight: one on each replica, the others wait') or diag(waiting());
+eventually_ok(sub { waiting() == 3 }, 'max_in_flight: one on each replica, the others wait') or diag(waiting());
 %n = nodes();
 is("@{[ map { $n{$_}{in_flight} } @replicas ]}", '1 1 1 1', 'SHOW NODES counts them');
 is($n{pg2}{max_in_flight}, 1, 'and tells the limit');
@@ -240,10 +240,10 @@ is($name{ $t->wire->value('/* tanist: primary */ SELECT here()') }, 'pg1', 'the 
 
 # Who wants just one of them waits for that one, whatever else is free, and keeps nobody from working.
 $lock{pg3}->quit;
-ok(poll_until(sub { waiting() == 0 }), 'a place that is free serves all that may use it');
+eventually_ok(sub { waiting() == 0 }, 'a place that is free serves all that may use it');
 my $picky = $t->wire;
 $picky->send_message('Q', Wire::cstr('/* tanist: node=pg2 */ SELECT here()'));
-ok(poll_until(sub { waiting() == 1 }), 'a read for one node waits for a place there');
+eventually_ok(sub { waiting() == 1 }, 'a read for one node waits for a place there');
 is($t->wire->value('/* tanist: primary */ SELECT 1', 10 * $TestEnv::slow), 1, "others are served ($_)") for 1 .. 4;
 delete($lock{pg3});
 $_->quit for values %lock;
@@ -270,11 +270,11 @@ $lock{$_} = $c->node($_)->background_psql('app') for @replicas;
 $lock{$_}->query_safe('SELECT pg_advisory_lock(1)') for @replicas;
 my @first = hold_all();
 my $gave_up = 0;
-ok(poll_until(sub { $gave_up += grep { $_ && $_->{error} } map { $_->{socket} && !$_->silent_for(0) ? $_->result : undef } @first; $gave_up >= 4 }), 'four wait for a connection in vain');
+eventually_ok(sub { $gave_up += grep { $_ && $_->{error} } map { $_->{socket} && !$_->silent_for(0) ? $_->result : undef } @first; $gave_up >= 4 }, 'four wait for a connection in vain');
 reconfigure('pool *' => { query_wait_timeout => '1min' });
 my @second = map { $t->wire } 1 .. 4;
 $_->send_message('Q', Wire::cstr('SELECT hold()')) for @second;
-ok(poll_until(sub { waits() eq 'pool_size=4' }), 'their places are free for others') or diag(waits());
+eventually_ok(sub { waits() eq 'pool_size=4' }, 'their places are free for others') or diag(waits());
 $_->quit for values %lock;
 is(scalar(grep { !$_->result->{error} } @second), 4, 'who are answered in the end');
 

@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw($build poll_until);
+use TestEnv qw($build eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
 
@@ -39,7 +39,7 @@ $t->start;
 
 # The catalog is known when reads are on replicas.
 my $first = $t->wire;
-ok(poll_until(sub { $first->value('SELECT here() FROM reg WHERE k = 0 UNION ALL SELECT here()') != $port{pg1} }), 'reads are on replicas');
+eventually_ok(sub { $first->value('SELECT here() FROM reg WHERE k = 0 UNION ALL SELECT here()') != $port{pg1} }, 'reads are on replicas');
 $first->terminate;
 
 # ---- The checker ----
@@ -217,17 +217,17 @@ sub safe { my ($row) = $t->console('SHOW CLUSTERS'); return ($row->{failover_saf
 level('session');
 $t->set(failover => mode => 'automatic', synchronous => 'quorum', quorum => 1);
 is(($t->reload)[0], 0, 'quorum mode');
-ok(poll_until(\&safe), 'a failover loses nothing');
+eventually_ok(\&safe, 'a failover loses nothing');
 $run = start_checker(reads => $reads, held => 1, seconds => $TestEnv::test_max / 2);
 trouble($run, 'pg3');
 my ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg2', '--yes');
 is($rc, 0, 'a switchover in the middle') or diag("$out$err");
 is(writer(), 'pg2', 'pg2 writes');
 $c->stop('pg1', 'immediate');
-ok(poll_until(\&safe), 'the next failover loses nothing either');
+eventually_ok(\&safe, 'the next failover loses nothing either');
 trouble($run, 'pg4');
 $c->kill9('pg2');
-ok(poll_until(sub { writer() =~ /^pg[34]$/ }), 'a failover in the middle, after kill -9: ' . writer());
+eventually_ok(sub { writer() =~ /^pg[34]$/ }, 'a failover in the middle, after kill -9: ' . writer());
 trouble($run, map { $c->name_of($_) } $c->replicas);
 ok(running($run), 'the clients have been there all the time');
 $run->{h}->signal('USR1');

@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => "max_prepared_transactions = 5\n");
@@ -95,7 +95,7 @@ $w->send_message('Q', Wire::cstr($ON_PRIMARY));
 ok(waits_for('primary-behind'), 'a read that must run on the primary waits');
 is($tx->query('BEGIN')->{status}, 'T', 'a transaction that may write');
 $tx->send_message('Q', Wire::cstr($READ));
-ok(poll_until(sub { 2 == grep { ($_->{waits_for} // '') eq 'primary-behind' } $t->console('SHOW CLIENTS') }), 'and its first read waits, too');
+eventually_ok(sub { 2 == grep { ($_->{waits_for} // '') eq 'primary-behind' } $t->console('SHOW CLIENTS') }, 'and its first read waits, too');
 my $third = fresh_session();
 is($third->value($READ), 1, 'reads on the replica go on');
 let_commit($pid);
@@ -110,7 +110,7 @@ $long->query_safe('BEGIN; INSERT INTO other VALUES (1)');
 $c->sql('pg1', "BEGIN; INSERT INTO other VALUES (2); PREPARE TRANSACTION 'left'", 'app');
 for my $v (10 .. 14) {
     $c->sql('pg1', "UPDATE kv SET v = $v WHERE k = 1", 'app');
-    ok(poll_until(sub { $w->value($READ) == $v }), "the replica shows $v");
+    eventually_ok(sub { $w->value($READ) == $v }, "the replica shows $v");
     is($w->value($ON_PRIMARY), $v, 'and the primary at once, though older transactions run there');
 }
 hang_commits();

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -22,7 +22,7 @@ $t->start;
 my $w = $t->wire;
 my $replica = $c->node('pg2')->port;
 my $read = 'SELECT n, here() FROM t';
-ok(poll_until(sub { $w->query($read)->{rows}[0][1] == $replica }), 'reads are on the replica');
+eventually_ok(sub { $w->query($read)->{rows}[0][1] == $replica }, 'reads are on the replica');
 
 sub awaited { return $c->sql('pg2', "SELECT count(*) FROM pg_stat_activity WHERE query ~ '^WAIT FOR LSN' AND state = 'active'") }
 
@@ -30,7 +30,7 @@ is(awaited(), 0, 'nobody waits');
 $c->pause_replay('pg2');
 $w->query('UPDATE t SET n = 1');
 $w->send_message(q(Q), Wire::cstr($read));
-ok(poll_until(sub { awaited() == 1 }), 'a read waits, and the server is asked to tell when it is there');
+eventually_ok(sub { awaited() == 1 }, 'a read waits, and the server is asked to tell when it is there');
 $c->resume_replay('pg2');
 is_deeply($w->result->{rows}, [ [ 1, $replica ] ], 'then it runs there');
 
@@ -38,7 +38,7 @@ is_deeply($w->result->{rows}, [ [ 1, $replica ] ], 'then it runs there');
 $c->pause_replay('pg2');
 $w->query('UPDATE t SET n = 2');
 $w->send_message(q(Q), Wire::cstr($read));
-ok(poll_until(sub { awaited() == 1 }), 'the next one');
+eventually_ok(sub { awaited() == 1 }, 'the next one');
 $c->sql('pg2', "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^WAIT FOR LSN'");
 $c->resume_replay('pg2');
 is_deeply($w->result->{rows}, [ [ 2, $replica ] ], 'who asked for it is ended: the read runs all the same');

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Wire;
 use Test::More;
 
@@ -24,7 +24,7 @@ sub heir { my ($floor) = @_; my $w = $other->wire; is($w->query("SET tanist.floo
 # ---- Own writes ----
 
 my $reader = $other->wire;
-ok(poll_until(sub { node($reader) ne 'pg1' }), 'the other tanist reads on replicas');
+eventually_ok(sub { node($reader) ne 'pg1' }, 'the other tanist reads on replicas');
 $c->wait_catchup;
 $c->pause_replay($_) for qw(pg2 pg3);
 my $w = $one->wire;
@@ -37,7 +37,7 @@ is(v(heir($floor)), '2', 'its author does not');
 
 $c->resume_replay('pg2');
 my $seer = $one->wire;
-ok(poll_until(sub { v($seer) eq '2' && $seer->value('SHOW tanist.node') eq 'pg2' }), 'a session has seen it on one of the replicas');
+eventually_ok(sub { v($seer) eq '2' && $seer->value('SHOW tanist.node') eq 'pg2' }, 'a session has seen it on one of the replicas');
 my $heir = heir($seer->value('SHOW tanist.floor'));
 is_deeply([ grep { v($heir) ne '2' } 1 .. 20 ], [], 'and does not go back in time, though the other replica is behind');
 $c->resume_replay('pg3');
@@ -53,7 +53,7 @@ $heir = heir($before);
 is(v($heir), '2', 'a floor of the old timeline holds on the new one');
 is_deeply($heir->{notices}, [], 'and nothing is said to be lost');
 my ($replica) = grep { $_ ne $c->name_of($c->primary) } qw(pg2 pg3);
-ok(poll_until(sub { node($heir) eq $replica }), 'it reads on the replica that is left');
+eventually_ok(sub { node($heir) eq $replica }, 'it reads on the replica that is left');
 $c->pause_replay($replica);
 is($w->query('UPDATE kv SET v = 3')->{error}, undef, 'a write on the new primary');
 $floor = $w->value('SHOW tanist.floor');

@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nbgwriter_lru_maxpages = 0\nwal_buffers = 4MB\n");
@@ -40,7 +40,7 @@ sub flush_all
 sub reads_on_replica
 {
     my ($w, $what) = @_;
-    return ok(poll_until(sub { $w->value('SELECT here()') == $c->node('pg2')->port }), $what);
+    return eventually_ok(sub { $w->value('SELECT here()') == $c->node('pg2')->port }, $what);
 }
 
 my $w = $t->wire;
@@ -56,7 +56,7 @@ stop_flushing();
 my $hasty = $t->wire;
 $hasty->query($_) for 'SET synchronous_commit = off', 'INSERT INTO t VALUES (11)';
 $hasty->terminate;
-ok(poll_until(sub { 1 == grep { $_->{database} eq 'app' } $t->console('SHOW CLIENTS') }), 'another one commits without a flush, and leaves');
+eventually_ok(sub { 1 == grep { $_->{database} eq 'app' } $t->console('SHOW CLIENTS') }, 'another one commits without a flush, and leaves');
 is($w->value('SELECT max(a) FROM t'), 11, 'level global sees that commit');
 flush_all();
 reads_on_replica($w, 'and reads on the replica again');

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -27,7 +27,7 @@ my $t = Tanist->new(
 $t->start;
 my $w = $t->wire;
 sub node { my ($s) = @_; return $name{ ($s // $w)->value('SELECT here()') } }
-ok(poll_until(sub { node() eq 'pg2' }), 'reads are on the replica');
+eventually_ok(sub { node() eq 'pg2' }, 'reads are on the replica');
 
 # ---- Simple protocol ----
 
@@ -40,7 +40,7 @@ is($w->value('SHOW tanist.consistency'), 'primary', 'and in force');
 is(node(), 'pg1', 'level primary: reads go there');
 is($w->value('SHOW tanist.node'), 'pg1', 'and tanist.node says so');
 is_deeply($w->query('RESET tanist.consistency')->{tags}, ['RESET'], 'RESET');
-ok(poll_until(sub { node() eq 'pg2' }), 'back on the replica');
+eventually_ok(sub { node() eq 'pg2' }, 'back on the replica');
 $w->query('SET tanist.route TO primary');
 is(node(), 'pg1', 'route primary');
 $w->query('SET tanist.route TO replica');
@@ -95,7 +95,7 @@ $other->terminate;
 # ---- The floor ----
 
 my $reader = $t->wire;
-ok(poll_until(sub { node($reader) eq 'pg2' }), 'another session reads on the replica');
+eventually_ok(sub { node($reader) eq 'pg2' }, 'another session reads on the replica');
 is(node($reader), 'pg2', 'and again');
 # What a session saw by a connection of which nothing is known yet is bounded by the primary's position: the replica gets there.
 $c->wait_catchup;
@@ -111,7 +111,7 @@ is($reader->value('SHOW tanist.node'), 'pg1', 'on the primary');
 my $waits = $t->wire;
 $waits->query("SET tanist.floor = '$floor'");
 $c->resume_replay('pg2');
-ok(poll_until(sub { node($reader) eq 'pg2' }), 'and on the replica when that has it');
+eventually_ok(sub { node($reader) eq 'pg2' }, 'and on the replica when that has it');
 is($waits->value('SELECT v FROM kv WHERE k = 1'), '42', 'whoever took over the token sees it');
 
 # ---- A floor that cannot be known yet ----
@@ -122,11 +122,11 @@ kill 'STOP', @own;
 $w->query('UPDATE kv SET v = 43 WHERE k = 1');
 is($w->query('SHOW tanist.floor')->{error}{C}, '57P03', 'a floor without the last write is not given out');
 kill 'CONT', @own;
-ok(poll_until(sub { !$w->query('SHOW tanist.floor')->{error} }), 'but as soon as the primary tells its position');
+eventually_ok(sub { !$w->query('SHOW tanist.floor')->{error} }, 'but as soon as the primary tells its position');
 $w->query('CREATE TEMP TABLE mine (i int)');
 $w->query('UPDATE kv SET v = 44 WHERE k = 1');
 my $found;
-ok(poll_until(sub { my $r = $w->query('SHOW tanist.floor'); $found = $r->{rows}[0][0]; !$r->{error} }), 'also for a session that is bound to a server');
+eventually_ok(sub { my $r = $w->query('SHOW tanist.floor'); $found = $r->{rows}[0][0]; !$r->{error} }, 'also for a session that is bound to a server');
 $c->pause_replay('pg2');
 $waits->query("SET tanist.floor = '$found'");
 is($waits->value('SELECT v FROM kv WHERE k = 1'), '44', 'with its last write');

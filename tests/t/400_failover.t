@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -87,14 +87,14 @@ sub failover
     ok($c->poll_sql($new, "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '$other'"),
         "$how: $other streams from $new");
     is($c->sql($new, "SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'physical'"), '1', "$how: by a slot");
-    ok(poll_until(sub { (node_row($other) // {})->{readable} eq 't' }), "$how: $other is readable");
+    eventually_ok(sub { (node_row($other) // {})->{readable} eq 't' }, "$how: $other is readable");
 
     # The old one returns as a primary.
     my $return = $t->log_offset;
     $how eq 'kill' ? $c->start($old) : $c->thaw($old);
     ok($t->wait_for_event('node.up', $return, node => $old), "$how: $old is back");
     ok($c->poll_sql($old, 'SELECT pg_is_in_recovery()', 'f'), "$how: it takes itself for a primary");
-    ok(poll_until(sub { (node_row($old) // {})->{reason} =~ /old primary/ }), "$how: it is fenced") or diag(explain(node_row($old)));
+    eventually_ok(sub { (node_row($old) // {})->{reason} =~ /old primary/ }, "$how: it is fenced") or diag(explain(node_row($old)));
     ok($load->wait_acks(10), "$how: the load goes on beside it");
     is(node_row($old)->{readable}, 'f', "$how: no reads go there");
     is(writer(), $new, "$how: the writer stays");
@@ -132,7 +132,7 @@ $t->drop_section('node pg1');
 $t->set("node $added", cluster => 'prod', host => '127.0.0.1', port => $c->node($added)->port);
 my ($rc, $out, $err) = $t->reload;
 is($rc, 0, 'a new node is added, the old one removed') or diag($err);
-ok(poll_until(sub { (node_row($added) // { readable => '' })->{readable} eq 't' }), "$added serves reads");
+eventually_ok(sub { (node_row($added) // { readable => '' })->{readable} eq 't' }, "$added serves reads");
 failover('freeze', $new, grep { $_ ne $new } 'pg2', 'pg3', $added);
 
 $t->stop;

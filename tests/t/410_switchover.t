@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
@@ -34,14 +34,14 @@ like($err, qr/pg9/, 'and it is named');
 is($rc, 4, 'to the present primary: refused');
 like($err, qr/pg1/, 'with its name');
 $c->stop('pg3');
-ok(poll_until(sub { node_row('pg3')->{state} eq 'down' }), 'pg3 is down');
+eventually_ok(sub { node_row('pg3')->{state} eq 'down' }, 'pg3 is down');
 ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg3', '--yes');
 is($rc, 4, 'to a node that is down: refused');
 like($err, qr/pg3/, 'with its name') or diag($err);
 $c->start('pg3');
-ok(poll_until(sub { node_row('pg3')->{readable} eq 't' }), 'pg3 is back');
+eventually_ok(sub { node_row('pg3')->{readable} eq 't' }, 'pg3 is back');
 is(writer(), 'pg1', 'the writer is as before');
-ok(poll_until(sub { (cluster_row()->{failover_possible} // '') eq 't' }), 'a failover is possible') or diag(explain(cluster_row()));
+eventually_ok(sub { (cluster_row()->{failover_possible} // '') eq 't' }, 'a failover is possible') or diag(explain(cluster_row()));
 
 # A replica that cannot catch up in time: the switchover ends with the old writer, and clients go on there.
 $t->set(failover => catchup_timeout => '1s');
@@ -61,7 +61,7 @@ is(Load::describe(map { @$_ } @$s{qw(errors closed died)}), '', 'and saw no erro
 is(join(', ', $slow->missing($s, $c->node('pg1'))), '', 'and every row is there');
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'pg1 is not fenced');
 $c->resume_replay('pg3');
-ok(poll_until(sub { node_row('pg3')->{readable} eq 't' }), 'pg3 is readable again');
+eventually_ok(sub { node_row('pg3')->{readable} eq 't' }, 'pg3 is readable again');
 $c->wait_streaming;
 $t->set(failover => catchup_timeout => undef);
 is(($t->reload)[0], 0, 'catchup_timeout as before');
@@ -137,7 +137,7 @@ $mark = $t->log_offset;
 $operator->send_message('Q', Wire::cstr('SWITCHOVER TO pg3'));
 ok($t->wait_for_event('failover.chosen', $mark, node => 'pg3'), 'held: there is no primary');
 $_->send_message('Q', Wire::cstr('SELECT txid_current(), pg_sleep(0.05)')) for @held;
-ok(poll_until(sub { 6 == grep { $_->{wait} >= 3 } $t->console('SHOW CLIENTS') }), 'held: for longer than query_wait_timeout');
+eventually_ok(sub { 6 == grep { $_->{wait} >= 3 } $t->console('SHOW CLIENTS') }, 'held: for longer than query_wait_timeout');
 is(($t->cli('cancel'))[0], 0, 'held: the primary is back');
 is(join(', ', map { $_->{error} ? $_->{error}{M} : () } map { $_->result } @held), '', 'held: all are served');
 $_->terminate for @held;
@@ -145,7 +145,7 @@ $operator->result;
 $t->set('pool *', pool_size => 20, query_wait_timeout => undef);
 is(($t->reload)[0], 0, 'held: settings as before');
 $c->resume_replay('pg3');
-ok(poll_until(sub { node_row('pg3')->{readable} eq 't' }), 'cancel: pg3 is readable again');
+eventually_ok(sub { node_row('pg3')->{readable} eq 't' }, 'cancel: pg3 is readable again');
 $c->wait_streaming;
 
 # ---- Under load ----
@@ -182,7 +182,7 @@ sub switchover
     for my $other (grep { $_ ne $from && $_ ne $to } $c->names) {
         ok($c->poll_sql($to, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$other' AND state = 'streaming'"),
             "$how: $other follows $to");
-        ok(poll_until(sub { node_row($other)->{readable} eq 't' }), "$how: and serves reads");
+        eventually_ok(sub { node_row($other)->{readable} eq 't' }, "$how: and serves reads");
     }
 }
 
@@ -208,7 +208,7 @@ is(($t->reload)[0], 0, 'drain_timeout as before');
 # ---- The old primary ----
 
 # Without demote_command it is fenced: its last checkpoints are WAL beyond the fork, so it cannot follow without a rewind.
-ok(poll_until(sub { node_row('pg1')->{reason} =~ /old primary/ }), 'pg1 may not serve') or diag(explain(node_row('pg1')));
+eventually_ok(sub { node_row('pg1')->{reason} =~ /old primary/ }, 'pg1 may not serve') or diag(explain(node_row('pg1')));
 is($c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'"), '0', 'and has no connections of clients');
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'on', 'and refuses writes');
 
@@ -242,7 +242,7 @@ sub back_as_replica
     $c->node($name)->_update_pid(1);
     ok($c->poll_sql($of, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$name' AND state = 'streaming'"),
         "$name streams from $of");
-    ok(poll_until(sub { node_row($name)->{readable} eq 't' }), "$name serves reads") or diag(explain(node_row($name)));
+    eventually_ok(sub { node_row($name)->{readable} eq 't' }, "$name serves reads") or diag(explain(node_row($name)));
     $t->wait_candidates($name);
 }
 

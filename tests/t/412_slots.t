@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -21,14 +21,14 @@ $c->sql('pg1', sprintf $idle, 'tanist_pg3,tanist_pg9,mine');
 my $others = slots('pg1') =~ s/tanist_\S+ ?//gr;
 $t->start;
 my $mark = 0;
-ok(poll_until(sub { slots('pg2') eq 'mine other_tanist_pg1' }), 'a replica loses the slots of a former primary') or diag(slots('pg2'));
-ok(poll_until(sub { slots('pg1') !~ /tanist_pg9/ }), 'the primary loses that of a node that nobody knows') or diag(slots('pg1'));
+eventually_ok(sub { slots('pg2') eq 'mine other_tanist_pg1' }, 'a replica loses the slots of a former primary') or diag(slots('pg2'));
+eventually_ok(sub { slots('pg1') !~ /tanist_pg9/ }, 'the primary loses that of a node that nobody knows') or diag(slots('pg1'));
 ok($t->find_event('slot.dropped', $mark, node => 'pg2'), 'an event says so');
 like(slots('pg1'), qr/\btanist_pg3\b/, 'that of a node that is away stays');
 
 $t->drop_section('node pg3');
 is(($t->reload)[0], 0, 'pg3 leaves the configuration');
-ok(poll_until(sub { slots('pg1') !~ /tanist_/ }), 'and its slot is dropped') or diag(slots('pg1'));
+eventually_ok(sub { slots('pg1') !~ /tanist_/ }, 'and its slot is dropped') or diag(slots('pg1'));
 is(slots('pg1'), $others =~ s/ $//r, "nobody else's slots are touched");
 $t->stop;
 done_testing();

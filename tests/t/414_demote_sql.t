@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -50,14 +50,14 @@ switchover('pg2', 'pg1');
 
 $t->set(failover => synchronous => 'quorum');
 is(($t->reload)[0], 0, 'quorum mode');
-ok(poll_until(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }), 'a failover is without loss');
+eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }, 'a failover is without loss');
 switchover('pg1', 'pg3');
 
 # A server that cannot be restarted goes on as the primary.
 my $obstacle = $c->node('pg3')->data_dir . '/standby.signal';
 $t->wait_candidates('pg1');
 mkdir $obstacle or die "$obstacle: $!\n";
-ok(poll_until(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }), 'safe again');
+eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }, 'safe again');
 my $load = Load->new(tanist => $t, writers => 2, readers => 1);
 ok($load->wait_acks(5), 'obstacle: the load runs');
 my $err;

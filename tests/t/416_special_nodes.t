@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 4, conf => "wal_level = logical\nwal_receiver_timeout = 2s");
@@ -36,14 +36,14 @@ sub cluster_row { my ($name) = @_; my ($row) = grep { $_->{cluster} eq $name } $
 sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row // {} }
 sub follows { my ($name, $of, $c) = @_; return $c->poll_sql($of, "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '$name'") }
 
-ok(poll_until(sub { (cluster_row($_)->{writer} // '') ne '' }), "$_ has a writer") for qw(prod second);
-ok(poll_until(sub { (node_row('pg5')->{readable} // '') eq 't' }), 'the cascade serves reads') or diag(explain(node_row('pg5')));
+eventually_ok(sub { (cluster_row($_)->{writer} // '') ne '' }, "$_ has a writer") for qw(prod second);
+eventually_ok(sub { (node_row('pg5')->{readable} // '') eq 't' }, 'the cascade serves reads') or diag(explain(node_row('pg5')));
 
 # ---- What a plan says ----
 
 # Every node counts as soon as it has answered, so the first plans may name another one.
 my ($rc, $out, $err);
-ok(poll_until(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run'); return $out =~ /would promote: pg2/ }),
+eventually_ok(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run'); return $out =~ /would promote: pg2/ },
     'pg2 would be promoted') or diag("$out$err");
 is($rc, 0, 'a dry run ends with 0');
 like($out, qr/pg3 .*recovery_min_apply_delay/, 'not the delayed one, and why');

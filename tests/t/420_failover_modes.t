@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Load;
 use Relay;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -40,7 +40,7 @@ sub waiting_write
     my ($what) = @_;
     my $w = $t->wire;
     $w->send_message('Q', Wire::cstr(insert()));
-    ok(poll_until(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }), "$what: a write waits");
+    eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, "$what: a write waits");
     return $w;
 }
 
@@ -215,7 +215,7 @@ is($idle->query('SELECT count(*) FROM load.rows')->{error}, undef, 'a session re
 is($_->query(insert())->{error}, undef, 'a session writes') for $known, $late;
 like($known->value('SHOW tanist.floor'), qr{^\d+/\w+/\w+$}, 'its floor is known');
 $c->sql($writer, q(CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 1000)));
-ok(poll_until(sub { 2 == grep { ($_->{lag_bytes} // 0) > 500_000 } $t->console('SHOW LAG') }), 'the lag is seen');
+eventually_ok(sub { 2 == grep { ($_->{lag_bytes} // 0) > 500_000 } $t->console('SHOW LAG') }, 'the lag is seen');
 $mark = $t->log_offset;
 $c->kill9($writer);
 ok(verdict('down-no-candidate', $mark), 'too far behind: no candidate');
@@ -264,7 +264,7 @@ is($r->{status}, 'I', 'and the session lives');
 $t->set(failover => client_hold => '10min');
 is(($t->reload)[0], 0, 'one node: a longer client_hold');
 $client->send_message('Q', Wire::cstr('INSERT INTO one VALUES (3)'));
-ok(poll_until(sub { my ($p) = grep { $_->{database} eq 'app' && $_->{cl_waiting} } $t->console('SHOW POOLS'); $p && $p->{cl_waiting} == 1 && $p->{maxwait_us} + $p->{maxwait} > 0 }), 'one node: SHOW POOLS tells that somebody waits');
+eventually_ok(sub { my ($p) = grep { $_->{database} eq 'app' && $_->{cl_waiting} } $t->console('SHOW POOLS'); $p && $p->{cl_waiting} == 1 && $p->{maxwait_us} + $p->{maxwait} > 0 }, 'one node: SHOW POOLS tells that somebody waits');
 $one->start('pg1');
 ok(!$client->result->{error}, 'one node: it is back, the same session goes on');
 is($one->sql('pg1', 'SELECT count(*) FROM one WHERE a = 2', 'app'), '0', 'what was refused was not done');

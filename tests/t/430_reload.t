@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -32,16 +32,16 @@ for my $round (1, 2) {
     my ($rc, $out, $err) = $t->reload;
     is($rc, 0, "round $round: a reload adds it") or diag($err);
     ok($t->wait_for_event('config.reloaded', $mark), "round $round: event config.reloaded");
-    ok(poll_until(sub { (node_row('pg3') // { readable => '' })->{readable} eq 't' }), "round $round: pg3 is readable");
-    ok(poll_until(sub { app_connections('pg3') > 0 }), "round $round: and gets work");
+    eventually_ok(sub { (node_row('pg3') // { readable => '' })->{readable} eq 't' }, "round $round: pg3 is readable");
+    eventually_ok(sub { app_connections('pg3') > 0 }, "round $round: and gets work");
     ok($load->wait_acks(5), "round $round: the load goes on");
 
     $t->drop_section('node pg3');
     ($rc, $out, $err) = $t->reload;
     is($rc, 0, "round $round: a reload removes it") or diag($err);
-    ok(poll_until(sub { !node_row('pg3') }), "round $round: pg3 is gone");
-    ok(poll_until(sub { app_connections('pg3') == 0 }), "round $round: and tanist's connections with it");
-    ok(poll_until(sub { $c->sql('pg3', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'tanist'") == 0 }),
+    eventually_ok(sub { !node_row('pg3') }, "round $round: pg3 is gone");
+    eventually_ok(sub { app_connections('pg3') == 0 }, "round $round: and tanist's connections with it");
+    eventually_ok(sub { $c->sql('pg3', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'tanist'") == 0 },
         "round $round: those of the monitor too");
     ok($load->wait_acks(5), "round $round: the load goes on");
     cmp_ok(cluster_row()->{epoch}, '>', $epoch, "round $round: the epoch rose");
@@ -83,11 +83,11 @@ ok($load->wait_acks(5), 'the load goes on');
     is(cluster_row()->{writer}, 'pg1', 'the primary stays');
     $t->set('node first', cluster => 'prod', host => '127.0.0.1', port => $c->node('pg1')->port);
     is(($t->reload)[0], 0, 'under another name it is still there');
-    ok(poll_until(sub { (cluster_row()->{writer} // '') eq 'first' }), 'and is found again');
+    eventually_ok(sub { (cluster_row()->{writer} // '') eq 'first' }, 'and is found again');
     $t->drop_section('node first');
     $t->set('node pg1', cluster => 'prod', host => '127.0.0.1', port => $c->node('pg1')->port);
     is(($t->reload)[0], 0, 'and back');
-    ok(poll_until(sub { (cluster_row()->{writer} // '') eq 'pg1' }), 'as before');
+    eventually_ok(sub { (cluster_row()->{writer} // '') eq 'pg1' }, 'as before');
     ok($load->wait_acks(5), 'writes go on');
 }
 
@@ -104,11 +104,11 @@ is(lag_row('pg2')->{max_lag_ms}, 7000, 'max_lag is in force');
 for my $round (1 .. 3) {
     $t->set('node a3', %pg3);
     is(($t->reload)[0], 0, "move $round: a node that sorts before the others");
-    ok(poll_until(sub { (node_row('a3') // { readable => '' })->{readable} eq 't' }), "move $round: is readable");
+    eventually_ok(sub { (node_row('a3') // { readable => '' })->{readable} eq 't' }, "move $round: is readable");
     ok($load->wait_acks(5), "move $round: the load goes on");
     $t->drop_section('node a3');
     is(($t->reload)[0], 0, "move $round: and is taken out again");
-    ok(poll_until(sub { !node_row('a3') }), "move $round: is gone");
+    eventually_ok(sub { !node_row('a3') }, "move $round: is gone");
     ok($load->wait_acks(5), "move $round: the load goes on again");
 }
 
@@ -122,15 +122,15 @@ my $w = $t->wire;
 is($w->value('SELECT 1'), '1', 'a session');
 $t->set('node a3', %pg3);
 is(($t->reload)[0], 0, 'a node that sorts before the others');
-ok(poll_until(sub { (node_row('a3') // { readable => '' })->{readable} eq 't' }), 'is readable');
+eventually_ok(sub { (node_row('a3') // { readable => '' })->{readable} eq 't' }, 'is readable');
 is($w->query("INSERT INTO load.rows VALUES ('reorder', 1)")->{error}, undef, 'the session writes');
 is($w->value("SELECT count(*) FROM load.rows WHERE client = 'reorder'"), '1', 'and reads');
-ok(poll_until(sub { $w->value("SELECT count(*) FROM load.rows WHERE client = 'none'"); app_connections('pg3') > 0 }), 'the new node gets reads');
+eventually_ok(sub { $w->value("SELECT count(*) FROM load.rows WHERE client = 'none'"); app_connections('pg3') > 0 }, 'the new node gets reads');
 
 # Session mode comes while a session reads on a replica: it is not bound to that one.
 $w = $t->wire('app', parameters => { application_name => 'bound' });
 my $node = sub { my ($r) = grep { $_->{application_name} eq 'bound' } $t->console('SHOW CLIENTS'); return $r->{node} };
-ok(poll_until(sub { $w->query($_) for 'ROLLBACK', 'BEGIN READ ONLY', 'SELECT count(*) FROM load.rows'; $node->() ne 'pg1' }), 'a transaction on a replica');
+eventually_ok(sub { $w->query($_) for 'ROLLBACK', 'BEGIN READ ONLY', 'SELECT count(*) FROM load.rows'; $node->() ne 'pg1' }, 'a transaction on a replica');
 $t->set('pool *' => pool_mode => 'session');
 is(($t->reload)[0], 0, 'pool_mode = session');
 is($w->query('COMMIT')->{error}, undef, 'the transaction ends');

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw($top poll_until);
+use TestEnv qw($top eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
@@ -32,7 +32,7 @@ $t->start;
 my ($rc, $out, $err) = $t->cli('check', '--live');
 is($rc, 0, 'check --live lacks nothing') or diag($out, $err);
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
-ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), 'quorum mode is in force') or diag(explain(cluster()));
+eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'quorum mode is in force') or diag(explain(cluster()));
 is(cluster()->{writer}, 'pg1', 'pg1 is the writer');
 ok($c->poll_sql($_, 'SHOW wal_receiver_timeout', '2s'), "$_ tells of a silent primary soon") for qw(pg2 pg3 pg4);
 
@@ -43,7 +43,7 @@ for my $round (1, 2) {
     ok($load->wait_acks(5), "round $round: clients are at work");
     # Before that, each statement is followed by a question, and who loses its server then is disconnected.
     ok($t->wait_for_event('catalog.loaded', 0), "round $round: the catalog is loaded");
-    ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), "round $round: the quorum has settled");
+    eventually_ok(sub { cluster()->{failover_safe} eq 't' }, "round $round: the quorum has settled");
     my $mark = $t->log_offset;
     $c->kill9($old);
     my $new = $t->wait_for_event('failover.done', $mark);

@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils;
 use File::Basename qw(dirname);
 use IPC::Run ();
@@ -107,7 +107,7 @@ is(ran($mark), 0, 'no failover was started');
 
 $t->set(failover => synchronous => 'quorum');
 is(($t->reload)[0], 0, 'quorum mode');
-ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), 'the quorum is in force');
+eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'the quorum is in force');
 $mark = $t->log_offset;
 is(($t->cli('pause'))[0], 0, 'pause');
 $c->stop('pg1');
@@ -120,7 +120,7 @@ is(ran($mark), 0, 'no failover was started');
 
 # ---- It dies for good ----
 
-ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), 'the quorum is in force again');
+eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'the quorum is in force again');
 $mark = $t->log_offset;
 is(($t->cli('pause'))[0], 0, 'pause');
 $c->kill9('pg1');
@@ -161,7 +161,7 @@ $new->start;
 $c->start($replica);
 is(($t->cli('resume'))[0], 0, 'resume');
 my $advice = '';
-ok(poll_until(sub { $advice = cluster()->{advice} // ''; $advice =~ /tanist adopt $writer\b/ }), 'status names the way on') or diag($advice);
+eventually_ok(sub { $advice = cluster()->{advice} // ''; $advice =~ /tanist adopt $writer\b/ }, 'status names the way on') or diag($advice);
 is(ran($mark), 0, 'the old replica was not promoted');
 is(($t->cli('adopt', $writer))[0], 4, 'adopt asks first');
 is(($t->cli('adopt', $replica, '--yes'))[0], 4, 'a node of the old cluster is refused');

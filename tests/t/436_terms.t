@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use IPC::Run qw(start finish);
 use TanistCluster;
-use TestEnv qw($build poll_until);
+use TestEnv qw($build eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -38,10 +38,10 @@ for my $node (qw(pg1 pg2)) {
     is(set_to($node), '11000', "$node: is done") or diag(set_to($node));
 
     my $old = background($node, 1, 'claim');
-    ok(poll_until(sub { terms($node) eq '1' }), "$node: term 1 holds it");
+    eventually_ok(sub { terms($node) eq '1' }, "$node: term 1 holds it");
     my $new = background($node, 2, 'claim');
-    ok(poll_until(sub { terms($node) eq '2' }), "$node: term 2 ends the session of term 1");
-    ok(poll_until(sub { $old->{run}->pump_nb; $old->{err} =~ /event=office\.refused .*its term is 2, ours was 1/ }), "$node: who was the decider is told") or diag($old->{err});
+    eventually_ok(sub { terms($node) eq '2' }, "$node: term 2 ends the session of term 1");
+    eventually_ok(sub { $old->{run}->pump_nb; $old->{err} =~ /event=office\.refused .*its term is 2, ours was 1/ }, "$node: who was the decider is told") or diag($old->{err});
 
     ($rc, $err) = act($node, 1, 'act', 12000);
     is($rc, 4, "$node: another act of term 1 is refused");
@@ -49,7 +49,7 @@ for my $node (qw(pg1 pg2)) {
     is(set_to($node), '11000', "$node: and not done");
 
     $c->sql($node, q(SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2));
-    ok(poll_until(sub { terms($node) eq '2' }), "$node: term 2 takes it again after its connection was lost");
+    eventually_ok(sub { terms($node) eq '2' }, "$node: term 2 takes it again after its connection was lost");
 
     # An old decider in the middle of an act, when another one comes.
     my $lock = $c->node($node)->background_psql('postgres');
@@ -73,13 +73,13 @@ $plain->query_safe(q(SELECT pg_advisory_lock_shared(1952542313, '-1')));
 is((act('pg1', 4_000_000_000, 'act', 14000))[0], 0, 'a lock of a plain role does not count');
 $plain->quit;
 my $high = background('pg1', 4_000_000_000, 'claim');
-ok(poll_until(sub { terms('pg1') eq '4000000000' }), 'a high term holds pg1');
+eventually_ok(sub { terms('pg1') eq '4000000000' }, 'a high term holds pg1');
 is((act('pg1', 2_000_000_000, 'act', 15000))[0], 4, 'and is higher than one without the sign');
 finish $high->{run};
 
 # The lock survives a promotion.
 my $holder = background('pg2', 7, 'claim');
-ok(poll_until(sub { terms('pg2') eq '7' }), 'term 7 holds the replica');
+eventually_ok(sub { terms('pg2') eq '7' }, 'term 7 holds the replica');
 is((act('pg2', 7, 'promote'))[0], 0, 'and promotes it');
 ok($c->poll_sql('pg2', 'SELECT NOT pg_is_in_recovery()'), 'it is a primary');
 is(terms('pg2'), '7', 'which term 7 still holds');

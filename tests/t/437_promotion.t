@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use IPC::Run qw(start finish);
 use TanistCluster;
-use TestEnv qw($build poll_until);
+use TestEnv qw($build eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => 'wal_retrieve_retry_interval = 1h');
@@ -30,7 +30,7 @@ $c->poll_sql('pg2', "SELECT wait_event = 'RecoveryWalStream' FROM pg_stat_activi
 kill 'STOP', $startup;
 ok(end_receiver(), 'its receiver ends again');
 my $promote = start([ "$build/terms", $n->host, $n->port, 0, 'promote' ], '<', \undef);
-ok(poll_until(sub { PostgreSQL::Test::Utils::slurp_file("/proc/$startup/status") =~ /^ShdPnd:\s*\w*[89a-f]\w\w$/m }),
+eventually_ok(sub { PostgreSQL::Test::Utils::slurp_file("/proc/$startup/status") =~ /^ShdPnd:\s*\w*[89a-f]\w\w$/m },
     'and the request to promote (SIGUSR2) waits');
 kill 'CONT', $startup;
 

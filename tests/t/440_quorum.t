@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => 'wal_retrieve_retry_interval = 200ms');
@@ -20,7 +20,7 @@ sub safe { return cluster()->{failover_safe} eq 't' }
 sub quorum { return cluster()->{quorum} // '' }
 
 # ---- forming ----
-ok(poll_until(\&safe), 'a failover is without loss after a moment') or diag(explain(cluster()));
+eventually_ok(\&safe, 'a failover is without loss after a moment') or diag(explain(cluster()));
 is(quorum(), 'any 1 of pg2, pg3', 'both replicas are members');
 my $names = $c->sql('pg1', 'SHOW synchronous_standby_names');
 like($names, qr/^ANY 1 \(tanist_[0-9a-f]{12}_[0-9a-f]{8}, tanist_[0-9a-f]{12}_[0-9a-f]{8}\)$/, 'the primary waits for names that nobody can guess');
@@ -29,10 +29,10 @@ is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sync_state = '
 # ---- shrinking and growing ----
 my $mark = $t->log_offset;
 $c->stop('pg3');
-ok(poll_until(sub { quorum() eq 'any 1 of pg2' && safe() }), 'a replica that is gone leaves the cohort') or diag(explain(cluster()));
+eventually_ok(sub { quorum() eq 'any 1 of pg2' && safe() }, 'a replica that is gone leaves the cohort') or diag(explain(cluster()));
 ok($t->find_event('quorum.changing', $mark), 'the intent was journaled and logged');
 $c->start('pg3');
-ok(poll_until(sub { quorum() eq 'any 1 of pg2, pg3' && safe() }), 'it is back, has caught up and joins again') or diag(explain(cluster()));
+eventually_ok(sub { quorum() eq 'any 1 of pg2, pg3' && safe() }, 'it is back, has caught up and joins again') or diag(explain(cluster()));
 
 # ---- somebody else changes the names ----
 $mark = $t->log_offset;
@@ -40,7 +40,7 @@ $c->sql('pg1', 'ALTER SYSTEM SET synchronous_standby_names = \'\'');
 $c->sql('pg1', 'SELECT pg_reload_conf()');
 ok($t->wait_for_event('quorum.foreign', $mark), 'a foreign change is noticed');
 ok($c->poll_sql('pg1', 'SHOW synchronous_standby_names', $names), 'and undone');
-ok(poll_until(\&safe), 'and the failover is without loss again');
+eventually_ok(\&safe, 'and the failover is without loss again');
 
 # A receiver that is connecting is in no view of receivers, and may confirm commits later. One member has such a receiver, which stands
 # still: the member does not count as revoked.
@@ -74,11 +74,11 @@ sub failover
     ok($announced, "$how: a new writer is announced") or return;
     my $new = $announced->{node};
     ok($load->wait_acks(10), "$how: the load goes on");
-    ok(poll_until(sub { quorum() =~ /^any 1 of/ }), "$how: a quorum is in force");
+    eventually_ok(sub { quorum() =~ /^any 1 of/ }, "$how: a quorum is in force");
     like($c->sql($new, 'SHOW synchronous_standby_names'), qr/^ANY 1 \(tanist_/, "$how: the new primary waits for its replica");
     my ($secret) = $c->sql($new, 'SHOW synchronous_standby_names') =~ /tanist_([0-9a-f]{12})_/;
     unlike($names, qr/$secret/, "$how: by new names");
-    ok(poll_until(\&safe), "$how: the next failover is without loss too") or diag(explain(cluster()));
+    eventually_ok(\&safe, "$how: the next failover is without loss too") or diag(explain(cluster()));
 
     # The old primary goes on with what it was doing: nobody confirms it, so it says nothing.
     if ($how eq 'freeze') {
@@ -108,7 +108,7 @@ $t->drop_section('node pg1');
 $t->set("node $added", cluster => 'prod', host => '127.0.0.1', port => $c->node($added)->port);
 my ($rc, $out, $err) = $t->reload;
 is($rc, 0, 'a new node is added') or diag($err);
-ok(poll_until(sub { quorum() =~ /\Q$added\E/ && safe() }), 'it joins the cohort') or diag(explain(cluster()));
+eventually_ok(sub { quorum() =~ /\Q$added\E/ && safe() }, 'it joins the cohort') or diag(explain(cluster()));
 $names = $c->sql($new, 'SHOW synchronous_standby_names');
 
 my $third = failover('freeze', $new);

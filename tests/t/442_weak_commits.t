@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -24,7 +24,7 @@ sub refused { my $n = 0; $n += $_->{total_weak_refused} for grep { $_->{database
 my @log;
 sub does { my ($w, @sql) = @_; @log = map { my $r = $w->query($_); $r->{error} ? $r->{error}{C} : 'ok' } @sql; return join ' ', @log }
 
-ok(poll_until(\&safe), 'a failover is without loss') or diag(explain(cluster()));
+eventually_ok(\&safe, 'a failover is without loss') or diag(explain(cluster()));
 my $insert = q(INSERT INTO kv (v) VALUES ('x'));
 
 # ---- mark ----
@@ -69,14 +69,14 @@ does($w, 'RESET ALL');
 
 # ---- defaults ----
 $c->sql('pg1', 'ALTER ROLE app SET synchronous_commit = off');
-ok(poll_until(sub { my $m = $t->wire; my $r = counted(); does($m, $insert); $m->close; counted() > $r }), 'a default of the role is noticed');
+eventually_ok(sub { my $m = $t->wire; my $r = counted(); does($m, $insert); $m->close; counted() > $r }, 'a default of the role is noticed');
 $n = counted();
 does($w, 'BEGIN', 'SET LOCAL synchronous_commit = on', $insert, 'COMMIT');
 counts(0, 'raising it counts');
 $c->sql('pg1', 'ALTER ROLE app RESET synchronous_commit');
-ok(poll_until(sub { my $m = $t->wire; my $r = counted(); does($m, $insert); my $v = $m->value('SHOW synchronous_commit'); $m->close; $v eq 'on' && counted() == $r }),
+eventually_ok(sub { my $m = $t->wire; my $r = counted(); does($m, $insert); my $v = $m->value('SHOW synchronous_commit'); $m->close; $v eq 'on' && counted() == $r },
     'and gone, and no server has it any more');
-ok(poll_until(\&safe), 'some time later the quorum has it all: safe again') or diag(explain(cluster()));
+eventually_ok(\&safe, 'some time later the quorum has it all: safe again') or diag(explain(cluster()));
 is(cluster()->{weak_commits}, 0, 'nothing is left');
 
 # ---- refuse ----
@@ -85,7 +85,7 @@ my ($rc, undef, $err) = $t->reload;
 is($rc, 0, 'reload') or diag($err);
 ($n, my $no) = (counted(), refused());
 $w = $t->wire;
-ok(poll_until(sub { does($w, 'SET synchronous_commit = on', 'SET synchronous_commit = off') eq 'ok 55000' }), 'SET is refused');
+eventually_ok(sub { does($w, 'SET synchronous_commit = on', 'SET synchronous_commit = off') eq 'ok 55000' }, 'SET is refused');
 is(does($w, $insert, 'SHOW synchronous_commit'), 'ok ok', 'and has changed nothing');
 for my $sql ("SELECT set_config('synchronous_commit', 'local', false)", "BEGIN; SET LOCAL synchronous_commit = off; $insert; COMMIT",
     q(DO $$ BEGIN SET LOCAL synchronous_commit = off; END $$), 'ALTER ROLE app SET synchronous_commit = off',
@@ -123,6 +123,6 @@ cmp_ok(refused() - $no, '>', 10, 'and they are counted');
 $t->set(failover => weak_commits => 'allow');
 ($rc, undef, $err) = $t->reload;
 is($rc, 0, 'reload') or diag($err);
-ok(poll_until(sub { does($w, 'SET synchronous_commit = off', $insert) eq 'ok ok' }), 'allow: nothing is refused');
+eventually_ok(sub { does($w, 'SET synchronous_commit = off', $insert) eq 'ok ok' }, 'allow: nothing is refused');
 $t->stop;
 done_testing();

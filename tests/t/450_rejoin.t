@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
@@ -33,7 +33,7 @@ $t->start;
 
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row }
-ok(poll_until(sub { cluster()->{failover_safe} eq 't' }), 'a failover is without loss') or diag(explain(cluster()));
+eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'a failover is without loss') or diag(explain(cluster()));
 
 # ---- A veto ----
 my $mark = $t->log_offset;
@@ -45,14 +45,14 @@ $c->kill9('pg1');
 ok($t->wait_for_event('failover.aborted', $mark), 'pre_promote_command says no: nothing is promoted');
 like(seen('asked'), qr/^pg[23]$/m, 'it was asked about the candidate');
 like(seen('fenced'), qr/^fence-hook pg1$/m, 'fence_command was told whom to fence');
-ok(poll_until(sub { seen('notified') =~ /^notify gave-up pg1 at 0$/m }), 'notify_command was told how it ended');
+eventually_ok(sub { seen('notified') =~ /^notify gave-up pg1 at 0$/m }, 'notify_command was told how it ended');
 is($c->in_recovery('pg2'), 1, 'pg2 is a replica still') if $c->can('in_recovery');
 unlink "$dir/veto";
 my $done = $t->wait_for_event('failover.done', $mark);
 ok($done, 'without a veto the next attempt goes through') or BAIL_OUT('no failover');
 my $new = $done->{node};
 my $port = $c->node($new)->port;
-ok(poll_until(sub { seen('notified') =~ /^notify promoted \Q$new\E at $port$/m }), 'and notify_command knows it');
+eventually_ok(sub { seen('notified') =~ /^notify promoted \Q$new\E at $port$/m }, 'and notify_command knows it');
 ok($load->wait_acks(5), 'the load goes on');
 my $s = $load->stop;
 is(Load::describe($load->missing($s, $c->node($new))), '', 'no acknowledged write is lost');
@@ -80,9 +80,9 @@ is($started->{rewind}, 'yes', 'with a rewind, as stopping it writes WAL');
 like($started->{bytes} // '', qr/^\d+$/, 'and says how much only it has');
 ok($t->wait_for_event('rejoin.done', $mark, node => 'pg1'), 'and ends well') or diag($t->log_text($mark));
 $c->node('pg1')->_update_pid(1);
-ok(poll_until(sub { my $r = node_row('pg1'); $r->{role} eq 'replica' && $r->{readable} eq 't' }), 'pg1 is a replica that serves reads')
+eventually_ok(sub { my $r = node_row('pg1'); $r->{role} eq 'replica' && $r->{readable} eq 't' }, 'pg1 is a replica that serves reads')
     or diag(explain(node_row('pg1')));
-ok(poll_until(sub { (cluster()->{quorum} // '') =~ /pg1/ && cluster()->{failover_safe} eq 't' }), 'and a member of the quorum')
+eventually_ok(sub { (cluster()->{quorum} // '') =~ /pg1/ && cluster()->{failover_safe} eq 't' }, 'and a member of the quorum')
     or diag(explain(cluster()));
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'without the fence');
 
@@ -103,7 +103,7 @@ $started = $t->wait_for_event('rejoin.started', $mark, node => $new);
 is($started->{rewind}, 'yes', 'it is rewound');
 ok($t->wait_for_event('rejoin.done', $mark, node => $new), 'and that ends well') or diag($t->log_text($mark));
 $n->_update_pid(1);
-ok(poll_until(sub { my $r = node_row($new); $r->{role} eq 'replica' && $r->{readable} eq 't' }), "$new is a replica that serves reads")
+eventually_ok(sub { my $r = node_row($new); $r->{role} eq 'replica' && $r->{readable} eq 't' }, "$new is a replica that serves reads")
     or diag(explain(node_row($new)));
 
 $t->stop;

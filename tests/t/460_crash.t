@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my @steps = qw(holding revoking choosing catchup promote announcing repointing repoint);
@@ -32,13 +32,13 @@ sub start_to_crash
 my $primary = 'pg1';
 for my $step (@steps) {
     start_to_crash($step);
-    ok(poll_until(\&safe), "$step: a failover is without loss") or diag(explain(cluster()));
+    eventually_ok(\&safe, "$step: a failover is without loss") or diag(explain(cluster()));
     write_some();
     # The primary freezes: it may go on later, and must not acknowledge anything then.
     $c->freeze($primary);
     ok($t->wait_exit, "$step: the daemon dies there");
     $t->start(topology => 0);
-    ok(poll_until(sub { my $w = cluster()->{writer}; defined $w && $w ne $primary }), "$step: the next start finishes the failover")
+    eventually_ok(sub { my $w = cluster()->{writer}; defined $w && $w ne $primary }, "$step: the next start finishes the failover")
         or diag(explain(cluster())), last;
     my $new = cluster()->{writer};
     write_some();
@@ -59,12 +59,12 @@ $t->set(failover => demote => 'sql');
 for my $step (qw(holding hold drain fence catchup stop-receiver step-down promoting promote announcing announce create-slot notify)) {
     my $how = "switchover, $step";
     start_to_crash($step);
-    ok(poll_until(\&safe), "$how: all is well") or diag(explain(cluster())), last;
+    eventually_ok(\&safe, "$how: all is well") or diag(explain(cluster())), last;
     write_some();
     isnt(($t->cli('switchover', '--yes'))[0], 0, "$how: no answer");
     ok($t->wait_exit, "$how: the daemon dies there");
     $t->start(topology => 0);
-    ok(poll_until(\&safe), "$how: the next start finishes or undoes it") or diag(explain(cluster(), [ $t->console('SHOW NODES') ])), last;
+    eventually_ok(\&safe, "$how: the next start finishes or undoes it") or diag(explain(cluster(), [ $t->console('SHOW NODES') ])), last;
     write_some();
     my $writer = cluster()->{writer};
     is($c->sql($writer, 'SELECT count(*) FROM acked', 'app'), scalar @acked, "$how: no acknowledged write is lost");

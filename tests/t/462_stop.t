@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use HTTP::Tiny;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
@@ -25,7 +25,7 @@ $idle->value('SELECT 1');
 is($busy->query('BEGIN; INSERT INTO t VALUES (1)')->{status}, 'T', 'a transaction is open');
 $late->send_message('Q', Wire::cstr('SELECT 5, pg_sleep(1)'));
 is(ready(), 200, 'ready for clients');
-ok(poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT 5%' AND state = 'active' AND pid <> pg_backend_pid())) }), 'a statement runs');
+eventually_ok(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT 5%' AND state = 'active' AND pid <> pg_backend_pid())) }, 'a statement runs');
 kill TERM => $t->{pid};
 is(told($idle), '57P01', 'a session between two transactions ends at once');
 is(ready(), 503, 'and balancers learn that it goes');

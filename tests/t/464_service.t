@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use IO::Socket::UNIX;
 use Socket qw(SOCK_DGRAM);
 use Test::More;
@@ -46,7 +46,7 @@ is($w->value('SELECT 2'), 2, 'its client goes on');
 like(readlink "/proc/$new/exe", qr/tanist$/, 'with the new one');
 is(($t->cli('stop', '--yes'))[0], 0, 'which stops');
 like(said(qr/STOPPING/), qr/STOPPING=1/, 'and says so');
-ok(poll_until(sub { !kill 0, $new }), 'and is gone');
+eventually_ok(sub { !kill 0, $new }, 'and is gone');
 $new = 0;
 
 # One that cannot start leaves everything as it is.
@@ -66,7 +66,7 @@ SKIP: {
     my $mark = $t->log_offset;
     local $ENV{TANIST_WRAPPER} = 'systemd-socket-activate -l 127.0.0.1:' . $t->port;
     $t->start(wait => 0);
-    ok(poll_until(sub { $t->log_text($mark) =~ /Listening on/ }), 'somebody listens');
+    eventually_ok(sub { $t->log_text($mark) =~ /Listening on/ }, 'somebody listens');
     is($t->safe_psql('app', 'SELECT 4'), 4, 'the first client starts the daemon, and is served');
     is(scalar $t->events('listener.unused', $mark), 0, 'by that socket');
     $t->stop;

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -19,7 +19,7 @@ sub safe { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{failover_safe
 sub writer { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{writer} }
 sub has { my ($node, $k) = @_; return $c->sql($node, "SELECT count(*) FROM t WHERE k = '$k'", 'app') }
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
-ok(poll_until(\&safe), 'the quorum is there');
+eventually_ok(\&safe, 'the quorum is there');
 
 # The walsenders of a node stand still: commits wait for their quorum until they go on.
 my @stopped;
@@ -128,7 +128,7 @@ is($stats->{total_in_doubt}, '0', 'no outcome stayed unknown');
     $w->terminate;
     $t->set(failover => client_hold => '30s');
     $t->reload;
-    ok(poll_until(\&safe), 'the quorum is whole again');
+    eventually_ok(\&safe, 'the quorum is whole again');
 }
 
 # ---- the primary dies ----
@@ -192,7 +192,7 @@ sub back
     my ($rc, undef, $err) = $t->reload;
     is($rc, 0, "$added in place of $old") or diag($err);
     my ($row) = $t->console('SHOW CLUSTERS');
-    ok(poll_until(sub { ($row) = $t->console('SHOW CLUSTERS'); $row->{quorum} =~ /\Q$added\E/ && safe() }), 'and in the quorum')
+    eventually_ok(sub { ($row) = $t->console('SHOW CLUSTERS'); $row->{quorum} =~ /\Q$added\E/ && safe() }, 'and in the quorum')
         or diag(explain($row));
 }
 

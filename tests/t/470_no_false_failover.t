@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Load;
 use Relay;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until true_within);
 use Wire;
 use Test::More;
 
@@ -47,7 +47,7 @@ sub kept
 sub steady
 {
     my ($what) = @_;
-    ok(poll_until(sub { node_row('pg1')->{state} eq 'ok' && 2 == grep { node_row($_)->{readable} eq 't' } qw(pg2 pg3) }),
+    eventually_ok(sub { node_row('pg1')->{state} eq 'ok' && 2 == grep { node_row($_)->{readable} eq 't' } qw(pg2 pg3) },
         "$what: all is well again") or diag(explain([ $t->console('SHOW NODES') ]));
 }
 
@@ -104,11 +104,11 @@ my $crowded = sub {
 };
 $crowded->();
 # What it leaves is taken at once, so that it finds no place when it asks again.
-ok(poll_until(sub {
+eventually_ok(sub {
         $root->query(q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'tanist' AND usename = 'tanist'));
         $crowded->();
         return $t->find_event('probe.failed', $mark, sqlstate => '53300');
-    }), '53300: there is no place for tanist');
+    }, '53300: there is no place for tanist');
 ok(asked('pg1', 8), '53300: for long');
 ok($load->wait_acks(5), '53300: clients that are in go on');
 is($t->wire->value('SELECT 1'), '1', '53300: whoever only reads may still come');
@@ -166,15 +166,15 @@ if ($nudge == 0) {
     while (kill 0, getppid) { sleep 5; kill $_, $holder for qw(CONT STOP) }
     POSIX::_exit(0);
 }
-ok(poll_until(sub {
+eventually_ok(sub {
         kill $_, $holder for qw(CONT STOP);
-        return poll_until(sub { $c->sql('pg1', $stuck) eq 't' }, 0.2);
-    }), 'full stop: every write waits');
+        return true_within(sub { $c->sql('pg1', $stuck) eq 't' }, 0.2);
+    }, 'full stop: every write waits');
 kill 'TERM', $nudge;
 waitpid $nudge, 0;
 my $until = time + 10;
 ok($load->wait_acks(5, 'reader'), 'full stop: reads go on');
-ok(poll_until(sub { time > $until }), 'full stop: for ten seconds');
+eventually_ok(sub { time > $until }, 'full stop: for ten seconds');
 kill 'CONT', @pids, $holder;
 $c->sql('pg1', "SELECT pg_terminate_backend($holder)");
 ok($load->wait_acks(5), 'full stop: then they go on');

@@ -5,7 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use POSIX ();
 use Test::More;
 
@@ -53,11 +53,11 @@ for my $l (@languages) {
     }
     my $e = $t->wait_for_event('probe.failed', $mark, node => 'pg1', sqlstate => '57P03');
     ok($e, "$l: it is the SQLSTATE that tells");
-    ok(poll_until(sub { node_row()->{reason} =~ /starting up/ }), "$l: the server starts up") or diag(explain(node_row()));
+    eventually_ok(sub { node_row()->{reason} =~ /starting up/ }, "$l: the server starts up") or diag(explain(node_row()));
     unlike($e->{msg}, qr/starting up/, "$l: and says so in its language") or diag($e->{line});
     is(($t->cli('maintenance', 'off'))[0], 0, "$l: no maintenance any more");
     my $asked = node_row()->{probes};
-    ok(poll_until(sub { node_row()->{probes} > $asked + 10 }), "$l: for long");
+    eventually_ok(sub { node_row()->{probes} > $asked + 10 }, "$l: for long");
     like(node_row()->{reason}, qr/starting up/, "$l: the reason is known") or diag(explain(node_row()));
     is(scalar $t->events('failover.detected', $mark), 0, "$l: the primary is not given up");
 
@@ -66,7 +66,7 @@ for my $l (@languages) {
     waitpid $pid, 0;
     is($?, 0, "$l: it has started");
     $c->node('pg1')->_update_pid(1);
-    ok(poll_until(sub { (node_row()->{state} // '') eq 'ok' }), "$l: and serves");
+    eventually_ok(sub { (node_row()->{state} // '') eq 'ok' }, "$l: and serves");
     my ($rc, $out) = $t->psql('app', 'CREATE TABLE t (); DROP TABLE t; SELECT 1');
     is($out, '1', "$l: clients write");
 

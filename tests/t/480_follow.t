@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -42,7 +42,7 @@ $c->kill9('pg1');
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'down-manual'), 'the primary is down');
 my $client = $t->wire;
 $client->send_message('Q', Wire::cstr("INSERT INTO load.rows VALUES ('main', 1)"));
-ok(poll_until(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }), 'a write waits');
+eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a write waits');
 is($t->wire->value(q(SELECT count(*) FROM load.rows WHERE client = 'none')), '0', 'reads go on');
 is((grep { $t->events($_, $mark) } qw(failover.detected failover.promote.sent)), 0, 'nothing is done about it');
 my ($rc, $out, $err) = $t->cli('failover', '--yes');
@@ -64,7 +64,7 @@ ok($load->wait_acks(5), 'clients go on');
 # ---- The old primary comes back as one: it gets no client, and is left alone ----
 
 $c->start('pg1');
-ok(poll_until(sub { node_row('pg1')->{reason} =~ /old primary/ }), 'the old primary gets no reads') or diag(explain(node_row('pg1')));
+eventually_ok(sub { node_row('pg1')->{reason} =~ /old primary/ }, 'the old primary gets no reads') or diag(explain(node_row('pg1')));
 ok($load->wait_acks(5), 'clients go on beside it');
 is(writer(), 'pg2', 'the writer stays');
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'it is not fenced');

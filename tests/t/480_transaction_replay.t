@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -66,7 +66,7 @@ $c->kill9('pg1');
 ok($t->wait_for_event('failover.announced', $mark), 'pg2 takes over');
 # All of them, before one of them commits: what another has read would change.
 sub again { return scalar(grep { $_->{outcome} eq 'again' } $t->events('transaction.replayed', $mark)) }
-ok(poll_until(sub { again() >= 5 }), 'transactions run again');
+eventually_ok(sub { again() >= 5 }, 'transactions run again');
 for my $name (sort keys %cases) {
     my ($w, $lives, $under_way) = ($w{$name}, @{ $cases{$name} }[ 1, 2 ]);
     if ($under_way) {

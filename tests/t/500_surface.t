@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 use JSON::PP;
@@ -35,7 +35,7 @@ is($rc, 1, 'an unknown format');
 # ---- Looking ----
 
 $t->start;
-poll_until(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 3 }, 'three nodes are readable');
+eventually_ok(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 3 }, 'three nodes are readable');
 ($rc, $out, $err) = $t->cli('status');
 is($rc, 0, 'status');
 like($out, qr/^prod\s+pg1\s.*\byes\b/m, 'a failover is possible');
@@ -58,7 +58,7 @@ like(($t->cli('pools'))[1], qr/^app\s+app\s/m, 'pools');
 
 # ---- EXPLAIN ROUTE ----
 
-poll_until(sub { ($t->cli('explain', '-d', 'app', 'SELECT now()'))[1] =~ /^class\s+read/m }, 'the catalog is loaded');
+eventually_ok(sub { ($t->cli('explain', '-d', 'app', 'SELECT now()'))[1] =~ /^class\s+read/m }, 'the catalog is loaded');
 like(($t->cli('explain', '-d', 'app', 'UPDATE t SET a = 1'))[1], qr/^class\s+write/m, 'explain: a write');
 my %row = map { $_->{item} => $_->{value} } $t->console('EXPLAIN ROUTE (DATABASE app) SELECT nextval(\'s\')');
 isnt($row{class}, 'read', 'nextval is no read');

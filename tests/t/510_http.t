@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Http;
-use TestEnv qw($top poll_until);
+use TestEnv qw($top eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -39,7 +39,7 @@ my $h = Http->new(port => $port);
 $t->set('http', port => $port);
 is(($t->reload)[0], 0, 'HTTP comes with a reload');
 my $r;
-poll_until(sub { ($r = $h->get('/api/v1'))->{success} }, 'it listens');
+eventually_ok(sub { ($r = $h->get('/api/v1'))->{success} }, 'it listens');
 
 # ---- Looking ----
 
@@ -57,7 +57,7 @@ for my $name (@shows) {
     is(ref $r->{json}, 'ARRAY', 'is an array') or diag($r->{content});
     is_deeply([ sort keys %{ $r->{json}[0] } ], [ sort @$columns ], 'with the columns of the console') if @{ $r->{json} };
 }
-poll_until(sub { (grep { $_->{readable} } @{ $h->get('/api/v1/nodes')->{json} }) == 3 }, 'three nodes are readable');
+eventually_ok(sub { (grep { $_->{readable} } @{ $h->get('/api/v1/nodes')->{json} }) == 3 }, 'three nodes are readable');
 my ($pg1, $pg2) = @{ ($r = $h->get('/api/v1/nodes'))->{json} };
 is("$pg1->{node} $pg1->{role} $pg2->{role}", 'pg1 primary replica', 'names and roles');
 like($r->{content}, qr/"port": @{[ $c->node('pg1')->port ]},/, 'a number is a number');
@@ -79,7 +79,7 @@ for my $key (map { $_->{key} =~ /^http\.(\w+)/ } $t->console('SHOW CONFIG')) {
 
 # ---- Where a statement would go ----
 
-poll_until(sub { (grep { $_->{item} eq 'class' && $_->{value} eq 'read' }
+eventually_ok(sub { (grep { $_->{item} eq 'class' && $_->{value} eq 'read' }
     @{ $h->post('/api/v1/explain-route', { database => 'app', sql => 'SELECT now()' })->{json} })[0] }, 'explain-route: a read');
 $r = $h->post('/api/v1/explain-route', { database => 'app', user => 'app', sql => "UPDATE t SET a = 'it''s'" });
 is((grep { $_->{item} eq 'class' } @{ $r->{json} })[0]{value}, 'write', 'a write');
@@ -201,7 +201,7 @@ my @slow = map { IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $por
 print $_ "GET /api/v1 HTTP/1.1\r\n" for @slow;
 is($h->get('/api/v1/nodes')->{status}, 200, 'many slow clients do not keep others out');
 undef @slow;
-poll_until(sub { $t->fds <= $fds + 1 }, 'and their descriptors are given back');
+eventually_ok(sub { $t->fds <= $fds + 1 }, 'and their descriptors are given back');
 
 # ---- Other addresses of the same port ----
 
@@ -209,11 +209,11 @@ sub opens { my ($address) = @_; return IO::Socket::INET->new(PeerAddr => $addres
 ok(!opens('127.0.0.2'), 'one address');
 $t->set('http', address => '*');
 is(join(' ', ($t->reload)[ 0, 2 ]), "0 done\n", 'all addresses, while the port is in use by us');
-ok(poll_until(sub { opens('127.0.0.2') }), 'another one answers');
+eventually_ok(sub { opens('127.0.0.2') }, 'another one answers');
 is($h->get('/api/v1/nodes')->{status}, 200, 'and the first');
 $t->set('http', address => '127.0.0.1');
 is(($t->reload)[0], 0, 'back');
-ok(poll_until(sub { !opens('127.0.0.2') }), 'to one address');
+eventually_ok(sub { !opens('127.0.0.2') }, 'to one address');
 is($h->get('/api/v1/nodes')->{status}, 200, 'which answers');
 
 # ---- Reading needs the token, another port, the end ----
@@ -233,7 +233,7 @@ $t->set('http', port => $next);
 $t->write_conf;
 is($h->post('/api/v1/reload')->{status}, 200, 'another port: the old one still answers');
 my $moved = Http->new(port => $next, token => $h->{token});
-ok(poll_until(sub { $moved->get('/api/v1/nodes')->{success} }), 'and the new one serves');
+eventually_ok(sub { $moved->get('/api/v1/nodes')->{success} }, 'and the new one serves');
 ok(!IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port), 'the old one is closed');
 my $taken = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $port, Listen => 1, ReuseAddr => 1) or die "port $port: $!\n";
 $t->set('http', port => $port);

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Http;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 use IO::Socket::INET;
@@ -25,7 +25,7 @@ sub follow
     my $s = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) or die "connect: $@\n";
     print $s join("\r\n", "GET $path HTTP/1.0", 'Accept: text/event-stream', @headers, '', '');
     my $f = { socket => $s, text => '' };
-    poll_until(sub { more($f); $f->{text} =~ /\r\n\r\n.*\n\n/s }, 'the head of a stream');
+    poll_until(sub { more($f); $f->{text} =~ /\r\n\r\n.*\n\n/s });
     ($f->{head}, $f->{text}) = split /\r\n\r\n/, $f->{text}, 2;
     return $f;
 }
@@ -76,7 +76,7 @@ is(next_event(follow("/api/v1/stream?after=0"))->{id}, $h->get('/api/v1/events')
 $t->restart;
 my $new = follow('/api/v1/stream', "Last-Event-ID: $missed->{id}");
 cmp_ok((next_event($new) // { id => 0 })->{id}, '>', $missed->{id}, 'and after a restart, too');
-ok(poll_until(sub { more($f); $f->{closed} }), 'the old stream has ended');
+eventually_ok(sub { more($f); $f->{closed} }, 'the old stream has ended');
 
 # Bounded, and given back.
 my $fds = $t->fds;
@@ -85,7 +85,7 @@ is($h->get('/api/v1/stream')->{status}, 503, 'one too many');
 is($h->get('/api/v1/nodes')->{status}, 200, 'does not harm others');
 close $_->{socket} for @many;
 is(($t->cli('drain', 'pg2'))[0], 0, 'with the next event');
-ok(poll_until(sub { $t->fds <= $fds + 1 }), 'who has gone is found out');
+eventually_ok(sub { $t->fds <= $fds + 1 }, 'who has gone is found out');
 like(follow('/api/v1/stream')->{head}, qr/ 200 /, 'and there is room again');
 $t->set('http', reading => 'token', token_file => undef);
 isnt(($t->reload)[0], 0, 'reading by token without a token is refused');

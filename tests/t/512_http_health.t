@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Http;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -30,7 +30,7 @@ sub statuses
 
 # ---- tanist itself ----
 
-ok(poll_until(sub { status('/readyz') == 200 }), '/readyz');
+eventually_ok(sub { status('/readyz') == 200 }, '/readyz');
 is(status('/livez'), 200, '/livez');
 is($h->request('HEAD', '/livez')->{status}, 200, 'HEAD');
 
@@ -44,15 +44,15 @@ SKIP: {
     $worker += 0;    # a string would be passed by its address
     skip 'no debugger may stop it here', 3 if syscall($PTRACE, $ATTACH, $worker, 0, 0) != 0;
     waitpid $worker, $WALL;
-    ok(poll_until(sub { $impatient->get('/livez')->{status} == 503 }), '/livez finds out that a worker hangs');
+    eventually_ok(sub { $impatient->get('/livez')->{status} == 503 }, '/livez finds out that a worker hangs');
     is($h->get('/readyz')->{status}, 200, 'while the rest goes on');
     syscall($PTRACE, $DETACH, $worker, 0, 0);
-    ok(poll_until(sub { $impatient->get('/livez')->{status} == 200 }), 'and that it goes on');
+    eventually_ok(sub { $impatient->get('/livez')->{status} == 200 }, 'and that it goes on');
 }
 
 # ---- Nodes ----
 
-ok(poll_until(sub { statuses('replica') eq '503 200 200' }), 'two replicas') or diag(statuses('replica'));
+eventually_ok(sub { statuses('replica') eq '503 200 200' }, 'two replicas') or diag(statuses('replica'));
 is(statuses($_), '200 503 503', "/nodes/NAME/$_") for qw(primary leader master read-write);
 is(statuses($_), '200 200 200', "/nodes/NAME/$_") for qw(read-only health patroni);
 is(status('/nodes/pg9/primary'), 404, 'an unknown node');
@@ -89,13 +89,13 @@ is(($t->cli('maintenance', 'off'))[0], 0, 'which ends');
 
 $c->pause_replay('pg2');
 $c->node('pg1')->safe_psql('postgres', 'CREATE TABLE behind AS SELECT generate_series(1, 100000)');
-ok(poll_until(sub { statuses('replica?lag=1MB') eq '503 503 200' }), 'a replica that lags by more than the limit') or diag(statuses('replica?lag=1MB'));
+eventually_ok(sub { statuses('replica?lag=1MB') eq '503 503 200' }, 'a replica that lags by more than the limit') or diag(statuses('replica?lag=1MB'));
 is(status('/nodes/pg2/replica?lag=1048576'), 503, 'in bytes');
 is(status('/nodes/pg2/replica?lag=1GB'), 200, 'by less');
 is(status('/nodes/pg2/replica'), 200, 'without a limit');
 is(status('/nodes/pg2/replica?lag=much'), 400, 'a limit that is none');
 $c->resume_replay('pg2');
-ok(poll_until(sub { statuses('replica?lag=1MB') eq '503 200 200' }), 'it caught up');
+eventually_ok(sub { statuses('replica?lag=1MB') eq '503 200 200' }, 'it caught up');
 is(($t->cli('drain', 'pg2'))[0], 0, 'a drained one');
 is(statuses('replica'), '503 503 200', 'gets nothing');
 is(($t->cli('undrain', 'pg2'))[0], 0, 'and back');
@@ -210,10 +210,10 @@ sub reaches
 {
     my ($primary, @replicas) = @_;
     for my $listener (qw(default primary one_primary)) {
-        ok(poll_until(sub { reached($listener) eq ports($primary) }), "$listener leads to $primary") or diag(reached($listener), slurp_file($log));
+        eventually_ok(sub { reached($listener) eq ports($primary) }, "$listener leads to $primary") or diag(reached($listener), slurp_file($log));
     }
     for my $listener (qw(replica one_replica)) {
-        ok(poll_until(sub { reached($listener) eq ports(@replicas) }), "$listener leads to @replicas") or diag(reached($listener));
+        eventually_ok(sub { reached($listener) eq ports(@replicas) }, "$listener leads to @replicas") or diag(reached($listener));
     }
 }
 

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Http;
-use TestEnv qw($top poll_until);
+use TestEnv qw($top eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -37,7 +37,7 @@ is($type, 'text/plain; version=0.0.4; charset=utf-8', 'the type of Prometheus');
 
 # ---- True ----
 
-poll_until(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 3 }, 'three nodes are readable');
+eventually_ok(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 3 }, 'three nodes are readable');
 my $before = scrape();
 my $client = $t->wire('app');
 $client->query('CREATE TABLE t (a int)');
@@ -69,7 +69,7 @@ $routed += $m->{$_} - ($before->{$_} // 0) for grep { /^tanist_routes_total/ } k
 cmp_ok($routed, '>=', 11, 'each request has a route; who waits has another one afterwards');
 
 # On a busy machine tanist may have to look at the cluster for a while first.
-ok(poll_until(sub { scrape()->{'tanist_cluster_healthy{cluster="prod"}'} == 1 }), 'all is well');
+eventually_ok(sub { scrape()->{'tanist_cluster_healthy{cluster="prod"}'} == 1 }, 'all is well');
 is(($t->cli('switchover', '--to', 'pg2', '--yes'))[0], 0, 'a switchover');
 $m = scrape();
 is($m->{'tanist_failovers_total{cluster="prod",kind="switchover",result="done"}'}, 1, 'counts');
@@ -126,8 +126,8 @@ sub closed
     vec($ready, fileno $socket, 1) = 1;
     return select($ready, undef, undef, 0) && !sysread $socket, my $text, 1000;
 }
-ok(poll_until(sub { closed($slow) }), 'half a request is not waited for');
+eventually_ok(sub { closed($slow) }, 'half a request is not waited for');
 local $SIG{PIPE} = 'IGNORE';
-ok(poll_until(sub { syswrite $dripping, 'x'; closed($dripping) || $!{EPIPE} || $!{ECONNRESET} }), 'nor does it help to send a byte now and then');
+eventually_ok(sub { syswrite $dripping, 'x'; closed($dripping) || $!{EPIPE} || $!{ECONNRESET} }, 'nor does it help to send a byte now and then');
 is($h->get('/metrics')->{status}, 200, 'others are served');
 done_testing();

@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Browser;
 use Http;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -141,7 +141,7 @@ is((grep { $_->{cluster} eq 'prod' } $t->console('SHOW CLUSTERS'))[0]{writer}, $
 is(($t->cli('pause', 'app'))[0], 0, 'a paused database');
 shows('#verdict', 'Database app is paused', 'is told');
 $b->run('await page.getByRole("button", { name: "Resume" }).click()');
-ok(poll_until(sub { !$t->console('SHOW PAUSES') }), 'and the page resumes it');
+eventually_ok(sub { !$t->console('SHOW PAUSES') }, 'and the page resumes it');
 
 my ($replica) = grep { $_ ne $to } qw(pg2 pg3);
 $c->kill9($replica);
@@ -149,7 +149,7 @@ shows('#verdict', "$replica is down", 'a replica is down');
 shows('#verdict', 'Start PostgreSQL on 127.0.0.1, port ' . $c->node($replica)->port, 'and what to do');
 accessible('with trouble');
 
-ok(poll_until(sub { ($past = Http->new(port => $port)->get('/api/v1/history')->{json}) && @$past > 2 }), 'and grows');
+eventually_ok(sub { ($past = Http->new(port => $port)->get('/api/v1/history')->{json}) && @$past > 2 }, 'and grows');
 cmp_ok($past->[-1]{counters}{writes}, '>=', 1, 'with what came through');
 cmp_ok($past->[-1]{at}, '>', $past->[0]{at}, 'in its order');
 

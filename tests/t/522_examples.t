@@ -4,7 +4,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use TestEnv qw($top poll_until);
+use TestEnv qw($top eventually_ok);
 use Tanist;
 use HTTP::Tiny;
 use PostgreSQL::Test::Cluster;
@@ -62,7 +62,7 @@ for ([ 'the image' => $conf], [ 'Kubernetes' => $kubernetes ]) {
     $t->{args} = [ map { ('--set', $_) } 'listen main.port=' . $t->port, 'listen main.address=127.0.0.1', "http.port=$http", 'http.address=127.0.0.1',
         'tanist.state_dir=' . $t->dir, 'node pg1.host=127.0.0.1', 'node pg1.port=' . $primary->port, 'node pg2.host=127.0.0.1', "node pg2.port=$port" ];
     $t->start;
-    ok(poll_until(sub { ($t->psql('postgres', 'SELECT 1'))[1] eq '1' }), "the file of $name serves");
+    eventually_ok(sub { ($t->psql('postgres', 'SELECT 1'))[1] eq '1' }, "the file of $name serves");
     is(HTTP::Tiny->new->get("http://127.0.0.1:$http$_")->{status}, 200, "probe $_") for @probes;
     is($t->stop, 0, 'and ends');
 }

@@ -5,7 +5,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
-use TestEnv qw($build poll_until);
+use TestEnv qw($build eventually_ok poll_until);
 use IO::Select;
 use IO::Socket::INET;
 use IPC::Run ();
@@ -133,7 +133,7 @@ cmp_ok($r->{ms}, '<', 2500, "... and does not keep anybody waiting: $r->{ms} ms"
 $r = txn($c, 'prod');
 is($r->{outcome} . keys %{ $r->{rows} }, 'unknown0', 'nor does it show what it has');
 $e->start($_) for @m[ 1, 2 ];
-ok(poll_until(sub { txn($c, 'prod + state eight')->{outcome} eq 'done' }), 'two of three serve again');
+eventually_ok(sub { txn($c, 'prod + state eight')->{outcome} eq 'done' }, 'two of three serve again');
 ok(close_client($other), 'a client ends');
 
 # ---- A kept connection ends without an answer: the request is not sent again by itself ----
@@ -172,7 +172,7 @@ $e->stop($_) for $e->names;
 is(txn($c, 'prod')->{outcome}, 'unknown', 'no member is there');
 system_or_bail('cp', '-a', $e->member($_)->{dir} . '/data', $e->member($_)->{dir} . '/backup') for $e->names;
 $e->start($_) for $e->names;
-ok(poll_until(sub { $r = txn($c, 'prod'); $r->{outcome} eq 'done' }), 'the store is back');
+eventually_ok(sub { $r = txn($c, 'prod'); $r->{outcome} eq 'done' }, 'the store is back');
 is("$r->{store} $r->{rows}{state}[1]", "$seen->{store} nine", 'it is the same, with all that it had');
 $seen = txn($c, 'prod + state ten');
 $e->stop($_) for $e->names;
@@ -204,7 +204,7 @@ $a->{in} .= "bell prod\n";
 line($a, qr/ring prod\n/);
 $e->stop($_) for $e->names;
 $e->start($_) for $e->names;
-ok(poll_until(sub { txn($a, 'prod + state again')->{outcome} eq 'done' }), 'its members have forgotten the login: there is another');
+eventually_ok(sub { txn($a, 'prod + state again')->{outcome} eq 'done' }, 'its members have forgotten the login: there is another');
 $a->{out} = '';
 is(txn($a, 'prod + state bell')->{outcome}, 'done', 'a change');
 ok(line($a, qr/ring prod\n/), 'and the bell rings again');
@@ -238,7 +238,7 @@ SKIP: {
     my @own = ("cert_file=$dir/tanist.crt", "key_file=$dir/tanist.key");
     my %tls = (good => client($s->tls_urls, "ca_file=$dir/ca.crt", @own), stranger => client($s->tls_urls, @own), nobody => client($s->tls_urls, "ca_file=$dir/ca.crt"));
     # On a busy machine a handshake may take longer than a request waits.
-    ok(poll_until(sub { txn($tls{good}, 'prod')->{outcome} eq 'done' }), 'TLS with a certificate on both sides');
+    eventually_ok(sub { txn($tls{good}, 'prod')->{outcome} eq 'done' }, 'TLS with a certificate on both sides');
     poll_until(sub { $r = txn($tls{stranger}, 'prod'); $r->{text} !~ /timed out|timeout/i });
     like($r->{text}, qr/^unknown .*certificate/, 'a member whose authority is not known');
     is(txn($tls{nobody}, 'prod')->{outcome}, 'unknown', 'a client without a certificate');

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -26,7 +26,7 @@ $_->start(wait => 0) for @t;
 ok($_->wait_topology(0), "$_->{name} serves") for @t;
 
 sub deciders { return grep { $_->decides } @t }
-ok(poll_until(sub { deciders() == 1 }), 'one of them decides') or diag(scalar deciders());
+eventually_ok(sub { deciders() == 1 }, 'one of them decides') or diag(scalar deciders());
 my ($decider) = deciders();
 my @others = grep { $_ != $decider } @t;
 
@@ -45,7 +45,7 @@ my ($rc, $out, $err) = $decider->cli('switchover', '--yes', '--to', 'pg2');
 is($rc, 0, 'a switchover') or diag($out, $err);
 is($_->query('INSERT INTO t VALUES (2)')->{error}, undef, 'the same sessions write on') for @wires;
 is($c->sql('pg2', 'SELECT count(*) FROM t', 'app'), 6, 'to the new primary') if $rc == 0;
-ok(poll_until(sub { $c->running('pg1') && $c->in_recovery('pg1') }), 'the old one is a replica') or diag('it is not');
+eventually_ok(sub { $c->running('pg1') && $c->in_recovery('pg1') }, 'the old one is a replica') or diag('it is not');
 
 # ---- Failover ----
 
@@ -61,7 +61,7 @@ is(scalar(map { $_->events('failover.announced', 0) } @others), 0, 'one has done
 
 $at = time;
 $decider->stop(signal => 'KILL', check => 0);
-ok(poll_until(sub { deciders() == 1 }, 15), 'another one decides');
+eventually_ok(sub { deciders() == 1 }, 'another one decides', 15);
 note(sprintf 'after %.0f ms', 1000 * (time - $at));
 is(insert($_), undef, "$_->{name} writes") for @others;
 
@@ -71,7 +71,7 @@ is(insert($_), undef, "$_->{name} writes") for @others;
 my ($last) = grep { $_ != $decider } @others;
 $at = time;
 $decider->stop;
-ok(poll_until(sub { grep { $_ == $last } deciders() }), 'the last one decides');
+eventually_ok(sub { grep { $_ == $last } deciders() }, 'the last one decides');
 cmp_ok(time - $at, '<', 3 * $TestEnv::slow, 'at once');
 is(insert($last), undef, 'and writes');
 

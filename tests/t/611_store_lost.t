@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -24,7 +24,7 @@ sub members
     my @t = map { Tanist->new(cluster => $c, settings => { failover => \%failover, coordination => { etcd => $etcd->urls, name => "t$_", patience => '2s' } }) } 1 .. 2;
     $_->start(wait => 0) for @t;
     ok($_->wait_topology(0), "$_->{name} serves") for @t;
-    ok(poll_until(sub { grep { $_->decides } @t }), 'one decides');
+    eventually_ok(sub { grep { $_->decides } @t }, 'one decides');
     return @t;
 }
 
@@ -41,9 +41,9 @@ sub insert
 for my $mode ('asynchronous', 'quorum') {
     my @t = members($mode eq 'quorum' ? (synchronous => 'quorum', client_hold => '60s') : (client_hold => '60s'));
     my @wires = map { $_->wire } @t;
-    ok(poll_until(sub { ($t[0]->console('SHOW CLUSTERS'))[0]{writer} eq 'pg1' }), "$mode: pg1 is the primary");
+    eventually_ok(sub { ($t[0]->console('SHOW CLUSTERS'))[0]{writer} eq 'pg1' }, "$mode: pg1 is the primary");
     ok(defined insert($_), "$mode: a write") for @wires;
-    ok(poll_until(sub { 2 == grep { (($_->console('SHOW CLUSTERS'))[0]{failover_safe} // '') eq 't' } @t }), "$mode: it is formed") if $mode eq 'quorum';
+    eventually_ok(sub { 2 == grep { (($_->console('SHOW CLUSTERS'))[0]{failover_safe} // '') eq 't' } @t }, "$mode: it is formed") if $mode eq 'quorum';
     my ($decider) = grep { $_->decides } @t;
     my %mark = map { $_ => $_->log_offset } @t;
     my $lost = time;
@@ -56,7 +56,7 @@ for my $mode ('asynchronous', 'quorum') {
         ok(defined $took && $took < 2 * $TestEnv::slow, "$mode: writes go on for ever");
         $etcd->start($_) for 'm1', 'm2';
     } else {
-        ok(poll_until(sub { time - $lost > 4 }), "$mode: the permits have run out");
+        eventually_ok(sub { time - $lost > 4 }, "$mode: the permits have run out");
         $wires[0]->send_message('Q', Wire::cstr('INSERT INTO t VALUES (2)'));
         ok($wires[0]->silent_for(1), "$mode: a write waits");
         ok(defined eval { $wires[1]->value('SELECT count(*) FROM t') }, "$mode: reads go on");
@@ -64,7 +64,7 @@ for my $mode ('asynchronous', 'quorum') {
         my $r = $wires[0]->result(30 * $TestEnv::slow);
         ok(!$r->{error} && !$r->{closed}, "$mode: until the store is back") or diag(explain($r));
     }
-    ok(poll_until(sub { 1 == grep { $_->decides } @t }), "$mode: one decides again");
+    eventually_ok(sub { 1 == grep { $_->decides } @t }, "$mode: one decides again");
     ok(defined insert($_), "$mode: and all write") for @wires;
     is(scalar(map { $_->events('failover.detected', $mark{$_}) } @t), 0, "$mode: the primary was not given up");
     $_->stop for @t;

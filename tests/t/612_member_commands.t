@@ -7,7 +7,7 @@ use EtcdCluster;
 use TanistCluster;
 use Tanist;
 use JSON::PP;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -30,8 +30,8 @@ sub cluster_row { my ($t) = @_; my ($row) = $t->console('SHOW CLUSTERS'); return
 
 # ---- Who they are ----
 
-ok(poll_until(sub { my @d = map { decider($_) } @t; $d[0] =~ /^t\d$/ && $d[0] eq $d[1] && $d[1] eq $d[2] }), 'all name the same decider') or diag(explain(members($t[0])));
-ok(poll_until(sub { 9 == grep { $_->{state} eq 'following' && $_->{writer} eq 'pg1' } map { values %{ members($_) } } @t }), 'all follow') or diag(explain(members($t[0])));
+eventually_ok(sub { my @d = map { decider($_) } @t; $d[0] =~ /^t\d$/ && $d[0] eq $d[1] && $d[1] eq $d[2] }, 'all name the same decider') or diag(explain(members($t[0])));
+eventually_ok(sub { 9 == grep { $_->{state} eq 'following' && $_->{writer} eq 'pg1' } map { values %{ members($_) } } @t }, 'all follow') or diag(explain(members($t[0])));
 my $name = decider($t[0]);
 my ($decider) = grep { "t$_" eq $name } 1 .. 3;
 $decider = $t[ $decider - 1 ];
@@ -51,14 +51,14 @@ is(scalar(grep { $_->{decides} } @{ $json->{members} }), 1, 'in JSON, too');
 
 ($rc, $out, $err) = $others[0]->cli('drain', 'pg3');
 is($rc, 0, 'drain by one that does not decide') or diag($err);
-ok(poll_until(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 't' } @t }), 'all know it');
+eventually_ok(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 't' } @t }, 'all know it');
 ($rc, $out, $err) = $others[1]->cli('switchover', '--yes', '--to', 'pg1');
 is($rc, 4, 'what the decider refuses');
 like($err, qr/pg1 is the writer already/, 'is refused with its reason') or diag($err);
 is(($others[1]->cli('undrain', 'pg3'))[0], 0, 'undrain by another one');
-ok(poll_until(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 'f' } @t }), 'all know it');
+eventually_ok(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 'f' } @t }, 'all know it');
 is(($others[0]->cli('maintenance', 'on'))[0], 0, 'maintenance');
-ok(poll_until(sub { 3 == grep { cluster_row($_)->{mode} eq 'maintenance' } @t }), 'for all');
+eventually_ok(sub { 3 == grep { cluster_row($_)->{mode} eq 'maintenance' } @t }, 'for all');
 is(($others[0]->cli('maintenance', 'off'))[0], 0, 'and its end');
 
 my $at = time;
@@ -67,7 +67,7 @@ note sprintf "%.0f ms\n%s", 1000 * (time - $at), $out;
 is($rc, 0, 'a switchover by one that does not decide') or diag($err);
 like($out, qr/pg2/, 'with the report of the one that does');
 ok($decider->find_event('command.carried', 0), 'which has it in its log');
-ok(poll_until(sub { 3 == grep { (cluster_row($_)->{writer} // '') eq 'pg2' } @t }), 'all write to pg2');
+eventually_ok(sub { 3 == grep { (cluster_row($_)->{writer} // '') eq 'pg2' } @t }, 'all write to pg2');
 
 # Planned here, cancelled there.
 $decider->wait_candidates('pg1');
@@ -82,7 +82,7 @@ $at = time;
 ($rc, $out, $err) = $others[0]->cli('drain', 'pg3');
 is($rc, 0, 'a command waits for the next decider') or diag($err);
 note sprintf '%.0f ms', 1000 * (time - $at);
-ok(poll_until(sub { members($others[0])->{$name}{state} eq 'silent' || !members($others[0])->{$name} }), 'the dead one is silent') or diag(explain(members($others[0])));
+eventually_ok(sub { members($others[0])->{$name}{state} eq 'silent' || !members($others[0])->{$name} }, 'the dead one is silent') or diag(explain(members($others[0])));
 
 $_->stop for @others;
 done_testing();

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
@@ -23,9 +23,9 @@ my @t = map {
 } 1 .. 2;
 $_->start(wait => 0) for @t;
 ok($_->wait_topology(0), "$_->{name} serves") for @t;
-ok(poll_until(sub { $c->sql('pg1', 'SHOW synchronous_standby_names') =~ /^ANY 1/ }), 'commits wait for a quorum');
-ok(poll_until(sub { grep { $_->events('quorum.safe', 0) } @t }), 'it is safe');
-ok(poll_until(sub { 2 == grep { my ($row) = $_->console('SHOW CLUSTERS'); ($row->{failover_safe} // '') eq 't' } @t }), 'and every tanist says so');
+eventually_ok(sub { $c->sql('pg1', 'SHOW synchronous_standby_names') =~ /^ANY 1/ }, 'commits wait for a quorum');
+eventually_ok(sub { grep { $_->events('quorum.safe', 0) } @t }, 'it is safe');
+eventually_ok(sub { 2 == grep { my ($row) = $_->console('SHOW CLUSTERS'); ($row->{failover_safe} // '') eq 't' } @t }, 'and every tanist says so');
 is($_->wire->query('INSERT INTO t VALUES (1)')->{error}, undef, "writes through $_->{name}") for @t;
 
 $c->kill9('pg1');

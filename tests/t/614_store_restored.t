@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
@@ -24,7 +24,7 @@ $_->start for @t;
 $etcd->freeze('m1');
 system_or_bail('cp', '-a', "$dir/data", "$dir/backup");
 $etcd->thaw('m1');
-ok(poll_until(sub { ($t[0]->cli('switchover', '--to', 'pg2', '--yes'))[0] == 0 }), 'pg2 is the primary since the backup');
+eventually_ok(sub { ($t[0]->cli('switchover', '--to', 'pg2', '--yes'))[0] == 0 }, 'pg2 is the primary since the backup');
 $_->safe_psql('app', 'INSERT INTO t VALUES (1)') for @t;
 
 $etcd->kill9('m1');
