@@ -1,0 +1,236 @@
+# Tests, benchmarks and lints; a part of the Makefile. doc/testing.md says what each target proves.
+#
+# Variables: TESTS=tests/t/100_wire.t (for e2e)   SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target
+
+# ---- Test programs ---------------------------------------------------------------------------------------------
+
+# Each of these folders of tests/ is one program.
+PROGRAMS := sim consistency diff soak chaos store terms
+UNIT_SRC := $(wildcard tests/unit/test_*.c)
+UNIT_HELP_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/unit/*.c))
+FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
+HEADERS := $(wildcard replication/*.h replication/*/*.h proxy/*.h proxy/*/*.h tests/*/*.h)
+C_FILES := $(PURE_SRC) $(SHELL_SRC) $(filter-out tests/bench/%,$(wildcard tests/*/*.c)) $(HEADERS)
+
+PROGRAM_BIN := $(addprefix $(B)/,$(PROGRAMS))
+UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%.t,$(UNIT_SRC))
+FUZZ_BIN := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(FUZZ_SRC))
+T ?= 20
+
+# The whole product but main(). A test program gets the objects that it needs; a function that it defines itself replaces the product's,
+# as long as it needs nothing else of that file.
+LIB := $(B)/libtanist.a
+$(LIB): $(call obj,$(PURE_SRC) $(filter-out proxy/main.c,$(SHELL_SRC)))
+	$(Q)rm -f $@ && ar rcsT $@ $^
+
+define link-test
+@mkdir -p $(@D)
+$(call say,LINK,$@)
+$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(LIB) $(TEST_LIBS) $(PKG_LIBS)
+endef
+
+$(B)/unit/%.t: $(B)/tests/unit/%.o $(call obj,$(UNIT_HELP_SRC)) $(LIB)
+	$(link-test)
+
+$(B)/unit/bench_%: $(B)/tests/bench/bench_%.o $(LIB)
+	$(link-test)
+
+$(B)/fuzz/%: $(B)/tests/fuzz/%.o $(LIB)
+	$(link-test)
+
+$(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
+	$(link-test)
+
+$(foreach p,$(PROGRAMS),$(eval $(B)/$(p): $(call obj,$(wildcard tests/$(p)/*.c))))
+$(B)/classify_oracle: $(B)/tests/oracle/classify_oracle.o
+$(B)/unit/test_history.t: $(B)/tests/consistency/history.o
+
+$(UNIT_BIN): TEST_LIBS += -lcmocka
+$(FUZZ_BIN): TEST_LIBS += -fsanitize=fuzzer
+# libpg_query is PostgreSQL's own grammar: the oracle for our classification, in tests only.
+$(B)/unit/test_classify_oracle.t $(B)/classify_oracle: TEST_LIBS += -lpg_query
+
+# ---- Tests -----------------------------------------------------------------------------------------------------
+
+# The oldest supported pg_config wins over a newer one in PATH: tests are written for PostgreSQL 15's Perl modules.
+export PG_CONFIG ?= $(firstword $(wildcard /usr/lib/postgresql/15/bin/pg_config) pg_config)
+export TANIST_BUILD := $(abspath $(B))
+TESTS ?= $(sort $(wildcard tests/t/*.t))
+# SIM_SEEDS=100000 is short for SEEDS=1..100000.
+SEEDS ?= 1..$(or $(SIM_SEEDS),1000)
+
+# What a sanitizer finds must fail the test that met it.
+export ASAN_OPTIONS ?= detect_leaks=1:abort_on_error=0:exitcode=99:detect_stack_use_after_return=1
+export UBSAN_OPTIONS ?= print_stacktrace=1:exitcode=99
+export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
+
+check: deps deps-page ## packages, build, unit tests, simulator, lints, end-to-end tests
+	@$(MAKE) --no-print-directory $(JOBS) all build-tests
+	@$(MAKE) --no-print-directory lint-includes lint-headers lint-size lint-tokens lint-runbook lint-conf check-install
+	@$(MAKE) --no-print-directory unit
+	@$(MAKE) --no-print-directory sim
+	@$(MAKE) --no-print-directory e2e
+
+build-tests: $(UNIT_BIN) $(PROGRAM_BIN)
+
+unit: $(UNIT_BIN) ## build and run the unit tests
+	@CMOCKA_MESSAGE_OUTPUT=TAP prove --exec '' $(UNIT_BIN)
+
+# Sanitizers learn nothing from planted bugs, and these take longest.
+sim: $(B)/sim ## run the failover simulator over SEEDS
+	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS)
+
+e2e: all $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
+	prove -I tests/lib --timer $(TESTS)
+
+# Servers of other versions come from other releases of Debian and are kept outside the tree.
+SERVER_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-servers-$(shell id -un)
+
+check-version: ## the end-to-end tests on PostgreSQL 13, 17, 18 or 19 (PG=18 TESTS=... for some)
+	@config=$$(tests/tools/server-version $(or $(PG),18) $(SERVER_CACHE)) && $(MAKE) --no-print-directory e2e PG_CONFIG="$$config"
+
+diff: all $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
+	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
+
+check-consistency: all $(B)/consistency ## the consistency checker with a million reads for each level (READS=...)
+	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/330_consistency.t
+
+soak: all $(B)/soak ## many clients on twenty servers (SOAK_SECONDS=600 SOAK_CLIENTS=1000)
+	prove -I tests/lib --timer -v tests/soak/run :: $(or $(SOAK_SECONDS),600) $(or $(SOAK_CLIENTS),1000) $(SOAK_SEED)
+
+chaos: all $(B)/chaos ## faults at random on real servers under load (FAULTS=200 SEED=1 NODES=3 MODE=quorum|async CHAOS_OPTIONS='...')
+	TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/chaos/run :: --faults $(or $(FAULTS),200) --seed $(or $(SEED),1) \
+	  --nodes $(or $(NODES),3) --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
+
+chaos-members: all $(B)/chaos ## the same with several tanists that agree by etcd (FAULTS=20 SEED=1 MODE=quorum|async CHAOS_OPTIONS='...')
+	TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/chaos/members :: --faults $(or $(FAULTS),20) --seed $(or $(SEED),1) \
+	  --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
+
+check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
+	prove -I tests/lib --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
+
+asan: ## unit tests and some end-to-end tests under address and undefined sanitizers
+	$(MAKE) $(JOBS) SAN=address all build-tests
+	$(MAKE) SAN=address unit sim SEEDS=1..100
+	$(SAN_DIFF) $(MAKE) SAN=address e2e TESTS="$(TESTS_SAN) $(TESTS_ASAN)"
+
+tsan: ## the same under the thread sanitizer, with other end-to-end tests
+	$(MAKE) $(JOBS) SAN=thread all build-tests
+	$(MAKE) SAN=thread unit sim SEEDS=1..20
+	$(SAN_DIFF) $(MAKE) SAN=thread e2e TESTS="$(TESTS_SAN) $(TESTS_TSAN)"
+
+memcheck: all ## the short end-to-end run under valgrind
+	TANIST_WRAPPER="valgrind -q --leak-check=full --show-leak-kinds=definite --errors-for-leak-kinds=definite --error-exitcode=99" \
+	$(MAKE) e2e TESTS="$(TESTS_SAN)"
+
+# The short end-to-end test of the sanitizer runs: start-up, sessions, load, a switchover, a failover, malformed input.
+TESTS_SAN ?= $(wildcard tests/t/000_build.t tests/t/002_smoke.t tests/t/100_wire.t)
+# And what keeps most for a session: its settings, names, transactions that move between nodes, commits in doubt, random statements. Shared
+# out, so that CI stays within its hour.
+TESTS_ASAN ?= $(patsubst %,tests/t/%.t,212_session 214_transaction_node 240_differential 340_session_settings 470_commit_resolution)
+TESTS_TSAN ?= $(patsubst %,tests/t/%.t,212_session 214_names 240_differential 470_commit_resolution)
+SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
+
+fuzz: ## run each fuzz target for T seconds from its corpus
+	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
+	$(MAKE) SAN=fuzz fuzz-run
+
+fuzz-build: $(FUZZ_BIN)
+
+fuzz-run: $(FUZZ_BIN)
+	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; mkdir -p $(B)/corpus/$$n $(B)/crash; \
+	  echo "== $$n"; $$f -max_total_time=$(T) -timeout=5 -rss_limit_mb=1024 -print_final_stats=1 \
+	  -artifact_prefix=$(B)/crash/$$n- $(B)/corpus/$$n $$(ls -d tests/fuzz/corpus/$$n 2>/dev/null) \
+	  >$(B)/fuzz-$$n.log 2>&1 || { tail -40 $(B)/fuzz-$$n.log; exit 1; }; \
+	  grep -E 'number_of_executed_units' $(B)/fuzz-$$n.log; done
+
+# Regression of the seed corpora only, without new input: fast enough for CI.
+fuzz-seeds:
+	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
+	$(MAKE) SAN=fuzz fuzz-seeds-run
+
+fuzz-seeds-run: $(FUZZ_BIN)
+	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; echo "== $$n"; $$f -runs=0 tests/fuzz/corpus/$$n 2>&1 | tail -1; \
+	  test $${PIPESTATUS[0]} = 0 || exit 1; done
+
+cov: ## branch coverage of the pure folders by the unit tests (gcov)
+	$(MAKE) SAN=cov CC=gcc unit
+	@for f in $(PURE_SRC); do gcov -b -n -o $(B)-cov/$$f $(B)-cov/$${f%.c}.o 2>/dev/null | \
+	  awk -v f=$$f '/^File/ {on = index($$0, f)} /^$$/ {on = 0} on && /^(Lines|Branches) executed/ {printf "%s ", $$0} END {print f}'; done
+
+# PostgreSQL's suites are fetched at test time and kept outside the tree. About four minutes on two idle cores.
+REGRESS_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-regress-$(shell id -un)
+REGRESS_ARGS ?=
+
+check-regress: all ## PostgreSQL's own regression and isolation suites through tanist (REGRESS_ARGS="--suite core", REGRESS_SERVER=installed)
+	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) || exit 1; rc=0; \
+	[ "$(REGRESS_SERVER)" = installed ] || export PG_CONFIG=$$dir/pg_config; \
+	tests/regress/pipeline $$dir || rc=1; tests/regress/run $$dir $(REGRESS_ARGS) || rc=1; exit $$rc
+
+# The long run takes 20 minutes and more: every statement of the regression suite, and a million made from them.
+check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
+	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
+
+bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
+	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
+
+bench-steady: all ## no false failover under load at defaults (SECONDS=3600 CLIENTS=16 RATE=200)
+	BENCH_SECONDS=$(SECONDS) BENCH_CLIENTS=$(CLIENTS) BENCH_RATE=$(RATE) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/steady.pl
+
+bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=regexp)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/resolution.pl
+
+bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="writes|reads|lag")
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/routing.pl
+
+bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
+	BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/http.pl
+
+bench-classify: ## nanoseconds per statement of the classifier
+	$(MAKE) $(B)/unit/bench_classify && $(B)/unit/bench_classify
+
+# ---- Lints -----------------------------------------------------------------------------------------------------
+
+lint: lint-includes lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
+
+lint-includes: ## the dependency law of the folders
+	@tests/tools/lint-includes
+
+lint-headers: ## every header compiles alone
+	@CC="$(CC)" CFLAGS="-std=c11 -D_GNU_SOURCE $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
+
+lint-size: ## limits of files and functions
+	@tests/tools/lint-size $(C_FILES)
+
+lint-format: ## clang-format 14
+	@tests/tools/lint-format $(C_FILES)
+
+lint-new: ## clang-tidy, shellcheck and perlcritic for new files
+	@tests/tools/lint-new -std=c11 -D_GNU_SOURCE $(PKG_CFLAGS)
+
+lint-conf: $(if $(SHELL_SRC),$(B)/tanist) ## the committed sample file is the generated one
+	@tests/tools/lint-conf $(B)/tanist
+
+lint-tokens: ## every log event token is documented once
+	@tests/tools/lint-tokens
+
+lint-runbook: ## the runbook has each alert and all that `tanist status` advises
+	@tests/tools/lint-runbook
+
+lint-page: ## types, size and vendored files of the page in the browser (typescript from npm)
+	@if tests/page/install $(B)/page-lint typescript@7.1.2 prettier@3.10.3 uplot@1.6.32; then tests/page/lint $(B)/page-lint; \
+	else echo "lint-page: skipped"; fi
+
+format: ## apply clang-format
+	clang-format -i $(C_FILES)
+
+check-install: all ## what 'make' and 'make install' do on a machine of one's own
+	@tests/tools/check-install
+
+compdb: ## write compile_commands.json
+	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
+
+.PHONY: check build-tests unit sim e2e check-version diff check-consistency soak chaos chaos-members check-drivers asan tsan \
+	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench-failover bench-steady \
+	bench-resolution bench-routing bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	lint-tokens lint-runbook lint-page format check-install compdb
