@@ -8,11 +8,18 @@
 # Nodes are pg1 (the first primary), pg2, ... Each listens on 127.0.0.1 (SCRAM) and on a Unix socket (trust, for the
 # test itself). Roles: postgres; tanist (superuser, for the daemon); app and other (plain); replicator. A role's
 # password is its name and "-secret". fsync is off.
+#
+# The primary of the cluster `main` is a copy of a template; a cluster of another name has its own initdb, and so its own system
+# identifier. Replicas are made as users make them, by `pg_basebackup -R` over TCP.
 package TanistCluster;
 
 use strict;
 use warnings;
 use TestEnv qw($shared poll_until);
+use Digest::MD5 qw(md5_hex);
+use Fcntl qw(LOCK_EX);
+use File::Path qw(remove_tree);
+use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -33,18 +40,49 @@ sub new
     $ENV{PGUSER} = 'postgres';
 
     my $p = $self->_new_node(1);
-    $p->init(allows_streaming => 1, extra => [ '-U', 'postgres', '--no-instructions', '-E', 'UTF8', '--locale=C' ]);
-    $p->append_conf('postgresql.conf', _conf(%o));
+    $self->{name} eq 'main' ? system_or_bail('cp', '-a', _template(), $p->data_dir) : _initdb($p->data_dir);
+    $p->append_conf('postgresql.conf', _address($p) . _conf(%o));
     _write_hba($p);
     $p->start;
-    $p->safe_psql('postgres', join '', map {
-            my ($role, $how) = @$_;
-            "CREATE ROLE $role LOGIN $how PASSWORD '$role-secret';";
-        } [ 'tanist', 'SUPERUSER' ], [ 'app', '' ], [ 'other', '' ], [ 'replicator', 'REPLICATION' ]);
-    $p->safe_psql('postgres', 'CREATE DATABASE app OWNER app');
     $self->add_replica for 1 .. $o{replicas} // 2;
     $self->wait_streaming;
     return $self;
+}
+
+# A stopped primary with the roles and the database app.
+sub _initdb
+{
+    my ($dir) = @_;
+    system_or_bail('initdb', '-D', $dir, qw(-A trust -N -U postgres -E UTF8 --locale=C));
+    my %options = (tanist => 'SUPERUSER', app => '', other => '', replicator => 'REPLICATION');
+    my $sql = join '', map { "CREATE ROLE $_ LOGIN $options{$_} PASSWORD '$_-secret'\n" } qw(tanist app other replicator);
+    $sql .= "CREATE DATABASE app OWNER app\n";
+    my @single = ('postgres', '--single', '-F', '-D', $dir, qw(-c exit_on_error=on -c password_encryption=scram-sha-256 postgres));
+    my $out;
+    IPC::Run::run(\@single, '<', \$sql, '>&', \$out) or die "postgres --single: $out\n";
+}
+
+# The result of _initdb, made once for each build of the server and version of this file. Templates unused for a day are removed.
+sub _template
+{
+    my ($server) = grep { -x } map { "$_/postgres" } split /:/, $ENV{PATH};
+    my $dir = "$shared/template-" . md5_hex($server, (stat $server)[ 7, 9 ], slurp_file(__FILE__));
+    open my $lock, '>', "$shared/templates.lock" or die "$shared/templates.lock: $!\n";
+    flock $lock, LOCK_EX or die "flock: $!\n";
+    if (!-d $dir) {
+        remove_tree("$dir.new", grep { -M > 1 } glob "$shared/template-*");
+        _initdb("$dir.new");
+        rename "$dir.new", $dir or die "$dir: $!\n";
+    }
+    utime undef, undef, $dir;
+    close $lock;
+    return $dir;
+}
+
+sub _address
+{
+    my ($node) = @_;
+    return sprintf "port = %d\nunix_socket_directories = '%s'\n", $node->port, $node->host;
 }
 
 sub _conf
@@ -53,6 +91,14 @@ sub _conf
     my $log = $o{log_statement} // 'none';
     return <<"END" . ($o{conf} // '') . "\n";
 listen_addresses = '127.0.0.1'
+fsync = off
+restart_after_crash = off
+password_encryption = scram-sha-256
+log_line_prefix = '%m [%p] %q%a '
+log_replication_commands = on
+wal_retrieve_retry_interval = 500ms
+wal_log_hints = on
+max_wal_size = 128MB
 max_connections = 100
 shared_buffers = 16MB
 max_wal_senders = 10
@@ -83,12 +129,13 @@ sub _new_node
     my ($self, $i) = @_;
     my $name = "pg$i";
     my $n = PostgreSQL::Test::Cluster->new($self->{name} eq 'main' ? $name : "$self->{name}_$name");
+    mkdir $_ for $n->backup_dir, $n->archive_dir;
     $self->{nodes}{$name} = $n;
     push @{ $self->{order} }, $name;
     return $n;
 }
 
-# Adds a replica of the present primary (by pg_basebackup) and starts it; returns its name.
+# Adds a replica of the present primary and starts it; returns its name.
 sub add_replica
 {
     my ($self) = @_;
@@ -96,9 +143,8 @@ sub add_replica
     my $p = $self->primary;
     my $n = $self->_new_node($i);
     my @slot = $self->{slots} ? ('-C', '-S', "pg$i") : ();
-    $p->backup("base_$i", backup_options => \@slot);
-    $n->init_from_backup($p, "base_$i");
-    $self->follow("pg$i", $self->name_of($p));
+    system_or_bail('pg_basebackup', '-R', '-D', $n->data_dir, '-d', $self->replication_conninfo("pg$i", $p), @slot, qw(-c fast --no-sync));
+    $n->append_conf('postgresql.conf', _address($n));
     $n->start;
     return "pg$i";
 }
@@ -122,6 +168,8 @@ sub replication_conninfo
 }
 
 sub node { my ($self, $name) = @_; return ref $name ? $name : $self->{nodes}{$name} // die "no node $name\n" }
+# The major version of the servers.
+sub version { my ($self) = @_; return $self->node('pg1')->pg_version->major }
 sub names { return @{ $_[0]{order} } }
 sub nodes { my ($self) = @_; return map { $self->{nodes}{$_} } @{ $self->{order} } }
 
@@ -170,6 +218,7 @@ sub background_sql
     exec 'psql', '-XAtq', '-d', $self->node($name)->connstr($db // 'postgres'), '-c', $sql;
 }
 
+# Waits until the query returns `$expected` (t); dies after `$seconds`.
 sub poll_sql
 {
     my ($self, $name, $sql, $expected, $seconds) = @_;
@@ -187,8 +236,7 @@ sub wait_streaming
     my ($self, $n) = @_;
     my $p = $self->primary;
     $n //= scalar $self->replicas;
-    $self->poll_sql($p, "SELECT count(*) >= $n FROM pg_stat_replication WHERE state = 'streaming'")
-        or die 'replicas do not stream from ' . $self->name_of($p) . "\n";
+    $self->poll_sql($p, "SELECT count(*) >= $n FROM pg_stat_replication WHERE state = 'streaming'");
 }
 
 # Waits until every running replica has replayed what the primary has written by now.
@@ -197,8 +245,7 @@ sub wait_catchup
     my ($self) = @_;
     my $lsn = $self->primary->safe_psql('postgres', 'SELECT pg_current_wal_flush_lsn()');
     for my $r ($self->replicas) {
-        $self->poll_sql($r, "SELECT pg_last_wal_replay_lsn() >= '$lsn'")
-            or die $self->name_of($r) . " does not reach $lsn\n";
+        $self->poll_sql($r, "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
     }
 }
 
@@ -207,7 +254,9 @@ sub pause_replay
     my ($self, $name) = @_;
     $self->sql($name, 'SELECT pg_wal_replay_pause()');
     # The request takes effect when the startup process looks at it.
-    $self->poll_sql($name, "SELECT pg_get_wal_replay_pause_state() = 'paused'") or die "$name: replay does not pause\n";
+    $self->poll_sql($name, $self->version >= 14
+        ? "SELECT pg_get_wal_replay_pause_state() = 'paused'"
+        : "SELECT wait_event IN ('RecoveryPause', 'RecoveryWalStream') FROM pg_stat_activity WHERE backend_type = 'startup'");
 }
 
 sub resume_replay { my ($self, $name) = @_; $self->sql($name, 'SELECT pg_wal_replay_resume()') }
@@ -266,7 +315,7 @@ sub start
     my ($self, $name, %o) = @_;
     my $n = $self->node($name);
     if ($n->{orphans}) {
-        $self->gone($name) or die "$name: processes of the old postmaster do not end\n";
+        $self->gone($name);
         delete $n->{orphans};
         # PostgreSQL would take a zombie for a running postmaster.
         my $socket = $n->host . '/.s.PGSQL.' . $n->port;

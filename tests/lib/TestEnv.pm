@@ -13,6 +13,7 @@ use File::Basename qw(basename dirname);
 use File::Temp ();
 use POSIX ();
 use Scalar::Util qw(looks_like_number);
+use Test::Builder ();
 use Time::HiRes qw(time sleep);
 
 our @EXPORT_OK = qw($top $build $binary $shared deadline eventually_ok poll_until sanitizer_reports true_within);
@@ -146,6 +147,8 @@ sub memory_has_room
 }
 
 INIT {
+    # PostgreSQL's modules send stderr to a log file; the reason of a fatal error belongs in prove's output as well.
+    $SIG{__DIE__} = sub { Test::Builder->new->diag("died: $_[0]") if defined $^S && !$^S };
     if ($0 =~ /\.t$/ && memory_has_room()) {
         ($memory, $memory_owner) = (File::Temp::tempdir('tanist-XXXXXX', DIR => '/dev/shm'), $$);
         chmod 0755, $memory;
@@ -204,7 +207,6 @@ sub eventually_ok
 {
     my ($code, $name, $seconds) = @_;
     my $value = true_within($code, $seconds);
-    require Test::Builder;
     return Test::Builder->new->ok(!!$value, $name);
 }
 

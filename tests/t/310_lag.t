@@ -219,7 +219,7 @@ is(landings(60)->{ $port{pg2} }, undef, 'no read lands there');
 is(lag_row('pg2')->{streaming}, 'f', 'shown as not streaming');
 $rw->value('UPDATE kv SET v = 1000 WHERE k = 1 RETURNING v');
 is($rw->value('SELECT v FROM kv WHERE k = 1'), '1000', 'who wrote sees it');
-$c->sql('pg2', $_) for "ALTER SYSTEM SET primary_conninfo = '$conninfo'", 'SELECT pg_reload_conf()';
+$c->sql('pg2', $_) for "ALTER SYSTEM SET primary_conninfo = \$\$$conninfo\$\$", 'SELECT pg_reload_conf()';
 ok(lag_is('pg2', 1), 'it streams again: eligible');
 ok(gets_reads('pg2'), 'and gets reads');
 
