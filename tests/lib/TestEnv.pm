@@ -114,6 +114,7 @@ BEGIN {
     my ($pg_config) = grep { -x } $ENV{PG_CONFIG} // (), '/usr/lib/postgresql/15/bin/pg_config';
     $pg_config //= 'pg_config';
     chomp(my ($bindir, $pkglibdir) = `$pg_config --bindir --pkglibdir`);
+    $bindir = dirname($pg_config) if -x dirname($pg_config) . '/initdb';    # Debian's pg_config of 13 does not notice that it was moved
     die "pg_config: no server installation; run 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
     $ENV{PATH}       = "$bindir:$ENV{PATH}";
     # The Perl modules of 15 drive servers of every version: those of 13 and 14 lack functions, and some builds have none.
