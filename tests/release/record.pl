@@ -1,0 +1,80 @@
+# record.pl FOLDER [PART...]: what the script `record` runs. tests/t/011_stored_state.t knows the situations that are recorded here.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TestEnv qw(poll_until);
+use Surface;
+use JSON::PP ();
+use MIME::Base64 qw(encode_base64 decode_base64);
+use PostgreSQL::Test::Utils qw(slurp_file append_to_file);
+use Test::More;
+
+my ($out, @parts) = @ARGV;
+my %quorum = (failover => { synchronous => 'quorum' }, tanist => { stop_timeout => undef });
+
+sub run
+{
+    my ($t, @command) = @_;
+    my ($rc, undef, $err) = $t->cli(@command);
+    is($rc, 0, "tanist @command") or diag($err);
+    return;
+}
+
+sub wait_safe
+{
+    my ($t) = @_;
+    return poll_until(sub { ($t->console('SHOW CLUSTERS'))[0]{failover_safe} eq 't' });
+}
+
+# Quorum mode, pg2 is the primary after a switchover, pg1 is fenced, pg3 is drained, and maintenance is on.
+sub after_switchover
+{
+    my (%settings) = @_;
+    my $t = Tanist->new(cluster => TanistCluster->new(replicas => 2, name => 'c' . keys %settings), settings => { %quorum, %settings });
+    $t->start;
+    wait_safe($t);
+    $t->wait_candidates('pg2');
+    run($t, qw(switchover --to pg2 --yes));
+    $t->wait_candidates('pg3');
+    run($t, qw(switchover --to pg3 --yes --at), '2099-01-01 00:00') if Surface::output('help', 'switchover') =~ /--at/;
+    run($t, qw(drain pg3));
+    run($t, qw(maintenance on));
+    return $t;
+}
+
+my %record = (
+    surface => sub { append_to_file("$out/surface.txt", join '', map { "$_\n" } Surface::observe()) },
+    steady  => sub {
+        my $t = after_switchover();
+        $t->stop;
+        append_to_file("$out/steady.journal", slurp_file($t->dir . '/prod.journal'));
+    },
+
+    # The daemon died in a switchover from pg1 to pg2, at the promotion.
+    promoting => sub {
+        my $t = Tanist->new(cluster => TanistCluster->new(replicas => 2, name => 'crash'), settings => {%quorum}, args => [qw(--crash-at promote)]);
+        $t->start;
+        wait_safe($t);
+        $t->wait_candidates('pg2');
+        $t->cli(qw(switchover --to pg2 --yes));
+        ok($t->wait_exit, 'the daemon has died');
+        append_to_file("$out/promoting.journal", slurp_file($t->dir . '/prod.journal'));
+    },
+
+    # The keys are read while the member is the leader.
+    etcd => sub {
+        my $etcd = EtcdCluster->new(members => 1);
+        my $t = after_switchover(coordination => { etcd => $etcd->urls, name => 'old', address => '127.0.0.1:1' });
+        poll_until(sub { $etcd->get('/tanist/prod/state') =~ /^maintenance 1$/m });
+        my $range = $etcd->ask('m1', '/v3/kv/range', { key => encode_base64('/tanist/', ''), range_end => encode_base64('/tanist0', '') });
+        my %keys = map { decode_base64($_->{key}) => decode_base64($_->{value}) } @{ $range->{kvs} };
+        append_to_file("$out/etcd.json", JSON::PP->new->canonical->pretty->encode(\%keys));
+        $t->stop;
+    },
+);
+for my $part (@parts ? @parts : sort keys %record) {
+    $record{$part}->();
+    pass("$part is recorded");
+}
+done_testing();

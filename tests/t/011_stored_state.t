@@ -1,0 +1,74 @@
+# Journals and etcd keys that earlier releases wrote (tests/release/data) open, and nothing of them is lost when this version writes
+# them again. No PostgreSQL runs here, so all that the daemon knows comes from the stored state.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use EtcdCluster;
+use Tanist;
+use TestEnv qw($top poll_until);
+use JSON::PP ();
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils qw(slurp_file append_to_file);
+use Test::More;
+
+my $data  = "$top/tests/release/data";
+my %nodes = map { ("node $_" => { host => '127.0.0.1', port => PostgreSQL::Test::Cluster::get_free_port() }) } qw(pg1 pg2 pg3);
+
+sub daemon
+{
+    my (%settings) = @_;
+    my $t = Tanist->new(settings => { %nodes, %settings, 'cluster prod' => { monitor => 'dbname=postgres' }, failover => { mode => 'manual', synchronous => 'quorum' } });
+    return $t->set('tanist', state_dir => $t->dir, workers => 1)->set('listen main', port => $t->port);
+}
+
+sub status { my ($t) = @_; return JSON::PP::decode_json(($t->cli('status', '--format', 'json'))[1]) }
+
+# The lines of a journal that must outlast a restart. The epoch and the version only have to grow.
+sub facts { my ($text) = @_; return grep { !/^(?:epoch|version|end|tanist-journal) / } split /\n/, $text }
+
+sub keeps
+{
+    my ($old, $new) = @_;
+    my %new = map { $_ => 1 } facts($new);
+    return is_deeply([ grep { !$new{$_} } facts($old) ], [], 'every fact is written again') || diag($new);
+}
+
+my @journals = glob "$data/*/*.journal";
+cmp_ok(scalar @journals, '>=', 4, 'there are journals of two releases');
+for my $file (@journals) {
+    subtest substr($file, length "$data/") => sub {
+        my $old = slurp_file($file);
+        my %old = $old =~ /^(\w+) (.*)$/mg;
+        my $t   = daemon();
+        append_to_file($t->dir . '/prod.journal', $old);
+        $t->start;
+        ok($t->find_event('journal.read', 0, epoch => $old{epoch}, writer => $old{writer}), "it names $old{writer} as the primary");
+        cmp_ok(status($t)->{clusters}[0]{epoch}, '>=', $old{epoch}, 'the epoch does not go back');
+        is(($t->cli('drain', 'pg1'))[0], 0, 'a command changes the state');
+        my $new = slurp_file($t->dir . '/prod.journal');
+        like($new, qr/^drained pg1$/m, 'the journal was written again');
+        keeps($old, $new);
+        $t->stop;
+    };
+}
+
+my @dumps = glob "$data/*/etcd.json";
+cmp_ok(scalar @dumps, '>=', 1, 'there are etcd keys of a release');
+for my $file (@dumps) {
+    subtest substr($file, length "$data/") => sub {
+        plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
+        my $keys = JSON::PP::decode_json(slurp_file($file));
+        my $etcd = EtcdCluster->new(members => 1);
+        $etcd->put($_, $keys->{$_}) for sort keys %$keys;
+        my $t = daemon(coordination => { etcd => $etcd->urls, name => 'new' });
+        $t->start;
+        ok($t->wait_for_event('office.taken', 0, term => 2), 'the new member succeeds the old leader, in the next term');
+        is(join(' ', sort map { $_->{member} } @{ status($t)->{members} }), 'new old', 'it knows the old member');
+        is(($t->cli('drain', 'pg1'))[0], 0, 'a command changes the state');
+        my $new = poll_until(sub { my $state = $etcd->get('/tanist/prod/state'); $state =~ /^drained pg1$/m && $state });
+        keeps(map { s/\A.*?^(?=tanist-journal )//msr } $keys->{'/tanist/prod/state'}, $new);
+        $t->stop;
+    };
+}
+done_testing();
