@@ -1,6 +1,7 @@
 #include "actions_pg_private.h"
 
 #include "base/str.h"
+#include "core/conninfo.h"
 
 /* demote = sql: the old primary of a switchover is asked, in SQL, to restart itself as a replica of the candidate. */
 
@@ -9,16 +10,16 @@
  * for one of the second. */
 static enum actions_verdict learn(struct actions_run *r, const struct pgresult *prev)
 {
-    const struct actions_sql_place to = {.host = ACTIONS_NOWHERE,
-                                         .port = 1,
-                                         .user = r->what.user,
-                                         .application_name = r->what.application_name};
+    const struct conninfo_place to = {.host = ACTIONS_NOWHERE,
+                                      .port = 1,
+                                      .user = r->what.user,
+                                      .application_name = r->what.application_name};
     const char *theirs = pgresult_rows(prev) == 1 ? pgresult_text(prev, 0, 0) : NULL;
     if (!theirs || !*theirs) {
         err_set(&r->err, ERR_SERVER, "primary_conninfo of %s cannot be read", r->what.to.name);
         return STEP_FAIL;
     }
-    if (actions_sql_conninfo(theirs, &to, r->kept, sizeof(r->kept), &r->err) != 0)
+    if (conninfo_repoint(theirs, &to, r->kept, sizeof(r->kept), &r->err) != 0)
         return STEP_FAIL;
     return STEP_MOVE;
 }
@@ -87,8 +88,7 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     case 1:
         return learn(r, prev);
     case 2: /* at the old primary */
-        str_copy(r->sql, sizeof(r->sql), ACTIONS_QUIET);
-        return STEP_OPTIONAL;
+        return actions_step_quiet(r);
     case 3:
         return alter(r, "primary_conninfo", r->kept);
     case 4: /* its slot is made when it is pointed at the new primary for good */

@@ -68,9 +68,7 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind);
 enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgresult *prev);
 
 #define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"
-/* A statement with a password in it shall not enter the server's log, where we may prevent it. */
-#define ACTIONS_QUIET                                                \
-    "SELECT pg_catalog.set_config('log_statement', 'none', false), " \
-    "pg_catalog.set_config('log_min_duration_statement', '-1', false)"
+/* The step before a statement that holds a primary_conninfo. */
+enum actions_verdict actions_step_quiet(struct actions_run *r);
 
 #endif

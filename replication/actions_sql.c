@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/str.h"
+#include "core/conninfo.h"
 
 /* What each action says to the server, one statement after the other. */
 
@@ -162,12 +163,14 @@ static enum actions_verdict step_create_slot(struct actions_run *r, const struct
         const bool named_already = at == 3 && !change_of(prev);
         return at > 4 || named_already ? STEP_DONE : name_slots(r, at - 1, prev);
     }
+    /* A slot that the server has invalidated keeps no WAL, and PostgreSQL 18 refuses to stream from it: it is made anew. */
     strbuf_init(&b, r->sql, sizeof(r->sql));
-    strbuf_adds(&b,
-                "SELECT pg_catalog.pg_create_physical_replication_slot(s, true) FROM (VALUES (");
+    strbuf_adds(&b, "SELECT CASE WHEN slot_name IS NOT NULL THEN "
+                    "pg_catalog.pg_drop_replication_slot(s) END, "
+                    "pg_catalog.pg_create_physical_replication_slot(s, true) FROM (VALUES (");
     strbuf_add_sql_literal(&b, r->what.slot);
-    strbuf_adds(&b, ")) v(s) WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE "
-                    "slot_name = s)");
+    strbuf_adds(&b, ")) v(s) LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = s "
+                    "WHERE slot_name IS NULL OR (wal_status = 'lost' AND NOT active)");
     return STEP_SQL;
 }
 
@@ -188,52 +191,9 @@ static enum actions_verdict step_drop_slot(struct actions_run *r, const struct p
     return STEP_SQL;
 }
 
-struct rewrite {
-    struct strbuf *out;
-    const struct actions_sql_place *to;
-};
-
-static bool given(const char *text)
-{
-    return text && *text;
-}
-
-static int keep_keyword(void *arg, const char *keyword, const char *value, struct err *e)
-{
-    struct rewrite *w = arg;
-    (void)e;
-    const bool replaced =
-        strcmp(keyword, "host") == 0 || strcmp(keyword, "hostaddr") == 0 ||
-        strcmp(keyword, "port") == 0 || (given(w->to->user) && strcmp(keyword, "user") == 0) ||
-        (given(w->to->application_name) && strcmp(keyword, "application_name") == 0);
-    if (!replaced)
-        strbuf_add_conninfo(w->out, keyword, value);
-    return 0;
-}
-
-int actions_sql_conninfo(const char *old, const struct actions_sql_place *to, char *out, size_t cap,
-                         struct err *e)
-{
-    struct strbuf b;
-    char port_text[8];
-    strbuf_init(&b, out, cap);
-    struct rewrite w = {.out = &b, .to = to};
-    snprintf(port_text, sizeof(port_text), "%u", (unsigned)to->port);
-    const int rc = pgconn_conninfo_each(old, keep_keyword, &w, e);
-    if (rc != 0)
-        return rc;
-    if (given(to->user))
-        strbuf_add_conninfo(&b, "user", to->user);
-    if (given(to->application_name))
-        strbuf_add_conninfo(&b, "application_name", to->application_name);
-    strbuf_add_conninfo(&b, "host", to->host);
-    strbuf_add_conninfo(&b, "port", port_text);
-    return b.truncated ? err_set(e, ERR_LIMIT, "primary_conninfo is too long") : 0;
-}
-
 /* r->sql = ALTER SYSTEM SET primary_conninfo = the rewritten one. */
 static enum actions_verdict alter_conninfo(struct actions_run *r, const struct pgresult *prev,
-                                           const struct actions_sql_place *to)
+                                           const struct conninfo_place *to)
 {
     char conninfo[SQL_MAX / 2];
     struct strbuf b;
@@ -243,7 +203,7 @@ static enum actions_verdict alter_conninfo(struct actions_run *r, const struct p
                 "primary_conninfo cannot be read: the role needs pg_read_all_settings");
         return STEP_FAIL;
     }
-    if (actions_sql_conninfo(old, to, conninfo, sizeof(conninfo), &r->err) != 0)
+    if (conninfo_repoint(old, to, conninfo, sizeof(conninfo), &r->err) != 0)
         return STEP_FAIL;
     strbuf_init(&b, r->sql, sizeof(r->sql));
     strbuf_adds(&b, "ALTER SYSTEM SET primary_conninfo = ");
@@ -257,24 +217,35 @@ static enum actions_verdict alter_conninfo(struct actions_run *r, const struct p
  * what a later action was told is done. */
 static const char LOCK[] = "SELECT pg_catalog.pg_advisory_lock(7308604759847526)";
 
-static enum actions_verdict step_quiet(struct actions_run *r)
+/* A statement with a password in it shall not enter the server's log or its statistics, not even when it fails. Each setting is
+ * changed if the server has it and the role may set it. */
+enum actions_verdict actions_step_quiet(struct actions_run *r)
 {
-    sql(r, ACTIONS_QUIET);
+    snprintf(r->sql, sizeof(r->sql),
+             "SELECT pg_catalog.set_config(n, v, false) FROM (VALUES ('log_statement', 'none'), "
+             "('log_min_duration_statement', '-1'), ('log_min_duration_sample', '-1'), "
+             "('log_transaction_sample_rate', '0'), ('log_min_error_statement', 'panic'), "
+             "('track_activities', 'off'), ('pg_stat_statements.track_utility', 'off'), "
+             "('pgaudit.log', 'none')) s(n, v) "
+             "WHERE pg_catalog.current_setting(n, true) IS NOT NULL AND %s",
+             pgconn_server_version(r->conn) >= 150000
+                 ? "pg_catalog.has_parameter_privilege(n, 'set')"
+                 : "pg_catalog.current_setting('is_superuser') = 'on'");
     return STEP_OPTIONAL;
 }
 
 static enum actions_verdict step_repoint(struct actions_run *r, const struct pgresult *prev)
 {
     struct strbuf b;
-    const struct actions_sql_place to = {.host = r->what.to.host,
-                                         .port = r->what.to.port,
-                                         .user = r->what.user,
-                                         .application_name = r->what.application_name};
+    const struct conninfo_place to = {.host = r->what.to.host,
+                                      .port = r->what.to.port,
+                                      .user = r->what.user,
+                                      .application_name = r->what.application_name};
     switch (r->at++) {
     case 0:
         return sql(r, LOCK);
     case 1:
-        return step_quiet(r);
+        return actions_step_quiet(r);
     case 2:
         sql(r, LEFT_RESTORE);
         return STEP_OPTIONAL;
@@ -308,12 +279,12 @@ static const char NO_RECEIVER[] =
  * nobody may be there twice in a row. */
 static enum actions_verdict step_stop_receiver(struct actions_run *r, const struct pgresult *prev)
 {
-    const struct actions_sql_place nowhere = {.host = ACTIONS_NOWHERE, .port = 1};
+    const struct conninfo_place nowhere = {.host = ACTIONS_NOWHERE, .port = 1};
     switch (r->at++) {
     case 0:
         return sql(r, LOCK);
     case 1:
-        return step_quiet(r);
+        return actions_step_quiet(r);
     case 2:
         sql(r, r->what.archive ? HAS_RESTORE : "SELECT false");
         return STEP_OPTIONAL;

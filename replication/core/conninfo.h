@@ -1,0 +1,28 @@
+/* Connection strings that a server holds (primary_conninfo). Pure.
+ *
+ * The server's libpq may be newer than ours, so only the syntax is checked: every keyword is accepted. Source: "Connection
+ * Strings" in the libpq chapter of the PostgreSQL manual. */
+#ifndef TANIST_CORE_CONNINFO_H
+#define TANIST_CORE_CONNINFO_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "../base/err.h"
+
+/* The longest keyword or value. A server cuts primary_conninfo at 1024 bytes (MAXCONNINFO). */
+enum { CONNINFO_TEXT_MAX = 1024 };
+
+/* The server that a replica shall stream from. A user or application_name that is NULL or empty stays as it is. */
+struct conninfo_place {
+    const char *host, *user, *application_name;
+    uint16_t port;
+};
+
+/* Writes `old`, a list of keywords or a URI, as a list of keywords that leads to `to`. Keywords that choose the server are
+ * replaced, and all others are kept. Returns 0, ERR_INVALID or ERR_LIMIT. The error never quotes `old`, which may hold a
+ * password. */
+int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out, size_t cap,
+                     struct err *e) MUST_CHECK;
+
+#endif

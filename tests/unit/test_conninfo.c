@@ -1,0 +1,80 @@
+/* The rewriting of primary_conninfo: place and user are replaced, everything else stays, passwords above all. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include <string.h>
+
+#include "../../replication/core/conninfo.h"
+
+static void rewrites(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *old, *host, *user, *expect;
+    } rows[] = {
+        {"host=a port=1 user=repl", "b", "", "user='repl' host='b' port='7000'"},
+        {"user=repl passfile='/p f' hostaddr=10.0.0.1 host=a port=1 sslmode=verify-full", "b", NULL,
+         "user='repl' passfile='/p f' sslmode='verify-full' host='b' port='7000'"},
+        {"user=repl password='it\\'s' host=a application_name=n1", "b", "other",
+         "password='it\\'s' application_name='n1' user='other' host='b' port='7000'"},
+        {"", "b", "repl", "user='repl' host='b' port='7000'"},
+        /* Keywords of newer servers, and of those that are still to come. */
+        {"user=r sslnegotiation=postgres host=a sslcertmode=allow of_version_30=x", "b", NULL,
+         "user='r' sslnegotiation='postgres' sslcertmode='allow' of_version_30='x' host='b' "
+         "port='7000'"},
+        {"host=a,c target_session_attrs=read-write", "b", NULL, "host='b' port='7000'"},
+        {" \tuser = r\npassword= a\\ b\\\\ options='' dbname='x'sslmode=", "b", NULL,
+         "user='r' password='a b\\\\' options='' dbname='x' sslmode='' host='b' port='7000'"},
+        {"password='a host=z'", "b", NULL, "password='a host=z' host='b' port='7000'"},
+        {"postgresql://repl:pw@a:1,c:2/?sslmode=disable", "/run/pg", "",
+         "user='repl' password='pw' sslmode='disable' host='/run/pg' port='7000'"},
+        {"postgres://r%40x:p%2F%27:@[::1]:5/db?ssl=true&sslnegotiation=direct&port=9&", "b", NULL,
+         "user='r@x' password='p/\\':' dbname='db' sslmode='require' sslnegotiation='direct' "
+         "host='b' port='7000'"},
+        {"postgresql://r@a", "b", "other", "user='other' host='b' port='7000'"},
+        {"postgresql://", "b", NULL, "host='b' port='7000'"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char out[512], again[512];
+        struct err e = {0};
+        const struct conninfo_place to = {.host = rows[i].host, .port = 7000, .user = rows[i].user};
+        assert_int_equal(conninfo_repoint(rows[i].old, &to, out, sizeof(out), &e), 0);
+        assert_string_equal(out, rows[i].expect);
+        assert_int_equal(conninfo_repoint(out, &to, again, sizeof(again), &e), 0);
+        assert_string_equal(again, out);
+    }
+}
+
+static void refusals(void **state)
+{
+    (void)state;
+    static const char *const bad[] = {"no such secret",         "password='secret",
+                                      "password='secret\\",     "=secret",
+                                      "postgres://u:secret%@a", "postgres://u:secret%00@a",
+                                      "postgres://a?secret",    "postgres://a?x%3D=secret"};
+    const struct conninfo_place to = {.host = "b", .port = 1};
+    char out[2 * CONNINFO_TEXT_MAX], huge[CONNINFO_TEXT_MAX] = "a=";
+    struct err e = {0};
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        assert_int_equal(conninfo_repoint(bad[i], &to, out, sizeof(out), &e), ERR_INVALID);
+        assert_null(strstr(e.text, "secret"));
+    }
+    assert_int_equal(conninfo_repoint("user=u application_name=a-very-long-name-of-an-application",
+                                      &to, out, 64, &e),
+                     ERR_LIMIT);
+    /* The server would cut off the host. */
+    memset(huge + 2, 'x', sizeof(huge) - 10);
+    assert_int_equal(conninfo_repoint(huge, &to, out, sizeof(out), &e), ERR_LIMIT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rewrites),
+        cmocka_unit_test(refusals),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
