@@ -6,6 +6,7 @@
 #include "../../replication/base/str.h"
 #include "../../replication/base/table.h"
 #include "cli_colour.h"
+#include "cli_text.h"
 
 /* Which columns of a table are shown. */
 struct selection {
@@ -50,18 +51,9 @@ static const char *bool_text(const char *column, const char *text, const char *y
 
 /* ---- For people --------------------------------------------------------------------------------------------------- */
 
-/* Terminal columns of UTF-8 text, near enough: characters, not bytes. */
-static int width_of_n(const char *s, int bytes)
-{
-    int n = 0;
-    for (int i = 0; i < bytes; i++)
-        n += ((unsigned char)s[i] & 0xc0) != 0x80;
-    return n;
-}
-
 static int width_of(const char *s)
 {
-    return s ? width_of_n(s, (int)strlen(s)) : 0;
+    return cli_text_width(slice_of(s));
 }
 
 struct cell {
@@ -78,9 +70,10 @@ static void put_cell(const struct cell *c, FILE *out)
     if (c->right)
         fprintf(out, "%*s", pad, "");
     if (c->colour && *text)
-        fprintf(out, "%s%s%s", cli_colour_code(c->colour), text, cli_colour_code(CLI_PLAIN));
-    else
-        fputs(text, out);
+        fputs(cli_colour_code(c->colour), out);
+    cli_text_put(slice_of(text), CLI_TEXT_LINE, out);
+    if (c->colour && *text)
+        fputs(cli_colour_code(CLI_PLAIN), out);
     if (!c->right && !c->last)
         fprintf(out, "%*s", pad, "");
     if (!c->last)
@@ -131,16 +124,18 @@ static void print_note(const char *text, FILE *out)
     while (*text) {
         int at = 0;
         for (bool first = true; *text && *text != '\n'; first = false) {
-            const int n = (int)strcspn(text, " \n"), width = width_of_n(text, n);
+            const int n = (int)strcspn(text, " \t\n"),
+                      width = cli_text_width((struct slice){text, (size_t)n});
             if (!first && at + 1 + width <= LINE_MAX_WIDTH) {
-                fprintf(out, " %.*s", n, text);
+                fputc(' ', out);
                 at += 1 + width;
             } else {
                 const int indent = first ? NOTE_INDENT : NOTE_HANGING;
-                fprintf(out, "%s%*s%.*s", first ? "" : "\n", indent, "", n, text);
+                fprintf(out, "%s%*s", first ? "" : "\n", indent, "");
                 at = indent + width;
             }
-            text += n + (text[n] == ' ');
+            cli_text_put((struct slice){text, (size_t)n}, CLI_TEXT_LINE, out);
+            text += n + (text[n] == ' ' || text[n] == '\t');
         }
         fputc('\n', out);
         text += *text == '\n';
@@ -208,7 +203,7 @@ static void print_table(const struct table *t, const struct selection *s, int no
         return;
     fputs("with --wide:", out);
     for (int i = l.shown.n; i < l.shown.n + l.left_out; i++)
-        fprintf(out, " %s", table_column(t, s->cols[i]));
+        cli_text_printf(out, " %s", table_column(t, s->cols[i]));
     fputc('\n', out);
 }
 
@@ -241,18 +236,7 @@ static bool name_is_number(const char *name)
 static void print_json_string(const char *text, FILE *out)
 {
     fputc('"', out);
-    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-        if (*p == '"' || *p == '\\')
-            fprintf(out, "\\%c", *p);
-        else if (*p == '\n')
-            fputs("\\n", out);
-        else if (*p == '\t')
-            fputs("\\t", out);
-        else if (*p < 0x20)
-            fprintf(out, "\\u%04x", *p);
-        else
-            fputc(*p, out);
-    }
+    cli_text_put(slice_of(text), CLI_TEXT_JSON, out);
     fputc('"', out);
 }
 
@@ -288,25 +272,12 @@ static void print_json(const struct table *t, const struct selection *s, FILE *o
     fputc(']', out);
 }
 
-static void print_tsv_cell(const char *text, FILE *out)
-{
-    for (; text && *text; text++) {
-        if (*text == '\t')
-            fputs("\\t", out);
-        else if (*text == '\n')
-            fputs("\\n", out);
-        else if (*text == '\\')
-            fputs("\\\\", out);
-        else
-            fputc(*text, out);
-    }
-}
-
 /* row -1: the columns' names. */
 static void print_tsv_line(const struct table *t, const struct selection *s, int row, FILE *out)
 {
     for (int i = 0; i < s->n; i++) {
-        print_tsv_cell(row < 0 ? table_column(t, s->cols[i]) : table_get(t, row, s->cols[i]), out);
+        const char *text = row < 0 ? table_column(t, s->cols[i]) : table_get(t, row, s->cols[i]);
+        cli_text_put(slice_of(text), CLI_TEXT_TSV, out);
         fputc(i == s->n - 1 ? '\n' : '\t', out);
     }
 }
@@ -369,7 +340,8 @@ void cli_print_line(const struct table *t, int row, const char *const *columns,
     } else {
         for (int i = 0; i < s.n; i++) {
             const char *text = table_get(t, row, s.cols[i]);
-            fprintf(out, "%s%s", i && text ? "  " : "", text ? text : "");
+            fputs(i && text ? "  " : "", out);
+            cli_text_put(slice_of(text), CLI_TEXT_LINE, out);
         }
         fputc('\n', out);
     }

@@ -7,6 +7,7 @@
 #include "../../replication/base/attrs.h"
 #include "../../replication/base/table.h"
 #include "../../replication/base/table_sort.h"
+#include "cli_text.h"
 
 static const struct top_view_row rows[TOP_VIEW_NR] = {
 #define X(id, key, command, title) {key, command, title},
@@ -46,9 +47,9 @@ static void print_head(const struct top_sample *before, const struct top_sample 
     const struct table *c = now->clusters;
     for (int row = 0; row < table_n_rows(c); row++) {
         const char *writer = table_value(c, row, "writer"), *advice = table_value(c, row, "advice");
-        fprintf(out, "%s: writer %s, epoch %s%s%s\n", table_value(c, row, "cluster"),
-                writer ? writer : "none", table_value(c, row, "epoch"), advice ? ". " : "",
-                advice ? advice : "");
+        cli_text_printf(out, "%s: writer %s, epoch %s%s%s\n", table_value(c, row, "cluster"),
+                        writer ? writer : "none", table_value(c, row, "epoch"), advice ? ". " : "",
+                        advice ? advice : "");
     }
     const double s = seconds(before, now);
     const int64_t queries =

@@ -98,23 +98,12 @@ static bool is_bare(const char *value)
 /* How one character of a value is written: n is its length in valid UTF-8, 0 for a byte that is none. */
 static void escape_char(struct strbuf *b, const char *p, size_t n, bool json)
 {
-    const unsigned char c = (unsigned char)*p;
-    if (n == 0)
-        strbuf_addf(b, json ? "\\ufffd" : "\\x%02x", c);
-    else if (n > 1)
-        strbuf_add(b, p, n);
-    else if (c == '\n')
-        strbuf_adds(b, "\\n");
-    else if (c == '\r')
-        strbuf_adds(b, "\\r");
-    else if (c == '\t')
-        strbuf_adds(b, "\\t");
-    else if (c < 0x20 || c == 0x7f)
-        strbuf_addf(b, json ? "\\u%04x" : "\\x%02x", c);
-    else if (c == '"' || c == '\\')
-        strbuf_addf(b, "\\%c", c);
+    if (json)
+        strbuf_add_json_char(b, p, n);
+    else if (*p == '"' || *p == '\\')
+        strbuf_addf(b, "\\%c", *p);
     else
-        strbuf_addc(b, *p);
+        strbuf_add_visible_char(b, p, n);
 }
 
 /* Escaped text that ends before `limit` of b; what does not fit becomes "...". Never cuts an escape in two. */

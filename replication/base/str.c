@@ -182,25 +182,42 @@ size_t str_utf8_len(const char *p, size_t n)
     return len;
 }
 
-static void add_json_char(struct strbuf *b, const char *p, size_t n)
+bool str_is_control(const char *p, size_t len)
 {
-    const unsigned char c = (unsigned char)p[0];
-    if (n == 0)
-        strbuf_adds(b, "\\ufffd");
-    else if (n > 1)
-        strbuf_add(b, p, n);
-    else if (c == '"' || c == '\\')
-        strbuf_addf(b, "\\%c", c);
-    else if (c == '\n')
-        strbuf_adds(b, "\\n");
-    else if (c == '\t')
-        strbuf_adds(b, "\\t");
-    else if (c == '\r')
-        strbuf_adds(b, "\\r");
-    else if (c < 0x20 || c == 0x7f)
-        strbuf_addf(b, "\\u%04x", c);
+    const unsigned char *u = (const unsigned char *)p;
+    return len == 0 || u[0] < 0x20 || u[0] == 0x7f || (u[0] == 0xc2 && u[1] < 0xa0);
+}
+
+/* The letter behind the backslash that stands for c; 0 if there is none. */
+static char escape_letter(char c)
+{
+    return c == '\n' ? 'n' : c == '\r' ? 'r' : c == '\t' ? 't' : '\0';
+}
+
+void strbuf_add_visible_char(struct strbuf *b, const char *p, size_t len)
+{
+    if (!str_is_control(p, len))
+        strbuf_add(b, p, len);
+    else if (escape_letter(*p))
+        strbuf_addf(b, "\\%c", escape_letter(*p));
     else
-        strbuf_addc(b, (char)c);
+        for (size_t i = 0; i < (len ? len : 1); i++)
+            strbuf_addf(b, "\\x%02x", (unsigned char)p[i]);
+}
+
+void strbuf_add_json_char(struct strbuf *b, const char *p, size_t len)
+{
+    if (len == 0)
+        strbuf_adds(b, "\\ufffd");
+    else if (*p == '"' || *p == '\\')
+        strbuf_addf(b, "\\%c", *p);
+    else if (!str_is_control(p, len))
+        strbuf_add(b, p, len);
+    else if (escape_letter(*p))
+        strbuf_addf(b, "\\%c", escape_letter(*p));
+    else
+        /* The last byte of a C1 character in UTF-8 is its code point. */
+        strbuf_addf(b, "\\u%04x", (unsigned char)p[len - 1]);
 }
 
 void strbuf_add_conninfo(struct strbuf *b, const char *keyword, const char *value)
@@ -219,7 +236,7 @@ void strbuf_add_json(struct strbuf *b, const char *p, size_t n)
     strbuf_addc(b, '"');
     for (size_t i = 0; i < n;) {
         const size_t len = str_utf8_len(p + i, n - i);
-        add_json_char(b, p + i, len);
+        strbuf_add_json_char(b, p + i, len);
         i += len ? len : 1;
     }
     strbuf_addc(b, '"');

@@ -51,6 +51,16 @@ void strbuf_add_json(struct strbuf *b, const char *p, size_t n);
 /* Length of the valid UTF-8 character at p (1 to 4), 0 if there is none. */
 size_t str_utf8_len(const char *p, size_t n);
 
+/* Could a terminal take the character at p for a command? True for C0, DEL and C1, and for a byte
+ * that is not UTF-8. len is what str_utf8_len() returned for p. */
+bool str_is_control(const char *p, size_t len);
+/* Appends the character at p, or \n, \r, \t or \xHH for each of its bytes if str_is_control().
+ * len is as there. At most STR_ESCAPED_MAX bytes are added; strbuf_add_json_char() likewise. */
+enum { STR_ESCAPED_MAX = 8 };
+void strbuf_add_visible_char(struct strbuf *b, const char *p, size_t len);
+/* Appends the character at p as it stands in a JSON string, with all controls escaped. */
+void strbuf_add_json_char(struct strbuf *b, const char *p, size_t len);
+
 /* Copies with truncation, always terminates; returns false if it did not fit. cap is at least 1. */
 bool str_copy(char *dst, size_t cap, const char *src);
 

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw($binary poll_until);
+use TestEnv qw($binary eventually_ok);
 use IO::Pty;
 use IPC::Run;
 use Test::More;
@@ -14,7 +14,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 1);
 my $t = Tanist->new(cluster => $c);
 $t->start;
-poll_until(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 2 }, 'both nodes are readable');
+eventually_ok(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 2 }, 'both nodes are readable');
 
 # A command in a terminal of so many columns. {out} grows; {pty} takes keys.
 sub in_terminal
@@ -47,7 +47,7 @@ sub ended
 {
     my ($r, $name) = @_;
     my $rc;
-    ok(poll_until(sub { more($r); waitpid($r->{pid}, 1) == $r->{pid} and defined($rc = $?) }), $name);
+    eventually_ok(sub { more($r); waitpid($r->{pid}, 1) == $r->{pid} and defined($rc = $?) }, $name);
     more($r);
     return $rc;
 }
@@ -77,24 +77,24 @@ like(($t->cli('topology'))[1], qr/^cluster\s+node\s+host\s+port\s+role\s+state\s
 
 is(($t->cli('status', '--watch=none'))[0], 1, '--watch wants seconds');
 my $watch = in_terminal(80, 'status', '--watch=1');
-ok(poll_until(sub { page($watch) =~ /^pg2 .*\bok\b/m }), 'status --watch shows the nodes');
+eventually_ok(sub { page($watch) =~ /^pg2 .*\bok\b/m }, 'status --watch shows the nodes');
 is(($t->cli('drain', 'pg2'))[0], 0, 'drain');
-ok(poll_until(sub { page($watch) =~ /drained/ }), 'and shows what changed');
+eventually_ok(sub { page($watch) =~ /drained/ }, 'and shows what changed');
 is(($t->cli('undrain', 'pg2'))[0], 0, 'undrain');
 
 my $follow = in_terminal(200, 'events', '--follow');
-ok(poll_until(sub { text(more($follow)) =~ /daemon\.ready/ }), 'events --follow begins with what there is');
+eventually_ok(sub { text(more($follow)) =~ /daemon\.ready/ }, 'events --follow begins with what there is');
 my $json = '';
 my $lines = IPC::Run::start([ $binary, 'events', '--follow', '-f', 'json', '-c', $t->conf_file ], '>', \$json, IPC::Run::timeout($TestEnv::timeout));
-ok(poll_until(sub { $lines->pump_nb; $json =~ /daemon\.ready/ }), 'also as JSON');
+eventually_ok(sub { $lines->pump_nb; $json =~ /daemon\.ready/ }, 'also as JSON');
 $t->restart;
-ok(poll_until(sub { (() = text(more($follow)) =~ /daemon\.ready/g) == 2 }), 'and goes on with the next daemon');
-ok(poll_until(sub { $lines->pump_nb; (() = $json =~ /"event": "daemon\.ready"/g) == 2 }), 'as JSON, too');
+eventually_ok(sub { (() = text(more($follow)) =~ /daemon\.ready/g) == 2 }, 'and goes on with the next daemon');
+eventually_ok(sub { $lines->pump_nb; (() = $json =~ /"event": "daemon\.ready"/g) == 2 }, 'as JSON, too');
 is(scalar(grep { !/^\{.*\}$/ } split /\n/, $json), 0, 'an object on each line');
 my @seen = $json =~ /"id": "?(\d+)/g;
 is(scalar(grep { $seen[$_] <= $seen[ $_ - 1 ] } 1 .. $#seen), 0, 'none twice');
 $lines->kill_kill;
-ok(poll_until(sub { page($watch) =~ /^pg2 .*\bok\b/m }), 'status --watch has found the new daemon');
+eventually_ok(sub { page($watch) =~ /^pg2 .*\bok\b/m }, 'status --watch has found the new daemon');
 for my $r ($watch, $follow) {
     syswrite $r->{pty}, "\cC";
     ended($r, 'Ctrl-C ends it');
@@ -104,14 +104,18 @@ for my $r ($watch, $follow) {
 
 is(($t->cli('top'))[0], 1, 'top without a terminal says what to do instead');
 my $top = in_terminal(80, 'top', '--watch=1');
-ok(poll_until(sub { page($top) =~ /^pg1\s+primary\s+ok/m }), 'top shows the nodes');
+eventually_ok(sub { page($top) =~ /^pg1\s+primary\s+ok/m }, 'top shows the nodes');
 my $client = $t->wire('app', parameters => { application_name => 'somebody' });
-ok(poll_until(sub { $client->value('SELECT 1') for 1 .. 50; page($top) =~ /^[1-9]\d* statements\/s/m }), 'and what goes on');
+eventually_ok(sub { $client->value('SELECT 1') for 1 .. 50; page($top) =~ /^[1-9]\d* statements\/s/m }, 'and what goes on');
 syswrite $top->{pty}, 'c';
-ok(poll_until(sub { page($top) =~ /somebody|^\s*\d+\s+app\s+app/m }), 'c: the clients');
+eventually_ok(sub { page($top) =~ /somebody|^\s*\d+\s+app\s+app/m }, 'c: the clients');
 syswrite $top->{pty}, 'e';
-ok(poll_until(sub { page($top) =~ /daemon\.ready/ }), 'e: the events');
+eventually_ok(sub { page($top) =~ /daemon\.ready/ }, 'e: the events');
 is(join("\n", grep { length > 80 } split /\n/, page($top)), '', 'in 80 columns');
+$client->query(qq{SELECT 1 AS "a\e]2;title\ab"});
+syswrite $top->{pty}, 's';
+eventually_ok(sub { page($top) =~ /\Qa\x1b]2;title\x07b\E/ }, 's: the statements, with their control characters escaped');
+unlike($top->{out}, qr/\e\]|\a/, 'the escape sequence of a statement does not reach the terminal');
 syswrite $top->{pty}, 'q';
 is(ended($top, 'q ends it'), 0, 'well');
 like($top->{out}, qr/\e\[\?1049l$/, 'and what was on the screen before is back');

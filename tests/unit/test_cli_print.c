@@ -39,15 +39,33 @@ static void test_formats(void **state)
     struct table *t = nodes();
     /* Numbers to the right, widths in characters. */
     assert_prints(t, NULL, CLI_TABLE,
-                  "node  lag_ms  zone  port\n"
-                  "pg1       12  é\"x   5432\n"
-                  "a\tb\\                x\n");
+                  "node   lag_ms  zone  port\n"
+                  "pg1        12  é\"x   5432\n"
+                  "a\\tb\\                x\n");
     assert_prints(
         t, NULL, CLI_JSON,
         "[{\"node\": \"pg1\", \"lag_ms\": 12, \"zone\": \"é\\\"x\", \"port\": 5432},\n"
         " {\"node\": \"a\\tb\\\\\", \"lag_ms\": null, \"zone\": \"\", \"port\": \"x\"}]\n");
     assert_prints(t, NULL, CLI_TSV,
                   "node\tlag_ms\tzone\tport\npg1\t12\té\"x\t5432\na\\tb\\\\\t\t\tx\n");
+    table_free(t);
+}
+
+/* C0, DEL, C1 in UTF-8, and C1 as a byte of its own. Other characters stay, also those whose UTF-8
+ * has a byte of the C1 range. */
+static void test_controls(void **state)
+{
+    static const char *const columns[] = {"name", "n"};
+    (void)state;
+    struct table *t = table_new(columns, 2);
+    table_cell(t, "\033\r\n\177\302\233\233Û");
+    table_cell(t, "1");
+    assert_prints(t, NULL, CLI_TABLE,
+                  "name                       n\n"
+                  "\\x1b\\r\\n\\x7f\\xc2\\x9b\\x9bÛ  1\n");
+    assert_prints(t, NULL, CLI_TSV, "name\tn\n\\x1b\\r\\n\\x7f\\xc2\\x9b\\x9bÛ\t1\n");
+    assert_prints(t, NULL, CLI_JSON,
+                  "[{\"name\": \"\\u001b\\r\\n\\u007f\\u009b\\ufffdÛ\", \"n\": \"1\"}]\n");
     table_free(t);
 }
 
@@ -59,12 +77,14 @@ static void test_people(void **state)
         struct cli_style style;
         const char *note, *expected;
     } rows[] = {
-        {{0}, NULL, "node  port  lag_ms  zone\npg1   5432      12  é\"x\na\tb\\  x             \n"},
-        {{.width = 18},
+        {{0},
          NULL,
-         "node  port  lag_ms\npg1   5432      12\na\tb\\  x           \nwith --wide: zone\n"},
-        {{.width = 9}, "zone", "node\npg1\n  é\"x\na\tb\\\nwith --wide: port lag_ms\n"},
-        {{.width = 1}, NULL, "node\npg1\na\tb\\\nwith --wide: port lag_ms zone\n"},
+         "node   port  lag_ms  zone\npg1    5432      12  é\"x\na\\tb\\  x             \n"},
+        {{.width = 19},
+         NULL,
+         "node   port  lag_ms\npg1    5432      12\na\\tb\\  x           \nwith --wide: zone\n"},
+        {{.width = 9}, "zone", "node\npg1\n  é\"x\na\\tb\\\nwith --wide: port lag_ms\n"},
+        {{.width = 1}, NULL, "node\npg1\na\\tb\\\nwith --wide: port lag_ms zone\n"},
     };
     (void)state;
     struct table *t = nodes();
@@ -149,6 +169,7 @@ int main(void)
         cmocka_unit_test(test_formats),  cmocka_unit_test(test_columns),
         cmocka_unit_test(test_people),   cmocka_unit_test(test_numbers),
         cmocka_unit_test(test_booleans), cmocka_unit_test(test_parts),
+        cmocka_unit_test(test_controls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

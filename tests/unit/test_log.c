@@ -72,6 +72,8 @@ static void escapes(void **state)
         {"a\nevent=fake\r\tb", "\"a\\nevent=fake\\r\\tb\"", "a\\nevent=fake\\r\\tb"},
         {"\x1b[0m\x7f", "\"\\x1b[0m\\x7f\"", "\\u001b[0m\\u007f"},
         {"\xc3\xa4", "\"\xc3\xa4\"", "\xc3\xa4"},
+        {"\xc2\x9b[\xc2\xa0", "\"\\xc2\\x9b[\xc2\xa0\"", "\\u009b[\xc2\xa0"},
+        {"\x9b[", "\"\\x9b[\"", "\\ufffd["},
         {"\xe4!", "\"\\xe4!\"", "\\ufffd!"},
     };
     char expected[256];
