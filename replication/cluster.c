@@ -149,6 +149,7 @@ static void cluster_decide(struct cluster *c)
         decide_steady(c);
     }
     set_beats(c);
+    (void)cluster_readiness(c, false);
     cluster_answer_waits(c, NULL);
 }
 

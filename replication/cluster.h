@@ -12,6 +12,7 @@
 
 #include "actions.h"
 #include "base/loop.h"
+#include "cluster_readiness.h"
 #include "core/council.h"
 #include "core/failover.h"
 #include "core/planned.h"
@@ -141,6 +142,7 @@ struct cluster {
     bool
         interrupted; /* an earlier process ended in the middle of a run: it may have left a soft fence behind */
 
+    struct cluster_readiness readiness;
     struct decision decision;
     enum decide_verdict said; /* verdict that was logged last */
     struct topology topo;     /* published last */

@@ -31,6 +31,8 @@ struct publish {
     uint64_t last_epoch[REPL_CLUSTERS_MAX], last_version[REPL_CLUSTERS_MAX];
     struct topo_snapshot *current[REPL_CLUSTERS_MAX]; /* the last one, for publish_current */
     _Atomic usec_t permits[REPL_CLUSTERS_MAX];        /* relaxed */
+    /* Relaxed; [1]: with a permit. */
+    _Atomic(const char *) refusals[REPL_CLUSTERS_MAX][2];
     void (*on_ack)(void *arg);
     void *on_ack_arg;
     void (*elder_end)(void *arg); /* NULL: there is no elder process */
@@ -127,6 +129,19 @@ void publish_permit(struct publish *p, int cluster, usec_t until)
 usec_t publish_permitted_until(const struct publish *p, int cluster)
 {
     return atomic_load_explicit(&p->permits[cluster], memory_order_relaxed);
+}
+
+void publish_refusals(struct publish *p, int cluster, struct publish_refusals r)
+{
+    BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
+    atomic_store_explicit(&p->refusals[cluster][0], r.without_permit, memory_order_relaxed);
+    atomic_store_explicit(&p->refusals[cluster][1], r.with_permit, memory_order_relaxed);
+}
+
+const char *publish_refusal(const struct publish *p, int cluster, usec_t now)
+{
+    const bool permitted = now < publish_permitted_until(p, cluster);
+    return atomic_load_explicit(&p->refusals[cluster][permitted], memory_order_relaxed);
 }
 
 const struct topology *publish_current(const struct publish *p, int cluster)

@@ -67,6 +67,15 @@ void publish_on_ack(struct publish *p, void (*cb)(void *arg), void *arg);
 void publish_permit(struct publish *p, int cluster, usec_t until);
 /* Any thread, cheap. */
 usec_t publish_permitted_until(const struct publish *p, int cluster);
+/* Why logins are refused: a constant sentence of core/readiness.h, or NULL if they are not. There
+ * are two because a permit runs out by the clock, between two calls of the manager. */
+struct publish_refusals {
+    const char *with_permit, *without_permit;
+};
+/* Manager thread. */
+void publish_refusals(struct publish *p, int cluster, struct publish_refusals r);
+/* Any thread, cheap: the one that applies at `now`. */
+const char *publish_refusal(const struct publish *p, int cluster, usec_t now);
 /* Manager thread: another process, from which this one has taken over, still serves clients. Before the writer changes it must end, and
  * nothing counts as drained until it has. end: tells it to; NULL: it has ended. */
 void publish_elder(struct publish *p, void (*end)(void *arg), void *arg);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/bug.h"
 #include "base/str.h"
 #include "core/advice.h"
 #include "manager_private.h"
@@ -233,53 +234,30 @@ struct table *status_failover(struct manager *m)
 
 /* ---- clusters ---- */
 
-/* Would a failover find a candidate now, and if not, why? */
-static bool failover_possible(const struct cluster *c, char *why, size_t cap)
+/* Why a failover would work or not, with the names of the replicas. */
+static void because_cell(struct table *t, const struct cluster *c, enum failover_reason reason)
 {
-    struct candidate_list list;
-    const int writer = c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
-    struct candidate_rules rules = {
-        .system_identifier = c->memory.system_identifier,
-        .timeline = c->memory.timeline,
-        .writer_lsn = writer >= 0 ? view_position(&c->view, writer) : c->memory.writer_lsn,
-        .writer = writer,
-        .named = -1,
-        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
-    };
-    if (c->n_nodes < 2) {
-        str_copy(why, cap, "there is no replica");
-        return false;
-    }
-    if (c->decide_policy.mode == FAILOVER_FOLLOW) {
-        str_copy(why, cap, "somebody else manages the cluster (failover.mode = follow)");
-        return false;
-    }
-    if (writer < 0) {
-        str_copy(why, cap, decide_verdict_text(c->decision.verdict));
-        return false;
-    }
-    if (c->quorum_policy.k &&
-        !quorum_revoked(&c->memory.quorum, &c->view, view_ready(&c->view, writer))) {
-        str_copy(why, cap, "too few members of the quorum answer, or it has just changed");
-        return false;
-    }
-    const int best = candidate_rank(&c->view, &rules, &list);
-    if (best >= 0) {
-        snprintf(why, cap, "%s can take over (%d candidates%s)", c->view.nodes[best].name, list.n,
-                 c->maintenance ? "; by command only: maintenance"
-                 : c->decide_policy.mode == FAILOVER_AUTOMATIC
-                     ? ""
-                     : "; by command only: failover.mode");
-        return true;
-    }
+    const struct candidate_list *list = &c->readiness.candidates;
+    char why[512];
     struct strbuf b;
-    strbuf_init(&b, why, cap);
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        if (i != writer)
-            strbuf_addf(&b, "%s%s %s", b.n ? "; " : "", c->view.nodes[i].name,
-                        candidate_reason_text(list.reason[i]));
+    strbuf_init(&b, why, sizeof(why));
+    if (reason == FAILOVER_WOULD_WORK) {
+        strbuf_addf(
+            &b, "%s can take over (%d candidates%s)", c->view.nodes[list->order[0]].name, list->n,
+            c->maintenance                                ? "; by command only: maintenance"
+            : c->decide_policy.mode == FAILOVER_AUTOMATIC ? ""
+                                                          : "; by command only: failover.mode");
+    } else if (reason == FAILOVER_NO_CANDIDATE) {
+        for (int i = 0; i < c->view.n_nodes; i++)
+            if (i != cluster_last_primary(c))
+                strbuf_addf(&b, "%s%s %s", b.n ? "; " : "", c->view.nodes[i].name,
+                            candidate_reason_text(list->reason[i]));
+    } else if (reason == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY) {
+        strbuf_adds(&b, decide_verdict_text(c->decision.verdict));
+    } else {
+        strbuf_adds(&b, failover_reason_text(reason));
     }
-    return false;
+    table_cell(t, why);
 }
 
 static const char *mode_name(enum failover_mode mode)
@@ -317,7 +295,7 @@ static void quorum_cells(struct table *t, const struct cluster *c)
 }
 
 /* What is wrong, and what to do. While a run is under way it is being mended. */
-static void advice_cells(struct table *t, const struct cluster *c)
+static void advice_cells(struct table *t, const struct cluster *c, enum write_reason reason)
 {
     char text[512] = "";
     const struct advice_facts facts = {.view = &c->view,
@@ -331,13 +309,23 @@ static void advice_cells(struct table *t, const struct cluster *c)
         advice_text(&c->view, &a, text, sizeof(text));
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
-    table_cell(t, text[0] ? text : NULL);
+    table_cell(t, text[0] ? text : write_reason_hint(reason));
 }
 
-static void cluster_row(struct table *t, const struct cluster *c)
+static void readiness_cells(struct table *t, const struct readiness *r)
 {
-    char why[512];
-    const bool possible = failover_possible(c, why, sizeof(why));
+    table_cell_bool(t, r->can_write);
+    table_cell(t, write_reason_name(r->write));
+    table_cell(t, write_reason_text(r->write));
+    table_cell(t, failover_reason_name(r->failover));
+    table_cell_bool(t, r->ready);
+    table_cell_bool(t, r->accepts_logins);
+    table_cell_bool(t, r->healthy);
+}
+
+static void cluster_row(struct table *t, struct cluster *c, bool stopping)
+{
+    const struct readiness r = cluster_readiness(c, stopping);
     table_cell(t, c->conf.name);
     table_cell_u64(t, c->topo.epoch);
     table_cell_u64(t, c->topo.version);
@@ -345,25 +333,39 @@ static void cluster_row(struct table *t, const struct cluster *c)
     table_cell(t, c->topo.writer >= 0 ? c->topo.nodes[c->topo.writer].name : NULL);
     table_cell(t, c->maintenance ? "maintenance" : mode_name(c->decide_policy.mode));
     table_cell(t, cluster_authority(c) == AUTHORITY_HELD ? "held" : "not held");
-    table_cell_bool(t, possible);
-    table_cell(t, why);
+    table_cell_bool(t, r.can_fail_over);
+    because_cell(t, c, r.failover);
     /* An identifier is no quantity, and programs that take it for one round it. */
     table_cellf(t, "%" PRIu64, c->topo.system_identifier);
     table_cell_i64(t, c->n_nodes);
     quorum_cells(t, c);
-    advice_cells(t, c);
+    advice_cells(t, c, r.write);
+    readiness_cells(t, &r);
 }
 
-struct table *status_clusters(struct manager *m)
+struct readiness status_readiness(struct manager *m, int cluster, bool stopping)
 {
-    static const char *const columns[] = {
-        "cluster", "epoch",     "version",           "timeline",     "writer",
-        "mode",    "authority", "failover_possible", "because",      "system_identifier",
-        "nodes",   "quorum",    "failover_safe",     "safe_because", "weak_commits",
-        "verdict", "advice"};
+    BUG_ON(cluster < 0 || cluster >= m->n_clusters);
+    return cluster_readiness(m->clusters[cluster], stopping);
+}
+
+struct table *status_clusters(struct manager *m, bool stopping)
+{
+    static const char *const columns[] = {"cluster",         "epoch",
+                                          "version",         "timeline",
+                                          "writer",          "mode",
+                                          "authority",       "failover_possible",
+                                          "because",         "system_identifier",
+                                          "nodes",           "quorum",
+                                          "failover_safe",   "safe_because",
+                                          "weak_commits",    "verdict",
+                                          "advice",          "can_write",
+                                          "write_reason",    "write_because",
+                                          "failover_reason", "ready",
+                                          "accepts_logins",  "healthy"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
-        cluster_row(t, m->clusters[i]);
+        cluster_row(t, m->clusters[i], stopping);
     return t;
 }
 

@@ -4,6 +4,7 @@
 #define TANIST_STATUS_H
 
 #include "base/table.h"
+#include "core/readiness.h"
 
 struct manager;
 
@@ -38,7 +39,10 @@ int status_server_version(const struct manager *m, int cluster, int node);
 bool status_maintenance(const struct manager *m, int cluster);
 
 /* cluster, epoch, version, timeline, writer, mode, authority, failover_possible, because, system_identifier, nodes, quorum,
- * failover_safe, safe_because, weak_commits, verdict, advice */
-struct table *status_clusters(struct manager *m);
+ * failover_safe, safe_because, weak_commits, verdict, advice, can_write, write_reason, write_because, failover_reason,
+ * ready, accepts_logins, healthy. stopping: the daemon has begun a planned stop. */
+struct table *status_clusters(struct manager *m, bool stopping);
+/* The assessment behind these columns, of one configured cluster. */
+struct readiness status_readiness(struct manager *m, int cluster, bool stopping);
 
 #endif

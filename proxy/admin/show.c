@@ -16,7 +16,8 @@ static const char tag[] = "SHOW";
 
 void show_clusters(struct console_call *call)
 {
-    console_answer_rows(call, status_clusters(call->proxy->manager), tag);
+    const struct proxy *p = call->proxy;
+    console_answer_rows(call, status_clusters(p->manager, p->leaves_until != 0), tag);
 }
 
 void show_members(struct console_call *call)

@@ -190,7 +190,7 @@ static const struct node_conf *traffic_writer(const struct console_call *call, c
 {
     const struct repl_conf *r = &call->proxy->conf->repl;
     const struct node_conf *found = NULL;
-    struct table *clusters = status_clusters(call->proxy->manager);
+    struct table *clusters = status_clusters(call->proxy->manager, false);
     int name = clusters ? table_find(clusters, "cluster") : -1;
     int writer = clusters ? table_find(clusters, "writer") : -1;
     for (int row = 0; name >= 0 && writer >= 0 && row < table_n_rows(clusters); row++) {

@@ -13,11 +13,13 @@ static bool is(const struct table *t, int row, const char *column, const char *v
     return text && strcmp(text, value) == 0;
 }
 
+/* can_write decides. A daemon that is older than this program lacks that column: then the writer
+ * and the permit do. A pause of a single database counts as well. */
 int cli_status_exit(const struct cli_status *s)
 {
     for (int row = 0; row < table_n_rows(s->clusters); row++) {
         const char *writer = table_value(s->clusters, row, "writer");
-        if (!writer || !*writer)
+        if (is(s->clusters, row, "can_write", "f") || !writer || !*writer)
             return CLI_WAITING;
     }
     for (int row = 0; s->members && row < table_n_rows(s->members); row++)
@@ -62,6 +64,8 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
             const char *value = table_value(t, row, columns[i]);
             table_cell(shown, !value && i == 1 ? "none" : value);
         }
+        if (is(t, row, "can_write", "f"))
+            add_note(&b, "clients cannot write", table_value(t, row, "write_because"));
         add_note(&b, "", table_value(t, row, "advice"));
         add_note(&b, "failover_possible", table_value(t, row, "because"));
         add_note(&b, "failover_safe", table_value(t, row, "safe_because"));

@@ -43,16 +43,16 @@ static bool take_params(struct client *c, const struct startup *s)
     return rc == 0;
 }
 
-/* Its writes would wait here for etcd: a new client had better try another tanist. */
-static bool lacks_permit(const struct worker *w, int cluster, usec_t now)
+/* Returns true if the login was refused, because another member may serve the client better.
+ * 57P03 makes libpq and other drivers try their next host. */
+static bool refuse_unready(struct client *c)
 {
-    const usec_t until = publish_permitted_until(w->proxy->publish, cluster);
-    const struct topology *t = worker_topo(w, cluster);
-    /* The first permit may be on its way. */
-    if (until == 0)
-        return now - w->proxy->started_at >= w->conf->repl.coordination.patience;
-    /* None is renewed while a switchover waits for transactions, and other tanists hold their clients as well. */
-    return now >= until && !(t && t->holding);
+    const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
+    if (!reason || c->route_mode == ROUTE_REPLICA)
+        return false;
+    client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
+                 "Connect to another tanist. \"tanist status\" on this one says what to repair.");
+    return true;
 }
 
 static void find_database(struct client *c)
@@ -70,12 +70,8 @@ static void find_database(struct client *c)
         return;
     }
     c->login->cluster = config_database_cluster(c->w->conf, db);
-    if (c->route_mode != ROUTE_REPLICA && lacks_permit(c->w, c->login->cluster, worker_now())) {
-        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, route_reason_text(RR_NO_PERMIT),
-                     "Connect to another tanist, or check the connection to etcd.");
-        return;
-    }
-    client_auth_begin(c);
+    if (!refuse_unready(c))
+        client_auth_begin(c);
 }
 
 static void on_startup(struct client *c, const struct startup *s)

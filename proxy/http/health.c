@@ -231,18 +231,28 @@ static void health_say(struct httpd_request *r, int status, const char *text)
     reply_text(r, status, "text/plain; charset=utf-8", &b);
 }
 
-/* Clients are served or held, whatever the nodes do: a primary that is down is no reason to send clients away from here. */
+/* Of all clusters, or of the one that ?cluster= names. ?for=logins asks less: it is for a
+ * balancer that shall keep sending readers while no member can write. */
 void health_ready(const struct exchange *x)
 {
-    for (int c = 0; c < x->proxy->conf->repl.n_clusters; c++)
-        if (!publish_current(x->proxy->publish, c)) {
-            health_say(x->r, 503, "starting: a cluster has not been seen yet");
+    struct proxy *p = x->proxy;
+    const char *purpose = httpd_argument(x->r, "for");
+    const bool all = !httpd_argument(x->r, "cluster");
+    struct subject s;
+    if (purpose && strcmp(purpose, "logins") != 0) {
+        health_refuse(x, 400, "the argument \"for\" can only be \"logins\"");
+        return;
+    }
+    if (!health_find_cluster(x, &s))
+        return;
+    for (int c = s.cluster; c < (all ? p->conf->repl.n_clusters : s.cluster + 1); c++) {
+        const struct readiness r = status_readiness(p->manager, c, p->leaves_until != 0);
+        if (purpose ? !r.accepts_logins || r.write == WRITE_STARTING : !r.ready) {
+            health_say(x->r, 503, write_reason_name(r.write));
             return;
         }
-    if (x->proxy->leaves_until)
-        health_say(x->r, 503, "stopping");
-    else
-        health_say(x->r, 200, "ok");
+    }
+    health_say(x->r, 200, "ok");
 }
 
 static void health_on_worker(struct worker *w, struct table *t)

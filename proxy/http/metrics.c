@@ -191,7 +191,7 @@ void metrics_show(const struct exchange *x)
     s->r = x->r;
     s->waiting = 1;
     s->tables[FROM_DAEMON] = metrics_daemon(p);
-    s->tables[FROM_CLUSTERS] = status_clusters(p->manager);
+    s->tables[FROM_CLUSTERS] = status_clusters(p->manager, p->leaves_until != 0);
     s->tables[FROM_RUNS] = status_runs(p->manager);
     s->tables[FROM_MEMBERS] = metrics_members(p);
     s->tables[FROM_NODES] = status_nodes(p->manager);

@@ -1,0 +1,152 @@
+#include "cluster_readiness.h"
+
+#include "cluster.h"
+
+/* After a promotion, replicas reconnect and members renew their permits within this time. */
+static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
+/* Synchronous standbys that confirm nothing for so long, or for check_timeout, have stalled. */
+static const usec_t SYNC_STALL_MIN = 3 * USEC_PER_SEC;
+
+int cluster_last_primary(const struct cluster *c)
+{
+    return c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
+}
+
+static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
+{
+    const struct council *k = c->council;
+    if (!k)
+        return ETCD_UNUSED;
+    const bool young = now - c->began < k->policy.patience && !k->trouble;
+    if (!k->store || (!k->state.reign && k->trouble))
+        return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
+    /* The first permit is on its way. */
+    if (young && !council_permit(k))
+        return ETCD_CONNECTING;
+    /* A member renews no permit while it drains, but still sees the leader renew its lease. */
+    const bool answers = now < k->permit_until || now - k->decider_changed_at < k->policy.patience;
+    return !k->trouble && (answers || young) ? ETCD_CONNECTED : ETCD_LOST;
+}
+
+static bool has_leader(const struct cluster *c, usec_t now)
+{
+    const struct council *k = c->council;
+    if (cluster_authority(c) == AUTHORITY_HELD)
+        return true;
+    return k->decider[0] && k->decider_boot != k->self.boot &&
+           now - k->decider_changed_at < k->policy.vacancy;
+}
+
+/* A member counts if it reports no doubt although it has had time for a whole probe of its own.
+ * Without that wait, the first member to notice a crash would refuse logins during the failover. */
+static bool others_reach_primary(const struct cluster *c, int primary, usec_t now)
+{
+    const struct council *k = c->council;
+    if (!k || primary < 0 || !k->state.writer[0])
+        return false;
+    const usec_t probed = c->view.nodes[primary].health.suspect_at + k->policy.renew +
+                          c->health_policy.check_interval + c->health_policy.check_timeout;
+    for (int i = 0; i < k->n_members; i++) {
+        const struct council_member *m = &k->members[i];
+        if (!m->doubts && !m->vanished && m->drained != COUNCIL_GONE && m->changed_at > probed &&
+            now - m->changed_at < k->policy.patience)
+            return true;
+    }
+    return false;
+}
+
+static enum readiness_primary primary_state(const struct cluster *c, int primary)
+{
+    if (primary < 0) {
+        if (c->council && c->council->state.writer[0])
+            return PRIMARY_NOT_CONFIGURED;
+        for (int i = 0; i < c->view.n_nodes; i++)
+            if (c->view.nodes[i].health.verdict == HEALTH_UNKNOWN)
+                return PRIMARY_NOT_PROBED;
+        return PRIMARY_NONE;
+    }
+    const struct health *h = &c->view.nodes[primary].health;
+    if (h->verdict == HEALTH_UNKNOWN)
+        return PRIMARY_NOT_PROBED;
+    if (h->verdict == HEALTH_OK)
+        return PRIMARY_ANSWERS;
+    if (h->reason == HEALTH_AUTH || h->reason == HEALTH_TOO_MANY || h->reason == HEALTH_BROKEN)
+        return PRIMARY_REJECTS_PROBE;
+    return h->verdict == HEALTH_DOWN ? PRIMARY_DOWN : PRIMARY_SUSPECT;
+}
+
+/* Other members see a run in the leader's record, and only while no primary is assigned. */
+static bool is_changing(const struct cluster *c)
+{
+    return failover_running(&c->failover) ||
+           (cluster_authority(c) != AUTHORITY_HELD && c->memory.kind != 0 && c->topo.writer < 0);
+}
+
+static int rank_candidates(struct cluster *c, int primary)
+{
+    const struct candidate_rules rules = {
+        .system_identifier = c->memory.system_identifier,
+        .timeline = c->memory.timeline,
+        .writer_lsn = primary >= 0 ? view_position(&c->view, primary) : c->memory.writer_lsn,
+        .writer = primary,
+        .named = -1,
+        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
+    };
+    (void)candidate_rank(&c->view, &rules, &c->readiness.candidates);
+    return c->readiness.candidates.n;
+}
+
+static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
+{
+    struct cluster_readiness *s = &c->readiness;
+    const int primary = cluster_last_primary(c);
+    const usec_t timeout = c->health_policy.check_timeout;
+    const usec_t stall = timeout > SYNC_STALL_MIN ? timeout : SYNC_STALL_MIN;
+    return (struct readiness_facts){
+        .paused = c->planned.state == PLANNED_PAUSED,
+        .mode = c->decide_policy.mode,
+        .verdict = c->decision.verdict,
+        .changing = is_changing(c),
+        .just_changed = s->changing_at && now - s->changing_at < JUST_CHANGED,
+        .unwritable_for = s->unwritable_since ? now - s->unwritable_since : 0,
+        .client_hold = c->failover_conf.client_hold,
+        .etcd = etcd_state(c, now),
+        .has_leader = has_leader(c, now),
+        .has_permit = now < publish_permitted_until(c->publish, c->index),
+        .others_reach_primary = others_reach_primary(c, primary, now),
+        .primary = primary_state(c, primary),
+        .published = c->topo.writer >= 0,
+        .disk_full = s->disk_full,
+        .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall),
+        .n_nodes = c->n_nodes,
+        .n_candidates = rank_candidates(c, primary),
+        .quorum_unreachable = c->quorum_policy.k && !quorum_revoked(&c->memory.quorum, &c->view,
+                                                                    view_ready(&c->view, primary)),
+    };
+}
+
+static const char *refusal(struct readiness_facts f, bool has_permit)
+{
+    f.has_permit = has_permit;
+    const struct readiness r = readiness_assess(&f);
+    return r.accepts_logins ? NULL : write_reason_text(r.write);
+}
+
+struct readiness cluster_readiness(struct cluster *c, bool stopping)
+{
+    struct cluster_readiness *s = &c->readiness;
+    const usec_t now = clock_now(c->clock);
+    struct readiness_facts f = gather_facts(c, now);
+    const struct publish_refusals refusals = {.with_permit = refusal(f, true),
+                                              .without_permit = refusal(f, false)};
+    publish_refusals(c->publish, c->index, refusals);
+    f.stopping = stopping;
+    const struct readiness r = readiness_assess(&f);
+    if (f.changing)
+        s->changing_at = now;
+    if (r.can_write || r.write == WRITE_PAUSED)
+        s->unwritable_since = 0;
+    else if (!s->unwritable_since)
+        s->unwritable_since = now;
+    return r;
+}

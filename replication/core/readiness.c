@@ -1,0 +1,200 @@
+#include "readiness.h"
+
+#include <stddef.h>
+
+#include "../base/bug.h"
+
+/* What a write_reason means for a new client. */
+enum effect {
+    EFFECT_WRITES = 1,
+    /* Held until an operator resumes. */
+    EFFECT_PAUSED,
+    /* Held for a state that passes by itself. After client_hold it counts as EFFECT_READS_ONLY. */
+    EFFECT_HELD,
+    /* No member can write. Reads go on. */
+    EFFECT_READS_ONLY,
+    /* Another member may be able to write. */
+    EFFECT_REFUSED,
+};
+
+static const struct {
+    const char *name;
+    enum effect effect;
+    const char *text, *hint;
+} writes[WRITE_NR] = {
+    [WRITE_OK] = {"ok", EFFECT_WRITES, "the primary takes writes", NULL},
+    [WRITE_UNCHECKED] = {"unchecked", EFFECT_WRITES,
+                         "the primary gets writes, but rejects the probes of tanist", NULL},
+    [WRITE_STOPPING] = {"stopping", EFFECT_REFUSED, "tanist is shutting down", NULL},
+    [WRITE_STARTING] = {"starting", EFFECT_READS_ONLY, "tanist is starting", NULL},
+    [WRITE_PAUSED] = {"paused", EFFECT_PAUSED, "all databases are paused",
+                      "run tanist resume when the work is done"},
+    [WRITE_CHANGING] = {"changing", EFFECT_HELD, "a failover or switchover is under way", NULL},
+    [WRITE_SUSPECT] = {"suspect", EFFECT_HELD, "the primary did not answer the last probe", NULL},
+    [WRITE_REFILLING] = {"refilling", EFFECT_HELD,
+                         "the primary was restarted, and its synchronous replicas are catching up",
+                         NULL},
+    [WRITE_AWAITS_MANAGER] = {"awaits-manager", EFFECT_HELD,
+                              "the cluster's manager has not promoted a new primary yet", NULL},
+    [WRITE_NO_PRIMARY] = {"no-primary", EFFECT_READS_ONLY, "there is no primary", NULL},
+    [WRITE_PRIMARY_DOWN] = {"primary-down", EFFECT_READS_ONLY, "the primary does not answer",
+                            "check the primary and the network to it"},
+    [WRITE_DISK_FULL] = {"disk-full", EFFECT_READS_ONLY, "the data disk of the primary is full",
+                         "free space on the primary's disk, or enlarge it"},
+    [WRITE_NO_QUORUM] = {"no-quorum", EFFECT_READS_ONLY,
+                         "commits wait: too few synchronous replicas confirm them",
+                         "start the synchronous replicas, or repair their replication"},
+    [WRITE_NO_ETCD] = {"no-etcd", EFFECT_REFUSED,
+                       "this tanist has not read the primary from etcd since it started",
+                       "check etcd and the connection to it"},
+    [WRITE_NO_PERMIT] = {"no-permit", EFFECT_REFUSED,
+                         "this tanist cannot renew its write permit in etcd",
+                         "check etcd and the connection to it"},
+    [WRITE_ISOLATED] = {"isolated", EFFECT_REFUSED,
+                        "this tanist reaches neither etcd nor a primary",
+                        "check etcd, the primary and the network to them"},
+    [WRITE_UNREACHABLE] = {"unreachable", EFFECT_REFUSED,
+                           "this tanist cannot reach the primary, but another member can",
+                           "check the network between this tanist and the primary"},
+    [WRITE_UNKNOWN_PRIMARY] = {"unknown-primary", EFFECT_REFUSED,
+                               "etcd names a primary that is not in this tanist's configuration",
+                               "give all members the same [node] sections"},
+};
+
+static const struct {
+    const char *name, *text;
+} failovers[FAILOVER_REASON_NR] = {
+    [FAILOVER_WOULD_WORK] = {"ok", "a replica can take over"},
+    [FAILOVER_NO_REPLICA] = {"no-replica", "there is no replica"},
+    [FAILOVER_OTHER_MANAGER] = {"follow",
+                                "another program manages the cluster (failover.mode = follow)"},
+    [FAILOVER_NO_ETCD] = {"no-etcd", "this tanist does not reach etcd, which a failover needs"},
+    [FAILOVER_NO_LEADER] = {"no-leader", "no member is the leader, so none starts a failover"},
+    [FAILOVER_NO_PRIMARY] = {"no-primary", "no primary is known"},
+    [FAILOVER_NO_QUORUM] = {"no-quorum",
+                            "too few members of the quorum answer, or it has just changed"},
+    [FAILOVER_NO_CANDIDATE] = {"no-candidate", "no replica may be promoted"},
+};
+
+static bool lacks_etcd(const struct readiness_facts *f)
+{
+    return f->etcd != ETCD_UNUSED && f->etcd != ETCD_CONNECTED;
+}
+
+/* Workers have no primary to send writes to. */
+static enum write_reason without_primary(const struct readiness_facts *f)
+{
+    const bool down = f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT;
+    if (f->changing || f->verdict == DECIDE_FAILOVER || f->verdict == DECIDE_SUCCEEDED)
+        return WRITE_CHANGING;
+    if (f->verdict == DECIDE_REFILLING)
+        return WRITE_REFILLING;
+    if (f->primary == PRIMARY_NOT_PROBED)
+        return WRITE_STARTING;
+    if (f->verdict == DECIDE_SUSPECT)
+        return WRITE_SUSPECT;
+    if (f->mode == FAILOVER_FOLLOW && (down || f->verdict == DECIDE_DEMOTED))
+        return WRITE_AWAITS_MANAGER;
+    return f->just_changed && f->primary == PRIMARY_ANSWERS ? WRITE_CHANGING : WRITE_NO_PRIMARY;
+}
+
+static enum write_reason with_primary(const struct readiness_facts *f)
+{
+    if (f->primary == PRIMARY_DOWN && f->verdict != DECIDE_SUSPECT && !f->changing)
+        return WRITE_PRIMARY_DOWN;
+    if (f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT)
+        return WRITE_SUSPECT;
+    if (f->disk_full)
+        return WRITE_DISK_FULL;
+    if (f->commits_wait)
+        return f->changing || f->just_changed ? WRITE_CHANGING : WRITE_NO_QUORUM;
+    return f->primary == PRIMARY_REJECTS_PROBE ? WRITE_UNCHECKED : WRITE_OK;
+}
+
+/* Faults of this daemon come first, because they decide whether logins are refused. */
+static enum write_reason why_write(const struct readiness_facts *f)
+{
+    if (f->stopping)
+        return WRITE_STOPPING;
+    if (f->etcd == ETCD_CONNECTING)
+        return WRITE_STARTING;
+    if (f->etcd == ETCD_NEVER_REACHED)
+        return WRITE_NO_ETCD;
+    /* No permit is renewed while transactions on an old primary are awaited. */
+    if (!f->has_permit && (f->published || f->etcd == ETCD_LOST))
+        return f->etcd == ETCD_CONNECTED && f->just_changed ? WRITE_CHANGING : WRITE_NO_PERMIT;
+    if (f->etcd == ETCD_LOST && (!f->published || f->primary == PRIMARY_DOWN))
+        return WRITE_ISOLATED;
+    if (f->primary == PRIMARY_NOT_CONFIGURED)
+        return WRITE_UNKNOWN_PRIMARY;
+    if (f->primary == PRIMARY_DOWN && f->others_reach_primary && !f->changing)
+        return WRITE_UNREACHABLE;
+    if (f->paused)
+        return WRITE_PAUSED;
+    return f->published ? with_primary(f) : without_primary(f);
+}
+
+static enum failover_reason why_failover(const struct readiness_facts *f)
+{
+    if (f->n_nodes < 2)
+        return FAILOVER_NO_REPLICA;
+    if (f->mode == FAILOVER_FOLLOW)
+        return FAILOVER_OTHER_MANAGER;
+    if (lacks_etcd(f))
+        return FAILOVER_NO_ETCD;
+    if (f->etcd == ETCD_CONNECTED && !f->has_leader)
+        return FAILOVER_NO_LEADER;
+    if (f->primary == PRIMARY_NONE || f->primary == PRIMARY_NOT_CONFIGURED)
+        return FAILOVER_NO_PRIMARY;
+    if (f->quorum_unreachable)
+        return FAILOVER_NO_QUORUM;
+    return f->n_candidates > 0 ? FAILOVER_WOULD_WORK : FAILOVER_NO_CANDIDATE;
+}
+
+struct readiness readiness_assess(const struct readiness_facts *f)
+{
+    BUG_ON((unsigned)f->etcd >= ETCD_NR);
+    BUG_ON((unsigned)f->primary >= PRIMARY_NR);
+    struct readiness r = {.write = why_write(f), .failover = why_failover(f)};
+    const enum effect effect = writes[r.write].effect;
+    /* A member that is not the leader has no verdict of its own. */
+    const bool steady = f->verdict == DECIDE_STEADY || f->verdict == DECIDE_DISCOVERED ||
+                        (f->verdict == DECIDE_NO_AUTHORITY && f->has_leader && !lacks_etcd(f));
+    r.can_write = effect == EFFECT_WRITES;
+    r.can_fail_over = r.failover == FAILOVER_WOULD_WORK;
+    r.ready = r.can_write || effect == EFFECT_PAUSED ||
+              (effect == EFFECT_HELD && f->unwritable_for < f->client_hold);
+    r.accepts_logins = effect != EFFECT_REFUSED;
+    r.healthy = r.write == WRITE_OK && steady && !f->changing;
+    return r;
+}
+
+const char *write_reason_name(enum write_reason r)
+{
+    BUG_ON((unsigned)r >= WRITE_NR);
+    return writes[r].name;
+}
+
+const char *write_reason_text(enum write_reason r)
+{
+    BUG_ON((unsigned)r >= WRITE_NR);
+    return writes[r].text;
+}
+
+const char *write_reason_hint(enum write_reason r)
+{
+    BUG_ON((unsigned)r >= WRITE_NR);
+    return writes[r].hint;
+}
+
+const char *failover_reason_name(enum failover_reason r)
+{
+    BUG_ON((unsigned)r >= FAILOVER_REASON_NR);
+    return failovers[r].name;
+}
+
+const char *failover_reason_text(enum failover_reason r)
+{
+    BUG_ON((unsigned)r >= FAILOVER_REASON_NR);
+    return failovers[r].text;
+}

@@ -1,0 +1,133 @@
+/* Whether a client that comes now can write through this daemon, and whether a failover would
+ * work, each with its reason. Pure.
+ *
+ * The exit code of `tanist status`, /readyz, logins, the dashboard and the metrics all use
+ * readiness_assess(). A new state needs a fact, a reason with its row in readiness.c, a row in
+ * test_readiness.c and a row in doc/runbook.md. */
+#ifndef TANIST_CORE_READINESS_H
+#define TANIST_CORE_READINESS_H
+
+#include "decide.h"
+
+/* This daemon's connection to etcd. */
+enum readiness_etcd {
+    ETCD_UNUSED = 0,
+    ETCD_CONNECTED,
+    /* No answer yet, but `patience` has not passed since the start. */
+    ETCD_CONNECTING,
+    ETCD_NEVER_REACHED,
+    ETCD_LOST,
+    ETCD_NR
+};
+
+/* The node that was announced as the primary last, as this daemon's probes see it. */
+enum readiness_primary {
+    PRIMARY_NONE = 0,
+    PRIMARY_NOT_PROBED,
+    /* etcd names a node that the configuration lacks. */
+    PRIMARY_NOT_CONFIGURED,
+    PRIMARY_ANSWERS,
+    /* It runs, but rejects the probe: a wrong password, no free connection. */
+    PRIMARY_REJECTS_PROBE,
+    PRIMARY_SUSPECT,
+    PRIMARY_DOWN,
+    PRIMARY_NR
+};
+
+struct readiness_facts {
+    bool stopping;
+    /* PAUSE holds every database of the cluster. */
+    bool paused;
+    enum failover_mode mode;
+    enum decide_verdict verdict;
+    /* A failover or switchover runs, here or on the leader. */
+    bool changing;
+    /* One ended a moment ago: replicas reconnect, and members renew their permits. */
+    bool just_changed;
+    /* For how long earlier assessments have said that clients cannot write. */
+    usec_t unwritable_for;
+    usec_t client_hold;
+
+    enum readiness_etcd etcd;
+    /* A member holds the leader lease. */
+    bool has_leader;
+    bool has_permit;
+    /* Another member has reached the primary since this one lost it. */
+    bool others_reach_primary;
+
+    enum readiness_primary primary;
+    /* Workers send writes to it. */
+    bool published;
+    bool disk_full;
+    /* Its synchronous standbys do not confirm commits (sync_standbys.h). */
+    bool commits_wait;
+
+    int n_nodes;
+    /* Replicas that may be promoted. */
+    int n_candidates;
+    /* Quorum mode: too few members of the quorum answer to fence the primary. */
+    bool quorum_unreachable;
+};
+
+enum write_reason {
+    WRITE_OK = 0,
+    WRITE_UNCHECKED,
+    WRITE_STOPPING,
+    WRITE_STARTING,
+    WRITE_PAUSED,
+    WRITE_CHANGING,
+    WRITE_SUSPECT,
+    WRITE_REFILLING,
+    WRITE_AWAITS_MANAGER,
+    WRITE_NO_PRIMARY,
+    WRITE_PRIMARY_DOWN,
+    WRITE_DISK_FULL,
+    WRITE_NO_QUORUM,
+    WRITE_NO_ETCD,
+    WRITE_NO_PERMIT,
+    WRITE_ISOLATED,
+    WRITE_UNREACHABLE,
+    WRITE_UNKNOWN_PRIMARY,
+    WRITE_NR
+};
+
+enum failover_reason {
+    FAILOVER_WOULD_WORK = 0,
+    FAILOVER_NO_REPLICA,
+    FAILOVER_OTHER_MANAGER,
+    FAILOVER_NO_ETCD,
+    FAILOVER_NO_LEADER,
+    FAILOVER_NO_PRIMARY,
+    FAILOVER_NO_QUORUM,
+    FAILOVER_NO_CANDIDATE,
+    FAILOVER_REASON_NR
+};
+
+struct readiness {
+    enum write_reason write;
+    enum failover_reason failover;
+    bool can_write;
+    bool can_fail_over;
+    /* A balancer should send clients here: they can write, or are held for a moment. */
+    bool ready;
+    /* False only if the fault may be this daemon's own, so that another member could do better.
+     * If the cluster itself is at fault, new clients may still read. */
+    bool accepts_logins;
+    /* Clients can write, and the primary needs no attention. */
+    bool healthy;
+};
+
+/* Assesses one cluster. Enums in *f must be in range. */
+struct readiness readiness_assess(const struct readiness_facts *f);
+
+/* A stable token, a sentence, and what to do (NULL: nothing, or advice.h knows better). None of
+ * them names a node, so they may go to a client that has not authenticated. */
+const char *write_reason_name(enum write_reason r);
+const char *write_reason_text(enum write_reason r);
+const char *write_reason_hint(enum write_reason r);
+
+/* A stable token, and a sentence. */
+const char *failover_reason_name(enum failover_reason r);
+const char *failover_reason_text(enum failover_reason r);
+
+#endif
