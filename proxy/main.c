@@ -1,6 +1,8 @@
 #include "cli/cli.h"
+#include "cli/cli_text.h"
 
 int main(int argc, char **argv)
 {
+    cli_text_guard_stderr();
     return cli_main(argc, argv);
 }

@@ -9,6 +9,7 @@
 #include "../../replication/base/table.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
+#include "cli_text.h"
 
 /* Commands that change something in the running daemon. */
 
@@ -35,7 +36,8 @@ static void print_report(const struct table *t)
     for (int row = 0; row < table_n_rows(t); row++)
         for (int col = 0; col < table_n_cols(t); col++) {
             const char *text = table_get(t, row, col);
-            printf("%s%s", text ? text : "", col == table_n_cols(t) - 1 ? "\n" : "  ");
+            cli_text_printf(stdout, "%s%s", text ? text : "",
+                            col == table_n_cols(t) - 1 ? "\n" : "  ");
         }
 }
 

@@ -5,6 +5,7 @@
 #include "../../replication/base/attrs.h"
 #include "../../replication/base/str.h"
 #include "../../replication/base/table.h"
+#include "cli_text.h"
 #include "cli.h"
 
 static bool is(const struct table *t, int row, const char *column, const char *value)
@@ -36,9 +37,9 @@ static void print_pauses(const struct table *t, FILE *out)
     for (int row = 0; row < table_n_rows(t); row++) {
         const char *database = table_value(t, row, "database");
         const bool all = strcmp(database, "*") == 0;
-        fprintf(out, "%s: %s%s, since %s\n", table_value(t, row, "state"),
-                all ? "everything" : "database ", all ? "" : database,
-                table_value(t, row, "since"));
+        cli_text_printf(out, "%s: %s%s, since %s\n", table_value(t, row, "state"),
+                        all ? "everything" : "database ", all ? "" : database,
+                        table_value(t, row, "since"));
     }
     if (table_n_rows(t) > 0)
         fputc('\n', out);
