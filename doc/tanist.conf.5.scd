@@ -477,8 +477,8 @@ Who clients are\.
 *auth_file* (text)
 	File with lines of "user" "secret", as pgbouncer has it\. The secret is what pg\_authid\.rolpassword has (SCRAM or md5), or the password itself\. Users in it are not looked up by auth\_query\. A reload reads it again\.
 
-*method* (scram-sha-256 \| md5 \| password \| trust; default scram-sha-256)
-	How clients prove who they are\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust asks for nothing: only where everybody who reaches the port may be anybody\.
+*method* (scram-sha-256 \| md5 \| password \| trust \| trust-listed; default scram-sha-256)
+	How clients prove who they are\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust asks for nothing: only where everybody who reaches the port may be anybody\. trust-listed is the same for the users in auth\_file, and refuses all others\.
 
 *auth_query* (text; default SELECT rolname, rolpassword FROM pg\_authid WHERE rolname = $1 AND rolcanlogin)
 	Query over the monitor connection for a role's name and stored password; $1 is the role\. Passwords live in PostgreSQL only\.

@@ -6,6 +6,7 @@
 #include "../../replication/base/bug.h"
 #include "../../replication/base/log.h"
 #include "../auth.h"
+#include "../conf/auth_file.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
@@ -223,6 +224,20 @@ static void on_password(struct client *c, const uint8_t *body, size_t n)
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
 }
 
+/* Method trust-listed: no password is asked for, but auth_file must name the user. */
+static void admit_if_listed(struct client *c)
+{
+    char text[160];
+    if (auth_file_secret(c->w->conf->secrets, c->user)) {
+        client_login_enter(c);
+        return;
+    }
+    snprintf(text, sizeof(text), "trust authentication failed for user \"%s\"", c->user);
+    LOG_AT(LOG_WARNING, "client.auth.failed",
+           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", text);
+    client_fatal(c, ERRRESP_INVALID_AUTHORIZATION, text, "Add the user to auth_file.");
+}
+
 void client_auth_begin(struct client *c)
 {
     c->state = CLIENT_AUTH;
@@ -231,7 +246,10 @@ void client_auth_begin(struct client *c)
         client_login_enter(c);
         return;
     }
-    auth_fetch(c, c->login->cluster);
+    if (c->w->conf->auth.method == METHOD_TRUST_LISTED)
+        admit_if_listed(c);
+    else
+        auth_fetch(c, c->login->cluster);
 }
 
 size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)

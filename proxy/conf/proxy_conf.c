@@ -31,7 +31,8 @@ static const char *const transaction_reads[] = {"primary", "replica", NULL};
 static const char *const own_transaction_reads[] = {"auto", "primary", "replica", NULL};
 static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
 static const char *const http_readings[] = {"open", "token", NULL};
-static const char *const auth_methods[] = {"scram-sha-256", "md5", "password", "trust", NULL};
+static const char *const auth_methods[] = {"scram-sha-256", "md5",          "password",
+                                           "trust",         "trust-listed", NULL};
 
 /* Rows of struct read_conf in a wider struct. */
 #define READ_ROW(type_, member)                              \
@@ -399,7 +400,8 @@ static const struct conf_setting auth_rows[] = {
      .values = auth_methods, .flags = CONF_RELOAD,
      .doc = "How clients prove who they are. scram-sha-256 falls back to md5 for a role whose "
             "stored password is md5. trust "
-            "asks for nothing: only where everybody who reaches the port may be anybody."},
+            "asks for nothing: only where everybody who reaches the port may be anybody. "
+            "trust-listed is the same for the users in auth_file, and refuses all others."},
     {ROW(struct auth_conf, auth_query), .type = CONF_STRING,
      .def = "SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolcanlogin",
      .flags = CONF_RELOAD,

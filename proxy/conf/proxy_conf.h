@@ -31,7 +31,13 @@ enum backend_pid { PID_VIRTUAL = 1, PID_SERVER };
 enum transaction_reads { TRANSACTION_READS_PRIMARY = 1, TRANSACTION_READS_REPLICA };
 enum no_replica { NO_REPLICA_PRIMARY = 1, NO_REPLICA_WAIT, NO_REPLICA_ERROR };
 enum balance_by { BALANCE_BY_STATEMENT = 1, BALANCE_BY_SESSION };
-enum auth_method { METHOD_SCRAM = 1, METHOD_MD5, METHOD_PASSWORD, METHOD_TRUST };
+enum auth_method {
+    METHOD_SCRAM = 1,
+    METHOD_MD5,
+    METHOD_PASSWORD,
+    METHOD_TRUST,
+    METHOD_TRUST_LISTED
+};
 
 struct tanist_conf { /* [tanist] */
     int64_t workers; /* -1: auto, one for two cores */

@@ -270,6 +270,9 @@ static void config_check(struct config *c, struct conf_diags *diags)
     if (c->auth.method != METHOD_TRUST && !*c->auth.auth_query && !*c->auth.auth_file)
         conf_diag_add(diags, false, "auth", "auth_query",
                       "is needed unless method is trust or there is an auth_file");
+    if (c->auth.method == METHOD_TRUST_LISTED && !*c->auth.auth_file)
+        conf_diag_add(diags, false, "auth", "auth_file",
+                      "is needed because method is trust-listed");
     if (*c->auth.auth_file)
         c->secrets = auth_file_load(c->auth.auth_file, diags);
 }
