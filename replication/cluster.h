@@ -13,6 +13,7 @@
 #include "actions.h"
 #include "base/loop.h"
 #include "cluster_readiness.h"
+#include "cluster_agree.h"
 #include "core/council.h"
 #include "core/failover.h"
 #include "core/planned.h"
@@ -100,6 +101,7 @@ struct cluster_seat {
     bool parting;               /* no decisions any more */
     usec_t part_until;
     struct council_mark journaled;
+    struct cluster_agree agree;
 };
 
 struct cluster {

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "cluster_agree.h"
 #include "cluster_errand.h"
 #include "core/assigned.h"
 #include "core/seats.h"
@@ -327,12 +328,23 @@ static void look_at_writer(struct cluster *c)
         node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->health_policy));
 }
 
+/* A leader in follow mode records the primary that the other manager has chosen. Beside members of a version that compares no
+ * settings, a member in follow mode leaves the lead to them, as it did in that version. */
+static bool may_decide(const struct cluster *c)
+{
+    const struct council *k = c->council;
+    const bool uncompared = k->state.reign && !k->agreement.revision;
+    return c->seat.may_decide && !c->retired &&
+           !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
+}
+
 void cluster_council_tick(struct cluster *c)
 {
     struct council *k = c->council;
     if (!k)
         return;
-    k->policy.decides = c->seat.may_decide && !c->retired;
+    k->policy.decides = may_decide(c);
+    cluster_agree_tick(c);
     look_at_office(c);
     look_at_writer(c);
     k->safe = cluster_quorum_safe(c);
@@ -345,7 +357,7 @@ void cluster_council_tick(struct cluster *c)
         council_drained(k, k->state.reign);
     }
     /* A permit is good for whatever writer the workers still use. Quorum mode has none, and does not wait for silent members. */
-    if (c->seat.revision == k->state_revision && (drained || k->policy.counted))
+    if (c->seat.revision == k->state_revision && (drained || council_counted(k)))
         council_follow(k);
     publish_permit(c->publish, c->index, council_permit(k));
     pump(c);
@@ -366,8 +378,8 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
 {
     struct council_policy *p = &c->council->policy;
     council_policy_default(p);
-    c->seat.may_decide = conf->coordination.decide && conf->failover.mode != FAILOVER_FOLLOW;
-    p->decides = c->seat.may_decide && !c->retired;
+    c->seat.may_decide = conf->coordination.decide;
+    p->decides = may_decide(c);
     p->counted = c->quorum_policy.k > 0;
     p->patience = conf->coordination.patience;
     if (!p->counted) /* a silent member is waited for until its permit has run out */
@@ -390,6 +402,7 @@ void cluster_council_configure(struct cluster *c, const struct repl_conf *conf)
         store_bell(c->store, c->conf.name, on_bell, c);
     }
     set_policy(c, conf);
+    cluster_agree_configure(c, conf);
 }
 
 void cluster_council_resign(struct cluster *c)

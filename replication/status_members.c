@@ -1,3 +1,4 @@
+#include "cluster_agree.h"
 #include "core/seats.h"
 #include "manager_private.h"
 #include "status.h"
@@ -13,20 +14,29 @@ static void cell_age(struct table *t, usec_t age)
         table_cell_i64(t, age / USEC_PER_MS);
 }
 
-/* Why this tanist is not heard. */
-static const char *reason(const struct cluster *c, const struct seat *s)
+/* Why the member differs, or why this one cannot use etcd. Returns borrowed text, perhaps b's, or NULL. */
+static const char *reason(const struct cluster *c, const struct seat *s, struct strbuf *b)
 {
-    if (!s->here || s->state != SEAT_SILENT)
+    if (s->here && s->state == SEAT_SILENT)
+        return c->council->trouble ? council_trouble_text(c->council->trouble)
+                                   : store_trouble(c->store);
+    if (s->here && cluster_describe_difference(c, b))
+        return b->p;
+    if (s->here)
+        return cluster_claim_trouble(c);
+    if (s->state != SEAT_DIFFERS)
         return NULL;
-    return c->council->trouble ? council_trouble_text(c->council->trouble)
-                               : store_trouble(c->store);
+    strbuf_addf(b, "its configuration differs: %s", s->difference);
+    return b->p;
 }
 
 static void member_row(struct table *t, const struct cluster *c, int i)
 {
     const usec_t now = clock_now(c->clock);
     const struct seat s = seats_get(c->council, i, now);
-    char lost[TABLE_CELL_MAX];
+    char lost[TABLE_CELL_MAX], why[TABLE_CELL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof(why));
     seats_if_lost(c->council, i, now, lost, sizeof(lost));
     table_cell(t, c->conf.name);
     table_cell(t, s.name);
@@ -44,7 +54,7 @@ static void member_row(struct table *t, const struct cluster *c, int i)
     cell_age(t, s.permit_age);
     table_cell(t, lost[0] ? lost : NULL);
     table_cell(t, s.version);
-    table_cell(t, reason(c, &s));
+    table_cell(t, reason(c, &s, &b));
     table_cell_bool(t, s.may_write);
 }
 

@@ -22,6 +22,8 @@ void council_init(struct council *c, const struct council_self *self,
     c->self = *self;
     c->policy = *p;
     c->followed = -1;
+    council_compare(c);
+    c->agreement.said = council_announcement(c);
 }
 
 bool council_mark_before(struct council_mark a, struct council_mark b)
@@ -31,7 +33,8 @@ bool council_mark_before(struct council_mark a, struct council_mark b)
 
 enum authority council_authority(const struct council *c, usec_t now)
 {
-    return holds_office(c, now) && !c->trouble ? AUTHORITY_HELD : AUTHORITY_LOST;
+    const bool held = holds_office(c, now) && !c->trouble && !c->agreement.differs;
+    return held ? AUTHORITY_HELD : AUTHORITY_LOST;
 }
 
 uint64_t council_term_held(const struct council *c, usec_t now)
@@ -41,7 +44,9 @@ uint64_t council_term_held(const struct council *c, usec_t now)
 
 usec_t council_permit(const struct council *c)
 {
-    return c->policy.counted ? USEC_NEVER : c->permit_until;
+    if (council_writes_barred(c))
+        return 0;
+    return council_counted(c) ? USEC_NEVER : c->permit_until;
 }
 
 /* ---- the shell's side ---- */

@@ -4,6 +4,8 @@
  * Registers:  state          what all publish: the writer, and the decider's record. Written by the decider only.
  *             decider        who decides; rewritten by its owner before `office` runs out.
  *             member/NAME.B  one of each process (B: its boot), rewritten every second: its permit to write.
+ *             settings       what must be equal in all members' files (council_settings.h). Written by the decider, or together
+ *                            with the office by a member whose new values every other member has announced, too.
  *
  * One rule for both kinds of right: the owner counts its time from the moment before it sent the write, the others from the
  * moment when they saw the register change, each by its own clock. Only a write that was done proves anything; a reading, a bell
@@ -14,6 +16,7 @@
 #ifndef TANIST_CORE_COUNCIL_H
 #define TANIST_CORE_COUNCIL_H
 
+#include "council_settings.h"
 #include "decide.h"
 #include "registers.h"
 
@@ -21,6 +24,7 @@ enum {
     COUNCIL_MEMBERS_MAX = 64,
     COUNCIL_ADDRESS_MAX = 128,
     COUNCIL_VERSION_MAX = 24,
+    COUNCIL_DIFFERENCE_MAX = 256,
     COUNCIL_RECORD_MAX = 16384
 };
 
@@ -68,6 +72,11 @@ struct council_member {
     bool decides;  /* may take the office */
     bool doubts;   /* the writer does not answer it as it should */
     bool vanished; /* its register is not there any more; its last permit may still be */
+    /* Digest of its settings; 0: its version announces none. */
+    uint64_t settings;
+    /* Its council_difference(), or empty, and its council_writes_barred(). */
+    char difference[COUNCIL_DIFFERENCE_MAX];
+    bool writes_barred;
     int64_t revision;
     usec_t changed_at; /* when that revision was seen first */
 };
@@ -99,9 +108,37 @@ enum council_trouble {
     COUNCIL_TROUBLE_NR
 };
 
+/* Under which cluster name etcd knows the servers' system identifier. */
+enum council_claim {
+    COUNCIL_CLAIM_OURS = 0,
+    /* Not known yet: this member does not take the office. */
+    COUNCIL_CLAIM_PENDING,
+    COUNCIL_CLAIM_OTHER
+};
+
+/* This member's configuration beside the cluster's. */
+struct council_agreement {
+    char own[COUNCIL_SETTINGS_MAX], recorded[COUNCIL_SETTINGS_MAX];
+    /* Of `own`. */
+    uint64_t digest;
+    /* Of `recorded`; 0: etcd has no settings. */
+    int64_t revision;
+    enum council_claim claim;
+    char claimed_by[TOPO_NAME_MAX];
+
+    /* Derived from the above and the state by council_compare(). */
+    bool differs, writes_barred;
+    char why[COUNCIL_DIFFERENCE_MAX];
+    struct council_lease_rules lease;
+
+    /* council_announcement() in the member key that is under way, and in the one that etcd has. */
+    uint64_t sent, said;
+};
+
 struct council {
     struct council_policy policy;
     struct council_self self;
+    struct council_agreement agreement;
     enum council_trouble trouble;
     struct council_mark
         newest; /* ever seen; after council_init the shell puts the journal's here */
@@ -121,6 +158,8 @@ struct council {
     /* Our rights. */
     usec_t office_until; /* 0: not ours */
     usec_t permit_until; /* 0: none */
+    /* When the last successful renewal of the permit was sent. */
+    usec_t renewed_at;
 
     /* What our workers do. */
     int64_t followed;         /* revision of the state that they follow; -1: none yet */
@@ -141,6 +180,22 @@ struct council {
 
 void council_init(struct council *c, const struct council_self *self,
                   const struct council_policy *p);
+
+/* Sets this member's shared settings (council_settings.h), at the start and after a reload. */
+void council_set_settings(struct council *c, const char *text);
+/* Sets what etcd says about the system identifier. `owner` is the other cluster name, or empty. */
+void council_set_claim(struct council *c, enum council_claim claim, const char *owner);
+/* Returns how this member's configuration differs from the cluster's (borrowed), or NULL if it does not. A member whose settings
+ * differ from the recorded ones has no authority. */
+const char *council_difference(const struct council *c);
+/* Returns true if the difference leaves this member without a trustworthy primary. It then has no permit in any mode. */
+bool council_writes_barred(const struct council *c);
+/* Returns the name of a member that has not announced the same new settings as this one, or NULL. Stopped and silent members
+ * count for as long as their keys exist: a planned stop must not change a setting. */
+const char *council_dissenter(const struct council *c, usec_t now);
+/* policy.counted and policy.patience, or the recorded values where those are stricter. */
+bool council_counted(const struct council *c);
+usec_t council_patience(const struct council *c);
 
 /* The next transaction, if one is due and none is under way. To be asked at every tick and after every event. `random` spreads
  * races and marks writings. */

@@ -59,7 +59,11 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
                                .drained = c->leaving ? COUNCIL_GONE : c->drained,
                                .heard_at = c->heard_at,
                                .decides = c->policy.decides,
-                               .doubts = c->doubts};
+                               .doubts = c->doubts,
+                               .settings = c->agreement.digest,
+                               .writes_barred = council_writes_barred(c)};
+    (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);
+    c->agreement.sent = council_announcement(c);
     (void)str_copy(m.name, sizeof(m.name), c->self.name);
     (void)str_copy(m.address, sizeof(m.address), c->self.address);
     (void)str_copy(m.version, sizeof(m.version), c->self.version);
@@ -89,6 +93,23 @@ static void forget_one(const struct council *c, struct register_txn *t, usec_t n
     }
 }
 
+/* Returns false if etcd has our settings already. */
+static bool put_settings(struct council *c, struct register_txn *t)
+{
+    const struct council_agreement *a = &c->agreement;
+    if (!a->own[0] || (a->revision && strcmp(a->own, a->recorded) == 0))
+        return false;
+    BUG_ON(!str_copy(c->text[2], sizeof(c->text[2]), a->own));
+    compare(t, "settings", a->revision);
+    change(t, "settings", c->text[2]);
+    return true;
+}
+
+static bool gives_up_office(const struct council *c)
+{
+    return c->leaving || !c->policy.decides || c->agreement.differs;
+}
+
 static void fill_renew(struct council *c, struct register_txn *t, usec_t now)
 {
     if (!c->leaving)
@@ -97,10 +118,11 @@ static void fill_renew(struct council *c, struct register_txn *t, usec_t now)
     if (!holds_office(c, now))
         return;
     struct council_office o = our_office(c, c->term, now);
-    if (c->leaving || !c->policy.decides)
+    if (gives_up_office(c))
         o.name[0] = '\0';
     put_office(c, t, &o);
-    if (!c->leaving)
+    /* The decider's settings are recorded anew if a node has moved, or the key was deleted. */
+    if (!gives_up_office(c) && !put_settings(c, t))
         forget_one(c, t, now);
 }
 
@@ -127,7 +149,7 @@ static void fill_record(struct council *c, struct register_txn *t, usec_t now, u
 static bool may_take(const struct council *c, usec_t now)
 {
     const struct council_policy *p = &c->policy;
-    if (!p->decides || c->leaving || holds_office(c, now))
+    if (!p->decides || c->leaving || holds_office(c, now) || !council_may_lead(c, now))
         return false;
     if (!c->decider_revision || !c->decider[0] || c->decider_boot == c->self.boot)
         return true;
@@ -149,12 +171,13 @@ static enum council_ask choose(const struct council *c, usec_t now)
         return now >= c->renew_at ? COUNCIL_READ : COUNCIL_NOTHING;
     if (c->leaving)
         return COUNCIL_LEAVE;
-    if (c->wished && holds_office(c, now))
+    if (c->wished && council_authority(c, now) == AUTHORITY_HELD)
         return COUNCIL_RECORD;
     if (may_take(c, now))
         return COUNCIL_TAKE;
     const bool news = c->said != c->drained || c->said_doubts != c->doubts ||
-                      (holds_office(c, now) && !c->policy.decides);
+                      c->agreement.said != council_announcement(c) ||
+                      (holds_office(c, now) && gives_up_office(c));
     if ((now >= c->renew_at || news) && c->followed == c->state_revision)
         return COUNCIL_RENEW;
     return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
@@ -179,6 +202,8 @@ bool council_next(struct council *c, usec_t now, uint64_t random, struct registe
         const uint64_t last = c->term > c->state.term ? c->term : c->state.term;
         const struct council_office o = our_office(c, last + 1, now);
         put_office(c, t, &o);
+        if (!put_settings(c, t))
+            compare(t, "settings", c->agreement.revision);
         break;
     }
     case COUNCIL_RECORD:

@@ -77,10 +77,24 @@ static enum council_trouble learn_state(struct council *c, const struct register
     return COUNCIL_FINE;
 }
 
+static enum council_trouble learn_settings(struct council *c, const struct register_row *r)
+{
+    struct council_agreement *a = &c->agreement;
+    if (r->revision == a->revision)
+        return COUNCIL_FINE;
+    if (strlen(r->value) >= sizeof(a->recorded))
+        return COUNCIL_UNREADABLE;
+    (void)str_copy(a->recorded, sizeof(a->recorded), r->value);
+    a->revision = r->revision;
+    return COUNCIL_FINE;
+}
+
 static enum council_trouble learn_row(struct council *c, const struct register_row *r, usec_t now)
 {
     if (strcmp(r->key, "state") == 0)
         return learn_state(c, r);
+    if (strcmp(r->key, "settings") == 0)
+        return learn_settings(c, r);
     if (strcmp(r->key, "decider") == 0)
         return learn_office(c, r, now);
     return strncmp(r->key, "member/", 7) == 0 ? learn_member(c, r, now) : COUNCIL_FINE;
@@ -136,9 +150,14 @@ static enum council_trouble learn_rows(struct council *c, const struct register_
         before[i] = c->members[i].vanished;
         c->members[i].vanished = true;
     }
+    const int64_t state_was = c->state_revision, settings_was = c->agreement.revision;
+    if (!has_row(a, "settings"))
+        c->agreement.revision = 0;
     enum council_trouble trouble = COUNCIL_FINE;
     for (int i = 0; i < a->n_rows && !trouble; i++)
         trouble = learn_row(c, &a->rows[i], now);
+    if (c->state_revision != state_was || c->agreement.revision != settings_was)
+        council_compare(c);
     look_for_vanished(c, before, n, now);
     drop_expired(c, now);
     return trouble;
@@ -161,7 +180,9 @@ static void learn_rights(struct council *c, enum council_ask asked, bool done)
     }
     if (asked == COUNCIL_RENEW) {
         c->said = c->sent;
-        c->permit_until = c->sent_at + c->policy.patience;
+        c->agreement.said = c->agreement.sent;
+        c->renewed_at = c->sent_at;
+        c->permit_until = c->sent_at + council_patience(c);
         c->renew_at = c->sent_at + (ours ? c->policy.renew / 2 : c->policy.renew);
     }
 }

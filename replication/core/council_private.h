@@ -1,4 +1,4 @@
-/* What council.c, council_ask.c and council_learn.c share. Pure. */
+/* What the council*.c files share. Pure. */
 #ifndef TANIST_CORE_COUNCIL_PRIVATE_H
 #define TANIST_CORE_COUNCIL_PRIVATE_H
 
@@ -11,6 +11,17 @@ enum { FORGET_AFTER = 12 /* times the patience: nobody's register is kept for ev
 static inline bool holds_office(const struct council *c, usec_t now)
 {
     return c->office_until && now < c->office_until;
+}
+
+/* Updates the derived fields of c->agreement. */
+void council_compare(struct council *c);
+/* Returns true if the configuration lets this member take the office. */
+bool council_may_lead(const struct council *c, usec_t now);
+
+/* Changes whenever the member key would say something else about the configuration. */
+static inline uint64_t council_announcement(const struct council *c)
+{
+    return c->agreement.digest ^ slice_hash(slice_of(c->agreement.why));
 }
 
 #endif

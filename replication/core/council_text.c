@@ -90,6 +90,10 @@ void council_write_member(const struct council_member *m, usec_t now, struct str
                 "note.version %s\n",
                 m->name, (unsigned long long)m->boot, m->address, (unsigned long long)m->drained,
                 m->decides, m->doubts, m->version);
+    if (m->settings)
+        strbuf_addf(b, "note.settings %llu\n", (unsigned long long)m->settings);
+    if (m->difference[0])
+        strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_barred);
     if (m->heard_at && m->heard_at <= now)
         strbuf_addf(b, "heard %lld\n", (long long)(now - m->heard_at));
 }
@@ -109,7 +113,9 @@ bool council_read_member(const char *text, usec_t now, struct council_member *ou
                  !line_u64(&l, "drained", &out->drained) && !flag(&l, "decides", &out->decides) &&
                  !flag(&l, "doubts", &out->doubts) &&
                  !line_text(&l, "note.version", out->version, sizeof(out->version)) &&
-                 !line_is_note(&l))
+                 !line_u64(&l, "note.settings", &out->settings) &&
+                 !line_text(&l, "note.differs", out->difference, sizeof(out->difference)) &&
+                 !flag(&l, "note.barred", &out->writes_barred) && !line_is_note(&l))
             return false;
     }
     return rest.n == 0 && out->name[0] && out->boot;

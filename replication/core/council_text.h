@@ -1,5 +1,5 @@
 /* The text of the council's registers: lines of "key value". A reader knows every key it is given or refuses the text: another
- * version's register is no register of ours. Only keys that begin with "note." are for people, and skipped by who does not know them. */
+ * version's register is no register of ours. Only keys that begin with "note." are optional: a version that does not know one skips it. */
 #ifndef TANIST_CORE_COUNCIL_TEXT_H
 #define TANIST_CORE_COUNCIL_TEXT_H
 

@@ -35,8 +35,7 @@ static bool answers(const struct view_node *n)
     return n->health.verdict == HEALTH_OK || n->health.verdict == HEALTH_SUSPECT;
 }
 
-/* Nothing remembered: the identifier that most nodes have; none when two have equal numbers. */
-static uint64_t common_identifier(const struct view *v)
+uint64_t decide_common_identifier(const struct view *v)
 {
     uint64_t best = 0;
     int best_votes = 0;
@@ -62,7 +61,7 @@ static uint64_t common_identifier(const struct view *v)
 static struct scene gather(const struct view *v, const struct decide_memory *m)
 {
     struct scene s = {.v = v, .m = m, .all_asked = true};
-    s.system_identifier = m->system_identifier ? m->system_identifier : common_identifier(v);
+    s.system_identifier = m->system_identifier ? m->system_identifier : decide_common_identifier(v);
     s.announced = m->writer[0] ? view_find(v, m->writer) : -1;
     s.newest = m->timeline;
     for (int i = 0; i < v->n_nodes; i++) {

@@ -104,6 +104,9 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
  * it, and do nothing else unless that worked. */
 bool decide_abandon(struct decide_memory *m, const struct view *v, const struct decision *d);
 
+/* Returns the system identifier that most nodes have; 0 if none was seen, or two have equal numbers. */
+uint64_t decide_common_identifier(const struct view *v);
+
 /* The replica that still hears the writer, the writer itself if it still answers our clients, or -1. */
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now);
 

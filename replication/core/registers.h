@@ -10,6 +10,7 @@ enum {
     REGISTER_KEY_MAX = 96,
     REGISTER_VALUE_MAX = 20000,
     REGISTER_OPS_MAX = 4,
+    REGISTER_WHY_MAX = 320,
     REGISTER_ROWS_MAX = 80 /* more than a picture may have (COUNCIL_MEMBERS_MAX) */
 };
 
@@ -48,7 +49,7 @@ struct register_answer {
     int64_t revision; /* of the whole store, at this answer: it never goes back */
     int n_rows;       /* 0 with REGISTER_UNKNOWN */
     struct register_row rows[REGISTER_ROWS_MAX];
-    char why[160]; /* REGISTER_UNKNOWN: for people */
+    char why[REGISTER_WHY_MAX]; /* REGISTER_UNKNOWN: for people */
 };
 
 #endif

@@ -9,11 +9,9 @@ static const usec_t TAKING = 500 * USEC_PER_MS; /* a race for the office, and th
 
 const char *seat_state_name(enum seat_state s)
 {
-    static const char *const names[SEAT_STATE_NR] = {[SEAT_FOLLOWING] = "following",
-                                                     [SEAT_DRAINING] = "draining",
-                                                     [SEAT_BEHIND] = "behind",
-                                                     [SEAT_SILENT] = "silent",
-                                                     [SEAT_LEFT] = "left"};
+    static const char *const names[SEAT_STATE_NR] = {
+        [SEAT_FOLLOWING] = "following", [SEAT_DRAINING] = "draining", [SEAT_BEHIND] = "behind",
+        [SEAT_SILENT] = "silent",       [SEAT_LEFT] = "left",         [SEAT_DIFFERS] = "differs"};
     return s > 0 && s < SEAT_STATE_NR ? names[s] : "?";
 }
 
@@ -83,7 +81,9 @@ static struct seat own_seat(const struct council *c, usec_t now)
                      .may_decide = c->policy.decides,
                      .decides = council_authority(c, now) == AUTHORITY_HELD};
     s.may_write = now < council_permit(c);
-    s.permit_age = c->permit_until ? now - (c->permit_until - c->policy.patience) : -1;
+    s.permit_age = c->permit_until ? now - c->renewed_at : -1;
+    s.difference = council_difference(c);
+    s.writes_barred = council_writes_barred(c);
     s.state = judge_seat(c, !permitted, c->followed == c->state_revision,
                          c->leaving ? COUNCIL_GONE : c->drained);
     return s;
@@ -98,7 +98,9 @@ static struct seat other_seat(const struct council *c, const struct council_memb
                      .permit_age = now - m->changed_at};
     s.decides = m->boot == c->decider_boot && strcmp(m->name, c->decider) == 0 &&
                 now - c->decider_changed_at < c->policy.vacancy;
-    s.may_write = c->policy.counted || s.permit_age < c->policy.patience;
+    s.difference = m->difference[0] ? m->difference : NULL;
+    s.writes_barred = m->writes_barred;
+    s.may_write = !m->writes_barred && (council_counted(c) || s.permit_age < council_patience(c));
     /* Its register is written only by who follows the state of that moment. */
     s.state = judge_seat(c, m->vanished || s.permit_age >= c->policy.patience,
                          m->revision > c->state_revision, m->drained);
@@ -109,7 +111,9 @@ static struct seat seat_of(const struct council *c, const struct council_member 
 {
     struct seat s = m ? other_seat(c, m, now) : own_seat(c, now);
     const bool serves = s.state == SEAT_FOLLOWING || s.state == SEAT_DRAINING;
-    s.writer = serves && c->state.writer[0] ? c->state.writer : NULL;
+    s.writer = serves && !s.writes_barred && c->state.writer[0] ? c->state.writer : NULL;
+    if (s.difference && s.state != SEAT_SILENT && s.state != SEAT_LEFT)
+        s.state = SEAT_DIFFERS;
     s.decides_since = s.decides ? now - c->decider_since : -1;
     return s;
 }
@@ -144,8 +148,8 @@ void seats_if_lost(const struct council *c, int i, usec_t now, char *out, size_t
         const struct seat s = seat_of(c, m, now);
         if (m == gone || !lives(&s)) /* who was replaced has left */
             continue;
-        others++;
-        if (lost.decides && s.may_decide)
+        others += !s.writes_barred;
+        if (lost.decides && s.may_decide && !s.difference)
             strbuf_addf(&b, "%s%s", heirs++ ? " or " : "", s.name);
     }
     if (!others)

@@ -10,6 +10,7 @@ enum seat_state {
     SEAT_BEHIND,        /* has not answered the last record yet */
     SEAT_SILENT,        /* it has not reached the store for the patience */
     SEAT_LEFT,          /* ended in order */
+    SEAT_DIFFERS,       /* its configuration is not the cluster's */
     SEAT_STATE_NR
 };
 const char *seat_state_name(enum seat_state s);
@@ -23,6 +24,9 @@ struct seat {
     bool may_decide;
     bool may_write; /* its clients may; in quorum mode always */
     enum seat_state state;
+    /* How its configuration differs from the cluster's; NULL: it does not. */
+    const char *difference;
+    bool writes_barred;
     const char *writer;   /* gets the writes of its clients; NULL: none, or not known */
     usec_t permit_age;    /* since its permit was renewed; -1: it has none */
     usec_t decides_since; /* -1: it does not decide */

@@ -480,16 +480,190 @@ static void test_text(void **state)
     assert_false(council_read_member("member t1\nboot 1", 1000, &n));
 }
 
+/* Gives member i a file with these lease rules and one node, pg1. */
+static void configure(struct world *w, int i, struct council_lease_rules rules)
+{
+    char text[256];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    council_settings_add_lease(&b, rules);
+    council_settings_add_node(&b, "pg1", "promotable=on", "10.0.0.1:5432");
+    w->c[i].policy.counted = rules.quorum_mode;
+    w->c[i].policy.patience = rules.patience;
+    council_set_settings(&w->c[i], text);
+}
+
+static const struct council_lease_rules ASYNC = {false, 5 * SEC}, QUORUM = {true, 5 * SEC};
+
+static struct world *make_configured(struct council_lease_rules rules)
+{
+    struct world *w = make(false);
+    for (int i = 0; i < MEMBERS; i++)
+        configure(w, i, rules);
+    pass(w, SEC, 7);
+    record(w, 0, "pg1");
+    pass(w, 2 * SEC, 7);
+    return w;
+}
+
+static bool decides(const struct world *w, int i)
+{
+    return council_authority(&w->c[i], w->now) == AUTHORITY_HELD;
+}
+
+static void test_differing_member_never_decides(void **state)
+{
+    (void)state;
+    struct world *w = make_configured(QUORUM);
+    configure(w, 1, ASYNC);
+    configure(w, 2, ASYNC);
+    pass(w, 2 * SEC, 7);
+    assert_true(decides(w, 0));
+    council_leave(&w->c[0]);
+    settle(w, 0);
+    pass(w, 120 * SEC, 6);
+    assert_false(decides(w, 1));
+    assert_false(decides(w, 2));
+    assert_string_equal(council_dissenter(&w->c[1], w->now), "t1");
+    assert_string_equal(council_difference(&w->c[1]),
+                        "[failover] synchronous is off, the cluster has quorum");
+}
+
+static void test_leader_that_differs_hands_over(void **state)
+{
+    (void)state;
+    struct world *w = make_configured(QUORUM);
+    configure(w, 0, ASYNC);
+    assert_false(decides(w, 0));
+    settle(w, 0);
+    council_ring(&w->c[1]);
+    pass(w, 200 * MS, 3);
+    assert_true(decides(w, 1));
+}
+
+static void test_unanimous_change(void **state)
+{
+    (void)state;
+    struct world *w = make_configured(ASYNC);
+    for (int i = MEMBERS - 1; i >= 0; i--) {
+        assert_non_null(strstr(w->rows[find(w, "settings")].value, "synchronous off"));
+        configure(w, i, QUORUM);
+        pass(w, 2 * SEC, 7);
+    }
+    assert_int_equal(decides(w, 0) + decides(w, 1) + decides(w, 2), 1);
+    for (int i = 0; i < MEMBERS; i++) {
+        assert_null(council_difference(&w->c[i]));
+        assert_int_equal(council_permit(&w->c[i]), USEC_NEVER);
+    }
+}
+
+/* The leader waits for a silent member by the recorded values. */
+static void test_differing_member_keeps_recorded_lease(void **state)
+{
+    (void)state;
+    struct world *w = make_configured(ASYNC);
+    configure(w, 1, (struct council_lease_rules){true, 60 * SEC});
+    settle(w, 1);
+    assert_int_equal(council_permit(&w->c[1]), w->now + 5 * SEC);
+}
+
+static void test_claim(void **state)
+{
+    (void)state;
+    struct world *w = make(true);
+    council_set_claim(&w->c[0], COUNCIL_CLAIM_PENDING, "");
+    pass(w, 5 * SEC, 1);
+    assert_false(decides(w, 0));
+    council_set_claim(&w->c[0], COUNCIL_CLAIM_OURS, "");
+    settle(w, 0);
+    assert_true(decides(w, 0));
+    council_set_claim(&w->c[0], COUNCIL_CLAIM_OTHER, "other");
+    pass(w, 5 * SEC, 1);
+    assert_false(decides(w, 0));
+    assert_int_equal(council_permit(&w->c[0]), 0);
+}
+
+/* Keys as the versions before the shared settings wrote them. */
+static void test_keys_without_settings(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    const struct register_txn old = {
+        .n_changes = 3,
+        .changes = {{"state", "tanist-state 1\nreign 4\nterm 2\nmark 9\nwriter pg1\nholding 0\n"
+                              "frontier 0\nreplayed 0\nrecord 1\n"},
+                    {"decider", "decider old\nboot 7\nterm 2\nnote.held 1\nnote.safe off\n"},
+                    {"member/old.7", "member old\nboot 7\naddress a:1\ndrained 4\ndecides 1\n"
+                                     "doubts 0\nnote.version 0.1.0\n"}}};
+    apply(w, &old);
+    configure(w, 0, ASYNC);
+    pass(w, SEC, 1);
+    assert_null(council_difference(&w->c[0]));
+    assert_true(council_permit(&w->c[0]) > w->now);
+    assert_int_equal(find(w, "settings"), -1);
+    pass(w, 3 * SEC, 1);
+    assert_true(decides(w, 0));
+    assert_string_equal(w->rows[find(w, "settings")].value, w->c[0].agreement.own);
+}
+
+static void test_compare(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *own, *recorded;
+        enum council_difference expected;
+        const char *why;
+    } cases[] = {
+        {"a.x 1\nnode.n v\n", "node.n v\na.x 1\n", COUNCIL_EQUAL, ""},
+        {"a.x 1\na.new 1\n", "a.x 1\na.old 1\n", COUNCIL_EQUAL, ""},
+        {"a.x 1\nb.y 2\n", "a.x 2\nb.y 3\n", COUNCIL_DIFFERS,
+         "[a] x is 1, the cluster has 2; [b] y is 2, the cluster has 3"},
+        {"node.n.1 v\n", "node.n.1 w\n", COUNCIL_DIFFERS, "[node n.1] has v, the cluster has w"},
+        {"node.n v\n", "node.m v\n", COUNCIL_DIFFERS,
+         "[node n] is not in the cluster; [node m] is missing"},
+        /* Each member reaches the server on its own host as localhost, here L. */
+        {"address.n L\naddress.m M\n", "address.n N\naddress.m L\n", COUNCIL_EQUAL, ""},
+        {"address.n M\naddress.m N\n", "address.n N\naddress.m M\n", COUNCIL_SWAPPED,
+         "[node n] has the address of another node; [node m] has the address of another node"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char why[COUNCIL_DIFFERENCE_MAX];
+        struct strbuf b;
+        strbuf_init(&b, why, sizeof(why));
+        const struct council_settings_pair texts = {cases[i].own, cases[i].recorded};
+        assert_int_equal(council_settings_compare(texts, &b), cases[i].expected);
+        assert_string_equal(why, cases[i].why);
+    }
+    assert_int_equal(council_settings_digest("a.x 1\na.y 2\naddress.n 1\n"),
+                     council_settings_digest("a.y 2\na.x 1\naddress.n 2\n"));
+    assert_int_not_equal(council_settings_digest("a.x 1\na.y 2\n"),
+                         council_settings_digest("a.x 2\na.y 1\n"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_office),   cmocka_unit_test(test_lapsed),
-        cmocka_unit_test(test_old_wish), cmocka_unit_test(test_permit_and_barrier),
-        cmocka_unit_test(test_vanished), cmocka_unit_test(test_counted),
-        cmocka_unit_test(test_unknown),  cmocka_unit_test(test_wish_on_old_state),
-        cmocka_unit_test(test_bell),     cmocka_unit_test(test_taken_again),
-        cmocka_unit_test(test_leave),    cmocka_unit_test(test_restored),
-        cmocka_unit_test(test_trouble),  cmocka_unit_test(test_text),
+        cmocka_unit_test(test_office),
+        cmocka_unit_test(test_lapsed),
+        cmocka_unit_test(test_old_wish),
+        cmocka_unit_test(test_permit_and_barrier),
+        cmocka_unit_test(test_vanished),
+        cmocka_unit_test(test_counted),
+        cmocka_unit_test(test_unknown),
+        cmocka_unit_test(test_wish_on_old_state),
+        cmocka_unit_test(test_bell),
+        cmocka_unit_test(test_taken_again),
+        cmocka_unit_test(test_leave),
+        cmocka_unit_test(test_restored),
+        cmocka_unit_test(test_trouble),
+        cmocka_unit_test(test_text),
+        cmocka_unit_test(test_differing_member_never_decides),
+        cmocka_unit_test(test_leader_that_differs_hands_over),
+        cmocka_unit_test(test_unanimous_change),
+        cmocka_unit_test(test_differing_member_keeps_recorded_lease),
+        cmocka_unit_test(test_claim),
+        cmocka_unit_test(test_keys_without_settings),
+        cmocka_unit_test(test_compare),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

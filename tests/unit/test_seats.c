@@ -26,6 +26,7 @@ static struct council *council(void)
     c.state_revision = c.followed = 50;
     c.drained = 3;
     c.permit_until = NOW + 4 * USEC_PER_SEC;
+    c.renewed_at = c.permit_until - c.policy.patience;
     str_copy(c.decider, sizeof(c.decider), "b");
     c.decider_boot = 2;
     c.decider_since = NOW - 60 * USEC_PER_SEC;
@@ -90,6 +91,7 @@ static void states(void **state)
     c->followed = 49;
     assert_int_equal(seats_get(c, 0, NOW).state, SEAT_BEHIND);
     c->permit_until = NOW;
+    c->renewed_at = c->permit_until - c->policy.patience;
     assert_int_equal(seats_get(c, 0, NOW).state, SEAT_SILENT);
     assert_false(seats_get(c, 0, NOW).may_write);
     c->policy.counted = true;

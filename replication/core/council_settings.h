@@ -1,0 +1,52 @@
+/* The settings that must be equal on all members of a cluster, as text: a member's own, and those recorded in the etcd key
+ * `settings`. Pure.
+ *
+ *     SECTION.SETTING VALUE   a setting; one that only one side has (another version) is not compared
+ *     node.NAME VALUES        a node; both sides must have it
+ *     address.NAME HASH       its host and port; members may reach a node at different addresses, but must not swap two */
+#ifndef TANIST_CORE_COUNCIL_SETTINGS_H
+#define TANIST_CORE_COUNCIL_SETTINGS_H
+
+#include "../base/clock.h"
+#include "../base/str.h"
+
+/* 64 nodes with the longest names fit. */
+enum { COUNCIL_SETTINGS_MAX = 16384 };
+
+/* What a lease on writes depends on. */
+struct council_lease_rules {
+    bool quorum_mode;
+    usec_t patience;
+};
+
+/* Append lines to b. Names and values contain no newline, and names no blank. */
+void council_settings_add_lease(struct strbuf *b, struct council_lease_rules rules);
+void council_settings_add_node(struct strbuf *b, const char *name, const char *values,
+                               const char *address);
+
+/* Returns the rules in text; a missing or malformed line leaves the value of `fallback`. */
+struct council_lease_rules council_settings_lease(const char *text,
+                                                  struct council_lease_rules fallback);
+
+/* Returns true if text has a node of this name. */
+bool council_settings_has_node(const char *text, const char *name);
+
+/* Returns a hash of everything but the addresses, independent of the order of lines; never 0. */
+uint64_t council_settings_digest(const char *text);
+
+enum council_difference {
+    COUNCIL_EQUAL = 0,
+    COUNCIL_DIFFERS,
+    /* A node name means another server than it does for the others. */
+    COUNCIL_SWAPPED
+};
+
+struct council_settings_pair {
+    const char *own, *recorded;
+};
+
+/* Returns the worst difference, and appends a description of each one to `why`. */
+enum council_difference council_settings_compare(struct council_settings_pair texts,
+                                                 struct strbuf *why);
+
+#endif
