@@ -453,13 +453,13 @@ Several tanists in front of one cluster, which agree by etcd\.
 	User of etcd, if authentication is on there\. It needs to read and write all keys below the prefix\.
 
 *password_file* (text; change needs a restart)
-	File whose first line is the password of the user\.
+	File whose first line is the password of the user, in UTF-8\. A reload reads it again\.
 
 *ca_file* (text; change needs a restart)
 	Certificates (PEM) of the authorities that may have signed the certificates of the etcd members\. Empty: the system's\.
 
 *cert_file* (text; change needs a restart)
-	Client certificate (PEM), if etcd asks for one\. Besides, etcd's HTTP interface needs user and password when authentication is on\.
+	Client certificate (PEM), if etcd asks for one\. When authentication is on, etcd's HTTP interface needs user and password too, and a certificate without a common name\.
 
 *key_file* (text; change needs a restart)
 	Private key (PEM) of the client certificate\. Empty: it is in cert\_file\.

@@ -102,6 +102,9 @@ struct cluster_seat {
     usec_t part_until;
     struct council_mark journaled;
     struct cluster_agree agree;
+    /* When a failure of etcd is logged next (0: there is none), and whether it was. */
+    usec_t etcd_log_at;
+    bool etcd_logged;
 };
 
 struct cluster {

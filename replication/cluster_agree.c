@@ -53,21 +53,28 @@ static void add_node(struct strbuf *b, const struct node_conf *n)
     council_settings_add_node(b, n->name, values, address);
 }
 
-void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
+char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
 {
-    struct cluster_agree *a = &c->seat.agree;
     struct strbuf b;
     char *text = malloc(COUNCIL_SETTINGS_MAX);
-    BUG_ON(!c->council || !text);
+    BUG_ON(!text);
     strbuf_init(&b, text, COUNCIL_SETTINGS_MAX);
     council_settings_add_lease(
         &b, (struct council_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
                                          .patience = conf->coordination.patience});
     add_failover(&b, &conf->failover);
     for (int i = 0; i < conf->n_nodes; i++)
-        if (strcmp(conf->nodes[i].cluster, c->conf.name) == 0)
+        if (strcmp(conf->nodes[i].cluster, cluster) == 0)
             add_node(&b, &conf->nodes[i]);
     BUG_ON(b.truncated);
+    return text;
+}
+
+void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
+{
+    struct cluster_agree *a = &c->seat.agree;
+    char *text = cluster_shared_settings(conf, c->conf.name);
+    BUG_ON(!c->council);
     council_set_settings(c->council, text);
     free(text);
     if (!a->identifier)

@@ -24,6 +24,9 @@ struct cluster_agree {
     char logged[COUNCIL_DIFFERENCE_MAX];
 };
 
+/* Returns owned (free): the shared settings of one cluster of conf, which has passed repl_conf_check(). */
+char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster);
+
 /* Gives the council the shared settings of conf, at the start and at a reload. The cluster must have a council. */
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf);
 /* Looks up the system identifier if that is due, and logs changes of the difference. The cluster must have a council. */

@@ -271,6 +271,28 @@ static void log_trouble(struct cluster *c)
                   council_trouble_text(now));
 }
 
+/* One line when requests have failed for a second, one a minute from then on, and one at the end. */
+static void log_etcd(struct cluster *c)
+{
+    static const usec_t FIRST = USEC_PER_SEC, AGAIN = 60 * USEC_PER_SEC;
+    struct cluster_seat *s = &c->seat;
+    const char *trouble = store_trouble(c->store);
+    const usec_t now = clock_now(c->clock);
+    if (!trouble[0]) {
+        if (s->etcd_logged)
+            log_event(LOG_NOTICE, "etcd.works", LOG_KV({"cluster", c->conf.name}), 1, "%s answers",
+                      store_endpoint(c->store));
+        s->etcd_logged = false;
+        s->etcd_log_at = 0;
+    } else if (!s->etcd_log_at) {
+        s->etcd_log_at = now + FIRST;
+    } else if (now >= s->etcd_log_at) {
+        log_event(LOG_WARNING, "etcd.failed", LOG_KV({"cluster", c->conf.name}), 1, "%s", trouble);
+        s->etcd_logged = true;
+        s->etcd_log_at = now + AGAIN;
+    }
+}
+
 /* ---- questions and answers ---- */
 
 static void on_answer(void *arg, const struct register_answer *a)
@@ -285,6 +307,7 @@ static void on_answer(void *arg, const struct register_answer *a)
         return;
     }
     log_trouble(c);
+    log_etcd(c);
     look_at_office(c);
     if (!k->trouble && k->store)
         take_state(c);

@@ -267,7 +267,7 @@ static int check_reload(const struct manager *m, const struct repl_conf *conf, s
 int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e)
 {
     loop_assert_owner(m->loop);
-    if (check_reload(m, conf, e) != 0)
+    if (check_reload(m, conf, e) != 0 || (m->store && store_reload(m->store, e) != 0))
         return e->code;
     const struct cluster_env env = env_of(m);
     for (int i = m->n_clusters; i < conf->n_clusters; i++) {

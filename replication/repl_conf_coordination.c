@@ -30,13 +30,15 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
      .doc = "User of etcd, if authentication is on there. It needs to read and write all keys "
             "below the prefix."},
     {ROW(password_file), .type = CONF_STRING,
-     .doc = "File whose first line is the password of the user."},
+     .doc =
+         "File whose first line is the password of the user, in UTF-8. A reload reads it again."},
     {ROW(ca_file), .type = CONF_STRING,
      .doc = "Certificates (PEM) of the authorities that may have signed the certificates of the "
             "etcd members. Empty: the system's."},
     {ROW(cert_file), .type = CONF_STRING,
-     .doc = "Client certificate (PEM), if etcd asks for one. Besides, etcd's HTTP interface needs "
-            "user and password when authentication is on."},
+     .doc =
+         "Client certificate (PEM), if etcd asks for one. When authentication is on, etcd's HTTP "
+         "interface needs user and password too, and a certificate without a common name."},
     {ROW(key_file), .type = CONF_STRING,
      .doc = "Private key (PEM) of the client certificate. Empty: it is in cert_file."},
     {ROW(decide), .type = CONF_BOOL, .def = "on",
@@ -96,6 +98,64 @@ static int check_file(const char *path, struct err *e)
     return 0;
 }
 
+/* JSON cannot carry anything else. */
+static bool is_utf8(const char *text)
+{
+    for (size_t left = strlen(text), n; left > 0; text += n, left -= n)
+        if ((n = str_utf8_len(text, left)) == 0)
+            return false;
+    return true;
+}
+
+static int check_password(const char *line, const char *path, struct err *e)
+{
+    if (!line[0])
+        return err_set(e, ERR_INVALID, "has no password: \"%.150s\"", path);
+    if (strlen(line) >= COORDINATION_PASSWORD_MAX)
+        return err_set(e, ERR_LIMIT, "has a password of more than %d bytes: \"%.150s\"",
+                       COORDINATION_PASSWORD_MAX - 1, path);
+    if (!is_utf8(line))
+        return err_set(e, ERR_INVALID, "is not in UTF-8, which etcd needs; convert \"%.150s\"",
+                       path);
+    return 0;
+}
+
+int coordination_password(const struct coordination_conf *c,
+                          char password[COORDINATION_PASSWORD_MAX], struct err *e)
+{
+    char line[COORDINATION_PASSWORD_MAX + 1];
+    if (!c->password_file[0]) {
+        password[0] = '\0';
+        return 0;
+    }
+    FILE *f = fopen(c->password_file, "re");
+    if (!f)
+        return err_errno(e, errno, "cannot be read: \"%.150s\"", c->password_file);
+    if (!fgets(line, sizeof(line), f))
+        line[0] = '\0';
+    (void)fclose(f);
+    line[strcspn(line, "\r\n")] = '\0';
+    const int rc = check_password(line, c->password_file, e);
+    if (rc == 0)
+        (void)str_copy(password, COORDINATION_PASSWORD_MAX, line);
+    explicit_bzero(line, sizeof(line));
+    return rc;
+}
+
+static int check_login(const struct coordination_conf *c, const char **setting, struct err *e)
+{
+    char password[COORDINATION_PASSWORD_MAX];
+    *setting = "user";
+    if (!is_utf8(c->user))
+        return err_set(e, ERR_INVALID, "is not in UTF-8, which etcd needs");
+    *setting = "password_file";
+    if (!c->user[0] != !c->password_file[0])
+        return err_set(e, ERR_INVALID, "and user belong together: give both or neither");
+    const int rc = coordination_password(c, password, e);
+    explicit_bzero(password, sizeof(password));
+    return rc;
+}
+
 /* Keys are made of it. */
 static int check_prefix(const char *prefix, struct err *e)
 {
@@ -110,10 +170,7 @@ int coordination_check(const struct coordination_conf *c, const char **setting, 
     char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
     const struct {
         const char *name, *path;
-    } files[] = {{"password_file", c->password_file},
-                 {"ca_file", c->ca_file},
-                 {"cert_file", c->cert_file},
-                 {"key_file", c->key_file}};
+    } files[] = {{"ca_file", c->ca_file}, {"cert_file", c->cert_file}, {"key_file", c->key_file}};
     if (!c->etcd[0])
         return 0;
     *setting = "etcd";
@@ -127,9 +184,8 @@ int coordination_check(const struct coordination_conf *c, const char **setting, 
         if (check_file(files[i].path, e) != 0)
             return e->code;
     }
-    *setting = "password_file";
-    if (!c->user[0] != !c->password_file[0])
-        return err_set(e, ERR_INVALID, "and user belong together: give both or neither");
+    if (check_login(c, setting, e) != 0)
+        return e->code;
     *setting = "cert_file";
     if (c->key_file[0] && !c->cert_file[0])
         return err_set(e, ERR_INVALID, "is needed with key_file");

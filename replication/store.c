@@ -11,7 +11,7 @@
 #include "store_http.h"
 #include "store_text.h"
 
-enum { BELL_PAUSE_MIN_MS = 100, BELL_PAUSE_MAX_MS = 5000, PASSWORD_MAX = 256 };
+enum { BELL_PAUSE_MIN_MS = 100, BELL_PAUSE_MAX_MS = 5000 };
 
 enum store_login {
     LOGIN_WANTED = 1, /* before anything else */
@@ -24,7 +24,7 @@ struct store {
     char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
     int n_urls, at; /* at: the endpoint that is asked next */
     int answered;   /* the one that answered last; -1: none */
-    char password[PASSWORD_MAX];
+    char password[COORDINATION_PASSWORD_MAX];
     enum store_login login;
     char *token; /* "" but for LOGIN_DONE */
     struct store_http *http;
@@ -35,7 +35,9 @@ struct store {
     uint64_t store, term;
     int64_t revision;
 
-    char trouble[256];
+    char trouble[REGISTER_WHY_MAX];
+    /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
+    bool writes_fail;
     bool closing;
     int parts; /* that have to close */
     void (*done)(void *arg);
@@ -76,13 +78,12 @@ static void bell_close(struct bell *b, uint64_t pause);
 
 static void set_trouble(struct store *s, int endpoint, const char *why)
 {
-    snprintf(s->trouble, sizeof(s->trouble), "%.90s: %.150s", s->urls[endpoint], why);
+    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.230s", s->urls[endpoint], why);
 }
 
 /* Whatever failed there, the next endpoint is asked from now on; the bells go along. */
-static void leave_endpoint(struct store *s, int endpoint, const char *why)
+static void leave_endpoint(struct store *s, int endpoint)
 {
-    set_trouble(s, endpoint, why);
     if (s->at != endpoint || s->n_urls == 1)
         return;
     s->at = (endpoint + 1) % s->n_urls;
@@ -130,6 +131,7 @@ static void request_answer(struct request *r, const struct register_answer *a)
 static void request_fail(struct request *r, const char *why)
 {
     struct register_answer a = {.outcome = REGISTER_UNKNOWN};
+    r->store->writes_fail |= r->changes;
     (void)str_copy(a.why, sizeof(a.why), why);
     request_answer(r, &a);
 }
@@ -139,7 +141,8 @@ static void request_fail(struct request *r, const char *why)
 static void request_elsewhere(struct request *r, bool harmless, const char *why)
 {
     struct store *s = r->store;
-    leave_endpoint(s, r->endpoint, why);
+    set_trouble(s, r->endpoint, why);
+    leave_endpoint(s, r->endpoint);
     const uint64_t spent = uv_now(s->reopen.loop) - r->began;
     if (harmless && ++r->tries < s->n_urls && spent + STORE_PATIENCE_MS <= STORE_TOTAL_MS)
         request_send(r);
@@ -190,7 +193,9 @@ static void on_txn_end(void *arg, const struct store_http_end *end)
     } else {
         learn_marks(s, r, &a, term);
         s->answered = r->endpoint;
-        s->trouble[0] = '\0';
+        s->writes_fail &= !r->changes;
+        if (!s->writes_fail)
+            s->trouble[0] = '\0';
         request_answer(r, &a);
         free(memory);
     }
@@ -278,12 +283,13 @@ static void bell_close(struct bell *b, uint64_t pause)
     schedule_bells(b->store);
 }
 
-static void bell_failed(struct bell *b, const char *why)
+/* The reason is left to the next transaction, whose error says more. */
+static void bell_failed(struct bell *b)
 {
     const uint64_t pause = b->pause;
     b->pause = pause * 2 < BELL_PAUSE_MAX_MS ? pause * 2 : BELL_PAUSE_MAX_MS;
     bell_close(b, pause);
-    leave_endpoint(b->store, b->endpoint, why);
+    leave_endpoint(b->store, b->endpoint);
 }
 
 static void on_bell_line(void *arg, const char *line, size_t n)
@@ -294,15 +300,16 @@ static void on_bell_line(void *arg, const char *line, size_t n)
         b->pause = BELL_PAUSE_MIN_MS;
         b->ring(b->arg);
     } else {
-        bell_failed(b, f.why);
+        bell_failed(b);
     }
 }
 
 static void on_bell_end(void *arg, const struct store_http_end *end)
 {
     struct bell *b = arg;
+    (void)end;
     b->call = NULL;
-    bell_failed(b, end->whole ? "the watch ended" : end->why);
+    bell_failed(b);
 }
 
 static void bell_open(struct bell *b)
@@ -347,20 +354,10 @@ void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), v
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */
 
-static int read_password(struct store *s, struct err *e)
+int store_reload(struct store *s, struct err *e)
 {
-    if (!s->conf.password_file[0])
-        return 0;
-    FILE *f = fopen(s->conf.password_file, "re");
-    if (!f)
-        return err_set(e, ERR_IO, "[coordination]: password_file cannot be read: \"%.150s\"",
-                       s->conf.password_file);
-    const bool got = fgets(s->password, sizeof(s->password), f) != NULL;
-    fclose(f);
-    s->password[strcspn(s->password, "\r\n")] = '\0';
-    if (!got || !s->password[0])
-        return err_set(e, ERR_INVALID, "[coordination]: password_file has no password: \"%.150s\"",
-                       s->conf.password_file);
+    if (coordination_password(&s->conf, s->password, e) != 0)
+        return err_wrap(e, "[coordination]: password_file");
     return 0;
 }
 
@@ -372,7 +369,7 @@ static int prepare(struct store *s, struct err *e)
     s->n_urls = coordination_urls(&s->conf, s->urls, e);
     if (s->n_urls <= 0)
         return err_set(e, ERR_INVALID, "[coordination]: etcd has no URL");
-    return read_password(s, e);
+    return store_reload(s, e);
 }
 
 static void store_free(struct store *s)

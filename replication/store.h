@@ -22,6 +22,9 @@ struct store *store_new(uv_loop_t *loop, const struct coordination_conf *conf, s
  * more. It may be called from an answer or a bell. */
 void store_close(struct store *s, void (*done)(void *arg), void *arg);
 
+/* Reads the password file again, for the next login. On an error the old password stays. */
+int store_reload(struct store *s, struct err *e) MUST_CHECK;
+
 typedef void (*store_answer_cb)(void *arg, const struct register_answer *a);
 /* `cluster` is the place of the keys. The answer never comes before the return. */
 void store_txn(struct store *s, const char *cluster, const struct register_txn *t,
@@ -30,7 +33,7 @@ void store_txn(struct store *s, const char *cluster, const struct register_txn *
  * or not at all while the store is away: nothing may depend on it but speed. One bell for each cluster. */
 void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), void *arg);
 
-/* For people: the endpoint that answered last, and why the last request failed (empty: it did not). */
+/* For people: the endpoint that answered last, and why requests fail (empty: they do not). */
 const char *store_endpoint(const struct store *s);
 const char *store_trouble(const struct store *s);
 

@@ -252,16 +252,18 @@ static void add_header(struct store_call *c, const char *line)
 
 static void set_headers(struct store_call *c, const struct store_post *p)
 {
-    char line[1024];
     add_header(c, "Content-Type: application/json");
     add_header(c, "Expect:");
     /* A member that lost the others would keep a watch open in silence. */
     if (p->on_line)
         add_header(c, "Grpc-Metadata-hasleader: true");
     if (p->token[0]) {
-        snprintf(line, sizeof(line), "Authorization: %s", p->token);
+        /* A JSON Web Token is as long as its key. */
+        char *line = NULL;
+        BUG_ON(asprintf(&line, "Authorization: %s", p->token) < 0);
         add_header(c, line);
-        explicit_bzero(line, sizeof(line));
+        explicit_bzero(line, strlen(line));
+        free(line);
     }
     SET(CURLOPT_HTTPHEADER, c->headers);
 }

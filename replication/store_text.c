@@ -152,19 +152,61 @@ static bool is_error(const json_t *root, struct store_failure *f)
     const char *message = text_at(at, "message");
     if (!*message)
         message = text_at(at, "error");
-    fail(f, (int)json_integer_value(code), "%s", *message ? message : "an error without a text");
+    fail(f, (int)json_integer_value(code), "%.160s",
+         *message ? message : "an error without a text");
     return true;
+}
+
+/* What to do about the answers of etcd that stop tanist for good. */
+static const struct {
+    const char *words, *advice;
+} advices[] = {
+    {"404 page not found", "start etcd with --enable-grpc-gateway=true, and check that the URL is "
+                           "one of its client URLs"},
+    {"CommonName of client", "use a client certificate without a common name (CN): with "
+                             "authentication on, etcd's HTTP gateway refuses any other"},
+    {"database space exceeded", "etcd's quota is full: run etcdctl compact, defrag and alarm "
+                                "disarm, and set --auto-compaction-retention"},
+    {"permission denied", "give the user's role readwrite on all keys below [coordination] prefix"},
+    {"user name is empty",
+     "etcd has authentication on: set user and password_file in [coordination]"},
+    {"authentication failed",
+     "correct user or password_file in [coordination]; a reload reads the file again"},
+};
+
+static void add_advice(struct store_failure *f)
+{
+    const size_t n = strlen(f->why);
+    for (size_t i = 0; i < ARRAY_LEN(advices); i++) {
+        if (!strstr(f->why, advices[i].words))
+            continue;
+        snprintf(f->why + n, sizeof(f->why) - n, "; %s", advices[i].advice);
+        return;
+    }
+}
+
+/* Quotes the printable start of text, which need not end with a NUL. */
+static void fail_not_json(struct store_failure *f, const char *text, size_t n)
+{
+    enum { QUOTED_MAX = 100 };
+    size_t quoted = 0;
+    while (quoted < n && quoted < QUOTED_MAX && text[quoted] >= ' ' && text[quoted] <= '~')
+        quoted++;
+    if (quoted)
+        fail(f, 0, "the answer is not etcd's JSON: %.*s", (int)quoted, text);
+    else
+        fail(f, 0, "the answer is not etcd's JSON: %s", n ? "(not text)" : "(empty)");
 }
 
 static json_t *load(const char *text, size_t n, struct store_failure *f)
 {
     json_error_t e;
     json_t *root = json_loadb(text, n, 0, &e);
-    if (!json_is_object(root)) {
-        fail(f, 0, "the answer is not etcd's: %.40s", n ? text : "(empty)");
-    } else if (!is_error(root, f)) {
+    if (!json_is_object(root))
+        fail_not_json(f, text, n);
+    else if (!is_error(root, f))
         return root;
-    }
+    add_advice(f);
     json_decref(root);
     return NULL;
 }

@@ -12,6 +12,7 @@
 /* Return owned (free). Keys are PREFIX/CLUSTER/KEY; both branches of a transaction end with a range over all of them. */
 char *store_text_txn(const char *prefix, const char *cluster, const struct register_txn *t);
 char *store_text_watch(const char *prefix, const char *cluster);
+/* User and password must be UTF-8. */
 char *store_text_login(const char *user, const char *password);
 
 /* Codes that mean something here; etcd has gRPC's. */
@@ -19,8 +20,8 @@ enum { STORE_CODE_INVALID = 3, STORE_CODE_STATE = 9, STORE_CODE_TOKEN = 16 };
 
 /* Why there is no clean answer. */
 struct store_failure {
-    int code;      /* 0: the text is no error of etcd's */
-    char why[160]; /* for people */
+    int code;                   /* 0: the text is no error of etcd's */
+    char why[REGISTER_WHY_MAX]; /* for people */
 };
 
 /* The answer to a transaction. True: a->outcome is DONE or REFUSED, and its texts live in *memory (owned; free). False: f says

@@ -64,7 +64,7 @@ static const struct option options[] = {
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
     {"yes", 'y', NULL, OPT_YES, "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, "take over from the daemon that runs, without a pause"},
-    {"live", 0, NULL, OPT_LIVE, "also connect to every node"},
+    {"live", 0, NULL, OPT_LIVE, "also connect to every node, and to etcd"},
 #ifndef NDEBUG
     {"crash-at", 0, "TOKEN", OPT_CRASH_AT,
      "for tests: end without a word where a failover enters this state, or before this step"},

@@ -11,6 +11,7 @@
 #include "../../replication/base/log.h"
 #include "../../replication/base/str.h"
 #include "../../replication/base/table.h"
+#include "../../replication/store_check.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "../proxy.h"
@@ -309,7 +310,8 @@ int cli_check(const struct cli *cli)
         return CLI_USAGE;
     int bad = check_tls(c);
     if (cli->live)
-        bad += check_live(cli, c);
+        bad +=
+            check_live(cli, c) + store_check(&c->repl, cli->timeout_s ? cli->timeout_s : 5, stderr);
     config_unref(c);
     if (bad == 0)
         fprintf(stderr, "%s: no errors\n", cli->src.file ? cli->src.file : "configuration");

@@ -28,11 +28,11 @@ sub missing
     return 'etcd is not installed: run make deps';
 }
 
-# Options: members (3); places => { m1 => { host => ..., run => [ what its command begins with ] }, ... }; tls => { ca, cert, key } (files): another port of each speaks TLS, and wants a client's certificate.
+# Options: members (3); args => [ more arguments of etcd ]; places => { m1 => { host => ..., run => [ what its command begins with ] }, ... }; tls => { ca, cert, key } (files): another port of each speaks TLS, and wants a client's certificate.
 sub new
 {
     my ($class, %o) = @_;
-    my $self = bless { members => {}, order => [], tls => $o{tls}, number => ++$count }, $class;
+    my $self = bless { members => {}, order => [], tls => $o{tls}, args => $o{args} // [], number => ++$count }, $class;
     for my $i (1 .. $o{members} // 3) {
         my $name = "m$i";
         push @{ $self->{order} }, $name;
@@ -72,7 +72,7 @@ sub start
         '--listen-client-urls', $self->url($name) . ($tls ? ",https://127.0.0.1:$m->{tls}" : ''), '--advertise-client-urls', $self->url($name),
         '--listen-peer-urls', $peer->($name), '--initial-advertise-peer-urls', $peer->($name),
         '--initial-cluster', join(',', map { "$_=" . $peer->($_) } $self->names),
-        '--initial-cluster-token', "test-$$-$self->{number}", '--logger', 'zap', @tls);
+        '--initial-cluster-token', "test-$$-$self->{number}", '--logger', 'zap', @tls, @{ $self->{args} });
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
         $SIG{$_} = 'DEFAULT' for qw(TERM INT ALRM);

@@ -28,6 +28,7 @@ sub row { my ($t, $name) = @_; return (grep { $_->{member} eq ($name // $t->{nam
 sub differs_ok
 {
     my ($t, $reason, $what) = @_;
+    poll_until(sub { ($t->psql('tanist', 'SHOW MEMBERS', user => 'tanist'))[0] == 0 });    # the login needs a node
     eventually_ok(sub { row($t)->{state} eq 'differs' }, "$what: the state is differs", 20) or die "$what: no difference is shown\n";
     like(row($t)->{reason}, $reason, "$what: SHOW MEMBERS names it");
     like(($t->cli('status'))[1] =~ s/\s+/ /gr, $reason, "$what: status names it");

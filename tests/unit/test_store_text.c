@@ -166,12 +166,22 @@ static void watches_and_logins(void **state)
     assert_false(store_text_wants_login(&f));
 }
 
+/* The bytes behind the answer are not part of it. */
+static void quotes_only_the_answer(void **state)
+{
+    (void)state;
+    assert_null(store_text_token("no JSONsecret", strlen("no JSON"), &f));
+    assert_string_equal(f.why, "the answer is not etcd's JSON: no JSON");
+    assert_null(store_text_token("a\033[2J", 5, &f));
+    assert_string_equal(f.why, "the answer is not etcd's JSON: a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests),           cmocka_unit_test(answers),
         cmocka_unit_test(no_answers),         cmocka_unit_test(too_many_registers),
-        cmocka_unit_test(watches_and_logins),
+        cmocka_unit_test(watches_and_logins), cmocka_unit_test(quotes_only_the_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
