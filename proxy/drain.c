@@ -48,7 +48,9 @@ static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
         if (server_current(s))
             continue;
         s->close_after = true;
-        if (!cut && s->state == SERVER_LINKED && !(cut_resting && rests(s, now))) {
+        /* A commit on a server that the node has left would be lost. */
+        if (!cut && s->state == SERVER_LINKED && !server_replaced(s) &&
+            !(cut_resting && rests(s, now))) {
             left++;
             continue;
         }

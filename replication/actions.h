@@ -25,6 +25,7 @@ struct action_place {
     char host[TOPO_HOST_MAX];
     char addr[64]; /* empty for socket directories */
     uint16_t port;
+    int64_t server; /* as in struct pgconn_target */
     char conninfo[ACTION_CONNINFO_MAX];
 };
 

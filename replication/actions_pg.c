@@ -118,7 +118,7 @@ static void run_succeed(struct actions_run *r, usec_t left)
 static bool same_place(const struct action_place *a, const struct action_place *b)
 {
     return a->port == b->port && strcmp(a->host, b->host) == 0 && strcmp(a->addr, b->addr) == 0 &&
-           strcmp(a->conninfo, b->conninfo) == 0;
+           strcmp(a->conninfo, b->conninfo) == 0 && a->server == b->server;
 }
 
 /* Returns owned, or NULL. */
@@ -299,8 +299,11 @@ static void connect_to(struct actions_run *r, const struct action_place *at)
         run_end(r);
         return;
     }
-    const struct pgconn_target target = {
-        .conninfo = at->conninfo, .host = at->host, .addr = at->addr, .port = at->port};
+    const struct pgconn_target target = {.conninfo = at->conninfo,
+                                         .host = at->host,
+                                         .addr = at->addr,
+                                         .port = at->port,
+                                         .server = at->server};
     pgconn_connect(r->conn, &target, time_left(r), on_connected, r);
 }
 

@@ -135,6 +135,7 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
         return;
     }
     const struct err err = *e;
+    cluster_connect_failed(r->service->m->clusters[r->cluster], r->node, e);
     ear_disconnect(r);
     LIST_FOR_EACH (n, &r->channels)
         tell(r, LIST_ENTRY(n, struct channel, link), &err);
@@ -154,6 +155,7 @@ static void ear_connect(struct ear *r, int node)
                                          .host = at.host,
                                          .addr = at.addr,
                                          .port = at.port,
+                                         .server = at.server,
                                          .dbname = r->dbname};
     pgconn_connect(r->conn, &target, CONNECT_MAX, on_connected, r);
     memset(&at, 0, sizeof(at));
@@ -248,7 +250,7 @@ static void ear_step(struct ear *r)
 {
     const struct cluster *c = r->service->m->clusters[r->cluster];
     const int writer = c->topo.writer;
-    if (r->conn && (writer < 0 || strcmp(c->view.nodes[writer].name, r->node) != 0))
+    if (r->conn && (writer < 0 || !node_owns(c->nodes[writer], r->node, r->conn)))
         ear_disconnect(r);
     if (writer < 0 || list_empty(&r->channels)) {
         synced(r);

@@ -220,6 +220,9 @@ static void on_tick(uv_timer_t *t)
         cluster_probe_all(c);
     if (clock_now(c->clock) < c->settle_until)
         probe_unreadable(c);
+    for (int i = 0; i < c->n_nodes; i++)
+        node_tick(c->nodes[i], c->health_policy.check_timeout,
+                  c->decide_policy.mode == FAILOVER_FOLLOW);
     cluster_plan_due(c);
     cluster_decide(c);
     tick_start(c);

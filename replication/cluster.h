@@ -152,6 +152,7 @@ struct cluster {
     enum decide_verdict said; /* verdict that was logged last */
     struct topology topo;     /* published last */
     struct topology scratch;
+    bool writer_moved;     /* see cluster_hold_if_moved */
     struct term_fork fork; /* of the last promotion */
     usec_t writerless_at;  /* since when there is no writer; of no meaning while there is one */
 
@@ -317,6 +318,12 @@ void cluster_take_drained(struct cluster *c, const struct journal_record *r);
 /* Two managers would promote two nodes: from the first sign of another one on tanist only follows, until the configuration is
  * read anew and no node shows one (cluster_observe.c). */
 void cluster_respect_manager(struct cluster *c, const struct view_node *n);
+/* cluster_moved.c. The on_addr of node_sink. */
+void cluster_node_moved(void *arg, struct node *node);
+/* After the writer's node has moved to another server, withholds the writer until every worker has left the old server. */
+void cluster_hold_if_moved(struct cluster *c, struct decide_publish *what);
+/* A control connection to this node has failed. If it reached another server, the node's address is checked. */
+void cluster_connect_failed(struct cluster *c, const char *node, const struct err *e);
 /* Where nodes report to (cluster_observe.c). */
 struct node_sink cluster_sink(struct cluster *c);
 

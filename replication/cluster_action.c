@@ -24,7 +24,7 @@ static const usec_t REPAIR_TIMEOUT = 10 * USEC_PER_SEC;
 void cluster_place(const struct cluster *c, int node, struct action_place *out)
 {
     const struct node *n = c->nodes[node];
-    *out = (struct action_place){.port = (uint16_t)n->conf.port};
+    *out = (struct action_place){.port = (uint16_t)n->conf.port, .server = node_server(n)};
     str_copy(out->name, sizeof(out->name), n->conf.name);
     str_copy(out->host, sizeof(out->host), n->conf.host);
     str_copy(out->addr, sizeof(out->addr), node_addr(n));
@@ -90,6 +90,8 @@ static void on_action(void *arg, const struct err *e)
     }
     const int node = view_find(&c->view, p->node);
     log_action(c, p, e);
+    if (e->code && node >= 0)
+        node_suspect(c->nodes[node]);
     if (p->kind == FX_CREATE_SLOT && node >= 0) {
         /* No right to make slots, or no free one: a follower without a slot is better than none. */
         const bool slotless =

@@ -235,13 +235,6 @@ static void on_sample(void *arg, struct node *node, const struct probe_sample *s
         cluster_mark_dirty(c);
 }
 
-static void on_addr(void *arg, struct node *node)
-{
-    struct cluster *c = arg;
-    str_copy(c->view.nodes[node->index].addr, sizeof(c->view.nodes[0].addr), node_addr(node));
-    cluster_mark_dirty(c);
-}
-
 /* ---- hints and samples ---- */
 
 /* Many clients may meet the same error: a node that has answered this very moment is asked again a little later. */
@@ -253,6 +246,7 @@ void cluster_hint(struct cluster *c, uint64_t nodes)
         if (!(nodes & BIT(i)))
             continue;
         outlier_failed(&n->outlier, now);
+        node_suspect(c->nodes[i]);
         const bool fresh = n->health.verdict == HEALTH_OK && now - n->health.last_ok < HINT_GAP;
         health_hint(&n->health, fresh ? n->health.last_ok + HINT_GAP : now);
         if (fresh)
@@ -311,6 +305,6 @@ struct node_sink cluster_sink(struct cluster *c)
     return (struct node_sink){.on_result = on_result,
                               .on_sample = on_sample,
                               .on_reached = on_reached,
-                              .on_addr = on_addr,
+                              .on_addr = cluster_node_moved,
                               .arg = c};
 }

@@ -186,6 +186,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
                                   .now = clock_now(c->clock),
                                   .began = c->began};
     cluster_assigned(c, &what);
+    cluster_hold_if_moved(c, &what);
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);

@@ -6,72 +6,60 @@
 #include "base/log.h"
 #include "base/str.h"
 
-static const usec_t RESOLVE_EVERY = 30 * USEC_PER_SEC;
-static const usec_t RESOLVE_AFTER_FAILURE = 2 * USEC_PER_SEC;
-
-static void node_resolve(struct node *n);
 static void run(struct node *n);
 
 /* ---- addresses ---- */
 
-static bool is_numeric(const char *host)
-{
-    struct sockaddr_in a4;
-    struct sockaddr_in6 a6;
-    return uv_ip4_addr(host, 0, &a4) == 0 || uv_ip6_addr(host, 0, &a6) == 0;
-}
-
 const char *node_addr(const struct node *n)
 {
-    return n->target.n_addrs > 0 ? n->target.addrs[n->target.at] : "";
+    return n->address.observed.addrs[0];
+}
+
+int64_t node_server(const struct node *n)
+{
+    return n->address.observed.server;
+}
+
+bool node_owns(const struct node *n, const char *name, const struct pgconn *conn)
+{
+    const int64_t server = pgconn_peer(conn)->server;
+    return strcmp(n->conf.name, name) == 0 && (server == 0 || server == node_server(n));
+}
+
+void node_suspect(struct node *n)
+{
+    if (!n->on_closed)
+        node_address_suspect(&n->address);
+}
+
+void node_tick(struct node *n, usec_t timeout, bool follows)
+{
+    BUG_ON(n->on_closed);
+    node_address_tick(&n->address, timeout, follows);
 }
 
 static void tell_addr(struct node *n)
 {
-    if (strcmp(n->published_addr, node_addr(n)) == 0)
+    if (strcmp(n->published_addr, node_addr(n)) == 0 && n->published_server == node_server(n))
         return;
+    if (n->published_server && n->published_server != node_server(n)) {
+        await_disconnect(&n->await);
+        office_disconnect(&n->office);
+    }
     str_copy(n->published_addr, sizeof(n->published_addr), node_addr(n));
+    n->published_server = node_server(n);
     n->sink.on_addr(n->sink.arg, n);
 }
 
-static void set_target(struct node *n, const char *monitor)
+/* The probe of a failing node is not interrupted: its misses must add up. */
+static void on_move(void *arg)
 {
-    struct probe_target *t = &n->target;
-    *t = (struct probe_target){.port = (uint16_t)n->conf.port, .is_socket = n->conf.host[0] == '/'};
-    str_copy(t->conninfo, sizeof(t->conninfo), monitor);
-    str_copy(t->host, sizeof(t->host), n->conf.host);
-    if (is_numeric(n->conf.host)) {
-        str_copy(t->addrs[0], sizeof(t->addrs[0]), n->conf.host);
-        t->n_addrs = 1;
-    }
-}
-
-static bool needs_resolving(const struct node *n)
-{
-    return !n->target.is_socket && !is_numeric(n->conf.host);
-}
-
-/* Keeps using the address in use when it is still among the answers. */
-static void take_addresses(struct node *n, const struct addrinfo *list)
-{
-    struct probe_target *t = &n->target;
-    char in_use[PROBE_ADDR_LEN];
-    str_copy(in_use, sizeof(in_use), node_addr(n));
-    t->n_addrs = 0;
-    t->at = 0;
-    for (const struct addrinfo *a = list; a && t->n_addrs < PROBE_ADDRS_MAX; a = a->ai_next) {
-        char text[PROBE_ADDR_LEN];
-        if (uv_ip_name(a->ai_addr, text, sizeof(text)) != 0)
-            continue;
-        bool seen = false;
-        for (int i = 0; i < t->n_addrs; i++)
-            seen = seen || strcmp(t->addrs[i], text) == 0;
-        if (seen)
-            continue;
-        if (strcmp(text, in_use) == 0)
-            t->at = t->n_addrs;
-        str_copy(t->addrs[t->n_addrs++], PROBE_ADDR_LEN, text);
-    }
+    struct node *n = arg;
+    if (!n->address.answers && probe_busy(&n->probe))
+        return;
+    probe_disconnect(&n->probe);
+    probe_disconnect(&n->second);
+    node_probe(n, n->timeout);
 }
 
 static void closed_one(void *arg)
@@ -86,30 +74,19 @@ static void closed_one(void *arg)
     cb(cb_arg);
 }
 
-static void report_unresolved(struct node *n, int status)
+static void report_unresolved(struct node *n, const char *error)
 {
     struct probe_result r = {.obs = {.outcome = OBSERVE_UNREACHABLE}};
     r.obs.sent_at = r.obs.received_at = clock_now(n->clock);
-    snprintf(r.obs.detail, sizeof(r.obs.detail), "host name \"%.60s\": %s", n->conf.host,
-             uv_strerror(status));
+    snprintf(r.obs.detail, sizeof(r.obs.detail), "host name \"%.60s\": %s", n->conf.host, error);
     n->probes++;
     n->failures++;
     n->sink.on_result(n->sink.arg, n, &r);
 }
 
-static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void on_lookup(void *arg, const char *error)
 {
-    struct node *n = req->data;
-    n->resolving = false;
-    if (n->on_closed) {
-        uv_freeaddrinfo(list);
-        closed_one(n);
-        return;
-    }
-    n->resolved_at = clock_now(n->clock);
-    if (status == 0 && list)
-        take_addresses(n, list);
-    uv_freeaddrinfo(list);
+    struct node *n = arg;
     tell_addr(n);
     if (!n->probe_when_resolved)
         return;
@@ -117,18 +94,28 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
     if (n->target.n_addrs > 0)
         run(n);
     else
-        report_unresolved(n, status);
+        report_unresolved(n, error);
 }
 
-static void node_resolve(struct node *n)
+/* Records which server the probe p has reached. Returns r; or `rejected`, a failure, if that server is not the node. */
+static const struct probe_result *identify(struct node *n, struct probe *p,
+                                           const struct probe_result *r,
+                                           struct probe_result *rejected)
 {
-    if (n->resolving || n->on_closed)
-        return;
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
-    n->resolve.data = n;
-    n->resolved_at = clock_now(n->clock);
-    n->resolving =
-        uv_getaddrinfo(n->loop, &n->resolve, on_resolved, n->conf.host, NULL, &hints) == 0;
+    if (r->obs.outcome != OBSERVE_OK)
+        return r;
+    if (node_address_observed(&n->address, p->conn, r->obs.role == ROLE_REPLICA)) {
+        tell_addr(n);
+        return r;
+    }
+    *rejected = (struct probe_result){.obs = {.outcome = OBSERVE_UNREACHABLE,
+                                              .sent_at = r->obs.sent_at,
+                                              .received_at = r->obs.received_at}};
+    snprintf(rejected->obs.detail, sizeof(rejected->obs.detail),
+             "no connection to %.45s; another address of the name leads to a replica",
+             node_addr(n));
+    probe_disconnect(p);
+    return rejected;
 }
 
 /* ---- probes ---- */
@@ -157,14 +144,12 @@ static void keep_miss(struct node *n, const struct observation *o)
 static void on_result(void *arg, const struct probe_result *r)
 {
     struct node *n = arg;
+    struct probe_result rejected;
+    r = identify(n, &n->probe, r, &rejected);
     const bool good = r->obs.outcome == OBSERVE_OK;
     n->last_duration = r->obs.received_at - r->obs.sent_at;
-    const usec_t age = r->obs.received_at - n->resolved_at;
-    const bool lost = r->obs.outcome == OBSERVE_REFUSED || r->obs.outcome == OBSERVE_UNREACHABLE ||
-                      r->obs.outcome == OBSERVE_TIMEOUT;
-    if (needs_resolving(n) && age > (lost ? RESOLVE_AFTER_FAILURE : RESOLVE_EVERY))
-        node_resolve(n);
-    tell_addr(n);
+    if (!good)
+        node_address_missed(&n->address);
     n->first_failed = !good;
     if (good) {
         probe_disconnect(&n->second);
@@ -184,6 +169,8 @@ static void on_result(void *arg, const struct probe_result *r)
 static void on_second(void *arg, const struct probe_result *r)
 {
     struct node *n = arg;
+    struct probe_result rejected;
+    r = identify(n, &n->second, r, &rejected);
     if (r->obs.outcome == OBSERVE_OK) {
         /* The server lives, only our old connection hangs. */
         probe_disconnect(&n->probe);
@@ -265,7 +252,7 @@ void node_probe(struct node *n, usec_t timeout)
         return;
     }
     n->probe_when_resolved = true;
-    node_resolve(n);
+    node_address_lookup(&n->address);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -332,7 +319,10 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
     n->conf = *conf;
     n->sink = *sink;
     n->timeout = USEC_PER_SEC;
-    set_target(n, monitor);
+    const struct node_address_events address = {
+        .on_lookup = on_lookup, .on_move = on_move, .on_closed = closed_one, .arg = n};
+    node_address_init(&n->address, loop, clock, &n->target, &address);
+    node_address_configure(&n->address, &n->conf, monitor);
     str_copy(n->published_addr, sizeof(n->published_addr), node_addr(n));
     BUG_ON(uv_timer_init(loop, &n->timer) != 0);
     n->timer.data = n;
@@ -342,8 +332,8 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
         .on_result = on_second, .on_sample = on_second_sample, .on_lost = on_second_lost, .arg = n};
     probe_init(&n->probe, loop, clock, &n->target, &events);
     probe_init(&n->second, loop, clock, &n->target, &second);
-    await_init(&n->await, loop, clock, &n->target, on_reached, n);
-    office_init(&n->office, loop, clock, &n->target, n->conf.name);
+    await_init(&n->await, loop, clock, &n->address.observed, on_reached, n);
+    office_init(&n->office, loop, clock, &n->address.observed, n->conf.name);
     return n;
 }
 
@@ -358,7 +348,8 @@ void node_reconfigure(struct node *n, const struct node_conf *conf, const char *
     probe_disconnect(&n->second);
     await_disconnect(&n->await);
     office_disconnect(&n->office);
-    set_target(n, monitor);
+    n->probe_when_resolved = false;
+    node_address_configure(&n->address, &n->conf, monitor);
     tell_addr(n);
     node_probe(n, n->timeout);
 }
@@ -373,9 +364,8 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     BUG_ON(n->on_closed);
     n->on_closed = on_closed;
     n->closed_arg = arg;
-    n->closing = 3 + (n->resolving ? 1 : 0);
-    if (n->resolving)
-        uv_cancel((uv_req_t *)&n->resolve);
+    n->closing = 4;
+    node_address_close(&n->address);
     await_close(&n->await);
     office_close(&n->office);
     uv_close((uv_handle_t *)&n->timer, on_timer_closed);

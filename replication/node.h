@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "core/health.h"
+#include "node_address.h"
 #include "office.h"
 #include "probe.h"
 #include "repl_conf.h"
@@ -21,7 +22,7 @@ struct node_sink {
     void (*on_result)(void *arg, struct node *n, const struct probe_result *r);
     void (*on_sample)(void *arg, struct node *n, const struct probe_sample *s);
     void (*on_reached)(void *arg, struct node *n); /* what node_await asked for */
-    void (*on_addr)(void *arg, struct node *n);    /* the numeric address that is in use changed */
+    void (*on_addr)(void *arg, struct node *n);    /* node_addr or node_server changed */
     void *arg;
 };
 
@@ -45,13 +46,12 @@ struct node {
     struct observe_slots
         slots; /* as the last answer said; of a replica only if some of ours are idle */
     struct probe_target target;
-    char published_addr[PROBE_ADDR_LEN]; /* what on_addr told last */
-
-    uv_getaddrinfo_t resolve;
-    bool resolving;
+    struct node_address address;
+    /* What on_addr reported last. */
+    char published_addr[PROBE_ADDR_LEN];
+    int64_t published_server;
     bool probe_when_resolved;
-    usec_t resolved_at; /* 0: never */
-    usec_t timeout;     /* of the next probe */
+    usec_t timeout; /* of the next probe */
 
     /* Counters for SHOW NODES. */
     uint64_t probes, failures;
@@ -83,6 +83,14 @@ void node_await(struct node *n, lsn_t lsn);
 void node_claim(struct node *n, uint32_t term);
 /* The address in use; empty for sockets and while unresolved. */
 const char *node_addr(const struct node *n);
+/* The server that the probes observe (TOPO_SERVER_SQL); 0 before the first answer. */
+int64_t node_server(const struct node *n);
+/* Returns true if conn, which was opened to the node of this name, belongs to n and to its current server. */
+bool node_owns(const struct node *n, const char *name, const struct pgconn *conn);
+/* Reports that a connection to the node has failed: its address may lead to another server. */
+void node_suspect(struct node *n);
+/* Call at every tick of the cluster. With `follows`, another manager may move the address at any time. */
+void node_tick(struct node *n, usec_t timeout, bool follows);
 /* Frees n in the end. */
 void node_close(struct node *n, void (*on_closed)(void *arg), void *arg);
 

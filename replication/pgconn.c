@@ -43,6 +43,8 @@ struct pgconn {
     uv_timer_t timer;
     bool unix_socket;
     bool replication;
+    struct pgconn_peer peer;
+    int64_t expected_server;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
     bool graced;       /* the deadline passed once already: see on_timer */
     usec_t due_at;     /* when the timer should fire */
@@ -57,7 +59,7 @@ struct pgconn {
     void *lost_arg;
     pgconn_connect_cb on_connect;
     pgconn_query_cb on_query;
-    void *op_arg;
+    void *connect_arg, *op_arg;
     void (*on_closed)(void *arg);
     void *closed_arg;
 };
@@ -223,7 +225,7 @@ static void pgconn_fail_now(struct pgconn *c, const struct err *e, enum pgconn_f
     uv_timer_stop(&c->timer);
     pq_drop(c);
     if (was == PGCONN_STATE_CONNECTING)
-        c->on_connect(c->op_arg, e, fail);
+        c->on_connect(c->connect_arg, e, fail);
     else if (was == PGCONN_STATE_QUERY)
         c->on_query(c->op_arg, NULL, e, fail);
     else if (was == PGCONN_STATE_IDLE && c->on_lost)
@@ -249,6 +251,20 @@ static void fail_closed(struct pgconn *c)
 
 /* ---- connecting ---- */
 
+static void on_identified(void *arg, const struct pgresult *r, const struct err *e,
+                          enum pgconn_fail fail)
+{
+    struct pgconn *c = arg;
+    struct err why = *e;
+    fail = pgconn_identity_read(r, fail, c->expected_server, &c->peer, &why);
+    if (fail == PGCONN_OK) {
+        c->on_connect(c->connect_arg, &why, fail);
+        return;
+    }
+    c->state = PGCONN_STATE_CONNECTING;
+    pgconn_fail_now(c, &why, fail);
+}
+
 static void step_connect(struct pgconn *c)
 {
     /* libpq may close its socket and open another with the same number: never leave the old one in epoll. */
@@ -271,7 +287,12 @@ static void step_connect(struct pgconn *c)
     PQsetErrorVerbosity(c->pq, PQERRORS_DEFAULT);
     c->state = PGCONN_STATE_IDLE;
     uv_timer_stop(&c->timer);
-    c->on_connect(c->op_arg, &e, PGCONN_OK);
+    const usec_t left = c->due_at - clock_now(clock_real());
+    const struct pgconn_query q = {.sql = PGCONN_IDENTITY_SQL, .timeout = left > 0 ? left : 0};
+    if (c->replication)
+        c->on_connect(c->connect_arg, &e, PGCONN_OK);
+    else
+        pgconn_query(c, &q, on_identified, c);
 }
 
 void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t timeout,
@@ -281,7 +302,9 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
     c->unix_socket = t->host[0] == '/';
     c->replication = t->replication;
     c->on_connect = cb;
-    c->op_arg = arg;
+    c->connect_arg = arg;
+    c->expected_server = t->server;
+    str_copy(c->peer.addr, sizeof(c->peer.addr), t->addr ? t->addr : "");
     c->state = PGCONN_STATE_CONNECTING;
     c->pq = pgconn_start(t);
     if (!c->pq || PQstatus(c->pq) == CONNECTION_BAD) {
@@ -488,4 +511,10 @@ int pgconn_server_version(const struct pgconn *c)
 int pgconn_backend_pid(const struct pgconn *c)
 {
     return c && c->pq ? PQbackendPID(c->pq) : 0;
+}
+
+const struct pgconn_peer *pgconn_peer(const struct pgconn *c)
+{
+    BUG_ON(!c);
+    return &c->peer;
 }

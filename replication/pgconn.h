@@ -35,8 +35,20 @@ struct pgconn_target {
     const char *addr;     /* numeric address; NULL or empty only for socket directories */
     uint16_t port;
     const char *dbname; /* NULL: what conninfo says */
+    /* The connection fails unless it reaches this server (TOPO_SERVER_SQL). 0: any server. */
+    int64_t server;
     bool
         replication; /* physical replication mode: pgconn_query then takes replication commands, no params */
+};
+
+/* Where a connection leads. Every connect asks the server, except in replication mode. */
+struct pgconn_peer {
+    /* The numeric address of the target; empty for a socket directory. */
+    char addr[64];
+    /* See TOPO_SERVER_SQL. 0: not known. */
+    int64_t server;
+    /* When the connection was made. */
+    bool in_recovery;
 };
 
 /* A connection that had been made ended while no query was in flight. Close it now or later. */
@@ -74,6 +86,8 @@ bool pgconn_usable(const struct pgconn *c);        /* connected, no query in fli
 bool pgconn_busy(const struct pgconn *c);          /* connecting or a query in flight */
 int pgconn_server_version(const struct pgconn *c); /* 150020; 0 when not connected */
 int pgconn_backend_pid(const struct pgconn *c);
+/* Returns borrowed, valid until the close. */
+const struct pgconn_peer *pgconn_peer(const struct pgconn *c);
 
 /* Idempotent; drops what is in flight without its callback. Frees c later; done may be NULL. */
 void pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg);

@@ -24,4 +24,10 @@ int pgconn_code_of(enum pgconn_fail fail);
 /* Why connecting failed; pq NULL: for want of memory. */
 enum pgconn_fail pgconn_why(const PGconn *pq, bool unix_socket, struct err *e);
 
+/* The last step of a connect. */
+extern const char PGCONN_IDENTITY_SQL[];
+/* Takes the outcome of that query (r, fail, e) into peer. Returns the outcome of the connect, and sets or clears e. */
+enum pgconn_fail pgconn_identity_read(const struct pgresult *r, enum pgconn_fail fail,
+                                      int64_t expected, struct pgconn_peer *peer, struct err *e);
+
 #endif

@@ -297,6 +297,7 @@ bool probe_place(const struct probe_target *t, struct pgconn_target *out)
         .host = t->host,
         .addr = t->is_socket ? NULL : t->addrs[t->at],
         .port = t->port,
+        .server = t->server,
     };
     return t->is_socket || t->n_addrs > 0;
 }

@@ -24,6 +24,7 @@ struct probe_target {
     bool is_socket;
     int n_addrs, at; /* at: the address that worked last */
     char addrs[PROBE_ADDRS_MAX][PROBE_ADDR_LEN];
+    int64_t server; /* as in struct pgconn_target */
 };
 
 struct probe_result {

@@ -243,6 +243,7 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
         return;
     }
     l->last_error = *e;
+    cluster_connect_failed(l->service->m->clusters[l->cluster], l->node, e);
     line_disconnect(l);
     if (strcmp(e->sqlstate, "53300") == 0)
         l->crowded_until = clock_now(l->service->m->clock) + CROWDED;
@@ -266,6 +267,7 @@ static void line_connect(struct line *l, int node)
                                          .host = at.host,
                                          .addr = at.addr,
                                          .port = at.port,
+                                         .server = at.server,
                                          .dbname = l->has_dbname ? l->dbname : NULL};
     pgconn_connect(l->conn, &target, 5 * USEC_PER_SEC, on_connected, l);
     memset(&at, 0, sizeof(at));
@@ -303,7 +305,7 @@ static void line_step(struct line *l)
     const int node = line_node(l);
     if (l->conn && node < 0 && l->on_replica)
         return; /* it, or another one, will have the position soon */
-    if (l->conn && (node < 0 || strcmp(c->view.nodes[node].name, l->node) != 0))
+    if (l->conn && (node < 0 || !node_owns(c->nodes[node], l->node, l->conn)))
         line_disconnect(l);
     if (node < 0) {
         err_set(&l->last_error, ERR_STATE, "cluster %s has no node that can answer", c->conf.name);

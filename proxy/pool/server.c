@@ -194,6 +194,7 @@ struct server *server_open(struct pool *p, struct err *e)
     s->jitter = (uint32_t)prng_next(&w->prng);
     s->knew = KNEW_ALL;
     s->role_since = t->nodes[p->node].role_since;
+    s->server = t->nodes[p->node].server;
     s->defaults = atomic_load_explicit(&w->proxy->defaults, memory_order_relaxed);
     s->connected_at = s->last_used = worker_now();
     s->deadline = s->connected_at + (p->group->conf.server_connect_timeout
@@ -315,9 +316,9 @@ bool server_current(const struct server *s)
     if (!t || s->pool->node >= t->n_nodes)
         return false;
     const struct topo_node *n = &t->nodes[s->pool->node];
-    return n->role_since == s->role_since && strcmp(n->name, s->pool->name) == 0 &&
-           n->unreadable != READ_DOWN && n->unreadable != READ_FENCED &&
-           n->unreadable != READ_FOREIGN;
+    return n->role_since == s->role_since && n->server == s->server &&
+           strcmp(n->name, s->pool->name) == 0 && n->unreadable != READ_DOWN &&
+           n->unreadable != READ_FENCED && n->unreadable != READ_FOREIGN;
 }
 
 bool server_permitted(const struct server *s)

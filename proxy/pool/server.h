@@ -11,6 +11,7 @@
 #include "../core/signature.h"
 #include "../net/inbuf.h"
 #include "prepared.h"
+#include "server_identity.h"
 #include "../net/stream.h"
 #include "../wire/startup.h"
 
@@ -70,7 +71,10 @@ struct server {
     enum server_copy copy;
     uint16_t cancels;    /* cancel requests under way for it */
     uint64_t role_since; /* of its node at login */
-    uint32_t key_no;     /* of the key that it logged in with: struct group_role */
+    int64_t server;      /* likewise: topo_node.server */
+    enum server_identity identity;
+    uint8_t misses;  /* logins that reached another server */
+    uint32_t key_no; /* of the key that it logged in with: struct group_role */
     uint64_t
         written_by; /* serial of the client that wrote last, so whose currval() it has; 0: none */
     uint64_t noted_by; /* serial of the client whose notifications may be under way; 0: anybody's */

@@ -20,7 +20,7 @@
 #include "../wire/scram.h"
 #include "../worker.h"
 
-enum { OUT_MAX = 16 * 1024 };
+enum { OUT_MAX = 16 * 1024, REPLICA_MISSES_MAX = 8 };
 
 static int node_tls_mode(const struct server *s)
 {
@@ -275,6 +275,8 @@ static void on_error_response(struct server *s, const uint8_t *body, size_t n)
         return;
     }
     decode_error_to(&m, &e);
+    if (server_identity_denied(s, &e))
+        return;
     if (strncmp(e.sqlstate, "57P", 3) == 0)
         manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
     server_login_fail(s, &e);
@@ -283,11 +285,6 @@ static void on_error_response(struct server *s, const uint8_t *body, size_t n)
 static void on_login_done(struct server *s)
 {
     struct pool *p = s->pool;
-    if (s->scram) {
-        scram_client_wipe(s->scram);
-        free(s->scram);
-        s->scram = NULL;
-    }
     s->deadline = 0;
     s->last_used = s->ready_at = worker_now();
     s->tx = 'I';
@@ -315,11 +312,48 @@ static void on_login_done(struct server *s)
     params_unref(welcome);
 }
 
+/* The manager checks the address and moves the node if it has to. The address of a replica may be a load balancer, which leads to
+ * the node's server again with one of the next connections. */
+static void on_other_server(struct server *s)
+{
+    const int cluster = s->pool->group->cluster, node = s->pool->node;
+    const struct topology *t = worker_topo(s->w, cluster);
+    struct err again = {0};
+    s->identity = IDENTITY_NOT_ASKED;
+    if (t && node != t->writer && ++s->misses < REPLICA_MISSES_MAX &&
+        server_open_again(s, &again) == 0)
+        return;
+    manager_hint(s->w->proxy->manager, cluster, node);
+    fail(s, ERR_STATE, "08001", TOPO_OTHER_SERVER);
+}
+
+/* The first ReadyForQuery ends the start-up, the second one the identity query. */
+static void on_ready_for_query(struct server *s)
+{
+    inbuf_free(&s->in);
+    if (s->scram) {
+        scram_client_wipe(s->scram);
+        free(s->scram);
+        s->scram = NULL;
+    }
+    if (s->identity == IDENTITY_NOT_ASKED)
+        server_identity_ask(s);
+    else if (s->identity == IDENTITY_CONFIRMED)
+        on_login_done(s);
+    else
+        on_other_server(s);
+}
+
 /* One complete message of the login. */
 static void on_message(struct server *s, const struct frame *f, const uint8_t *msg)
 {
     const uint8_t *body = msg + FRAME_HEADER;
     struct msg_key_data k;
+    if (s->identity != IDENTITY_NOT_ASKED && (f->type == 'T' || f->type == 'D' || f->type == 'C')) {
+        if (f->type == 'D')
+            server_identity_row(s, body, f->body_len);
+        return;
+    }
     switch (f->type) {
     case 'R':
         on_auth(s, body, f->body_len);
@@ -378,8 +412,7 @@ void server_login_on_bytes(struct server *s)
         if (r == FRAME_MORE || n - at < f.total)
             break;
         if (f.type == 'Z') {
-            inbuf_free(&s->in);
-            on_login_done(s); /* it may belong to another worker now */
+            on_ready_for_query(s); /* it may belong to another worker now */
             return;
         }
         on_message(s, &f, buf + at);

@@ -4,6 +4,7 @@
 
 #include "../base/bug.h"
 #include "../base/str.h"
+#include "alias.h"
 #include "failover.h"
 #include "slots.h"
 
@@ -75,6 +76,7 @@ static struct scene gather(const struct view *v, const struct decide_memory *m)
         if (answers(n) && n->obs.role == ROLE_PRIMARY)
             s.claims |= BIT(i);
     }
+    s.claims = alias_unique(v, s.claims, s.announced);
     return s;
 }
 
@@ -430,8 +432,11 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
         return;
     }
     const struct view_node *w = &v->nodes[s.announced];
+    const int renamed = alias_successor(v, s.claims, s.announced, m->writer_start, m->timeline);
     if (target_not_asked(&s))
         answer(out, DECIDE_NONE, TOPO_NO_WRITER, true);
+    else if (renamed >= 0)
+        answer(out, DECIDE_SUCCEEDED, renamed, false);
     else if (s.claims & BIT(s.announced))
         announced_claims(&s, p, out);
     else if (w->health.verdict == HEALTH_UNKNOWN || (!w->seen && w->health.verdict != HEALTH_DOWN))

@@ -6,6 +6,7 @@
 
 #include "../base/bug.h"
 #include "../base/str.h"
+#include "alias.h"
 
 /* Two nodes that were promoted apart from each other give their timelines the same number. */
 static bool has_rival(const struct view *v, int writer)
@@ -43,7 +44,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
     if (i == t->writer)
         return READ_OK;
     if (n->obs.role == ROLE_PRIMARY)
-        return READ_FENCED;
+        return t->writer >= 0 && alias_of(v, i, t->writer) ? READ_NOT_REPLICA : READ_FENCED;
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
     if ((t->timeline && n->timeline != t->timeline) || may_follow_another(v, i, t->writer))
@@ -86,6 +87,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     (void)str_copy(t->host, sizeof(t->host), n->host);
     (void)str_copy(t->addr, sizeof(t->addr), n->addr);
     t->port = n->port;
+    t->server = n->server;
     t->weight = n->weight;
     t->drained = n->drained;
     t->role = n->seen ? n->obs.role : ROLE_UNKNOWN;

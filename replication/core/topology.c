@@ -45,7 +45,8 @@ void topology_copy(struct topology *to, const struct topology *from)
 
 static bool same_address(const struct topo_node *a, const struct topo_node *b)
 {
-    return a->port == b->port && !strcmp(a->host, b->host) && !strcmp(a->addr, b->addr);
+    return a->port == b->port && !strcmp(a->host, b->host) && !strcmp(a->addr, b->addr) &&
+           a->server == b->server;
 }
 
 /* A node's right to serve: lag and slowness move often and must not churn epochs, so that these reasons are one with

@@ -23,6 +23,12 @@ enum {
 
 #define TOPO_ALWAYS (-(INT64_C(1) << 60))
 
+/* Identifies a running server: the start of its postmaster, in microseconds since 1970. Every role may ask. */
+#define TOPO_SERVER_SQL                                                     \
+    "(pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time())" \
+    " OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8"
+#define TOPO_OTHER_SERVER "the node was restarted, or its address leads to another server"
+
 typedef uint64_t lsn_t; /* WAL position; 0 is invalid (PostgreSQL InvalidXLogRecPtr) */
 
 enum topo_role { ROLE_UNKNOWN = 0, ROLE_PRIMARY, ROLE_REPLICA, ROLE_NR };
@@ -52,6 +58,8 @@ struct topo_node {
     char addr
         [64]; /* numeric address, resolved by the manager; empty for Unix sockets or if unresolved */
     uint16_t port;
+    /* The server that the probes observe (TOPO_SERVER_SQL); connections to another one are not used. 0: not known. */
+    int64_t server;
     enum topo_role role;
     uint64_t
         role_since; /* epoch at which it got its role: a server connection that remembers another one is closed */

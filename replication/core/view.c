@@ -192,8 +192,11 @@ static void take_sample(struct view *v, int writer)
     const struct view_node *w = &v->nodes[writer];
     if (!w->seen || w->obs.role != ROLE_PRIMARY)
         return;
-    if (v->visible.timeline != w->timeline)
+    if (v->visible.timeline != w->timeline) {
+        /* The node has moved to a promoted server, whose WAL may end before the old one's. */
+        lag_history_reset(&v->history);
         visible_reset(&v->visible, w->timeline);
+    }
     if (w->obs.lineage.timeline != 0)
         v->lineage = w->obs.lineage;
     /* What was acknowledged: without the wait for the flush, all that was written. */

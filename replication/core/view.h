@@ -29,6 +29,7 @@ struct view_node {
     bool drained; /* by the operator */
 
     /* Known. */
+    int64_t server; /* as in struct topo_node */
     struct health health;
     char sqlstate[6];       /* of the last probe, if the node gave one */
     bool seen;              /* obs is valid */

@@ -7,6 +7,7 @@
 #   $r->set(mode => 'reset');     # reset every connection now, and every new one
 #   $r->set(mode => 'refuse');    # close the listener; connections stay
 #   $r->set(mode => 'pass', way => 's2c');   # one direction only: c2s, s2c or both (default)
+#   $r->set(to => "$a,$b");       # new connections go to these ports, in turn
 #   $r->stop;
 #
 # set returns when the relay has taken the change.
@@ -25,7 +26,7 @@ my @all;
 sub new
 {
     my ($class, %o) = @_;
-    my $listener = _listen($o{listen_port} // 0);
+    my $listener = _listen($o{listen_host} // '127.0.0.1', $o{listen_port} // 0);
     socketpair(my $mine, my $theirs, AF_UNIX, SOCK_STREAM, PF_UNSPEC) or die "socketpair: $!\n";
     my $pid = fork() // die "fork: $!\n";
     my $self = bless { pid => $pid, owner => $$, control => $mine, port => $listener->sockport }, $class;
@@ -71,8 +72,8 @@ END { my $status = $?; $_->stop for @all; $? = $status }
 
 sub _listen
 {
-    my ($port) = @_;
-    my $s = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $port, Listen => 128, ReuseAddr => 1)
+    my ($host, $port) = @_;
+    my $s = IO::Socket::INET->new(LocalAddr => $host, LocalPort => $port, Listen => 128, ReuseAddr => 1)
         or die "relay: listen: $!\n";
     $s->blocking(0);
     return $s;
@@ -82,7 +83,8 @@ sub _run
 {
     my ($listener, $control, $host, $port) = @_;
     my %rule = map { $_ => { mode => 'pass', delay => 0 } } qw(c2s s2c);
-    my $own = $listener->sockport;
+    my @own = ($listener->sockhost, $listener->sockport);
+    my @ports = ($port);
     my %pipes;     # fileno of the source -> { from, to, way, queue => [[due, bytes]], queued, eof, peer }
     my $n_open = sub { return (keys %pipes) / 2 };
 
@@ -119,6 +121,7 @@ sub _run
             if ($s == $control) {
                 sysread $control, my $line, 4096 or return;
                 my %o = $line =~ /(\w+)=(\S+)/g;
+                @ports = split /,/, delete $o{to} if $o{to};
                 my $way = delete $o{way} // 'both';
                 for my $w ($way eq 'both' ? qw(c2s s2c) : $way) {
                     $rule{$w}{$_} = $o{$_} for keys %o;
@@ -134,11 +137,12 @@ sub _run
                     CORE::close $listener;
                     undef $listener;
                 } elsif (!$refuse && !$listener) {
-                    $listener = _listen($own);
+                    $listener = _listen(@own);
                 }
                 syswrite $control, $n_open->() . "\n";
             } elsif ($listener && $s == $listener) {
                 my $c = $listener->accept or next;
+                push @ports, $port = shift @ports;
                 my $t = $refused->() ? undef : IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Timeout => 5);
                 if (!$t) {
                     setsockopt $c, SOL_SOCKET, SO_LINGER, pack('ii', 1, 0);

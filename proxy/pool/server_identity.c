@@ -1,0 +1,86 @@
+/* The last step of a login: does the connection lead to the server that the manager observes? An address can lead to another server
+ * at any time (a virtual address, a TCP proxy, a Kubernetes service); an established connection cannot. */
+#include "server_identity.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "../../replication/base/bug.h"
+#include "../../replication/base/log.h"
+#include "../../replication/base/str.h"
+#include "../wire/decode.h"
+#include "../wire/encode.h"
+#include "../worker.h"
+#include "pool.h"
+#include "server.h"
+
+/* The role's default isolation level may be one that a replica refuses. */
+static const char IDENTITY_SQL[] =
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT " TOPO_SERVER_SQL;
+
+/* A physical replication connection runs no SQL. */
+static bool is_physical(const struct server *s)
+{
+    return s->pool->group->replication == RELAY_PHYSICAL;
+}
+
+void server_identity_ask(struct server *s)
+{
+    uint8_t out[sizeof(IDENTITY_SQL) + 16];
+    struct writer w = writer_of(out, sizeof(out));
+    BUG_ON(s->state != SERVER_LOGIN || s->identity != IDENTITY_NOT_ASKED);
+    encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : IDENTITY_SQL);
+    BUG_ON(w.bad);
+    s->identity = IDENTITY_UNCONFIRMED;
+    stream_send(&s->st, out, w.n);
+}
+
+static bool next_value_is(struct reader *values, uint64_t expected)
+{
+    char text[24];
+    struct slice value;
+    snprintf(text, sizeof(text), "%llu", (unsigned long long)expected);
+    return decode_value_next(values, &value) && value.n == strlen(text) &&
+           memcmp(value.p, text, value.n) == 0;
+}
+
+/* IDENTIFY_SYSTEM returns the system identifier and the timeline. A replica's timeline may have changed since its last probe. */
+static bool is_same_history(const struct server *s, struct reader *values)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    if (!t || s->pool->node >= t->n_nodes)
+        return false;
+    const struct topo_node *n = &t->nodes[s->pool->node];
+    return (!t->system_identifier || next_value_is(values, t->system_identifier)) &&
+           (s->pool->node != t->writer || next_value_is(values, n->timeline));
+}
+
+void server_identity_row(struct server *s, const uint8_t *body, size_t n)
+{
+    struct msg_row row;
+    BUG_ON(s->identity == IDENTITY_NOT_ASKED);
+    if (decode_data_row(body, n, &row) < 0)
+        return;
+    if (is_physical(s) ? is_same_history(s, &row.values)
+                       : next_value_is(&row.values, (uint64_t)s->server))
+        s->identity = IDENTITY_CONFIRMED;
+}
+
+bool server_identity_denied(struct server *s, const struct err *e)
+{
+    if (s->identity == IDENTITY_NOT_ASKED || strcmp(e->sqlstate, "42501") != 0)
+        return false;
+    LOG_AT(LOG_WARNING, "server.unverified",
+           LOG_KV({"node", s->pool->name}, {"database", s->pool->group->dbname},
+                  {"user", s->pool->group->user}),
+           "cannot verify which server the connection leads to: %s; grant EXECUTE on that function",
+           e->text);
+    s->identity = IDENTITY_CONFIRMED;
+    return true;
+}
+
+bool server_replaced(const struct server *s)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    return t && s->pool->node < t->n_nodes && t->nodes[s->pool->node].server != s->server;
+}
