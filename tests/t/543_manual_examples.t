@@ -1,0 +1,52 @@
+# The settings of doc/tls.md encrypt and verify every connection, and the examples of doc/applications.md do what the page says.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use TestEnv qw($top eventually_ok);
+use File::Copy qw(copy);
+use PostgreSQL::Test::Utils qw(slurp_file append_to_file run_log);
+use Test::More;
+
+sub blocks { my ($page, $kind) = @_; return slurp_file("$top/doc/$page") =~ /^```$kind\n(.*?)^```$/gms }
+
+# One self-signed certificate stands for the CA, the nodes and tanist.
+my $dir = PostgreSQL::Test::Utils::tempdir_short();
+run_log([ qw(openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=test -addext subjectAltName=IP:127.0.0.1),
+        '-keyout', "$dir/server.key", '-out', "$dir/server.crt" ]) or die "openssl failed\n";
+copy("$dir/server.crt", "$dir/ca.crt") or die "copy: $!\n";
+append_to_file("$dir/pgpass", "*:*:*:tanist:tanist-secret\n");
+chmod 0600, "$dir/server.key", "$dir/pgpass";
+
+my $c = TanistCluster->new(replicas => 1, conf => "ssl = on\nssl_cert_file = '$dir/server.crt'\nssl_key_file = '$dir/server.key'");
+my $t = Tanist->new(cluster => $c);
+for my $ini (blocks('tls.md', 'ini'), blocks('applications.md', 'ini')) {
+    my %sections = $ini =~ s{/etc/tanist}{$dir}gr =~ /^\[(.*)\]\n((?:\w.*\n)+)/mg;
+    $t->set($_, $sections{$_} =~ /^(\w+) = (.*)$/mg) for keys %sections;
+}
+
+# The library's own waits log in without TLS, which this listener refuses.
+$t->start(wait => 0);
+eventually_ok(sub { ($t->cli('status'))[0] == 0 }, 'tanist serves with the settings of both pages');
+my %tls = (sslmode => 'verify-full', sslrootcert => "$dir/ca.crt");
+sub sql { my ($sql, %o) = @_; return $t->safe_psql('app', $sql, %tls, %o) }
+
+isnt(($t->psql('app', 'SELECT 1', sslmode => 'disable'))[0], 0, 'a client without TLS is refused');
+is(sql('SHOW tanist.consistency'), 'global', 'the pool section sets the level');
+sql('CREATE TABLE t ()');
+is($c->sql('pg1', q{SELECT string_agg(DISTINCT usename || ' ' || ssl, ', ') FROM pg_stat_activity JOIN pg_stat_ssl USING (pid) WHERE usename IN ('app', 'tanist')}),
+    'app true, tanist true', 'server connections and probes are encrypted');
+
+my ($settings, $hints) = blocks('applications.md', 'sql');
+is(($t->psql('app', $_, %tls))[0], 0, $_) for map { s/;.*/;/r } split /\n/, $settings . $hints;
+is(sql("SELECT /* tanist: primary */ 1;\nSHOW tanist.node"), "1\npg1", 'the hint primary');
+eventually_ok(sub { sql("SELECT /* tanist: replica */ random();\nSHOW tanist.node") =~ /\npg2$/ }, 'the hint replica');
+
+my $eventual = q{SET tanist.consistency = 'eventual';};
+is(sql("BEGIN; $eventual ROLLBACK; RESET ALL; SHOW tanist.consistency"), 'eventual', 'ROLLBACK and RESET ALL do not undo a setting');
+is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'global',   'DISCARD ALL does');
+is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'global', 'options have no effect, as the page warns');
+$t->stop;
+done_testing();
