@@ -9,14 +9,16 @@
 #   $t->stop;
 #
 # The log is logfmt in $t->log_file. A daemon that a test leaves running is stopped at its end; what a sanitizer
-# reported fails the test.
+# reported fails the test, and so does a crash that the test did not look for.
 package Tanist;
 
 use strict;
 use warnings;
 use TestEnv qw($binary sanitizer_reports true_within);
+use Carp ();
 use File::Temp ();
 use IPC::Run ();
+use JSON::PP qw(decode_json);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -138,12 +140,13 @@ sub _command
     return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $binary, 'serve', @{ $self->{args} // [] }, @conf);
 }
 
-# Options: wait (1): for readiness, and with a cluster for a primary and its replicas; fail_ok: return 0 instead of failing
-# the test.
+# Options: wait (1): until it listens; topology (1): with a cluster, also until it has seen every node that runs and is ready (wait_ready)
+# with the replicas that stream; fail_ok: return 0 instead of failing the test.
 sub start
 {
     my ($self, %o) = @_;
     die "$self->{name} runs already\n" if $self->{pid};
+    $self->_check_unnoticed_end;
     $self->write_conf unless defined $self->{conninfo};
     my $mark = $self->log_offset;
     my @command = $self->_command;
@@ -159,13 +162,17 @@ sub start
     }
     $self->{pid} = $pid;
     return 1 if exists $o{wait} && !$o{wait};
-    my $e = true_within(sub { !$self->alive || $self->find_event($ready_event, $mark) });
-    $e &&= $self->wait_topology($mark) if $self->{cluster} && $e && $self->alive && ($o{topology} // 1);
-    return 1 if $e && $self->alive;
+    my $e = true_within(sub { !$self->_runs || $self->find_event($ready_event, $mark) });
+    my $topology = $self->{cluster} && ($o{topology} // 1);
+    $e &&= $self->wait_topology($mark) if $topology && $self->_runs;
+    if ($e && $self->alive) {
+        $self->wait_ready(at_start => 1) if $topology && grep { $self->{cluster}->running($_) } $self->{cluster}->names;
+        return 1;
+    }
     my $text = $self->log_text($mark);
     $self->stop(signal => 'KILL', check => 0) if $self->alive;
     return 0 if $o{fail_ok};
-    BAIL_OUT("tanist does not start; its log:\n$text");
+    die "tanist does not start; its log:\n$text";
 }
 
 # Until a topology with a writer is published and every node that runs has been seen.
@@ -178,9 +185,57 @@ sub wait_topology
     return true_within(
         sub {
             my %seen = map { $_->{node} => 1 } $self->events('node.up', $mark);
-            return !$self->alive
+            return !$self->_runs
                 || (!(grep { !$seen{$_} } @up) && grep { $_->{writer} ne 'none' } $self->events('epoch.published', $mark));
         });
+}
+
+# The one definition of "ready", for the start and after each change of the primary: the cluster has a writer and no failover runs, the
+# replicas serve reads and could be promoted, and in quorum mode a failover would lose nothing. Dies with what is missing.
+#
+# Options: writer (any node); replicas (all other nodes that run and are configured); catalog (a database whose reads must be known as
+# reads). at_start leaves out what a test may have prevented on purpose: replicas that do not replay the writer's WAL or are drained,
+# promotion, and a quorum that depends on other members.
+sub wait_ready
+{
+    my ($self, %o) = @_;
+    my $missing;
+    true_within(sub { !($missing = $self->_not_ready(%o)) })
+        or Carp::croak("$self->{name} is not ready: $missing (if that is intended: start(topology => 0), or wait_ready(replicas => [...]))");
+    return 1;
+}
+
+# What keeps it from being ready, or nothing.
+sub _not_ready
+{
+    my ($self, %o) = @_;
+    die "$self->{name} has ended; see $self->{log}\n" unless $self->_runs;
+    my (undef, $json, $err) = $self->cli('status', '--format', 'json');
+    my $status = eval { decode_json($json) } or return "status: $err";
+    my $c = $self->{cluster};
+    my %ours = map { $_ => 1 } $c->names;
+    my @nodes = grep { $ours{ $_->{node} } } @{ $status->{nodes} } or return;
+    my ($cluster) = grep { $_->{cluster} eq $nodes[0]{cluster} } @{ $status->{clusters} };
+    my $writer = $cluster->{writer} // return 'no writer';
+    return "the writer is $writer" if $o{writer} && $writer ne $o{writer};
+    return 'a failover runs' if $cluster->{verdict} eq 'failover';
+
+    my %wanted = map { $_ => 1 } @{ $o{replicas} // [ grep { $c->running($_) } $c->names ] };
+    my @replicas = grep { $wanted{ $_->{node} } && $_->{node} ne $writer } @nodes;
+    @replicas = grep { $_->{drained} eq 'f' && $ours{$writer} && $c->replays($_->{node}, $writer) } @replicas if $o{at_start};
+    return "$_->{node} $_->{reason}" for grep { !$_->{readable} } @replicas;
+
+    my $quorum = (($self->{sets}{failover} // {})->{synchronous} // '') eq 'quorum' && @replicas >= 2 && !($o{at_start} && $self->{sets}{coordination});
+    return $cluster->{safe_because} if $quorum && !$cluster->{failover_safe};
+    return if $o{at_start};
+
+    for my $name (map { $_->{node} } @replicas) {
+        my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run');
+        return "$name is no candidate: $out$why" if $rc != 0;
+    }
+    return unless $o{catalog};
+    $self->psql($o{catalog}, 'SELECT now()');
+    return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
 }
 
 # Until these nodes could be promoted. After a change of the primary that is later than they stream or serve reads: tanist must have seen
@@ -194,13 +249,30 @@ sub wait_candidates
     }
 }
 
-# Reaps the process if it ended.
+# Whether the process runs. A test that was told "no" knows of its end; any other end must be a good one (_check_unnoticed_end).
 sub alive
+{
+    my ($self) = @_;
+    return 1 if $self->_runs;
+    delete $self->{unnoticed};
+    return 0;
+}
+
+# Fails the test if the daemon has ended badly and the test never looked. SIGKILL can only have come from the test.
+sub _check_unnoticed_end
+{
+    my ($self) = @_;
+    $self->check_end($self->{status}) if delete $self->{unnoticed} && $self->{status} != POSIX::SIGKILL();
+}
+
+# Reaps the process if it ended.
+sub _runs
 {
     my ($self) = @_;
     return 0 unless $self->{pid};
     if (waitpid($self->{pid}, POSIX::WNOHANG()) == $self->{pid}) {
         $self->{status} = $?;
+        $self->{unnoticed} = 1;
         delete $self->{pid};
         return 0;
     }
@@ -219,7 +291,10 @@ sub wait_exit
 sub stop
 {
     my ($self, %o) = @_;
-    return unless $self->alive;
+    if (!$self->_runs) {
+        $self->_check_unnoticed_end;
+        return;
+    }
     kill $o{signal} // 'TERM', $self->{pid};
     my $status = $self->wait_exit;
     if (!defined $status) {
@@ -251,7 +326,7 @@ sub takeover
     $self->{args} = [@{ $args // [] }, '--takeover'];
     my $ok = $self->start(%o);
     $self->{args} = $args;
-    $ok &&= true_within(sub { !$self->alive || $self->find_event('takeover.serves', $mark) }) && $self->alive;
+    $ok &&= true_within(sub { !$self->_runs || $self->find_event('takeover.serves', $mark) }) && $self->alive;
     $self->{pid} = $old unless $ok;
     return $ok ? $old : 0;
 }
@@ -325,7 +400,7 @@ sub decides
 {
     my ($self) = @_;
     my ($last) = reverse $self->events(qr/^(?:office\.(?:taken|lost)|daemon\.ready)$/, 0);
-    return $self->alive && $last && $last->{event} eq 'office.taken';
+    return $self->_runs && $last && $last->{event} eq 'office.taken';
 }
 
 sub find_event { my ($self, @a) = @_; return ($self->events(@a))[0] }
@@ -334,7 +409,7 @@ sub find_event { my ($self, @a) = @_; return ($self->events(@a))[0] }
 sub wait_for_event
 {
     my ($self, $event, $from, %kv) = @_;
-    my $e = true_within(sub { $self->find_event($event, $from, %kv) || ($self->alive ? undef : { gone => 1 }) });
+    my $e = true_within(sub { $self->find_event($event, $from, %kv) || ($self->_runs ? undef : { gone => 1 }) });
     if (!$e || $e->{gone}) {
         my @tail = split /\n/, $self->log_text($from);
         splice @tail, 0, @tail - 30 if @tail > 30;
@@ -453,11 +528,10 @@ sub rss_kb
 END {
     my $status = $?;
     for my $t (@all) {
-        next unless $t->alive;
-        my $end = $t->stop(check => 0);
+        my $end = $t->_runs ? $t->stop(check => 0) : $t->{unnoticed} && $t->{status} != POSIX::SIGKILL() ? $t->{status} : 0;
         my @reports = sanitizer_reports($t->log_text(0));
         next if $end eq '0' && !@reports;
-        print STDERR "# $t->{name} ended with status $end; ", join("\n# ", @reports), "\n# see $t->{log}\n";
+        diag("$t->{name} ended with status $end; ", join("\n", @reports), "\nsee $t->{log}");
         $status ||= 99;
     }
     $? = $status;

@@ -65,7 +65,7 @@ sub _initdb
 # The result of _initdb, made once for each build of the server and version of this file. Templates unused for a day are removed.
 sub _template
 {
-    my ($server) = grep { -x } map { "$_/postgres" } split /:/, $ENV{PATH};
+    my $server = "$TestEnv::server_bindir/postgres";
     my $dir = "$shared/template-" . md5_hex($server, (stat $server)[ 7, 9 ], slurp_file(__FILE__));
     open my $lock, '>', "$shared/templates.lock" or die "$shared/templates.lock: $!\n";
     flock $lock, LOCK_EX or die "flock: $!\n";
@@ -229,6 +229,19 @@ sub poll_sql
             return defined $rc && $rc == 0 && $out eq ($expected // 't');
         },
         $seconds);
+}
+
+# True if the node streams directly from that primary, and its replay is neither paused nor delayed.
+sub replays
+{
+    my ($self, $name, $primary) = @_;
+    return 0 if grep { !$self->running($_) || $frozen{ $self->node($_)->{_pid} } } $name, $primary;
+    my $port = $self->node($primary)->port;
+    my (undef, $out) = eval {
+        $self->node($name)->psql('postgres', "SELECT NOT pg_is_wal_replay_paused() AND current_setting('recovery_min_apply_delay') = '0' "
+            . "FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = $port", timeout => $TestEnv::timeout);
+    };
+    return ($out // '') eq 't';
 }
 
 sub wait_streaming

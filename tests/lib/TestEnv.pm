@@ -22,6 +22,9 @@ our ($top, $build, $binary);
 # The folder that all tests of this user share, also between checkouts: port locks and template clusters.
 our $shared;
 
+# The programs of the server under test.
+our $server_bindir;
+
 # Seconds that anything may take before a test gives up; and a whole test file.
 our $timeout;
 our $test_max;
@@ -116,7 +119,14 @@ BEGIN {
     chomp(my ($bindir, $pkglibdir) = `$pg_config --bindir --pkglibdir`);
     $bindir = dirname($pg_config) if -x dirname($pg_config) . '/initdb';    # Debian's pg_config of 13 does not notice that it was moved
     die "pg_config: no server installation; run 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
+    $server_bindir   = $bindir;
     $ENV{PATH}       = "$bindir:$ENV{PATH}";
+    # Tests use what pgbench has since 15: pipelines, and the count of failed transactions.
+    if (`$bindir/pgbench --version` =~ /\) 1[34]\./) {
+        mkdir "$shared/bin";
+        symlink '/usr/lib/postgresql/15/bin/pgbench', "$shared/bin/pgbench";
+        $ENV{PATH} = "$shared/bin:$ENV{PATH}";
+    }
     # The Perl modules of 15 drive servers of every version: those of 13 and 14 lack functions, and some builds have none.
     ($pkglibdir) = grep { -d "$_/pgxs/src/test/perl" } '/usr/lib/postgresql/15/lib', $pkglibdir
         or die "PostgreSQL's Perl modules for tests are missing; run 'make deps'\n";
@@ -148,6 +158,9 @@ sub memory_has_room
 }
 
 INIT {
+    # A file that cannot go on must not end the files that run beside it.
+    no warnings 'redefine';    ## no critic (ProhibitNoWarnings)
+    *Test::Builder::BAIL_OUT = sub { die "$_[1]\n" };
     # PostgreSQL's modules send stderr to a log file; the reason of a fatal error belongs in prove's output as well.
     $SIG{__DIE__} = sub { Test::Builder->new->diag("died: $_[0]") if defined $^S && !$^S };
     if ($0 =~ /\.t$/ && memory_has_room()) {
@@ -174,7 +187,7 @@ END {
 sub true_within
 {
     my ($code, $seconds) = @_;
-    undef $seconds unless looks_like_number($seconds);
+    die "a wait takes seconds, not '$seconds', at " . _callers() . "\n" if defined $seconds && !looks_like_number($seconds);
     my $end = time + ($seconds // $timeout);
     my $pause = 0.005;
     while (1) {
