@@ -278,8 +278,8 @@ is($r->{rows}[0][0], 3_000_000, 'a statement of 3 MB');
 $w->terminate;
 $w = $t->wire;
 $w->send_raw(Wire::parse('', "SELECT length('" . 'q' x 3_000_000 . "')") . Wire::bind('', '') . Wire::execute('') . Wire::sync());
-$r = eval { $w->result } // {};
-ok($r->{closed} ? $r->{error}{C} =~ /^(?:08P01|54000)$/ : ($r->{rows}[0][0] // '') eq 3_000_000, 'a Parse of 3 MB is run, or refused clearly') or diag(explain($r->{error}));
+$r = $w->result;
+is($r->{rows}[0][0], 3_000_000, 'a Parse of 3 MB') or diag(explain($r->{error}));
 
 # Nothing is left behind.
 my $quiet = poll_until(

@@ -26,6 +26,15 @@ $t->start;
 
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
 sub backends { my ($where, $node) = @_; return $c->sql($node // 'pg1', "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename IN ('app', 'other', 'third') AND $where") }
+
+# Connections to database app of pg1 that tanist has not closed. A backend outlives its connection for a moment, so the kernel is asked too.
+sub open_servers
+{
+    my @ports = split /\n/, $c->sql('pg1', q(SELECT client_port FROM pg_stat_activity WHERE datname = 'app' AND usename IN ('app', 'other', 'third')));
+    my $established = PostgreSQL::Test::Utils::slurp_file('/proc/net/tcp');
+    return scalar grep { my $line = sprintf ':%04X [0-9A-F]+:%04X 01 ', $_, $c->node('pg1')->port; $established =~ /$line/ } @ports;
+}
+
 sub waiting { return scalar grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }
 sub row { my ($what, %k) = @_; my ($r) = grep { my $r = $_; !grep { $r->{$_} ne $k{$_} } keys %k } $t->console("SHOW $what"); return $r }
 sub idle { return poll_until(sub { !grep { $_->{cl_waiting} || $_->{sv_active} || $_->{sv_login} || $_->{sv_tested} } grep { $_->{database} ne 'tanist' } $t->console('SHOW POOLS') }) }
@@ -134,7 +143,7 @@ sub load
     for my $round (1 .. $rounds) {
         send_query($c[$_], "BEGIN; SELECT $_ AS n FROM (SELECT pg_sleep(0.002)) s, txid_current() x; COMMIT") for 0 .. $#c;
         if ($round % 4 == 0) {
-            my $k = backends(q(datname = 'app'));
+            my $k = open_servers();
             $most = $k if $k > $most;
         }
         for my $i (0 .. $#c) {
@@ -153,11 +162,12 @@ is(row('DATABASES', name => 'app')->{max_connections}, 3, 'SHOW DATABASES: max_c
 # One user holds them all, idle: another one's first client gets one at once.
 @w = map { $t->wire } 1 .. 3;
 $_->query('BEGIN; INSERT INTO t VALUES (3)') for @w;
-is(backends(q(datname = 'app' AND usename = 'app')), 3, 'one user has all three');
+is(backends(q(datname = 'app' AND usename = 'app' AND state = 'idle in transaction')), 3, 'one user has all three');
+is(open_servers(), 3, 'the kernel shows these three');
 $_->query('COMMIT') for @w;
 my $o = $t->wire('app', user => 'other');
 is($o->value('SELECT current_user FROM txid_current()'), 'other', 'they are idle, so another user gets one');
-eventually_ok(sub { backends(q(datname = 'app')) <= 3 }, 'within the limit, once the backend that was closed has ended', 5);
+cmp_ok(open_servers(), '<=', 3, 'a server was closed for it first');
 # Busy without end: clients that send again at once, so that somebody always waits; the newcomer is served all the same.
 settings({ pool_size => 4 }, { max_db_connections => 1 });
 eventually_ok(sub { backends(q(datname = 'app')) <= 1 }, 'a smaller limit') or diag(backends('true'));

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(eventually_ok true_within);
+use TestEnv qw(eventually_ok);
 use IO::Select;
 use POSIX ();
 use Test::More;
@@ -118,11 +118,10 @@ is($w->query('SELECT pg_sleep(0.05)')->{error}, undef, 'a short one is not hit')
 # A query that the node does not end: the client is told, and goes.
 $c->freeze('pg1');
 send_query($w, 'INSERT INTO t VALUES (99) ');
-$c->thaw('pg1') if !true_within(sub { length $w->{in} || IO::Select->new($w->{socket})->can_read(0) }, 30);
-ok(1, 'a node that stands still');
+$r = $w->result;
 $c->thaw('pg1');
-$r = eval { $w->result } // { error => { C => 'none' } };
-like($r->{error}{C} // 'none', qr/^(?:57014|40001|08007|08006|none)$/, "a client of a node that stands still hears of it: " . ($r->{error}{C} // 'none'));
+is("$r->{error}{S} $r->{error}{C}", 'FATAL 57014', 'a query that a frozen node does not cancel ends the session');
+like($r->{error}{M}, qr/did not end after query_timeout/, 'the message says that the cancel had no effect');
 $w->close;
 $c->wait_streaming;
 $c->sql('pg1', 'DELETE FROM t', 'app');

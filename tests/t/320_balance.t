@@ -143,15 +143,13 @@ sub after_reads
     return map { $_ => $now{$_} - $before{$_} } keys %now;
 }
 
-# Sessions stay with a replica for a while, on a busy machine for thousands of reads: some window of 12,000 shows it.
+# The first reads after a change still show the old shares, since sessions stay with a replica for a while; so one window is skipped.
 sub becomes
 {
     my ($what, $so) = @_;
-    for (1 .. 20) {
-        %got = after_reads(12_000);
-        return ok(1, $what) if $so->();
-    }
-    return ok(0, $what) || diag(explain(\%got));
+    after_reads(4000);
+    %got = after_reads(20_000);
+    return ok($so->(), $what) || diag(explain(\%got));
 }
 
 # The session's home was away a moment ago; of the others one is drained, one stands still, and one is compared with.

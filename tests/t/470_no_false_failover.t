@@ -79,6 +79,9 @@ my $answer = $waiting->result;
 like($answer->{error}{C} // 'done', qr/^(?:done|08007|40001)$/, 'cut off: healed, the write that waited is done or in doubt')
     or diag(explain($answer));
 kept($mark, 'cut off');
+my %rows_after = (done => qr/^1$/, 40001 => qr/^0$/, '08007' => qr/^[01]$/);
+like($c->sql('pg1', q(SELECT count(*) FROM load.rows WHERE client = 'main' AND seq = 1), 'app'), $rows_after{ $answer->{error}{C} // 'done' },
+    'cut off: the table agrees with what the client was told');
 steady('cut off');
 
 # ---- Too many clients, tanist's own connection among the lost ----
