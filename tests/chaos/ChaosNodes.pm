@@ -218,7 +218,7 @@ sub write_hook
 {
     my ($self, $hook) = @_;
     my ($conf, $script) = ("$self->{dir}/rejoin.conf", "$self->{dir}/rejoin");
-    chomp(my $bin = `pg_config --bindir`);
+    my $bin = $TestEnv::server_bindir;
     open my $c, '>', $conf or die;
     print $c "BINDIR='$bin'\nSOURCE='user=tanist password=tanist-secret dbname=postgres'\nREBUILD=yes\n",
         "REPLICATION='user=replicator password=replicator-secret'\n";

@@ -116,7 +116,7 @@ sub same
     my @got;
     for my $side ('direct', 'port') {
         $self->{before}->($side) if $self->{before};
-        my $w = $self->{$side}->();
+        my $w = $self->{$side}->()->report_like_15($side);
         my $out = eval { run_script($w, $side, @steps) } // ["died: $@"];
         $out = notes_last($out) if $self->{notes_last};
         push @got, $out;

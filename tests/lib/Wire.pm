@@ -108,8 +108,42 @@ sub terminate { my ($self) = @_; $self->send_message('X', ''); $self->close }
 sub message { my ($type, $body) = @_; return $type . pack('N', length($body) + 4) . $body }
 sub send_message { my ($self, $type, $body) = @_; return $self->send_raw(message($type, $body // '')) }
 
+# For comparing tanist with a server. tanist reports changed settings as PostgreSQL 14 and 15 do: only real changes, sorted by name, right
+# before ReadyForQuery. 13 reports each assignment at once, and 16 and later have another order. From now on this connection to such a
+# server reads as if it were 15. $side is "direct" or "port"; through the port only the order is given up, and only since 16.
+sub report_like_15
+{
+    my ($self, $side) = @_;
+    my ($major) = ($self->{parameters}{server_version} // '15') =~ /^(\d+)/;
+    $self->{reported} = { %{ $self->{parameters} } } if $major < 14 && $side eq 'direct';
+    $self->{sort_reports} = $major > 15;
+    return $self;
+}
+
 # [type, body], or nothing at end of file.
 sub read_message
+{
+    my ($self, $seconds) = @_;
+    my $queue = $self->{queue} //= [];
+    return shift @$queue if @$queue;
+    my $m = $self->_next_message($seconds) or return;
+    if (my $reported = $self->{reported}) {
+        $m = $self->_next_message($seconds) or return while $m->[0] eq 'S';
+        return $m if $m->[0] ne 'Z';
+        my $now = $self->{parameters};
+        @$queue = map { [ 'S', cstr($_) . cstr($now->{$_}) ] } grep { $now->{$_} ne $reported->{$_} } keys %$now;
+        %$reported = %$now;
+    } elsif ($self->{sort_reports}) {
+        while ($m && $m->[0] eq 'S') {
+            push @$queue, $m;
+            $m = $self->_next_message($seconds);
+        }
+    }
+    @$queue = ((sort { lc $a->[1] cmp lc $b->[1] } @$queue), $m // ());
+    return shift @$queue;
+}
+
+sub _next_message
 {
     my ($self, $seconds) = @_;
     $self->fill(5, $seconds) or return;

@@ -247,7 +247,7 @@ my @logins = (
     [ 'protocol 4.0', startup(version(4, 0)) ],
     [ 'protocol 2.0', startup(version(2, 0)), { tanist => 'E(FATAL 0A000)', why => 'PostgreSQL speaks that one for its refusal' } ],
     [ 'protocol 1.0', startup(version(1, 0)), { tanist => 'E(FATAL 0A000)', why => 'PostgreSQL speaks that one for its refusal' } ],
-    [ 'protocol 0.0', startup(0) ],
+    [ 'protocol 0.0', startup(0), $c->version < 14 ? { tanist => 'E(FATAL 0A000)', why => 'PostgreSQL 13 refuses it in protocol 2' } : () ],
     [ 'no user', Wire::startup_packet($v3, database => 'app') ],
     [ 'an empty user', Wire::startup_packet($v3, user => '', database => 'app') ],
     [ 'no database: that of the user', Wire::startup_packet($v3, user => 'app'), 'SELECT current_database()' ],

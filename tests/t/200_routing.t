@@ -27,12 +27,12 @@ CREATE FUNCTION liar(i int) RETURNS int LANGUAGE plpgsql STABLE AS $$
   DECLARE r int; BEGIN EXECUTE 'SELECT wri' || 'tes($1)' INTO r USING i; RETURN r; END $$;
 CREATE FUNCTION liar_seen(i int) RETURNS int LANGUAGE plpgsql STABLE AS $$
   BEGIN RETURN writes(i); END $$;
-CREATE FUNCTION liar_atomic(i int) RETURNS int LANGUAGE sql STABLE BEGIN ATOMIC SELECT liar_seen(i); END;
 CREATE FUNCTION liar2(i int) RETURNS int LANGUAGE sql STABLE AS 'SELECT here() + 0 * nextval(''s'')::int';
 CREATE FUNCTION knocks() RETURNS int LANGUAGE sql STABLE AS 'SELECT here()';
 GRANT ALL ON ALL TABLES IN SCHEMA public TO app; GRANT ALL ON s TO app; GRANT CREATE ON SCHEMA public TO app;
 INSERT INTO t SELECT i, 'x' FROM generate_series(1, 100) i;
 SQL
+$c->sql('pg1', 'CREATE FUNCTION liar_atomic(i int) RETURNS int LANGUAGE sql STABLE BEGIN ATOMIC SELECT liar_seen(i); END', 'app') if $c->version >= 14;
 $c->wait_catchup;
 my %port = map { $_ => $c->node($_)->port } $c->names;
 my %name = reverse %port;
@@ -190,7 +190,7 @@ for my $how (\&node_of, \&node_of_extended) {
 {
     my $before = (map { $_->{total_retries} } grep { $_->{database} eq 'app' } $t->console('SHOW STATS'))[0];
     my $w = $t->wire;
-    is(node_of($w, "SELECT $_(600)"), 'pg1', "$_: its body tells") for qw(liar_seen liar_atomic);
+    is(node_of($w, "SELECT $_(600)"), 'pg1', "$_: its body tells") for 'liar_seen', $c->version >= 14 ? 'liar_atomic' : ();
     $w->terminate;
     my $after = (map { $_->{total_retries} } grep { $_->{database} eq 'app' } $t->console('SHOW STATS'))[0];
     is($after, $before, 'so it does not have to run again');

@@ -35,7 +35,7 @@ sub heard {
 my $w = $t->wire;
 eventually_ok(sub { $w->query('SELECT count(*) FROM t'); grep { $_->{node} eq 'pg2' && $_->{reads} > 0 } $t->console('SHOW NODES') }, 'reads go to the replica');
 
-my ($own, $twin) = ($t->wire, direct());
+my ($own, $twin) = ($t->wire->report_like_15('port'), direct()->report_like_15('direct'));
 for my $sql (
     'BEGIN', 'SELECT 1', 'COMMIT', 'START TRANSACTION', 'COMMIT', 'BEGIN', 'ROLLBACK', 'begin work', 'abort', 'BEGIN', 'END',
     'BEGIN; SELECT 1', 'COMMIT', 'BEGIN', 'BEGIN', 'COMMIT', 'BEGIN', 'SELECT 1/0', 'SELECT 1', 'COMMIT',
@@ -59,7 +59,8 @@ $_->terminate for $own, $twin;
 
 # The parameters of a session's start: what it hears at login and what RESET leads to.
 my %start = (application_name => 'mine', DateStyle => 'German', TimeZone => 'Asia/Tokyo', options => '-c work_mem=7MB');
-($own, $twin) = map { $_->() } sub { $t->wire('app', parameters => {%start}) }, sub { direct(parameters => {%start}) };
+$own = $t->wire('app', parameters => {%start})->report_like_15('port');
+$twin = direct(parameters => {%start})->report_like_15('direct');
 my $noise = $t->wire('app', parameters => {%start});
 for my $sql ('SHOW datestyle', q(SET work_mem = '8MB'), 'RESET work_mem', 'SHOW work_mem', q(SET datestyle = 'ISO'; SET application_name = 'other'), 'RESET ALL',
     'SHOW datestyle', 'SHOW work_mem', 'DISCARD ALL', 'SHOW application_name', q(SET timezone TO DEFAULT))

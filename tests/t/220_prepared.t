@@ -85,7 +85,7 @@ sub same
     my @got;
     for my $open (\&direct, sub { $t->wire }) {
         $c->sql('pg1', 'TRUNCATE w', 'app');
-        my $w = $open->();
+        my $w = $open->()->report_like_15(@got ? 'port' : 'direct');
         my $out = eval { run_script($w, @steps) } // ["died: $@"];
         push @got, $out;
         $w->terminate;

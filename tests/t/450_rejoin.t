@@ -15,7 +15,7 @@ my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
 Load->prepare($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0 } });
 my $dir = $t->dir;
-my ($bin) = PostgreSQL::Test::Utils::run_command([ 'pg_config', '--bindir' ]);
+my $bin = $TestEnv::server_bindir;
 open my $f, '>', "$dir/rejoin.conf" or die "$dir/rejoin.conf: $!\n";
 print $f "BINDIR='$bin'\nSOURCE='user=tanist password=tanist-secret dbname=postgres'\n",
     "REPLICATION='user=replicator password=replicator-secret'\n",

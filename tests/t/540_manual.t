@@ -10,7 +10,7 @@ use File::Basename qw(dirname);
 use IPC::Run ();
 use POSIX qw(strftime);
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils qw(run_command slurp_file);
+use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my @pages = @ARGV ? @ARGV : qw(README.md doc/first-cluster.md doc/operations.md doc/failover.md doc/runbook.md);
@@ -31,7 +31,7 @@ write_file("$dir/pgpass", join '', map { "*:*:*:$_\n" } qw(postgres:postgres-sec
 chmod 0600, "$dir/pgpass";
 delete @ENV{ grep { /^PG(?:HOST|PORT|USER|DATABASE)$/ } keys %ENV };
 local %ENV = (%ENV, PATH => dirname($binary) . ":$ENV{PATH}", PGPASSFILE => "$dir/pgpass", TANIST_CONF => "$dir/tanist.conf");
-my ($bin) = run_command([ 'pg_config', '--bindir' ]);
+my $bin = $TestEnv::server_bindir;
 
 sub write_file { my ($file, $text) = @_; open my $f, '>', $file or die "$file: $!\n"; print $f $text; return close $f }
 
