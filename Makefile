@@ -104,6 +104,8 @@ $(B)/pages/%.gz: proxy/http/pages/%
 DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev uthash-dev scdoc
 DEPS_DEB := debhelper
 DEPS_RUN := postgresql-15 postgresql-client-15 perl util-linux
+# What `make check` needs, and what all other tests need.
+DEPS_CHECK := $(DEPS_RUN) postgresql-server-dev-15 libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
 DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-15 libipc-run-perl libcmocka-dev libpg-query-dev \
 	clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-14-dev valgrind git openssl bzip2 libfaketime locales
 # The Debian package is built and installed by a test.
@@ -119,8 +121,11 @@ have-tools:
 deps-build: ## install only what the build needs
 	@tests/tools/deps $(DEPS_BUILD)
 
+deps-check:
+	@tests/tools/deps $(DEPS_BUILD) $(DEPS_CHECK)
+
 deps: ## install the missing Debian 12 packages (root or sudo)
-	@tests/tools/deps $(DEPS_BUILD) $(DEPS_TEST)
+	@tests/tools/deps $(DEPS_BUILD) $(DEPS_CHECK) $(DEPS_TEST)
 	@tests/tools/promtool >/dev/null || echo "promtool cannot be had: the tests do without it" >&2
 
 # Each driver's packages on their own: what cannot be had is named, and its driver is skipped by the tests.
@@ -179,7 +184,7 @@ help: ## this list
 clean: ## remove build output
 	rm -rf build build-* tmp_check
 
-.PHONY: all have-tools deps-build deps deps-drivers deps-demo demo demo-kill demo-stop sample install deb uninstall help clean
+.PHONY: all have-tools deps-build deps-check deps deps-drivers deps-demo demo demo-kill demo-stop sample install deb uninstall help clean
 
 # The product builds without the folder tests.
 -include tests/tests.mk

@@ -1,6 +1,7 @@
 # Tests, benchmarks and lints; a part of the Makefile. doc/testing.md says what each target proves.
 #
-# Variables: TESTS=tests/t/100_wire.t (for e2e)   SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target
+# Variables: TESTS=tests/t/100_wire.t or a group of tests/schedule (for e2e)   E2E_JOBS=files at once
+#            SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target
 
 # ---- Test programs ---------------------------------------------------------------------------------------------
 
@@ -52,10 +53,12 @@ $(B)/unit/test_classify_oracle.t $(B)/classify_oracle: TEST_LIBS += -lpg_query
 
 # ---- Tests -----------------------------------------------------------------------------------------------------
 
-# The oldest supported pg_config wins over a newer one in PATH: tests are written for PostgreSQL 15's Perl modules.
+# The server of the end-to-end tests: Debian 12's, even if PATH has another.
 export PG_CONFIG ?= $(firstword $(wildcard /usr/lib/postgresql/15/bin/pg_config) pg_config)
 export TANIST_BUILD := $(abspath $(B))
-TESTS ?= $(sort $(wildcard tests/t/*.t))
+# Files, or groups of tests/schedule. E2E_JOBS of them run at once (default: one more than there are cores).
+TESTS ?= all
+RUN_E2E = tests/tools/run-e2e $(if $(E2E_JOBS),--jobs $(E2E_JOBS))
 # SIM_SEEDS=100000 is short for SEEDS=1..100000.
 SEEDS ?= 1..$(or $(SIM_SEEDS),1000)
 
@@ -64,12 +67,29 @@ export ASAN_OPTIONS ?= detect_leaks=1:abort_on_error=0:exitcode=99:detect_stack_
 export UBSAN_OPTIONS ?= print_stacktrace=1:exitcode=99
 export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
 
-check: deps deps-page ## packages, build, unit tests, simulator, lints, end-to-end tests
+check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job (five minutes)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@$(MAKE) --no-print-directory lint-includes lint-headers lint-size lint-tokens lint-runbook lint-conf check-install
-	@$(MAKE) --no-print-directory unit
-	@$(MAKE) --no-print-directory sim
-	@$(MAKE) --no-print-directory e2e
+	@$(MAKE) --no-print-directory $(JOBS) -O lint-includes lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
+	@$(MAKE) --no-print-directory e2e TESTS=check
+
+check-all: deps ## every end-to-end test but those of check-release, in parallel
+	@$(MAKE) --no-print-directory $(JOBS) all build-tests
+	@$(MAKE) --no-print-directory e2e TESTS=all
+
+# For CI: the end-to-end files of check-release whose paths differ from the commit CI_BASE; all of them without one.
+check-changed:
+	@[ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page
+	@$(MAKE) --no-print-directory e2e TESTS=release-changed E2E_JOBS=2
+
+check-upgrade: all ## the last release, built from git, is taken over by this one
+	tests/release/check-upgrade
+
+# Goes on after a failure. No release of Debian has 14 or 16: they need micromamba.
+check-release: deps deps-page ## package, browser, real pgbouncer, other versions of PostgreSQL, drivers, long runs (hours)
+	@$(MAKE) --no-print-directory $(JOBS) all build-tests
+	@failed=; for part in 'e2e TESTS=release E2E_JOBS=2' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17}' TESTS=versions' \
+	  check-upgrade check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
+	  $(MAKE) --no-print-directory $$part || failed+="FAILED: make $$part\n"; done; printf "$$failed"; [ -z "$$failed" ]
 
 build-tests: $(UNIT_BIN) $(PROGRAM_BIN)
 
@@ -81,12 +101,12 @@ sim: $(B)/sim ## run the failover simulator over SEEDS
 	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS)
 
 e2e: all $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
-	prove -I tests/lib --timer $(TESTS)
+	@$(RUN_E2E) $(TESTS)
 
 # Servers of other versions come from other releases of Debian and are kept outside the tree.
 SERVER_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-servers-$(shell id -un)
 
-check-version: ## the end-to-end tests on PostgreSQL 13, 17, 18 or 19 (PG=18 TESTS=... for some)
+check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versions: failover and routing)
 	@config=$$(tests/tools/server-version $(or $(PG),18) $(SERVER_CACHE)) && $(MAKE) --no-print-directory e2e PG_CONFIG="$$config"
 
 diff: all $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
@@ -112,12 +132,12 @@ check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, direc
 asan: ## unit tests and some end-to-end tests under address and undefined sanitizers
 	$(MAKE) $(JOBS) SAN=address all build-tests
 	$(MAKE) SAN=address unit sim SEEDS=1..100
-	$(SAN_DIFF) $(MAKE) SAN=address e2e TESTS="$(TESTS_SAN) $(TESTS_ASAN)"
+	$(SAN_DIFF) $(MAKE) SAN=address e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_ASAN)"
 
 tsan: ## the same under the thread sanitizer, with other end-to-end tests
 	$(MAKE) $(JOBS) SAN=thread all build-tests
 	$(MAKE) SAN=thread unit sim SEEDS=1..20
-	$(SAN_DIFF) $(MAKE) SAN=thread e2e TESTS="$(TESTS_SAN) $(TESTS_TSAN)"
+	$(SAN_DIFF) $(MAKE) SAN=thread e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_TSAN)"
 
 memcheck: all ## the short end-to-end run under valgrind
 	TANIST_WRAPPER="valgrind -q --leak-check=full --show-leak-kinds=definite --errors-for-leak-kinds=definite --error-exitcode=99" \
@@ -126,7 +146,7 @@ memcheck: all ## the short end-to-end run under valgrind
 # The short end-to-end test of the sanitizer runs: start-up, sessions, load, a switchover, a failover, malformed input.
 TESTS_SAN ?= $(wildcard tests/t/000_build.t tests/t/002_smoke.t tests/t/100_wire.t)
 # And what keeps most for a session: its settings, names, transactions that move between nodes, commits in doubt, random statements. Shared
-# out, so that CI stays within its hour.
+# out, so that CI stays short.
 TESTS_ASAN ?= $(patsubst %,tests/t/%.t,212_session 214_transaction_node 240_differential 340_session_settings 470_commit_resolution)
 TESTS_TSAN ?= $(patsubst %,tests/t/%.t,212_session 214_names 240_differential 470_commit_resolution)
 SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
@@ -135,7 +155,8 @@ fuzz: ## run each fuzz target for T seconds from its corpus
 	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
 	$(MAKE) SAN=fuzz fuzz-run
 
-fuzz-build: $(FUZZ_BIN)
+# With the daemon, so that CI has clang compile and link every file without a build of its own.
+fuzz-build: all $(FUZZ_BIN)
 
 fuzz-run: $(FUZZ_BIN)
 	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; mkdir -p $(B)/corpus/$$n $(B)/crash; \
@@ -230,6 +251,7 @@ check-install: all ## what 'make' and 'make install' do on a machine of one's ow
 compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
+.PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench-failover bench-steady \
 	bench-resolution bench-routing bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
