@@ -159,12 +159,15 @@ demo-stop: ## stop and remove what make demo made
 doc/tanist.conf.5.scd: doc/tanist.conf.5.head $(B)/tanist
 	{ cat doc/tanist.conf.5.head; $(B)/tanist config man; } >$@.tmp && mv $@.tmp $@
 
+doc/settings.md: tests/tools/settings-page $(B)/tanist
+	tests/tools/settings-page $(B)/tanist >$@.tmp && mv $@.tmp $@
+
 conf/tanist.conf.sample: $(B)/tanist
 	$(B)/tanist config sample >$@.tmp && mv $@.tmp $@
 
-sample: ## write conf/tanist.conf.sample and the settings man page from the settings table
-	rm -f conf/tanist.conf.sample doc/tanist.conf.5.scd
-	$(MAKE) conf/tanist.conf.sample doc/tanist.conf.5.scd
+sample: ## write the sample file, the settings man page and doc/settings.md from the settings table
+	rm -f conf/tanist.conf.sample doc/tanist.conf.5.scd doc/settings.md
+	$(MAKE) conf/tanist.conf.sample doc/tanist.conf.5.scd doc/settings.md
 
 export DESTDIR PREFIX SYSCONFDIR UNITDIR
 

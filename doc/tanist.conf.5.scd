@@ -10,8 +10,8 @@ Sections in brackets, then _name = value_ lines; *#* begins a comment. Some sect
 follow PostgreSQL's rules: _500ms_, _1min_, _16MB_, _on_, _off_, quotes where a value has spaces or *#*. _include = FILE_ and
 _include_dir = DIR_ read more files; _${VAR}_ and _${VAR:-default}_ take values from the environment.
 
-A value comes from *--set*, else from the environment (_TANIST_<SECTION>_<NAME>_, sections without a name only), else from
-the file, else from the default. *tanist check* prints all errors with file, line and column.
+A value comes from *--set*, else from the environment, else from the file, else from the default. Only sections without a name have
+environment variables: TANIST\_ROUTING\_MAX\_LAG is *max_lag* of _[routing]_. *tanist check* prints all errors with file, line and column.
 
 # SETTINGS
 
