@@ -178,7 +178,7 @@ for my $page (@pages) {
             $line =~ s/^sudo //;
             if (my ($do) = grep { $line =~ $_->[0] } @elsewhere) {
                 ok($do->[1]->($line), "$page: $line");
-            } elsif ($line =~ /^(?:tanist|psql|curl)\b/ && !$not{$line}) {
+            } elsif ($line =~ /^(?:tanist|psql|curl|openssl)\b/ && !$not{$line}) {
                 $says{$line} = command($page, $line);
                 $ran++;
             }
