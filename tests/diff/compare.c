@@ -76,7 +76,7 @@ static bool is_fatal(const uint8_t *m)
 }
 
 /* A Describe of a statement that returns nothing, in a failed transaction: a server that has not got it cannot be given it
- * there, and says 25P02 to the hidden Parse (doc/next.md). */
+ * there, and says 25P02 to the hidden Parse (tests/diff/README). */
 static bool is_undescribed(const uint8_t *d, const uint8_t *p)
 {
     return d[0] == 't' && has_code(p, "25P02") &&

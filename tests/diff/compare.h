@@ -9,8 +9,8 @@
  * - file, line and routine of 25P02 and 0A000: a server that has not got the session's statement cannot be given it in a failed
  *   transaction, or it would be another one; tanist says so in its place.
  * - in a failed transaction, the rest up to ReadyForQuery behind a 25P02 of a hidden Parse: a statement that the server has not
- *   got cannot be given to it there (doc/next.md).
- * - in a failed transaction, the warning of an escape in a string that then turns out to be wrong (doc/next.md).
+ *   got cannot be given to it there (tests/diff/README).
+ * - in a failed transaction, the warning of an escape in a string that then turns out to be wrong (tests/diff/README).
  * - what a server still says behind a FATAL error (SAVEPOINT by EXECUTE confuses PostgreSQL 15 that much).
  * - an EXECUTE with a wrong number of values, of a statement that cannot be analysed any more, or a Bind in a failed transaction, may
  *   be told either. So may the parameters, by a Describe of such a statement, in front of the error.
@@ -38,7 +38,7 @@ struct oids {
 /* NULL when equal; else what kind of difference (static text, good as a signature together with its place). */
 const char *compare_messages(struct oids *o, const struct buf *direct, const struct buf *proxied,
                              char *what, size_t cap);
-/* compare_messages: the last of the cases above. And a name for one that is known (doc/next.md): what SQL executes after the
+/* compare_messages: the last of the cases above. And a name for one that is known (tests/diff/README): what SQL executes after the
  * columns of its table changed returns the new ones if it was prepared again on another server, where PostgreSQL says 0A000. */
 extern const char compare_stranded[], compare_lent[], compare_new_columns[];
 const char *compare_notes(const struct buf *direct, const struct buf *proxied);

@@ -38,7 +38,7 @@ static bool has_any(const struct buf *sql, size_t from, const char *const *words
     return false;
 }
 
-/* What PostgreSQL refuses within a pipeline, which a batch with a Flush may not be any more (doc/next.md). */
+/* What PostgreSQL refuses within a pipeline, which a batch with a Flush may not be any more (tests/diff/README). */
 static bool not_piped(const struct buf *sql)
 {
     static const char *const words[] = {"DISCARD",      "VACUUM",    "REINDEX", "DATABASE",
@@ -47,7 +47,7 @@ static bool not_piped(const struct buf *sql)
 }
 
 /* A session that began with start-up parameters finds them back at the end of the text that resets them, or of its batch
- * (doc/next.md): nothing of that text, or batch, may look before; not even set_config() of NULL. */
+ * (tests/diff/README): nothing of that text, or batch, may look before; not even set_config() of NULL. */
 static bool tells_reset(const struct gen *g, int client, const struct buf *sql, size_t from)
 {
     return g->clients[client].options && memmem(sql->p + from, sql->n - from, "', NULL", 7);
@@ -77,7 +77,7 @@ static bool resets(const struct gen *g, int client, const struct buf *sql, size_
 
 /* PREPARE TRANSACTION behind UNLISTEN is refused where the server, not the session, has listened before; and behind a SAVEPOINT
  * in a session that listens. There a transaction does not always show what the session listens to. One that has to do
- * with a temporary schema, but not with a table there, keeps that locked, for whoever uses the server (doc/next.md). */
+ * with a temporary schema, but not with a table there, keeps that locked, for whoever uses the server (tests/diff/README). */
 static bool prepares_bound(struct gen *g, int client, const struct buf *sql, size_t from)
 {
     struct gen_client *c = &g->clients[client];
@@ -105,7 +105,7 @@ static bool names_late(const struct buf *sql, size_t from)
     return uses_names(sql, from) && needs_no_snapshot(sql, 0);
 }
 
-/* If what stands behind a DEALLOCATE fails its transaction, nobody can look then whether the name is gone (doc/next.md). */
+/* If what stands behind a DEALLOCATE fails its transaction, nobody can look then whether the name is gone (tests/diff/README). */
 static bool drops_within(const struct gen *g, int client, const struct buf *sql, size_t from)
 {
     static const char *const begins[] = {"BEGIN", "START", "begin", "start"};
@@ -116,7 +116,7 @@ static bool drops_within(const struct gen *g, int client, const struct buf *sql,
 }
 
 /* Behind the end of a failed transaction, in the same text, SQL does not find what Parse has made, nor the session's channels
- * (doc/next.md). */
+ * (tests/diff/README). */
 static bool lacks_names(const struct gen *g, int client, const struct buf *sql, size_t from)
 {
     static const char *const words[] = {" st1", "pg_prepared", "UNLISTEN ch", "pg_listening"};
@@ -153,7 +153,7 @@ static void lengthen(struct gen *g, int client, const struct buf *sql, struct bu
         !prng_once(&g->prng, 300))
         return;
     /* Nobody sees what it does to names before its transaction ends; and it is either RESET ROLE or SET ROLE NONE: who began with a
-     * role has it back then (doc/next.md). */
+     * role has it back then (tests/diff/README). */
     if (uses_names(sql, 0) || (g->clients[client].options && memmem(sql->p, sql->n, "SET ROLE", 8)))
         return;
     memset(comment, '-', sizeof(comment) - 2);
@@ -250,7 +250,7 @@ struct batch {
 };
 
 /* A FETCH that was prepared before its cursor was there says nothing of the columns' tables; on a server that got it later it
- * does. An EXECUTE of itself ends PostgreSQL 15. Under another client_encoding a text says something else (doc/next.md). */
+ * does. An EXECUTE of itself ends PostgreSQL 15. Under another client_encoding a text says something else (tests/diff/README). */
 static bool not_named(const struct buf *sql)
 {
     return memmem(sql->p, sql->n, "FETCH", 5) || memmem(sql->p, sql->n, "EXECUTE st1", 11) ||
@@ -282,7 +282,8 @@ static void parse(struct batch *b, int name, const char *rule)
     }
     const size_t at = buf_begin(out, 'P');
     buf_cstr(out, names[name]);
-    if (name == 0 && !uses_names(&b->sql, 0)) /* nobody sees that a long one does (doc/next.md) */
+    if (name == 0 &&
+        !uses_names(&b->sql, 0)) /* nobody sees that a long one does (tests/diff/README) */
         lengthen(b->g, b->client, &b->sql, out, &b->x.pins);
     buf_cstr(out, text);
     const bool typed = prng_once(&b->g->prng, 3);
@@ -395,7 +396,7 @@ static void flush(struct batch *b)
             (struct step_wait){(uint32_t)b->s->bytes.n, b->s->n_ready, b->messages};
 }
 
-/* What was bound before a Flush stays behind on a replica when the rest of the batch goes to the primary (doc/next.md). */
+/* What was bound before a Flush stays behind on a replica when the rest of the batch goes to the primary (tests/diff/README). */
 static const char *some_portal(struct batch *b)
 {
     return b->flushes ? "" : portals[prng_below(&b->g->prng, ARRAY_LEN(portals))];
@@ -626,7 +627,7 @@ void gen_step(struct gen *g, int client, struct step *out)
     } else {
         simple(g, client, out);
     }
-    /* Somebody may have asked for currval(): then every session that writes keeps its server (doc/next.md). */
+    /* Somebody may have asked for currval(): then every session that writes keeps its server (tests/diff/README). */
     if ((g->features & F(SEQ)) && out->unpins != ~0U)
         out->pins |= PIN_BIT_SEQ;
 }

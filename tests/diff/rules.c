@@ -1,6 +1,6 @@
 /* What clients say. Nothing whose answer depends on time, process ids, transaction ids or physical order; reads only
  * of what the client itself wrote or of what nobody writes, because sessions promise no more than their own writes. No
- * custom settings that only code names (doc/next.md). No quote_all_identifiers either: a server keeps the name of a PL/pgSQL function as its first session quoted it. */
+ * custom settings that only code names (tests/diff/README). No quote_all_identifiers either: a server keeps the name of a PL/pgSQL function as its first session quoted it. */
 #include "grammar.h"
 #include "step.h"
 

@@ -51,7 +51,7 @@ static const char common[] =
     "CREATE PROCEDURE p_out(a int, INOUT b int) LANGUAGE plpgsql AS $$BEGIN b := a + 1; END$$;";
 
 /* @ is the client. Every role may use the schemas, or a statement that is analysed again on another server is refused at Bind
- * rather than at Execute (doc/next.md). */
+ * rather than at Execute (tests/diff/README). */
 static const char own[] =
     "CREATE SCHEMA s@ AUTHORIZATION app; CREATE SCHEMA s@b AUTHORIZATION app;"
     "GRANT USAGE ON SCHEMA s@, s@b TO PUBLIC; GRANT ALL ON SCHEMA s@b TO r2;"

@@ -343,7 +343,7 @@ static bool catalog_loaded(struct tester *t)
            !is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT last_value FROM s0.q");
 }
 
-/* Sessions keep what currval() tells only once somebody has asked for it (doc/next.md): on all workers. */
+/* Sessions keep what currval() tells only once somebody has asked for it (tests/diff/README): on all workers. */
 static void ask_sequences(struct tester *t)
 {
     static struct link l[GEN_CLIENTS_MAX];

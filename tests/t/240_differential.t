@@ -56,7 +56,7 @@ sub run_diff
     cmp_ok($replicas // 0, '>', 0, "$what: replicas took part");
 }
 
-# All features (tests/diff/grammar.h), if no list of some is given; doc/next.md tells what is not asked.
+# All features (tests/diff/grammar.h), if no list of some is given; tests/diff/README tells what is not asked.
 my @known = $ENV{DIFF_FEATURES} ? ('--only', $ENV{DIFF_FEATURES}) : ();
 for my $first (map { $seed + 2 * $_ } 0 .. $runs - 1) {
     run_diff("random sessions, seed $first", '--statements', $statements, '--seed', $first, @known, @more);
