@@ -21,7 +21,7 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     if (!k->store || (!k->state.reign && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
     /* The first permit is on its way. */
-    if (young && !council_permit(k))
+    if (young && !council_permit(k) && !council_writes_barred(k))
         return ETCD_CONNECTING;
     /* A member renews no permit while it drains, but still sees the leader renew its lease. */
     const bool answers = now < k->permit_until || now - k->decider_changed_at < k->policy.patience;
@@ -114,6 +114,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .has_leader = has_leader(c, now),
         .has_permit = now < publish_permitted_until(c->publish, c->index),
         .others_reach_primary = others_reach_primary(c, primary, now),
+        .differs = c->council && council_difference(c->council),
+        .writes_barred = c->council && council_writes_barred(c->council),
         .primary = primary_state(c, primary),
         .published = c->topo.writer >= 0,
         .disk_full = s->disk_full,

@@ -116,7 +116,8 @@ static void print_members(const struct table *t, const struct cli_style *style, 
         strbuf_init(&b, text, sizeof text);
         for (int i = first; i < n; i++)
             table_cell(shown, table_value(t, row, columns[i]));
-        add_note(&b, "etcd", table_value(t, row, "reason"));
+        add_note(&b, is(t, row, "state", "differs") ? "problem" : "etcd",
+                 table_value(t, row, "reason"));
         add_note(&b, "decides since", table_value(t, row, "since"));
         add_note(&b, "if it is lost", table_value(t, row, "if_lost"));
         table_cell(shown, text);

@@ -59,6 +59,10 @@ static const struct {
     [WRITE_UNKNOWN_PRIMARY] = {"unknown-primary", EFFECT_REFUSED,
                                "etcd names a primary that is not in this tanist's configuration",
                                "give all members the same [node] sections"},
+    [WRITE_DIFFERS] =
+        {"differs", EFFECT_REFUSED,
+         "this tanist names the cluster or its nodes differently from the other members",
+         "correct what tanist status names in the list of members"},
 };
 
 static const struct {
@@ -74,6 +78,8 @@ static const struct {
     [FAILOVER_NO_QUORUM] = {"no-quorum",
                             "too few members of the quorum answer, or it has just changed"},
     [FAILOVER_NO_CANDIDATE] = {"no-candidate", "no replica may be promoted"},
+    [FAILOVER_DIFFERS] =
+        {"differs", "no member is the leader, and the settings of this one are not the cluster's"},
 };
 
 static bool lacks_etcd(const struct readiness_facts *f)
@@ -116,6 +122,8 @@ static enum write_reason why_write(const struct readiness_facts *f)
 {
     if (f->stopping)
         return WRITE_STOPPING;
+    if (f->writes_barred)
+        return f->primary == PRIMARY_NOT_CONFIGURED ? WRITE_UNKNOWN_PRIMARY : WRITE_DIFFERS;
     if (f->etcd == ETCD_CONNECTING)
         return WRITE_STARTING;
     if (f->etcd == ETCD_NEVER_REACHED)
@@ -138,6 +146,8 @@ static enum failover_reason why_failover(const struct readiness_facts *f)
 {
     if (f->n_nodes < 2)
         return FAILOVER_NO_REPLICA;
+    if (f->differs && !f->has_leader)
+        return FAILOVER_DIFFERS;
     if (f->mode == FAILOVER_FOLLOW)
         return FAILOVER_OTHER_MANAGER;
     if (lacks_etcd(f))
@@ -165,7 +175,7 @@ struct readiness readiness_assess(const struct readiness_facts *f)
     r.ready = r.can_write || effect == EFFECT_PAUSED ||
               (effect == EFFECT_HELD && f->unwritable_for < f->client_hold);
     r.accepts_logins = effect != EFFECT_REFUSED;
-    r.healthy = r.write == WRITE_OK && steady && !f->changing;
+    r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs;
     return r;
 }
 

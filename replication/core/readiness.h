@@ -54,6 +54,8 @@ struct readiness_facts {
     bool has_permit;
     /* Another member has reached the primary since this one lost it. */
     bool others_reach_primary;
+    /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
+    bool differs, writes_barred;
 
     enum readiness_primary primary;
     /* Workers send writes to it. */
@@ -88,6 +90,7 @@ enum write_reason {
     WRITE_ISOLATED,
     WRITE_UNREACHABLE,
     WRITE_UNKNOWN_PRIMARY,
+    WRITE_DIFFERS,
     WRITE_NR
 };
 
@@ -100,6 +103,7 @@ enum failover_reason {
     FAILOVER_NO_PRIMARY,
     FAILOVER_NO_QUORUM,
     FAILOVER_NO_CANDIDATE,
+    FAILOVER_DIFFERS,
     FAILOVER_REASON_NR
 };
 

@@ -32,6 +32,7 @@ sub differs_ok
     eventually_ok(sub { row($t)->{state} eq 'differs' }, "$what: the state is differs", 20) or die "$what: no difference is shown\n";
     like(row($t)->{reason}, $reason, "$what: SHOW MEMBERS names it");
     like(($t->cli('status'))[1] =~ s/\s+/ /gr, $reason, "$what: status names it");
+    isnt(($t->cli('status'))[0], 0, "$what: status fails");
     like($t->wait_for_event('member.differs', 0)->{msg}, $reason, "$what: the log names it");
     return;
 }
@@ -63,7 +64,6 @@ subtest 'other node names' => sub {
     $t->start(topology => 0);
     differs_ok($t, qr/\[node db1\] is not in the cluster.*\[node pg1\] is missing/, 'renamed');
     is(row($t)->{may_write}, 'f', 'its clients may not write');
-    isnt(($t->cli('status'))[0], 0, 'status fails');
     eventually_ok(sub { (row($leader, 'renamed')->{may_write} // '') eq 'f' }, 'the leader shows that');
     $t->stop;
 };
@@ -93,6 +93,7 @@ subtest 'another cluster name' => sub {
     differs_ok($t, qr/these servers are cluster prod in etcd/, 'misnamed');
     refrains_ok($t, 'misnamed');
     is(row($t)->{may_write}, 'f', 'its clients may not write');
+    is($t->wire('app', fail_ok => 1)->{error}{C}, '57P03', 'logins are sent on to another member');
     is($etcd->get('/tanist/production/state'), undef, 'there is no second state in etcd');
     $t->stop;
 };
