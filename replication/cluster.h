@@ -63,6 +63,8 @@ struct cluster_run {
     uint64_t lost_bytes;
     lsn_t lost_from, lost_to;
     bool lost_known;
+    /* A silent member had a permit after the last moment that the promoted node is known to cover. */
+    bool lost_unseen;
     usec_t
         lost_time; /* asynchronous mode: commits of so long before the end may be lost; 0: not known */
     int from, to; /* nodes */
@@ -289,6 +291,8 @@ bool cluster_recorded(struct cluster *c, const struct decide_memory *m);
 /* Has everybody else let go of the writer that was before? */
 bool cluster_others_drained(const struct cluster *c);
 usec_t cluster_heard_at(const struct cluster *c);
+/* Asynchronous mode: until when members that do not answer may have acknowledged commits; or 0. */
+usec_t cluster_silent_until(const struct cluster *c);
 const char *cluster_decider(const struct cluster *c);
 void cluster_council_resign(struct cluster *c);
 /* False: the good-bye is under way; ask again. */

@@ -138,6 +138,11 @@ usec_t cluster_heard_at(const struct cluster *c)
     return here > there ? here : there;
 }
 
+usec_t cluster_silent_until(const struct cluster *c)
+{
+    return c->council && !council_counted(c->council) ? council_silent_until(c->council) : 0;
+}
+
 enum authority cluster_authority(const struct cluster *c)
 {
     return c->council ? council_authority(c->council, clock_now(c->clock)) : AUTHORITY_HELD;
@@ -351,6 +356,29 @@ static void look_at_writer(struct cluster *c)
         node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->health_policy));
 }
 
+/* Keeps what a failover loses within failover_max_lag, also if this member and the primary are cut off from the rest. */
+static void watch_lag(struct cluster *c)
+{
+    static const usec_t IN_USE = 200 * USEC_PER_MS;
+    const usec_t now = clock_now(c->clock);
+    const bool bounded = !council_counted(c->council) && c->decide_policy.mode != FAILOVER_FOLLOW;
+    const int primary = bounded ? c->topo.writer : TOPO_NO_WRITER;
+    council_watch_lag(c->council, &c->view, primary, c->failover_conf.failover_max_lag, now);
+    /* Probes alone are too rare for that. */
+    if (primary >= 0 && now - publish_heard_at(c->publish, c->index) < IN_USE)
+        cluster_want_sample(c, SAMPLE_OF_USE);
+}
+
+/* A leader that has lost the primary measures the replicas against what other members have seen of it since. */
+static void take_reported_lsn(struct cluster *c)
+{
+    const int w = view_find(&c->view, c->memory.writer);
+    const lsn_t reported = council_reported_lsn(c->council, &c->memory);
+    if (c->seat.term && w >= 0 && c->view.nodes[w].health.verdict != HEALTH_OK &&
+        !failover_running(&c->failover) && reported > c->memory.writer_lsn)
+        c->memory.writer_lsn = reported;
+}
+
 /* A leader in follow mode records the primary that the other manager has chosen. Beside members of a version that compares no
  * settings, a member in follow mode leaves the lead to them, as it did in that version. */
 static bool may_decide(const struct cluster *c)
@@ -370,6 +398,8 @@ void cluster_council_tick(struct cluster *c)
     cluster_agree_tick(c);
     look_at_office(c);
     look_at_writer(c);
+    watch_lag(c);
+    take_reported_lsn(c);
     k->safe = cluster_quorum_safe(c);
     council_heard(k, publish_heard_at(c->publish, c->index));
     const bool drained =

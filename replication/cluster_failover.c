@@ -95,7 +95,8 @@ static usec_t lost_time(const struct cluster *c, int candidate)
     if (c->quorum_policy.k || from < 0 || c->view.history_of != from || !has)
         return 0;
     const struct view_node *n = &c->view.nodes[from];
-    const usec_t told = publish_heard_at(c->publish, c->index);
+    const usec_t heard = cluster_heard_at(c), silent = cluster_silent_until(c);
+    const usec_t told = heard > silent ? heard : silent;
     const usec_t seen = n->health.suspect_at ? n->health.suspect_at : n->obs.position_at;
     const usec_t end = told > seen ? told : seen;
     return end > has ? end - has : 0;
@@ -109,15 +110,23 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
     c->run.lost_to = fx->lsn_to;
     c->run.lost_known = true;
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)fx->lost_bytes);
+    /* Asynchronous mode: the old primary may have gone on after its last known position. */
+    const bool unknown = c->failover.kind == FAILOVER_UNPLANNED && !c->quorum_policy.k &&
+                         (c->run.lost_unseen || !fx->lost_bytes);
     const struct log_kv kv[] = {
         RUN_KV(c),
         {"node", cluster_node_name(c, fx->node)},
         {"lsn_from", lsn_text(fx->lsn_from, from)},
         {"lsn_to", lsn_text(fx->lsn_to, to)},
-        {"bytes", bytes},
+        {"bytes", unknown ? "unknown" : bytes},
         {"window_ms", c->run.lost_time ? ms_between(0, c->run.lost_time, ms) : NULL}};
     const int n = (int)ARRAY_LEN(kv);
-    if (fx->lost_bytes)
+    if (unknown && c->run.lost_unseen)
+        log_event(LOG_WARNING, "failover.loss", kv, n,
+                  "at least %s bytes of WAL are lost: a member that does not answer may have "
+                  "acknowledged more commits after %s",
+                  bytes, from);
+    else if (fx->lost_bytes)
         log_event(LOG_WARNING, "failover.loss", kv, n,
                   "at least %s bytes of WAL (%s to %s) of the old writer are not on %s: writes in "
                   "it are lost",
@@ -279,6 +288,8 @@ static void do_action(struct cluster *c, const struct failover_effect *fx)
         c->run.promote_sent_at = clock_now(c->clock);
         if (c->failover.kind == FAILOVER_UNPLANNED)
             c->run.lost_time = lost_time(c, fx->node);
+        c->run.lost_unseen = cluster_silent_until(c) >
+                             lag_fresh_at(&c->view.history, view_position(&c->view, fx->node));
         log_event(LOG_NOTICE, "failover.promote.sent",
                   LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, fx->node)}), 2, "promoting %s",
                   cluster_node_name(c, fx->node));

@@ -46,7 +46,62 @@ usec_t council_permit(const struct council *c)
 {
     if (council_writes_barred(c))
         return 0;
-    return council_counted(c) ? USEC_NEVER : c->permit_until;
+    if (council_counted(c))
+        return USEC_NEVER;
+    if (c->risk != LOSS_RISK_HIGH)
+        return c->permit_until;
+    const usec_t renewed = c->renewed_at + RISK_PERMIT, grace = c->risk_since + RISK_GRACE;
+    const usec_t until = renewed > grace ? renewed : grace;
+    return until < c->permit_until ? until : c->permit_until;
+}
+
+/* ---- the bound of a failover's loss ---- */
+
+static lsn_t lsn_on(struct council_position p, uint64_t system_identifier, uint64_t timeline)
+{
+    return p.system_identifier == system_identifier && p.timeline == timeline ? p.lsn : 0;
+}
+
+void council_watch_lag(struct council *c, const struct view *v, int primary, uint64_t max_lag,
+                       usec_t now)
+{
+    const struct view_node *n = primary >= 0 ? &v->nodes[primary] : NULL;
+    if (council_counted(c) || !n || !n->seen || n->obs.role != ROLE_PRIMARY) {
+        c->risk = LOSS_RISK_NONE;
+        return;
+    }
+    c->position = (struct council_position){.system_identifier = n->obs.system_identifier,
+                                            .timeline = n->timeline,
+                                            .lsn = view_position(v, primary)};
+    const struct loss_facts f = {
+        .view = v,
+        .primary = primary,
+        .max_lag = max_lag,
+        .reported = lsn_on(c->position_said, n->obs.system_identifier, n->timeline)};
+    if (c->risk == LOSS_RISK_NONE)
+        c->risk_since = now;
+    c->risk = loss_risk_of(&f);
+}
+
+lsn_t council_reported_lsn(const struct council *c, const struct decide_memory *m)
+{
+    lsn_t highest = 0;
+    for (int i = 0; i < c->n_members; i++) {
+        const lsn_t lsn = lsn_on(c->members[i].position, m->system_identifier, m->timeline);
+        highest = lsn > highest ? lsn : highest;
+    }
+    return highest;
+}
+
+usec_t council_silent_until(const struct council *c)
+{
+    usec_t until = 0;
+    for (int i = 0; i < c->n_members; i++) {
+        const struct council_member *m = &c->members[i];
+        if (m->drained < c->state.reign && m->changed_at + c->policy.patience > until)
+            until = m->changed_at + c->policy.patience;
+    }
+    return until;
 }
 
 /* ---- the shell's side ---- */

@@ -18,6 +18,7 @@
 
 #include "council_settings.h"
 #include "decide.h"
+#include "loss_bound.h"
 #include "registers.h"
 
 enum {
@@ -61,6 +62,12 @@ struct council_mark {
 };
 bool council_mark_before(struct council_mark a, struct council_mark b);
 
+/* How far a member has seen the primary write. */
+struct council_position {
+    uint64_t system_identifier, timeline;
+    lsn_t lsn;
+};
+
 struct council_member {
     char name[TOPO_NAME_MAX];
     uint64_t boot;
@@ -77,6 +84,7 @@ struct council_member {
     /* Its council_difference(), or empty, and its council_writes_barred(). */
     char difference[COUNCIL_DIFFERENCE_MAX];
     bool writes_barred;
+    struct council_position position;
     int64_t revision;
     usec_t changed_at; /* when that revision was seen first */
 };
@@ -161,6 +169,12 @@ struct council {
     /* When the last successful renewal of the permit was sent. */
     usec_t renewed_at;
 
+    /* The lag, and since when it has been above LOSS_RISK_NONE. */
+    enum loss_risk risk;
+    usec_t risk_since;
+    /* The primary's position as the shell saw it last, in the member key that is under way, and in the one that etcd has. */
+    struct council_position position, position_sent, position_said;
+
     /* What our workers do. */
     int64_t followed;         /* revision of the state that they follow; -1: none yet */
     uint64_t drained;         /* reign for which they have let go of older writers, */
@@ -213,6 +227,15 @@ enum authority council_authority(const struct council *c, usec_t now);
 uint64_t council_term_held(const struct council *c, usec_t now);
 /* Until when clients may write, and hear of commits; USEC_NEVER in quorum mode. */
 usec_t council_permit(const struct council *c);
+
+/* Asynchronous mode: takes the primary's position from the view, and shortens the permit if the lag nears max_lag (loss_bound.h).
+ * `primary` is the node that gets our clients' writes, or TOPO_NO_WRITER. */
+void council_watch_lag(struct council *c, const struct view *v, int primary, uint64_t max_lag,
+                       usec_t now);
+/* Returns the highest position on the timeline of m that another member has reported, or 0. */
+lsn_t council_reported_lsn(const struct council *c, const struct decide_memory *m);
+/* Returns until when members that have not confirmed the present reign may have acknowledged commits; 0: all have confirmed it. */
+usec_t council_silent_until(const struct council *c);
 
 /* The decider wants `s` recorded (writer, holding, record; the rest is filled in). True: the state is like that. False: it
  * is under way, or cannot be now; ask again after the next answer. The last wish counts. */

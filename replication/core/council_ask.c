@@ -60,6 +60,7 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
                                .heard_at = c->heard_at,
                                .decides = c->policy.decides,
                                .doubts = c->doubts,
+                               .position = c->position,
                                .settings = c->agreement.digest,
                                .writes_barred = council_writes_barred(c)};
     (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);
@@ -67,6 +68,7 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
     (void)str_copy(m.name, sizeof(m.name), c->self.name);
     (void)str_copy(m.address, sizeof(m.address), c->self.address);
     (void)str_copy(m.version, sizeof(m.version), c->self.version);
+    c->position_sent = m.position;
     c->sent = m.drained;
     c->said_doubts = m.doubts;
     own_key(c, key);
@@ -178,7 +180,8 @@ static enum council_ask choose(const struct council *c, usec_t now)
     const bool news = c->said != c->drained || c->said_doubts != c->doubts ||
                       c->agreement.said != council_announcement(c) ||
                       (holds_office(c, now) && gives_up_office(c));
-    if ((now >= c->renew_at || news) && c->followed == c->state_revision)
+    const bool due = now >= c->renew_at || (c->risk && now >= c->renewed_at + RISK_RENEW);
+    if ((due || news) && c->followed == c->state_revision)
         return COUNCIL_RENEW;
     return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
 }

@@ -181,6 +181,7 @@ static void learn_rights(struct council *c, enum council_ask asked, bool done)
     if (asked == COUNCIL_RENEW) {
         c->said = c->sent;
         c->agreement.said = c->agreement.sent;
+        c->position_said = c->position_sent;
         c->renewed_at = c->sent_at;
         c->permit_until = c->sent_at + council_patience(c);
         c->renew_at = c->sent_at + (ours ? c->policy.renew / 2 : c->policy.renew);

@@ -6,6 +6,13 @@
 
 /* Both clocks may differ by a little in speed, and the last answer may be on its way. */
 enum { MARGIN = 250 * USEC_PER_MS };
+/* While the lag nears failover_max_lag: the time between two renewals, how long a renewal counts at LOSS_RISK_HIGH, and how long the
+ * first one may take. */
+enum {
+    RISK_RENEW = 150 * USEC_PER_MS,
+    RISK_PERMIT = 500 * USEC_PER_MS,
+    RISK_GRACE = 250 * USEC_PER_MS
+};
 enum { FORGET_AFTER = 12 /* times the patience: nobody's register is kept for ever */ };
 
 static inline bool holds_office(const struct council *c, usec_t now)

@@ -90,12 +90,27 @@ void council_write_member(const struct council_member *m, usec_t now, struct str
                 "note.version %s\n",
                 m->name, (unsigned long long)m->boot, m->address, (unsigned long long)m->drained,
                 m->decides, m->doubts, m->version);
+    if (m->position.lsn)
+        strbuf_addf(b, "note.system %llu\nnote.timeline %llu\nnote.lsn %llu\n",
+                    (unsigned long long)m->position.system_identifier,
+                    (unsigned long long)m->position.timeline, (unsigned long long)m->position.lsn);
     if (m->settings)
         strbuf_addf(b, "note.settings %llu\n", (unsigned long long)m->settings);
     if (m->difference[0])
         strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_barred);
     if (m->heard_at && m->heard_at <= now)
         strbuf_addf(b, "heard %lld\n", (long long)(now - m->heard_at));
+}
+
+static bool read_member_note(const struct line *l, struct council_member *out)
+{
+    return line_text(l, "note.version", out->version, sizeof(out->version)) ||
+           line_u64(l, "note.system", &out->position.system_identifier) ||
+           line_u64(l, "note.timeline", &out->position.timeline) ||
+           line_u64(l, "note.lsn", &out->position.lsn) ||
+           line_u64(l, "note.settings", &out->settings) ||
+           line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
+           flag(l, "note.barred", &out->writes_barred) || line_is_note(l);
 }
 
 bool council_read_member(const char *text, usec_t now, struct council_member *out)
@@ -111,11 +126,7 @@ bool council_read_member(const char *text, usec_t now, struct council_member *ou
                  !line_u64(&l, "boot", &out->boot) &&
                  !line_text(&l, "address", out->address, sizeof(out->address)) &&
                  !line_u64(&l, "drained", &out->drained) && !flag(&l, "decides", &out->decides) &&
-                 !flag(&l, "doubts", &out->doubts) &&
-                 !line_text(&l, "note.version", out->version, sizeof(out->version)) &&
-                 !line_u64(&l, "note.settings", &out->settings) &&
-                 !line_text(&l, "note.differs", out->difference, sizeof(out->difference)) &&
-                 !flag(&l, "note.barred", &out->writes_barred) && !line_is_note(&l))
+                 !flag(&l, "doubts", &out->doubts) && !read_member_note(&l, out))
             return false;
     }
     return rest.n == 0 && out->name[0] && out->boot;
