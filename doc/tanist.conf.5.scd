@@ -395,10 +395,13 @@ What happens when the primary is down\.
 	How long a promotion may take before another candidate is tried\.
 
 *catchup_timeout* (duration, 1s \.\. 1d; default 30s)
-	How long the chosen replica may take to replay what it has received before another one is tried\.
+	How long the chosen replica may take to replay what it has received\. A switchover also waits this long for a replica that keeps up, before it holds any writer\.
 
 *heartbeat* (on or off; default on)
 	Whether every probe of the primary also writes a tiny WAL record (a logical message, no table needed; about 100 bytes)\. It keeps the replicas of an idle primary informed, shows a primary that answers but cannot write, and makes lag measurable\. Never in follow mode\.
+
+*stall_timeout* (duration, 0 \.\. 1h; default 15s)
+	A primary that has WAL to flush and flushes none for this long has failed, although it answers: its storage hangs\. Without the heartbeat this shows only while clients commit\. 0: never\.
 
 *ignore_manager* (on or off; default off)
 	tanist acts as in mode follow when a node shows that somebody else manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, a cloud provider)\. on: it does not care; two managers may then promote two nodes\.

@@ -37,7 +37,8 @@ struct action {
     struct action_place node;
     struct action_place
         to; /* REPOINT, DEMOTE, STEP_DOWN: the new primary; CREATE_SLOT: where the slot is made */
-    char slot[TOPO_NAME_MAX]; /* CREATE_SLOT, REPOINT, DROP_SLOT; empty: no slot */
+    char slot
+        [TOPO_NAME_MAX]; /* CREATE_SLOT, REPOINT, DROP_SLOT; END_SENDERS, SHUT_OUT: that of `to`. Empty: no slot */
     bool recovery;            /* DROP_SLOT: only if the node is a replica, or is none */
     char user[TOPO_NAME_MAX]; /* REPOINT, STEP_DOWN: replication user; empty: keep */
     char application_name[QUORUM_NAME_MAX]; /* likewise */

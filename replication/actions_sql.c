@@ -417,6 +417,10 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return step_witness;
     case FX_DROP_SLOT:
         return step_drop_slot;
+    case FX_END_SENDERS:
+        return actions_end_senders_step;
+    case FX_SHUT_OUT:
+        return actions_shut_out_step;
     case FX_STEP_DOWN:
         return actions_demote_step;
     default:

@@ -148,6 +148,7 @@ static void cluster_decide(struct cluster *c)
     } else {
         decide_steady(c);
     }
+    cluster_prepare_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_answer_waits(c, NULL);
@@ -330,6 +331,7 @@ static void close_all(struct cluster *c)
     struct err e;
     err_set(&e, ERR_CANCELED, "the daemon stops");
     cluster_answer_waits(c, &e);
+    cluster_prepare_end(c, e.text);
     cluster_errands_end(c, &e);
     if (c->command.active) {
         c->command.active = false;

@@ -17,6 +17,7 @@
 #include "core/council.h"
 #include "core/failover.h"
 #include "core/planned.h"
+#include "core/prepare.h"
 #include "core/rejoin.h"
 #include "core/slots.h"
 #include "core/term.h"
@@ -39,6 +40,16 @@ struct cluster_command {
     enum manager_cmd_kind kind;
     manager_done_cb done;
     void *arg;
+};
+
+/* A switchover that waits for a replica to keep up, while command.active. No writer is held yet. */
+struct cluster_preparing {
+    struct cluster_command command;
+    /* Names, because a reload may move the nodes. `named` is empty for any replica. */
+    char writer[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
+    bool accept_loss;
+    struct prepare wait;
+    usec_t probed_at;
 };
 
 /* DRAIN and UNDRAIN are answered when every worker knows. */
@@ -169,6 +180,7 @@ struct cluster {
     struct cluster_run run;
     struct cluster_runs runs[2][2];
     struct cluster_command command;
+    struct cluster_preparing preparing;
     struct manager_cmd plan; /* a switchover that begins at plan_at */
     usec_t plan_at;          /* 0: none */
     usec_t plan_wall;        /* the same by the wall clock, for the journal */
@@ -260,6 +272,26 @@ void cluster_plan_due(struct cluster *c);
 void cluster_plan_take(struct cluster *c, const struct journal_record *r);
 /* False: there is no run, or it has told a node to promote. */
 bool cluster_failover_cancel(struct cluster *c);
+
+/* Ranks the candidates for r. Returns the present or last primary, or -1. */
+int cluster_rank(const struct cluster *c, const struct failover_request *r,
+                 struct candidate_list *list);
+/* 0 if a run could start now; else ERR_REFUSED and why. */
+int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e);
+/* Starts a run. If that returns 0, the end of the run answers the command. */
+int cluster_run_command(struct cluster *c, const struct failover_request *r,
+                        const struct cluster_command *command, struct err *e);
+
+/* The wait before a switchover (cluster_prepare.c). If the start returns 0, the command is answered later: by the run, or
+ * with the reason why none began. */
+int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
+                          const struct cluster_command *command, struct err *e);
+/* Call after each decision. */
+void cluster_prepare_tick(struct cluster *c);
+/* Ends the wait, if there is one, and answers its command with `why`. */
+void cluster_prepare_end(struct cluster *c, const char *why);
+/* Lines for the report of a dry run: what the switchover from `writer` to `next` would wait for, and whom it would miss. */
+void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b);
 
 /* node is the primary of a cluster that was made anew (cluster_adopt.c). */
 void cluster_adopt(struct cluster *c, const struct manager_cmd *cmd, int node, manager_done_cb done,

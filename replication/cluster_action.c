@@ -69,6 +69,10 @@ static void log_action(const struct cluster *c, const struct pending *p, const s
     else if (p->kind == FX_DROP_SLOT)
         log_event(LOG_NOTICE, "slot.dropped", kv, 4, "a slot of ours that nobody used on %s",
                   p->node);
+    else if (p->kind == FX_SHUT_OUT)
+        log_event(LOG_NOTICE, "fence.replication", kv, 4,
+                  "%s is away: its slot, or the right to stream, was removed on the old primary %s",
+                  p->to, p->node);
     else if (p->kind == FX_FENCE)
         log_event(LOG_NOTICE, "fence.soft", kv, 4,
                   "%s was made read-only and its sessions were ended", p->node);
@@ -169,6 +173,8 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     add_names(c, a, node, repair);
     if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->slotless & BIT(node))))
         slots_name(c->view.nodes[node].name, a->slot);
+    if (kind == FX_END_SENDERS || kind == FX_SHUT_OUT)
+        str_copy(a->slot, sizeof(a->slot), c->view.nodes[to].obs.receiver_slot);
     if (kind == FX_DROP_SLOT) {
         str_copy(a->slot, sizeof(a->slot), c->idle_slot);
         a->recovery = node != c->decision.kept;

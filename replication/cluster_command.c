@@ -16,10 +16,10 @@ static const usec_t PLAN_LATE =
         "cluster", (c)->conf.name \
     }
 
-static void candidates_text(struct cluster *c, const struct failover_request *r, struct strbuf *b)
+int cluster_rank(const struct cluster *c, const struct failover_request *r,
+                 struct candidate_list *list)
 {
     const int writer = c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
-    struct candidate_list list;
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
@@ -30,7 +30,14 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
         .accept_loss = r->accept_loss,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };
-    const int best = candidate_rank(&c->view, &rules, &list);
+    (void)candidate_rank(&c->view, &rules, list);
+    return writer;
+}
+
+static void candidates_text(struct cluster *c, const struct failover_request *r, struct strbuf *b)
+{
+    struct candidate_list list;
+    const int writer = cluster_rank(c, r, &list), best = list.n ? list.order[0] : -1;
     strbuf_addf(b, "writer now: %s\n", cluster_node_name(c, writer));
     if (best >= 0)
         strbuf_addf(b, "would promote: %s\n", cluster_node_name(c, best));
@@ -39,6 +46,8 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
                     c->failover_policy.step_down         ? "restarted as a replica (demote = sql)"
                     : c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
                                                          : "fenced until somebody rebuilds it");
+    if (r->kind == FAILOVER_SWITCHOVER)
+        cluster_prepare_plan(c, writer, best, b);
     cluster_slots_plan(c, writer, best, b);
     for (int i = 0; i < list.n; i++)
         strbuf_addf(b, "  %d. %s  %llu bytes behind\n", i + 1, cluster_node_name(c, list.order[i]),
@@ -48,6 +57,26 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
             strbuf_addf(b, "  -  %s  %s\n", cluster_node_name(c, i),
                         candidate_reason_text(list.reason[i]));
     }
+}
+
+int cluster_run_command(struct cluster *c, const struct failover_request *r,
+                        const struct cluster_command *command, struct err *e)
+{
+    /* The command is noted first: a run may end within its start. */
+    const struct cluster_command was = c->command;
+    c->command = *command;
+    const int rc = cluster_run_start(c, r, e);
+    if (rc != 0)
+        c->command = was;
+    return rc;
+}
+
+int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e)
+{
+    const struct failover_input in = cluster_input(c);
+    if (!failover_running(&c->failover))
+        c->failover.memory = c->memory;
+    return failover_start(&c->failover, r, &in, NULL, e);
 }
 
 static void command_run(struct cluster *c, const struct manager_cmd *cmd, int named,
@@ -68,19 +97,14 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
         rc = err_set(&e, ERR_REFUSED,
                      "failover.mode is follow: another manager changes this cluster");
     } else if (cmd->dry_run) {
-        const struct failover_input in = cluster_input(c);
-        if (!failover_running(&c->failover))
-            c->failover.memory = c->memory;
-        rc = failover_start(&c->failover, &r, &in, NULL, &e);
+        rc = cluster_run_check(c, &r, &e);
     } else {
-        /* The command is noted first: a run may end within its start. */
-        const struct cluster_command was = c->command;
-        c->command =
-            (struct cluster_command){.active = true, .kind = cmd->kind, .done = done, .arg = arg};
-        rc = cluster_run_start(c, &r, &e);
+        const struct cluster_command command = {
+            .active = true, .kind = cmd->kind, .done = done, .arg = arg};
+        rc = r.kind == FAILOVER_SWITCHOVER ? cluster_prepare_start(c, &r, &command, &e)
+                                           : cluster_run_command(c, &r, &command, &e);
         if (rc == 0)
             return;
-        c->command = was;
     }
     done(arg, &e, text);
 }
@@ -231,6 +255,8 @@ static void cancel(struct cluster *c, manager_done_cb done, void *arg)
     if (planned)
         log_event(LOG_NOTICE, "switchover.canceled", LOG_KV(RUN_KV(c)), 1,
                   "the planned switchover was given up by command");
+    else if (c->preparing.command.active)
+        cluster_prepare_end(c, "canceled");
     else if (!failover_running(&c->failover))
         err_set(&e, ERR_REFUSED, "there is nothing to cancel");
     else if (!cluster_failover_cancel(c))

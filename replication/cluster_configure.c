@@ -14,6 +14,7 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
     c->health_policy.check_interval = cc->check_interval;
     c->health_policy.check_timeout = cc->check_timeout;
     c->health_policy.misses = (int)cc->check_misses;
+    c->health_policy.stall_timeout = conf->failover.stall_timeout;
     c->lag_policy = (struct lag_policy){
         .max_lag = conf->lag.max_lag,
         .max_lag_bytes = conf->lag.max_lag_bytes,
@@ -160,6 +161,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     c->n_nodes = n_nodes;
     c->repairing = repairing;
     c->slotless = 0;
+    c->preparing.wait.level = 0;
     c->watch = (struct quorum_watch){0};
     memset(c->rejoin_at, 0, sizeof(c->rejoin_at));
     memset(c->idle, 0, sizeof(c->idle));

@@ -361,6 +361,8 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_CHECKPOINT:
     case FX_FENCE_HOOK:
     case FX_VETO:
+    case FX_END_SENDERS:
+    case FX_SHUT_OUT:
         do_action(c, fx);
         return;
     case FX_NONE:

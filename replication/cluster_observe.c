@@ -26,11 +26,15 @@ static void log_health(const struct cluster *c, int i, const struct health *was,
                                 {"reason", health_reason_name(h->reason)},
                                 {"outcome", observe_outcome_name(r->obs.outcome)},
                                 {"sqlstate", r->obs.sqlstate[0] ? r->obs.sqlstate : NULL}};
-    const char *detail = r->obs.detail[0] ? r->obs.detail : "no detail";
+    const char *detail = h->reason == HEALTH_STALLED ? "check its storage"
+                         : r->obs.detail[0]          ? r->obs.detail
+                                                     : "no detail";
     if (h->verdict == HEALTH_OK && was->verdict != HEALTH_OK)
         log_event(LOG_NOTICE, "node.up", kv, 3, "%s answers as %s on timeline %u", n->name,
                   topo_role_name(n->obs.role), n->timeline);
-    else if (h->verdict == HEALTH_DOWN && was->verdict != HEALTH_DOWN)
+    else if (h->verdict == HEALTH_DOWN &&
+             (was->verdict != HEALTH_DOWN ||
+              (h->reason == HEALTH_STALLED && was->reason != HEALTH_STALLED)))
         log_event(LOG_WARNING, "node.down", kv, 5, "%s %s: %s", n->name,
                   health_reason_text(h->reason), detail);
     else if (h->reason == HEALTH_REFUSED_ONCE && was->reason != HEALTH_REFUSED_ONCE)
@@ -139,7 +143,8 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         cluster_probe_all(c);
     if (i == c->topo.writer && good)
         sample_replicas(c, n->obs.flush_lsn);
-    if (changed || failover_running(&c->failover) || i == c->topo.writer)
+    if (changed || failover_running(&c->failover) || c->preparing.command.active ||
+        i == c->topo.writer)
         cluster_mark_dirty(c);
 }
 

@@ -9,7 +9,7 @@
 
 int cluster_retire(struct cluster *c, struct err *e)
 {
-    if (failover_running(&c->failover) || c->command.active)
+    if (failover_running(&c->failover) || c->command.active || c->preparing.command.active)
         return err_set(e, ERR_STATE, "a failover of cluster %s is under way: take over later",
                        c->conf.name);
     if (c->repairing)

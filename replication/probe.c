@@ -206,6 +206,7 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
+    p->result.obs.flush_due |= r != NULL;
     probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
 }
 

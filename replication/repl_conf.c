@@ -129,14 +129,19 @@ static const struct conf_setting failover_rows[] = {
      .doc = "How long a promotion may take before another candidate is tried."},
     {ROW(struct failover_conf, catchup_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long the chosen replica may take to replay what it has received before another "
-            "one is tried."},
+     .doc = "How long the chosen replica may take to replay what it has received. A switchover "
+            "also waits this long for a replica that keeps up, before it holds any writer."},
     {ROW(struct failover_conf, heartbeat), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Whether every probe of the primary also writes a tiny WAL record (a logical message, "
             "no table needed; "
             "about 100 bytes). It keeps the replicas of an idle primary informed, shows a primary "
             "that answers but "
             "cannot write, and makes lag measurable. Never in follow mode."},
+    {ROW(struct failover_conf, stall_timeout), .type = CONF_DURATION, .def = "15s", .unit = "s",
+     .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
+     .doc = "A primary that has WAL to flush and flushes none for this long has failed, although "
+            "it answers: its storage hangs. Without the heartbeat this shows only while clients "
+            "commit. 0: never."},
     {ROW(struct failover_conf, ignore_manager), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "tanist acts as in mode follow when a node shows that somebody else manages the "

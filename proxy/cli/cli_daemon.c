@@ -198,12 +198,14 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version; one row. */
+/* Role, system identifier, version, and whether a replica has its password in a setting; one row. */
 static const char live_sql[] =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
     " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
     " pg_catalog.current_setting('server_version'),"
-    " pg_catalog.current_setting('server_version_num')::int >= 150000";
+    " pg_catalog.current_setting('server_version_num')::int >= 150000,"
+    " pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_settings"
+    " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@')";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
@@ -265,6 +267,12 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
     for (int col = 0; col < 3; col++)
         table_cell(out, facts ? table_get(facts, 0, col) : NULL);
     table_cell(out, rc == 0 ? "ok" : e.text);
+    if (facts && c->repl.failover.mode != FAILOVER_FOLLOW &&
+        strcmp(table_get(facts, 0, 4), "t") == 0)
+        fprintf(stderr,
+                "warning: node %s has a password in primary_conninfo, which PostgreSQL logs when a "
+                "failover changes the setting: put it into a passfile\n",
+                n->name);
     table_free(facts);
     return rc != 0;
 }

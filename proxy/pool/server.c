@@ -318,7 +318,8 @@ bool server_current(const struct server *s)
     const struct topo_node *n = &t->nodes[s->pool->node];
     return n->role_since == s->role_since && n->server == s->server &&
            strcmp(n->name, s->pool->name) == 0 && n->unreadable != READ_DOWN &&
-           n->unreadable != READ_FENCED && n->unreadable != READ_FOREIGN;
+           n->unreadable != READ_FENCED && n->unreadable != READ_PROMOTED &&
+           n->unreadable != READ_FOREIGN;
 }
 
 bool server_permitted(const struct server *s)

@@ -21,6 +21,8 @@ static enum advice_id trouble(const struct view_node *n)
         return ADVICE_STARTING;
     case HEALTH_BROKEN:
         return ADVICE_BROKEN;
+    case HEALTH_STALLED:
+        return ADVICE_STALLED;
     case HEALTH_REFUSED_ONCE:
     case HEALTH_REFUSED:
     case HEALTH_SILENT_ONCE:
@@ -44,9 +46,9 @@ static struct advice about(enum advice_id id, int node, int other)
 /* Any of them may be the primary. What only an operator can mend comes before what may pass. */
 static struct advice first_trouble(const struct view *v)
 {
-    static const enum advice_id order[] = {ADVICE_WAIT,  ADVICE_LOGIN,  ADVICE_RIGHTS,
-                                           ADVICE_FULL,  ADVICE_BROKEN, ADVICE_STARTING,
-                                           ADVICE_SILENT};
+    static const enum advice_id order[] = {ADVICE_WAIT,     ADVICE_LOGIN,  ADVICE_RIGHTS,
+                                           ADVICE_FULL,     ADVICE_BROKEN, ADVICE_STALLED,
+                                           ADVICE_STARTING, ADVICE_SILENT};
     int silent = 0;
     for (int i = 0; i < v->n_nodes; i++)
         silent += trouble(&v->nodes[i]) == ADVICE_SILENT;
@@ -134,6 +136,8 @@ static struct advice down(const struct advice_facts *f, int w)
     const enum decide_verdict verdict = f->decision->verdict;
     if (n->health.verdict == HEALTH_OK && !view_of_cluster(n, f->memory->system_identifier))
         return about(ADVICE_ANEW, w, -1);
+    if (n->health.reason == HEALTH_STALLED)
+        return about(ADVICE_STALLED, w, -1);
     if (verdict == DECIDE_DOWN_PLANNED)
         return about(f->planned == PLANNED_OVER ? ADVICE_RESUMED : ADVICE_PAUSED, w, -1);
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
@@ -176,6 +180,8 @@ struct advice advise(const struct advice_facts *f)
         return mixed(f->view);
     case DECIDE_FENCED:
         return several(f, ADVICE_OLD);
+    case DECIDE_SUPERSEDED:
+        return about(ADVICE_SUPERSEDED, w, w < 0 ? -1 : decide_superseder(f->view, w));
     case DECIDE_TILT:
         return about(ADVICE_TILT, -1, -1);
     case DECIDE_STEADY:
@@ -259,6 +265,10 @@ static const struct {
          "configuration, or see what tanist failover --dry-run says"},
     [ADVICE_REFILLING] = {"refilling",
                           "$1 was restarted: clients wait until its quorum has what it has"},
+    [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},
+    [ADVICE_SUPERSEDED] =
+        {"superseded", "$2 is on a newer timeline than $1: wait for the manager of the cluster, or "
+                       "remove $2 from the configuration if it has left the cluster"},
     [ADVICE_TILT] = {"tilt", "the clock jumped: wait some seconds"},
 };
 

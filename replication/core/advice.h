@@ -39,6 +39,8 @@ enum advice_id {
     ADVICE_DEMOTED,
     ADVICE_REFILLING,
     ADVICE_TILT,
+    ADVICE_STALLED,
+    ADVICE_SUPERSEDED,
     ADVICE_NR
 };
 

@@ -20,6 +20,34 @@ static bool refilling(const struct observation *o)
     return o->receive_lsn != 0 && o->receive_lsn < o->replay_lsn && !o->restores;
 }
 
+/* A replica whose limits are below the primary's pauses its replay at the record that tells it so, and shuts down when it is
+ * promoted. SQL cannot tell that pause from pg_wal_replay_pause(), which a promotion just ends. Source:
+ * RecoveryRequiresIntParameter in xlogrecovery.c. */
+static enum candidate_reason judge_promotion(const struct view *v, const struct candidate_rules *r,
+                                             int i)
+{
+    const struct view_node *n = &v->nodes[i];
+    if (n->outgrown || view_limits_below(v, i, r->writer))
+        return CANDIDATE_LIMITS;
+    if (n->obs.no_promote)
+        return CANDIDATE_NO_PROMOTE;
+    if (r->accept_loss)
+        return CANDIDATE_OK;
+    if (n->obs.replay_paused && r->writer >= 0 && !v->nodes[r->writer].seen)
+        return CANDIDATE_PAUSED;
+    return n->obs.no_alter_system ? CANDIDATE_NO_ALTER_SYSTEM : CANDIDATE_OK;
+}
+
+/* Such a replica is within max_lag only for the moment, and a switchover would wait for it in vain. */
+static bool is_left_behind(const struct view *v, const struct candidate_rules *r, int i)
+{
+    if (r->writer < 0 || r->accept_loss || (r->stopped & (UINT64_C(1) << i)))
+        return false;
+    const struct view_node *w = &v->nodes[r->writer];
+    return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
+           !v->nodes[i].obs.streaming && missing_bytes(v, i, r->writer_lsn) > 0;
+}
+
 /* The first reason that applies, from what cannot be helped to what the operator decided. */
 static enum candidate_reason judge(const struct view *v, const struct candidate_rules *r, int i)
 {
@@ -49,12 +77,19 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_DELAYED;
     if (n->drained)
         return CANDIDATE_DRAINED;
+    const enum candidate_reason unable = judge_promotion(v, r, i);
+    if (unable != CANDIDATE_OK)
+        return unable;
     if (r->only && !(r->only & (UINT64_C(1) << i)))
         return CANDIDATE_NOT_REVOKED;
     if (!r->will_catch_up && !r->accept_loss && missing_bytes(v, i, r->writer_lsn) > r->max_lag)
         return CANDIDATE_LAG;
     if (r->named >= 0 && r->named != i)
         return CANDIDATE_NOT_NAMED;
+    if (is_left_behind(v, r, i))
+        return CANDIDATE_NOT_STREAMING;
+    if (r->level && !(r->level & (UINT64_C(1) << i)))
+        return CANDIDATE_BEHIND;
     return CANDIDATE_OK;
 }
 
@@ -64,12 +99,20 @@ static int by_key(uint64_t a, uint64_t b)
     return a > b ? -1 : a < b ? 1 : 0;
 }
 
+/* Replay that is this far behind would keep clients waiting in a promotion. */
+static bool replays_late(const struct view_node *n)
+{
+    return n->lag.known && n->lag.time > USEC_PER_SEC && n->obs.replay_lsn < n->obs.receive_lsn;
+}
+
 int candidate_compare(const struct view *v, int a, int b)
 {
     const struct view_node *x = &v->nodes[a], *y = &v->nodes[b];
     int c = by_key(x->timeline, y->timeline);
     if (!c)
         c = by_key(view_position(v, a), view_position(v, b));
+    if (!c)
+        c = replays_late(x) - replays_late(y);
     if (!c)
         c = x->priority > y->priority ? -1 : x->priority < y->priority ? 1 : 0;
     if (!c)
@@ -138,6 +181,18 @@ static const struct {
     [CANDIDATE_VERSION] = {"version", "runs a PostgreSQL older than 13"},
     [CANDIDATE_NOT_REVOKED] = {"not-revoked", "was not cut off the old writer in this run"},
     [CANDIDATE_NOT_NAMED] = {"not-named", "is not the node that the operator named"},
+    [CANDIDATE_LIMITS] = {"limits",
+                          "has a lower max_connections, max_worker_processes, max_wal_senders, "
+                          "max_prepared_transactions or max_locks_per_transaction than the "
+                          "primary: raise it there and restart"},
+    [CANDIDATE_PAUSED] = {"paused",
+                          "has paused its replay, and a promotion may shut it down: see its log"},
+    [CANDIDATE_NO_ALTER_SYSTEM] =
+        {"no-alter-system",
+         "has allow_alter_system = off, so it cannot be cut off from the old primary"},
+    [CANDIDATE_NO_PROMOTE] = {"no-promote", "does not let the monitoring role call pg_promote()"},
+    [CANDIDATE_NOT_STREAMING] = {"not-streaming", "receives no WAL from the primary: see its log"},
+    [CANDIDATE_BEHIND] = {"behind", "is behind in replay"},
 };
 
 const char *candidate_reason_name(enum candidate_reason r)

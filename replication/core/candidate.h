@@ -1,4 +1,4 @@
-/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then priority, weight, name. */
+/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then priority, weight, name. */
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
@@ -23,6 +23,12 @@ enum candidate_reason {
     CANDIDATE_VERSION,     /* older than PostgreSQL 13 */
     CANDIDATE_NOT_NAMED,   /* the operator named another node */
     CANDIDATE_NOT_REVOKED, /* quorum mode: it was not cut off the old writer in this run */
+    CANDIDATE_LIMITS, /* max_connections or the like is below the primary's: a promotion ends it */
+    CANDIDATE_PAUSED, /* the same may be why its replay is paused: the primary was never seen */
+    CANDIDATE_NO_ALTER_SYSTEM,
+    CANDIDATE_NO_PROMOTE,
+    CANDIDATE_NOT_STREAMING, /* the primary runs, and the replica receives nothing of it */
+    CANDIDATE_BEHIND,        /* switchover: its replay did not keep up */
     CANDIDATE_NR
 };
 
@@ -34,6 +40,8 @@ struct candidate_rules {
     int named;                  /* only this one; -1 any */
     uint64_t excluded;          /* bit i: node i */
     uint64_t only;              /* bit i: node i may be chosen; 0: any */
+    uint64_t stopped;           /* bit i: the run has stopped the WAL receiver of node i */
+    uint64_t level;             /* switchover, bit i: node i keeps up (prepare.h); 0: not known */
     uint64_t max_lag;           /* failover_max_lag in bytes */
     bool accept_loss;           /* the operator said so: max_lag does not apply */
     bool

@@ -120,7 +120,9 @@ static bool follows(const struct view *v, int writer, int i)
 
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now)
 {
-    if (writer < 0 || !v->nodes[writer].health.suspect_at)
+    /* Keepalive messages and reads need no disk. */
+    if (writer < 0 || !v->nodes[writer].health.suspect_at ||
+        v->nodes[writer].health.reason == HEALTH_STALLED)
         return -1;
     /* The last words before it refused to be asked do not count. */
     if (v->heard_at > v->nodes[writer].health.suspect_at &&
@@ -145,7 +147,7 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
 static bool votes_open(const struct view *v, int writer, const struct decide_policy *p, usec_t now)
 {
     const usec_t since = health_trouble(&v->nodes[writer].health);
-    if (!since || now - since >= p->veto_fresh)
+    if (!since || now - since >= p->veto_fresh || v->nodes[writer].health.reason == HEALTH_STALLED)
         return false;
     for (int i = 0; i < v->n_nodes; i++)
         if (follows(v, writer, i))
@@ -226,7 +228,12 @@ static int successor_beside(const struct scene *s, const struct decide_policy *p
         return -1;
     if (is_target(s, w))
         return w;
-    return view_followers(s->v, w) > 0 && view_followers(s->v, s->announced) == 0 ? w : -1;
+    if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
+        return -1;
+    /* Follow mode: a promoted node that replicas ignore may be a copy that was taken out of the cluster. */
+    const bool alone = p->mode == FAILOVER_FOLLOW && view_followers(s->v, s->announced) == 0 &&
+                       decide_superseder(s->v, s->announced) == w;
+    return view_followers(s->v, w) > 0 || alone ? w : -1;
 }
 
 /* While it was away, or since its restart, commits may have become visible on the writer that no member has (a restart
@@ -410,6 +417,35 @@ static int keep_if_primary(const struct scene *s)
     return a->seen && a->obs.role == ROLE_PRIMARY ? s->announced : TOPO_NO_WRITER;
 }
 
+int decide_superseder(const struct view *v, int writer)
+{
+    BUG_ON(writer < 0 || writer >= v->n_nodes);
+    const struct view_node *w = &v->nodes[writer];
+    int found = -1;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const struct timeline_history *h = &n->obs.lineage;
+        if (!view_of_cluster(n, w->obs.system_identifier) || n->timeline <= w->timeline ||
+            (h->timeline && !timeline_is_ancestor(h, w->timeline)))
+            continue;
+        if (found < 0 || n->obs.role == ROLE_PRIMARY)
+            found = i;
+    }
+    return found;
+}
+
+/* Follow mode. The other manager will rewind a primary that it has replaced, so such a primary takes no write, even if its
+ * successor cannot be adopted yet. After a start, every node is asked before the first write. */
+static void respect_promotion(const struct scene *s, int published, struct decision *d)
+{
+    if (d->writer < 0)
+        return;
+    if (decide_superseder(s->v, d->writer) >= 0)
+        answer(d, DECIDE_SUPERSEDED, TOPO_NO_WRITER, true);
+    else if (published < 0 && !s->all_asked)
+        answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
+}
+
 void decide(const struct view *v, const struct decide_memory *m, const struct decide_policy *p,
             enum authority a, const struct topology *prev, usec_t now, struct decision *out)
 {
@@ -453,6 +489,8 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
         w->health.verdict != HEALTH_OK &&
         (out->verdict == DECIDE_SUSPECT || out->verdict == DECIDE_DOWN_VETOED))
         answer(out, out->verdict, TOPO_NO_WRITER, true);
+    if (p->mode == FAILOVER_FOLLOW)
+        respect_promotion(&s, published, out);
     barrier(v, prev, published, out);
     out->kept = out->verdict == DECIDE_REFILLING ? s.announced : out->writer;
 }
@@ -488,6 +526,8 @@ static const struct {
     [DECIDE_MIXED] = {"mixed", "the nodes belong to different clusters"},
     [DECIDE_FENCED] = {"fenced",
                        "the only primary is not on the newest known timeline and may not serve"},
+    [DECIDE_SUPERSEDED] = {"superseded",
+                           "another node was promoted: the old primary takes no writes any more"},
     [DECIDE_TILT] = {"tilt", "time jumped: observing only"},
     [DECIDE_NO_AUTHORITY] = {"no-authority", "not entitled to decide for this cluster"},
 };

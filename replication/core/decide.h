@@ -67,6 +67,7 @@ enum decide_verdict {
     DECIDE_FENCED, /* only primaries that may not serve (old timeline, same timeline as the announced writer) */
     DECIDE_TILT,         /* time jumped: as before */
     DECIDE_NO_AUTHORITY, /* as before */
+    DECIDE_SUPERSEDED, /* follow mode: a newer timeline exists, and its primary cannot be adopted yet */
     DECIDE_NR
 };
 
@@ -109,6 +110,10 @@ uint64_t decide_common_identifier(const struct view *v);
 
 /* The replica that still hears the writer, the writer itself if it still answers our clients, or -1. */
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now);
+
+/* A node that was last seen on a timeline that descends from the writer's, a primary if there is one; -1 if there is none. A
+ * newer timeline whose history is not known counts. */
+int decide_superseder(const struct view *v, int writer);
 
 /* Bit i: replica i follows nobody although it should follow the writer (its primary_conninfo is empty or names another of
  * our nodes); writer is decision.kept. The manager makes its slot and points it at the writer, with back-off, outside of runs; not in follow mode. */

@@ -30,6 +30,14 @@ static bool may_follow_another(const struct view *v, int i, int writer)
            (v->nodes[up].obs.role == ROLE_PRIMARY || v->nodes[up].timeline < v->nodes[i].timeline);
 }
 
+/* Node i is a primary, and not the writer. */
+static enum topo_unreadable why_no_writer(const struct view *v, int i, const struct topology *t)
+{
+    if (t->writer >= 0 && alias_of(v, i, t->writer))
+        return READ_NOT_REPLICA;
+    return t->timeline && v->nodes[i].timeline > t->timeline ? READ_PROMOTED : READ_FENCED;
+}
+
 static enum topo_unreadable why_unreadable(const struct view *v, int i, const struct topology *t)
 {
     const struct view_node *n = &v->nodes[i];
@@ -44,7 +52,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
     if (i == t->writer)
         return READ_OK;
     if (n->obs.role == ROLE_PRIMARY)
-        return t->writer >= 0 && alias_of(v, i, t->writer) ? READ_NOT_REPLICA : READ_FENCED;
+        return why_no_writer(v, i, t);
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
     if ((t->timeline && n->timeline != t->timeline) || may_follow_another(v, i, t->writer))

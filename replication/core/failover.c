@@ -128,6 +128,9 @@ static void absorb_done(struct failover *f, const struct failover_event *ev, use
     } else if (ev->effect == FX_STOP_RECEIVER &&
                (s == FAILOVER_REVOKING || s == FAILOVER_CATCHUP)) {
         f->pending &= ~node;
+    } else if (ev->effect == FX_END_SENDERS && f->senders == SENDERS_ENDING) {
+        f->senders = SENDERS_ENDED;
+        f->senders_at = now;
     } else if (ev->effect == FX_CREATE_SLOT && ev->to == f->slots_on) {
         f->slots_asked &= ~node;
         f->slots_made |= node;
@@ -159,6 +162,8 @@ static void absorb_failed(struct failover *f, const struct failover_event *ev)
         f->promote_failed = true;
     } else if (ev->effect == FX_STEP_DOWN && s == FAILOVER_CATCHUP) {
         f->step_down_failed = true;
+    } else if (ev->effect == FX_END_SENDERS && f->senders == SENDERS_ENDING) {
+        f->senders = SENDERS_REFUSED;
     } else if ((ev->effect == FX_STOP_RECEIVER && s == FAILOVER_REVOKING) ||
                ((ev->effect == FX_CREATE_SLOT || ev->effect == FX_REPOINT) &&
                 (s == FAILOVER_REPOINTING || s == FAILOVER_ABORTING))) {
@@ -200,6 +205,10 @@ static int refuse_switchover(const struct failover_request *r, const struct fail
                        health_reason_text(w->health.reason));
     if (r->named == writer)
         return err_set(e, ERR_REFUSED, "%s is the writer already", w->name);
+    if (w->obs.no_alter_system)
+        return err_set(e, ERR_REFUSED,
+                       "the primary %s has allow_alter_system = off, so it cannot be fenced",
+                       w->name);
     return 0;
 }
 
@@ -265,6 +274,7 @@ static void begin(struct failover *f, const struct failover_request *r,
     f->started_at = in->now;
     f->old_writer = writer;
     f->named = r->named;
+    f->level = r->level;
     f->accept_loss = r->accept_loss;
     f->old_timeline = m.timeline;
     f->old_lsn = m.writer_lsn;
@@ -333,6 +343,8 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_DROP_SLOT] = "drop-slot",
         [FX_REPORT_LOSS] = "report-loss",
         [FX_NOTIFY] = "notify",
+        [FX_END_SENDERS] = "end-senders",
+        [FX_SHUT_OUT] = "shut-out",
     };
     return (unsigned)k < FX_NR ? names[k] : "invalid";
 }

@@ -63,6 +63,8 @@ enum failover_effect_kind {
     FX_DROP_SLOT, /*   on node, a slot of ours that nobody uses, likewise */
     FX_REPORT_LOSS, /*   log: WAL from lsn_from to lsn_to of the old writer may be lost (equal: nothing known) */
     FX_NOTIFY, /*   notify hook: the run ended (effect.result) */
+    FX_END_SENDERS, /* * end the physical walsenders of node, but for the one of `to` if its slot tells it */
+    FX_SHUT_OUT, /*   after a switchover: replica `to`, which is away, shall not stream from node again */
     FX_NR
 };
 
@@ -166,6 +168,7 @@ struct failover {
     uint64_t announce_epoch; /* epoch of the new (or kept) writer */
     uint64_t drained_epoch;  /* barrier seen for this epoch */
     uint64_t excluded;       /* candidates whose promotion failed */
+    uint64_t level;          /* of the request */
     uint64_t attempted;      /* nodes that were told to promote */
     uint64_t stopped;        /* receivers that were told to stop */
     uint64_t revoked;        /* ... and durably have */
@@ -193,6 +196,9 @@ struct failover {
     uint64_t slots_asked, slots_made; /* ... that have a slot on slots_on, or will */
     int slots_on;
     usec_t asked_at; /* of the last extra probe */
+    /* A switchover's CATCHUP: FX_END_SENDERS, and since when only the candidate receives WAL (0: not yet). */
+    enum { SENDERS_RUN = 0, SENDERS_ENDING, SENDERS_ENDED, SENDERS_REFUSED } senders;
+    usec_t senders_at, alone_at;
     lsn_t seen_replay;
     usec_t seen_at, failed_at;
     int stalls;
@@ -202,7 +208,8 @@ void failover_init(struct failover *f, const struct decide_memory *m);
 
 struct failover_request {
     enum failover_kind kind;
-    int named; /* -1 any */
+    int named;      /* -1 any */
+    uint64_t level; /* switchover: the candidates that keep up (prepare.h); 0: any */
     bool accept_loss;
 };
 /* Starts a run. ERR_REFUSED with the reason when it cannot (one runs already, no authority, TILT, no writer for a

@@ -68,11 +68,25 @@ static bool finish(const struct failover_ctx *c)
     return false;
 }
 
+/* The old primary of a switchover still runs, and has WAL that the new one lacks. A replica that starts later would fetch
+ * that WAL before it can be repointed. */
+static void shut_out_absent(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    if (f->kind != FAILOVER_SWITCHOVER || f->stepped_down)
+        return;
+    const uint64_t absent = failover_run_absent(c) & ~BIT(f->candidate);
+    for (int i = 0; i < c->in->view->n_nodes; i++)
+        if (absent & BIT(i))
+            failover_run_emit(c, FX_SHUT_OUT, f->old_writer)->to = i;
+}
+
 bool failover_end_repointing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (f->phase == 0) {
         failover_end_point(c, failover_end_followers(c, f->candidate_lsn), f->candidate);
+        shut_out_absent(c);
         f->result = FAILOVER_PROMOTED;
         f->phase = 1;
     }

@@ -13,15 +13,58 @@ enum {
 };
 #define PROMOTE_LOOK  (500 * USEC_PER_MS)
 #define JOURNAL_RETRY (100 * USEC_PER_MS)
+/* A replica that keeps up stops its WAL receiver within this time. */
+#define RECEIVER_STOP (250 * USEC_PER_MS)
+/* The other replicas are given up after this time. */
+#define RECEIVER_STOP_MAX (5 * USEC_PER_SEC)
 
 /* Phases of a switchover's CATCHUP. */
 enum { PLAN_BEGIN = 0, PLAN_FOLLOW, PLAN_JOURNAL, PLAN_STEP_DOWN, PLAN_REVOKE };
+
+/* The old primary may send to a replica that does not answer us. */
+static bool feeds_absent(const struct failover_ctx *c)
+{
+    const struct view *v = c->in->view;
+    int known = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        known += failover_run_ready(c, i) && view_upstream(v, i) == c->f->old_writer;
+    return failover_run_absent(c) && v->peers_of == c->f->old_writer && v->peers.n > known;
+}
+
+/* The old primary goes on writing WAL behind the fence, and a replica that receives it cannot follow the candidate. A replica
+ * ends its WAL receiver only when its replay needs more WAL, which is late if it is delayed, paused or slow. Such a receiver,
+ * and that of a replica that does not answer, is ended from the primary's side. Source: WaitForWALToBecomeAvailable in
+ * xlogrecovery.c. */
+static void isolate_candidate(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    if (f->alone_at || f->senders == SENDERS_ENDING)
+        return;
+    const bool due = f->senders != SENDERS_REFUSED && c->in->now - f->senders_at >= RECEIVER_STOP;
+    if (f->pending ? due : f->senders == SENDERS_RUN && feeds_absent(c)) {
+        struct failover_effect *e = failover_run_emit(c, FX_END_SENDERS, f->old_writer);
+        e->to = f->candidate;
+        e->deadline = c->in->now + c->in->policy->revoke_timeout;
+        f->senders = SENDERS_ENDING;
+    } else if (!f->pending) {
+        f->alone_at = c->in->now;
+        failover_run_ask(c, f->old_writer);
+    }
+}
+
+/* A clean stop sends its last WAL only to replicas that are connected. */
+static bool candidate_streams(const struct failover_ctx *c)
+{
+    const struct observation *o = &failover_run_node(c, c->f->candidate)->obs;
+    return c->f->senders == SENDERS_RUN ||
+           (o->streaming && o->sent_at > c->f->alone_at + RECEIVER_STOP);
+}
 
 /* Where the old writer ended, asked after it was fenced and the other receivers were stopped. */
 static void learn_goal(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->goal_lsn || f->pending || !failover_run_old_back(c, f->since))
+    if (f->goal_lsn || !f->alone_at || !failover_run_old_back(c, f->alone_at))
         return;
     const struct observation *o = &failover_run_node(c, f->old_writer)->obs;
     f->goal_lsn = o->commit_flushes ? o->flush_lsn : o->insert_lsn;
@@ -126,17 +169,23 @@ static bool step_catchup_planned(const struct failover_ctx *c)
         failover_run_ask(c, -1);
         f->phase = PLAN_FOLLOW;
     }
-    learn_goal(c);
     if (f->phase == PLAN_REVOKE)
         return catchup_revoked(c);
-    if (replayed(c, f->goal_lsn) && c->in->policy->step_down) {
+    if (f->pending && c->in->now - f->since > RECEIVER_STOP_MAX) {
+        failover_run_abort(c, "a replica could not be cut off from the old primary");
+        return true;
+    }
+    isolate_candidate(c);
+    learn_goal(c);
+    const bool level = replayed(c, f->goal_lsn);
+    if (level && c->in->policy->step_down && candidate_streams(c)) {
         (void)str_copy(f->memory.demoted, sizeof(f->memory.demoted),
                        failover_run_node(c, f->old_writer)->name);
         failover_run_journal(c, FAILOVER_CATCHUP);
         f->phase = PLAN_JOURNAL;
         return false;
     }
-    if (replayed(c, f->goal_lsn))
+    if (level && !c->in->policy->step_down)
         return follow_up(c);
     failover_run_ask_again(c, -1);
     return false;

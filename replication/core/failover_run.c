@@ -48,6 +48,9 @@ void failover_run_move(const struct failover_ctx *c, enum failover_state to, use
     f->asked_at = 0;
     f->seen_at = f->failed_at = 0;
     f->stalls = 0;
+    f->senders = SENDERS_RUN;
+    f->senders_at = c->in->now;
+    f->alone_at = 0;
     f->since = c->in->now;
     f->deadline = c->in->now + timeout;
     sm_move(&f->sm, (int)to, reason);
@@ -113,6 +116,11 @@ bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
     return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA;
+}
+
+uint64_t failover_run_absent(const struct failover_ctx *c)
+{
+    return view_absent(c->in->view, c->f->old_writer) & ~c->f->revoked;
 }
 
 /* The old writer serves as before: asked again since `after` it said so. */
@@ -330,6 +338,8 @@ int failover_run_rank(const struct failover_ctx *c)
         .excluded = f->excluded,
         .max_lag = failover_run_strict(c) ? UINT64_MAX : c->in->policy->failover_max_lag,
         .only = f->only,
+        .stopped = f->stopped,
+        .level = f->kind == FAILOVER_SWITCHOVER ? f->level : 0,
         .accept_loss = f->accept_loss,
         .will_catch_up = f->kind == FAILOVER_SWITCHOVER,
     };

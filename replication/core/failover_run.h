@@ -49,6 +49,8 @@ usec_t failover_run_ask_at(const struct failover *f); /* when the next extra pro
 void failover_run_ask_again(const struct failover_ctx *c, int node);
 bool failover_run_ours(const struct failover_ctx *c, int i);
 bool failover_run_ready(const struct failover_ctx *c, int i);
+/* Bit i: node i does not answer, and may be a replica of the old writer. */
+uint64_t failover_run_absent(const struct failover_ctx *c);
 bool failover_run_old_back(const struct failover_ctx *c, usec_t after);
 bool failover_run_old_fits(const struct failover_ctx *c);
 int failover_run_promoted(const struct failover_ctx *c);

@@ -9,6 +9,7 @@ void health_policy_default(struct health_policy *p)
         .check_timeout = USEC_PER_SEC,
         .misses = 2,
         .starting_max = 30 * USEC_PER_SEC,
+        .stall_timeout = 15 * USEC_PER_SEC,
     };
 }
 
@@ -124,6 +125,7 @@ static usec_t next_after(const struct health *h, const struct health_policy *p,
     case HEALTH_REFUSED:
     case HEALTH_SILENT:
     case HEALTH_BROKEN:
+    case HEALTH_STALLED:
     case HEALTH_REASON_NR:
         break;
     }
@@ -154,6 +156,14 @@ bool health_probed(struct health *h, const struct health_policy *p, const struct
     bool changed = judge(h, p, o);
     h->next_at = next_after(h, p, o);
     return changed;
+}
+
+void health_stalled(struct health *h, const struct health *was, usec_t now)
+{
+    h->verdict = HEALTH_DOWN;
+    h->reason = HEALTH_STALLED;
+    h->since = was->verdict == HEALTH_DOWN ? was->since : now;
+    h->suspect_at = was->suspect_at ? was->suspect_at : now;
 }
 
 bool health_forgive(struct health *h, usec_t now)
@@ -219,6 +229,7 @@ static const struct {
     [HEALTH_SILENT] = {"silent", "does not answer"},
     [HEALTH_CLOSED] = {"closed", "ended the monitoring connection; asking again"},
     [HEALTH_BROKEN] = {"broken", "answers, but not as PostgreSQL should"},
+    [HEALTH_STALLED] = {"stalled", "cannot commit: its WAL does not reach the disk"},
 };
 
 const char *health_reason_name(enum health_reason r)

@@ -23,8 +23,9 @@ enum health_reason {
     HEALTH_REFUSED,
     HEALTH_SILENT_ONCE, /* fewer than `misses` probes without an answer */
     HEALTH_SILENT,
-    HEALTH_CLOSED, /* our connection ended: asking again */
-    HEALTH_BROKEN, /* answers that fail or that we do not understand */
+    HEALTH_CLOSED,  /* our connection ended: asking again */
+    HEALTH_BROKEN,  /* answers that fail or that we do not understand */
+    HEALTH_STALLED, /* a primary that runs but cannot commit (stall.h) */
     HEALTH_REASON_NR
 };
 
@@ -33,9 +34,10 @@ struct health_policy {
     usec_t check_timeout;  /* of the first probe; confirming probes get half of it */
     int misses;            /* unanswered probes in a row that make a node down; at least 1 */
     usec_t starting_max;   /* 57P03 for longer is down; USEC_NEVER: never */
+    usec_t stall_timeout;  /* a primary that cannot flush its WAL for longer is down; 0: never */
 };
 
-void health_policy_default(struct health_policy *p); /* 500ms, 1s, 2, 30s */
+void health_policy_default(struct health_policy *p); /* 500ms, 1s, 2, 30s, 15s */
 
 struct health {
     enum health_verdict verdict;
@@ -54,6 +56,9 @@ void health_init(struct health *h);
 
 /* One finished probe: uses outcome, sent_at, received_at of o. Returns true when verdict or reason changed. */
 bool health_probed(struct health *h, const struct health_policy *p, const struct observation *o);
+
+/* Overrules the verdict of the last probe: the node is down, because it cannot commit. `was` is its health before that probe. */
+void health_stalled(struct health *h, const struct health *was, usec_t now);
 
 /* It was silent together with most others, and one of them is heard again: its silence counts from now on. False: it was
  * not silent. */

@@ -4,6 +4,9 @@
 
 #include "../base/str.h"
 
+/* OBSERVE_SQL is longer than the 4095 bytes that C asks of every compiler. */
+#pragma GCC diagnostic ignored "-Woverlength-strings"
+
 /* CASE guards the functions that fail in recovery: all of them are volatile, so the planner cannot fold them. The
  * timeline of a primary comes from its WAL file name because the control file is stale until the first checkpoint after
  * a promotion; min_recovery_end_timeline corrects the same staleness on a replica without a receiver. primary_conninfo
@@ -37,8 +40,12 @@ const char OBSERVE_SQL[] =
     "current_setting('superuser_reserved_connections')::int"
     " - coalesce(current_setting('reserved_connections', true), '0')::int,"
     " current_setting('synchronous_standby_names'),"
+    " coalesce(substring(p.setting FROM '^postgres(?:ql)?://(?:[^@/]*@)?([^:/?@[]+)(?:[:/?]|$)'),"
     " substring(p.setting FROM '(?:^|\\s)host\\s*=\\s*''?([^''\\s]+)'),"
-    " substring(p.setting FROM '(?:^|\\s)port\\s*=\\s*''?([0-9]+)'),"
+    " substring(p.setting FROM '(?:^|\\s)hostaddr\\s*=\\s*''?([^''\\s]+)')),"
+    " coalesce(substring(p.setting FROM "
+    "'^postgres(?:ql)?://(?:[^@/]*@)?[^:/?@]+:([0-9]{1,5})(?:[/?]|$)'),"
+    " substring(p.setting FROM '(?:^|\\s)port\\s*=\\s*''?([0-9]+)')),"
     " p.setting IS NOT NULL AND p.setting <> '',"
     " current_setting('port'),"
     " (extract(epoch FROM current_setting('wal_receiver_timeout')::interval) * 1000000)::bigint,"
@@ -63,7 +70,14 @@ const char OBSERVE_SQL[] =
     " WHERE slot_type = 'physical' AND NOT active AND left(slot_name, 7) = 'tanist_'),"
     " r.rec AND current_setting('restore_command', true) <> '',"
     " r.rec AND current_setting('recovery_min_apply_delay') <> '0',"
-    " (extract(epoch FROM clock_timestamp()) * 1000000)::bigint"
+    " (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,"
+    " a.writing,"
+    " (extract(epoch FROM current_setting('wal_writer_delay')::interval) * 1000000)::bigint,"
+    " current_setting('allow_alter_system', true) = 'off',"
+    " NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'execute'),"
+    " current_setting('max_connections'), current_setting('max_worker_processes'),"
+    " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
+    " current_setting('max_locks_per_transaction')"
     " FROM (SELECT pg_is_in_recovery() AS rec) r"
     /* Read before what was received, which is never less then. */
     " CROSS JOIN (SELECT pg_last_wal_replay_lsn() AS lsn OFFSET 0) y"
@@ -74,7 +88,9 @@ const char OBSERVE_SQL[] =
     " CROSS JOIN (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,"
     " count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')"
     " AND source = 'command line') AS others FROM pg_catalog.pg_settings) p"
-    " LEFT JOIN pg_catalog.pg_stat_activity a ON a.backend_type = 'checkpointer'";
+    " CROSS JOIN (SELECT max(backend_start) FILTER (WHERE backend_type = 'checkpointer')"
+    " AS backend_start, bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing"
+    " FROM pg_catalog.pg_stat_get_activity(NULL)) a";
 
 const char OBSERVE_PEERS_SQL[] =
     "SELECT application_name, host(client_addr), state, sent_lsn, flush_lsn, replay_lsn,"
@@ -119,7 +135,12 @@ enum column {
     COL_RESTORES,
     COL_DELAYED,
     COL_CLOCK,
-    COL_NR
+    COL_WRITING,
+    COL_WAL_WRITER_DELAY,
+    COL_NO_ALTER_SYSTEM,
+    COL_NO_PROMOTE,
+    COL_LIMITS,
+    COL_NR = COL_LIMITS + OBSERVE_LIMITS
 };
 _Static_assert((int)COL_NR == (int)OBSERVE_COLUMNS, "columns of OBSERVE_SQL");
 
@@ -251,6 +272,11 @@ static void parse_settings(struct row *r, struct observation *o)
     row_text(r, COL_MANAGER, o->manager, sizeof(o->manager));
     o->receiver_timeout = row_i64(r, COL_RECEIVER_TIMEOUT);
     o->has_primary_conninfo = row_bool(r, COL_HAS_CONNINFO);
+    o->wal_writer_delay = row_i64(r, COL_WAL_WRITER_DELAY);
+    o->no_alter_system = row_bool(r, COL_NO_ALTER_SYSTEM);
+    o->no_promote = row_bool(r, COL_NO_PROMOTE);
+    for (int i = 0; i < OBSERVE_LIMITS; i++)
+        o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }
 
@@ -274,6 +300,7 @@ int observe_parse(const char *const *fields, int n, struct observation *out, str
     o.receive_lsn = row_lsn(&r, COL_RECEIVE);
     o.replay_lsn = row_lsn(&r, COL_REPLAY);
     o.replay_paused = row_bool(&r, COL_PAUSED);
+    o.flush_due = row_bool(&r, COL_WRITING);
     parse_receiver(&r, &o);
     parse_settings(&r, &o);
     /* The first timeline has no ancestors; those of others stand in a file. */

@@ -28,6 +28,10 @@ enum observe_outcome {
 
 enum { OBSERVE_TEXT_MAX = 128, OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX };
 
+/* A replica replays only while each of these is at least the primary's: max_connections, max_worker_processes,
+ * max_wal_senders, max_prepared_transactions, max_locks_per_transaction. */
+enum { OBSERVE_LIMITS = 5 };
+
 struct observation {
     enum observe_outcome outcome;
     char sqlstate[6];
@@ -75,7 +79,15 @@ struct observation {
     bool restores;             /* replica: restore_command is set */
     bool delayed;              /* replica: it replays late on purpose (recovery_min_apply_delay) */
     bool idle_slots;           /* slots whose names look like ours are used by nobody */
-    char listen_port[8];       /* the port setting, for diagnostics */
+    /* Primary: a heartbeat followed this answer, or a process was writing WAL. */
+    bool flush_due;
+    usec_t wal_writer_delay;
+    uint32_t limits[OBSERVE_LIMITS];
+    /* allow_alter_system is off. */
+    bool no_alter_system;
+    /* The monitoring role may not call pg_promote(). */
+    bool no_promote;
+    char listen_port[8]; /* the port setting, for diagnostics */
     struct timeline_history
         lineage; /* primary: of its timeline; timeline 0: not known (we may not read the file) */
 };
@@ -83,7 +95,7 @@ struct observation {
 /* One row for a node. observe_parse takes these columns in this order. Whoever may not call a function of it gets nothing at
  * all, also where a CASE would leave it out: these are for every member of pg_monitor. */
 extern const char OBSERVE_SQL[];
-enum { OBSERVE_COLUMNS = 33 };
+enum { OBSERVE_COLUMNS = 42 };
 
 /* fields[i] is NULL for SQL NULL. Fills all of *out but outcome, times and detail on error; sets outcome OK. */
 int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)

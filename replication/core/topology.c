@@ -163,6 +163,9 @@ static const struct {
     [READ_LAG_TIME] = {"lag-time", "is further behind than max_lag"},
     [READ_LAG_BYTES] = {"lag-bytes", "is further behind than max_lag_bytes"},
     [READ_FENCED] = {"fenced", "is an old primary, not shown to follow the current one"},
+    [READ_PROMOTED] =
+        {"promoted",
+         "was promoted by another program or an operator, and is not accepted as the primary"},
     [READ_DRAINED] = {"drained", "was drained by the operator"},
     [READ_STARTING] = {"starting", "is starting up or shutting down"},
     [READ_EJECTED] = {"ejected", "was ejected: it does not answer as promptly as the others"},

@@ -48,6 +48,7 @@ enum topo_unreadable {
     READ_DRAINED,       /* drained by the operator */
     READ_STARTING,      /* 57P03 */
     READ_EJECTED,       /* slower to answer than the others, or it fails: see outlier.h */
+    READ_PROMOTED,      /* a primary on a newer timeline than the writer's */
     READ_NR
 };
 

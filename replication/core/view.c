@@ -151,9 +151,9 @@ static bool woke(struct view *v, int i, const struct health *was, const struct h
     return changed;
 }
 
-bool view_observe(struct view *v, int i, const struct health_policy *p, const struct observation *o)
+static bool take_probe(struct view *v, int i, const struct health_policy *p,
+                       const struct observation *o)
 {
-    BUG_ON(i < 0 || i >= v->n_nodes);
     struct view_node *n = &v->nodes[i];
     struct health was = n->health;
     bool changed = health_probed(&n->health, p, o);
@@ -169,6 +169,10 @@ bool view_observe(struct view *v, int i, const struct health_policy *p, const st
     changed = changed || !n->seen || timeline != n->timeline || differs(&n->obs, o);
     if (n->seen && n->obs.postmaster_start != o->postmaster_start && o->role == ROLE_PRIMARY)
         n->restarts++;
+    if (n->obs.postmaster_start != o->postmaster_start) {
+        n->stall = (struct stall){0};
+        n->outgrown = false;
+    }
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
     if (o->role != ROLE_PRIMARY)
         n->primary_since = 0;
@@ -179,6 +183,31 @@ bool view_observe(struct view *v, int i, const struct health_policy *p, const st
     n->seen = true;
     n->timeline = timeline;
     return changed;
+}
+
+bool view_observe(struct view *v, int i, const struct health_policy *p, const struct observation *o)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    struct health *h = &v->nodes[i].health;
+    const struct health was = *h;
+    const bool changed = take_probe(v, i, p, o), answered = o->outcome == OBSERVE_OK;
+    /* Any other outcome tells better what is wrong with the node. */
+    if ((!answered && o->outcome != OBSERVE_TIMEOUT) ||
+        !stall_judge(v, i, answered, p->stall_timeout))
+        return changed;
+    health_stalled(h, &was, o->received_at);
+    return was.reason != HEALTH_STALLED;
+}
+
+bool view_limits_below(const struct view *v, int i, int primary)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes || primary >= v->n_nodes);
+    if (primary < 0 || v->nodes[primary].obs.role != ROLE_PRIMARY)
+        return false;
+    for (int k = 0; k < OBSERVE_LIMITS; k++)
+        if (v->nodes[i].obs.limits[k] < v->nodes[primary].obs.limits[k])
+            return true;
+    return false;
 }
 
 static void take_sample(struct view *v, int writer)
@@ -225,6 +254,7 @@ void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t
             n->fresh_at = 0;
             continue;
         }
+        n->outgrown = view_limits_below(v, i, writer) || (n->outgrown && n->obs.replay_paused);
         n->lag = lag_measure(&v->history, &n->obs, now);
         n->fresh_at = lag_fresh_at(&v->history, n->obs.replay_lsn);
         n->lag_class = lag_judge(p, &n->lag, n->lag_class);
@@ -263,8 +293,19 @@ uint64_t view_ready(const struct view *v, int but)
     uint64_t bits = 0;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (i != but && n->seen && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA)
+        if (i != but && n->seen && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA &&
+            !n->obs.no_alter_system)
             bits |= UINT64_C(1) << i;
     }
+    return bits;
+}
+
+uint64_t view_absent(const struct view *v, int but)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (i != but && v->nodes[i].health.verdict != HEALTH_OK &&
+            v->nodes[i].obs.role != ROLE_PRIMARY)
+            bits |= UINT64_C(1) << i;
     return bits;
 }

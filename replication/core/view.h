@@ -10,6 +10,7 @@
 #include "lag.h"
 #include "observe.h"
 #include "outlier.h"
+#include "stall.h"
 #include "timeline.h"
 #include "visible.h"
 
@@ -38,6 +39,9 @@ struct view_node {
     struct lag lag;
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     struct outlier outlier;
+    struct stall stall;
+    /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
+    bool outgrown;
     enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */
     /* Without a gap over VIEW_GAP it was heard in between what runs there, or that nothing does. */
     usec_t watched_from, watched_to;
@@ -94,8 +98,12 @@ int view_upstream(const struct view *v, int i);
 int view_at(const struct view *v, const char *host, uint16_t port, int but);
 /* i's last position in the WAL: primary flush, replica max(receive, replay). */
 lsn_t view_position(const struct view *v, int i);
-/* Replicas that answer, without `but`: bit i is node i. */
+/* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
+bool view_limits_below(const struct view *v, int i, int primary);
+/* Replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
 uint64_t view_ready(const struct view *v, int but);
+/* Bit i: node i, other than `but`, does not answer and was not last seen as a primary. */
+uint64_t view_absent(const struct view *v, int but);
 /* Replicas that stream from node i, by their own wal receivers. */
 int view_followers(const struct view *v, int i);
 

@@ -40,6 +40,10 @@ void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struc
     const enum failover_state st = failover_state_of(&d->m.run);
     const struct view_node *n = &d->m.view.nodes[i];
     const bool early = st == FAILOVER_STEADY && s->now / SIM_SEC % 2 == 0;
+    if (s->bug == SIM_BUG_IGNORE_LIMITS)
+        o->limits[0] = 0;
+    if (s->bug == SIM_BUG_IGNORE_STALL)
+        o->flush_due = false;
     if (s->bug != SIM_BUG_STALE_POSITIONS || !n->seen || early || st > FAILOVER_CHOOSING)
         return;
     o->receive_lsn = n->obs.receive_lsn;
@@ -79,6 +83,10 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_HASTY_ANSWER] = "hasty-answer",
         [SIM_BUG_LOST_IF_SILENT] = "lost-if-silent",
         [SIM_BUG_NO_SECOND_CHANCE] = "no-second-chance",
+        [SIM_BUG_NO_PREPARE] = "no-prepare",
+        [SIM_BUG_IGNORE_LIMITS] = "ignore-limits",
+        [SIM_BUG_IGNORE_STALL] = "ignore-stall",
+        [SIM_BUG_IGNORE_PROMOTION] = "ignore-promotion",
         [SIM_BUG_LATE_PERMIT] = "late-permit",
         [SIM_BUG_BELL_PERMIT] = "bell-permit",
         [SIM_BUG_OLD_OFFICE] = "old-office",

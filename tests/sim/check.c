@@ -223,7 +223,7 @@ static void check_standstill(struct sim *s, int writer)
 {
     const struct sim_node *n = &s->nodes[writer];
     if (writer == s->still && n->up && n->incarnation == s->still_inc && s->woken_at &&
-        s->now - s->woken_at < SIM_SEC)
+        !n->disk_hung && s->now - s->woken_at < SIM_SEC)
         sim_check_fail(s, "a standstill of all nodes is not the death of one",
                        "node %d is given up %lld ms after the first went on", writer,
                        (long long)((s->now - s->woken_at) / SIM_MS));
@@ -238,7 +238,8 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
     if (s->clock_stood)
         return; /* paused with its clock, it acts on what it saw before; the next probe ends such a run */
     if (kind != FAILOVER_UNPLANNED || writer < 0 || !s->nodes[writer].up ||
-        s->nodes[writer].recovery || s->nodes[writer].frozen)
+        s->nodes[writer].recovery || s->nodes[writer].frozen ||
+        d->m.view.nodes[writer].health.reason == HEALTH_STALLED)
         return;
     if (d->m.topology.version == 0 || d->m.view.nodes[writer].timeline != s->nodes[writer].timeline)
         return;

@@ -120,9 +120,10 @@ static void reply(struct sim *s, const struct sim_event *ev)
 /* It waits in the socket while the server stands still. */
 static bool stands_still(struct sim *s, const struct sim_event *ev)
 {
-    if (s->nodes[ev->c].frozen)
+    const bool waits = s->nodes[ev->c].frozen || s->nodes[ev->c].disk_hangs;
+    if (waits)
         sim_push(s, 20 * SIM_MS, *ev);
-    return s->nodes[ev->c].frozen;
+    return waits;
 }
 
 static void tx_at(struct sim *s, const struct sim_event *ev)

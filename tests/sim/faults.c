@@ -29,6 +29,9 @@ enum fault {
     FAULT_DRAIN,        /* an operator takes a node out of the cohort and back */
     FAULT_REBUILD,      /* ... and makes a diverged node a copy of the writer */
     FAULT_STILL,        /* all nodes stand still, then go on in any order */
+    FAULT_PAUSE_REPLAY,
+    FAULT_LIMIT, /* a node gets a higher max_connections, the others only later */
+    FAULT_DISK,  /* a primary cannot flush */
     FAULT_AIM,
     FAULT_NR
 };
@@ -49,6 +52,8 @@ void sim_faults_init(struct sim *s)
             s->fault_kinds |= 1u << f;
     if (s->quorum.k) /* whoever promotes by hand takes the promise into his own hands */
         s->fault_kinds &= ~(1u << FAULT_HAND_PROMOTE);
+    if (s->decide.mode == FAILOVER_FOLLOW) /* that is the other manager */
+        s->fault_kinds |= 1u << FAULT_HAND_PROMOTE;
     /* What counts is in the store: a local journal that fails is gone without. Time does not jump: whoever misses some of it
      * stood still (faults_council.c). */
     if (s->store.on)
@@ -123,6 +128,19 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
         break;
     case FAULT_SLOW_REPLAY:
         s->nodes[node].replay_rate = on ? 30 : 1 << 20;
+        break;
+    case FAULT_PAUSE_REPLAY:
+        s->nodes[node].paused_at = on && s->nodes[node].recovery ? s->now : 0;
+        break;
+    case FAULT_LIMIT:
+        if (on)
+            sim_cond_raise_limit(s, node);
+        else
+            sim_cond_level_limits(s);
+        break;
+    case FAULT_DISK:
+        s->nodes[node].disk_hangs = on && s->nodes[node].up && !s->nodes[node].recovery;
+        s->nodes[node].disk_hung |= s->nodes[node].disk_hangs;
         break;
     case FAULT_JOURNAL:
         s->journal_fail_percent = on ? 30 : 0;
@@ -386,8 +404,11 @@ static void heal(struct sim *s)
     for (int i = 0; i < SIM_ENDS; i++)
         for (int j = 0; j < SIM_ENDS; j++)
             s->cut[i][j] = 0;
+    sim_cond_level_limits(s);
     for (int i = 0; i < s->n_nodes; i++) {
         s->nodes[i].wal_rate = s->nodes[i].replay_rate = 1 << 20;
+        s->nodes[i].paused_at = 0;
+        s->nodes[i].disk_hangs = false;
         sim_pg_freeze(s, i, false);
         sim_pg_start(s, i);
     }
@@ -422,7 +443,9 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev)
         }
         break;
     case SIM_EV_HEAL:
-        if (s->healed)
+        if (s->healed && s->decide.mode == FAILOVER_FOLLOW)
+            sim_cond_manage(s);
+        else if (s->healed)
             choose_by_hand(s);
         else
             heal(s);

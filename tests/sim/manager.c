@@ -95,6 +95,33 @@ static bool abandon(struct sim *s, struct sim_daemon *d, const struct decision *
     return sim_seat_recorded(s, d, &trial);
 }
 
+/* As cluster_prepare.c: the switchover that the operator wants begins when a replica keeps up. */
+static void prepare_switchover(struct sim *s, struct sim_daemon *d, int writer)
+{
+    struct sim_manager *m = &d->m;
+    struct candidate_list list;
+    const struct candidate_rules rules = {.timeline = sim_memory(s, d)->timeline,
+                                          .writer_lsn = view_position(&m->view, writer),
+                                          .writer = writer,
+                                          .named = -1,
+                                          .will_catch_up = true};
+    if (!m->prepare.deadline) {
+        prepare_start(&m->prepare, sim_manager_now(s, d), s->failover.catchup_timeout);
+        m->asked_at = s->now;
+        m->asked_lsn = rules.writer_lsn;
+    }
+    (void)candidate_rank(&m->view, &rules, &list);
+    const enum prepare_verdict v =
+        s->bug == SIM_BUG_NO_PREPARE
+            ? PREPARE_READY
+            : prepare_step(&m->prepare, &m->view, writer, &list, sim_manager_now(s, d));
+    for (int i = 0; v == PREPARE_WAIT && i < s->n_nodes; i++)
+        sim_probe(s, d, i);
+    if (v == PREPARE_READY)
+        sim_run_begin(s, d, FAILOVER_SWITCHOVER);
+    m->switchover_wanted = v == PREPARE_WAIT;
+}
+
 static void decide_now(struct sim *s, struct sim_daemon *d)
 {
     static struct decision found;
@@ -102,6 +129,8 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     struct decide_policy p = s->decide;
     if (s->bug == SIM_BUG_IGNORE_VETO)
         p.veto_fresh = -1;
+    if (s->bug == SIM_BUG_IGNORE_PROMOTION && p.mode == FAILOVER_FOLLOW)
+        p.mode = FAILOVER_MANUAL;
     m->view.drained =
         sim_manager_workers_drained(d, m->topology.epoch) && sim_seat_all_drained(s, d);
     sim_seat_hear(s, d);
@@ -109,6 +138,9 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
            sim_manager_now(s, d), &found);
     if (m->view.tilt)
         return;
+    sim_cond_check_decision(s, d, &found);
+    if (found.verdict != DECIDE_STEADY || !m->switchover_wanted)
+        m->prepare = (struct prepare){0};
     if (found.start) {
         sim_run_begin(s, d, FAILOVER_UNPLANNED);
         if (failover_running(&m->run))
@@ -128,13 +160,11 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     sim_seat_assign(s, d, found.writer, found.holding, 0);
     (void)sim_manager_publish(s, d, found.writer, found.holding, 0, 0);
     m->kept = found.kept;
-    if (!sim_seat_recorded(s, d, sim_memory(s, d)))
+    if (!sim_seat_recorded(s, d, sim_memory(s, d)) || s->decide.mode == FAILOVER_FOLLOW)
         return;
     sim_manager_repair(s, d);
-    if (m->switchover_wanted && found.verdict == DECIDE_STEADY) {
-        m->switchover_wanted = false;
-        sim_run_begin(s, d, FAILOVER_SWITCHOVER);
-    }
+    if (m->switchover_wanted && found.verdict == DECIDE_STEADY)
+        prepare_switchover(s, d, found.writer);
 }
 
 static int writer_for_lag(const struct sim_daemon *d)

@@ -74,7 +74,10 @@ void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *
     usec_t delay;
     if (n->dead_host)
         return;
-    if (n->frozen) { /* the order waits in the socket and is carried out when the node goes on */
+    /* The order waits in the socket, for the disk, or for the end of the receiver. */
+    if (n->frozen || n->disk_hangs ||
+        (a->fx.kind == FX_STOP_RECEIVER && sim_seat_entitled(s, a->fx.node, a->term) &&
+         sim_cond_keeps_receiver(&s->nodes[a->fx.node]))) {
         sim_push(s, 20 * SIM_MS, *ev);
         return;
     }
@@ -176,8 +179,11 @@ void sim_probe_done(struct sim *s, struct sim_daemon *d, int i, struct observati
     struct health others[SIM_NODES_MAX];
     for (int j = 0; j < s->n_nodes; j++)
         others[j] = d->m.view.nodes[j].health;
+    if (o->outcome == OBSERVE_OK)
+        d->m.limit_seen[i] = o->limits[0];
     sim_bugs_seen(s, d, i, o);
     bool changed = view_observe(&d->m.view, i, &s->health, o);
+    sim_cond_check_probe(s, d, i, o->outcome == OBSERVE_OK);
     for (int j = 0; s->bug == SIM_BUG_NO_SECOND_CHANCE && j < s->n_nodes; j++)
         if (j != i)
             d->m.view.nodes[j].health = others[j];
@@ -204,6 +210,7 @@ void sim_probe_at(struct sim *s, struct sim_daemon *d, const struct sim_event *e
     if (sim_chance(s, (uint32_t)s->reply_loss_percent))
         return;
     sim_pg_observe(s, ev->a, &d->m.probes[ev->a].answer);
+    sim_cond_beat(s, d, ev->a, &d->m.probes[ev->a].answer);
     sim_pg_peers(s, ev->a, &d->m.probes[ev->a].peers);
     sim_pg_slots(s, ev->a, &d->m.probes[ev->a].slots);
     if (sim_send(s, ev->a, sim_manager_end(d->index), &delay))

@@ -126,6 +126,8 @@ static void execute(struct sim *s, struct sim_daemon *d, const struct failover_e
     case FX_CREATE_SLOT:
     case FX_REPOINT:
     case FX_DROP_SLOT:
+    case FX_END_SENDERS:
+    case FX_SHUT_OUT:
         sim_action_send(s, d, fx, true);
         break;
     case FX_NONE:
@@ -157,6 +159,8 @@ void sim_run_step(struct sim *s, struct sim_daemon *d, const struct failover_eve
         sim_trace(s, "run: %s -> %s (%s)", failover_state_name(was),
                   failover_state_name(failover_state_of(&m->run)),
                   m->run.moves[m->run.n_moves - 1].reason);
+    if (failover_state_of(&m->run) == FAILOVER_CATCHUP && was != FAILOVER_CATCHUP)
+        sim_cond_check_chosen(s, d);
     if (m->run.kind != FAILOVER_SWITCHOVER && failover_running(&m->run))
         s->check.pure_switchover = false;
     for (int i = 0; i < effects.n; i++)
@@ -175,7 +179,7 @@ void sim_run_tick(struct sim *s, struct sim_daemon *d)
 
 void sim_run_begin(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 {
-    struct failover_request r = {.kind = kind, .named = -1};
+    struct failover_request r = {.kind = kind, .named = -1, .level = d->m.prepare.level};
     struct failover_input in = input(s, d);
     struct err e = {0};
     if (s->store.on)

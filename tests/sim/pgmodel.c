@@ -55,6 +55,10 @@ void sim_pg_crash(struct sim *s, int i)
     n->up = n->frozen = n->starting = n->promoting = n->streaming = false;
     n->incarnation = sim_id(s);
     n->receive = n->confirmed = 0;
+    n->paused_at = 0;
+    if (n->leaving)
+        n->upstream = -1;
+    n->leaving = n->disk_hangs = false;
     n->term = 0; /* the lock ends with its session */
     if (n->recovery)
         n->replay -= n->replay > 2000 ? sim_below(s, 1000) : 0;
@@ -90,6 +94,8 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     n->n_forks = w->n_forks;
     memcpy(n->forks, w->forks, sizeof(n->forks));
     n->flush = n->replay = w->flush;
+    n->limit = w->limit;
+    n->limit_in_wal = 0;
     n->upstream = writer;
     n->use_slot = false;
     n->app = 0;
@@ -145,6 +151,7 @@ static void stream_one(struct sim *s, int i)
         memcpy(n->forks, u->forks, sizeof(n->forks));
     }
     n->flush = goal;
+    n->limit_in_wal = u->recovery ? u->limit_in_wal : u->limit;
     n->receive = n->confirmed = goal;
 }
 
@@ -154,11 +161,11 @@ void sim_pg_stream(struct sim *s)
         struct sim_node *n = &s->nodes[i];
         if (!works(n) || !n->recovery)
             continue;
-        if (n->upstream >= 0)
+        if (n->upstream >= 0 && (n->streaming || !n->leaving))
             stream_one(s, i);
         else
             n->streaming = false;
-        n->replay = n->replay + n->replay_rate < n->flush ? n->replay + n->replay_rate : n->flush;
+        sim_cond_replay(n);
     }
 }
 
@@ -171,7 +178,8 @@ static void promoted(struct sim *s, struct sim_node *n)
     n->timeline++;
     n->branch = ++s->branches;
     n->flush += 50;
-    n->recovery = n->promoting = n->streaming = false;
+    n->recovery = n->promoting = n->streaming = n->leaving = false;
+    n->paused_at = 0;
     n->upstream = -1;
     sim_tx_life(s, (int)(n - s->nodes), false);
 }
@@ -191,6 +199,8 @@ void sim_pg_event(struct sim *s, const struct sim_event *ev)
             s->woken_at = s->now;
         if (!n->recovery)
             sim_tx_life(s, ev->a, true);
+    } else if (n->promoting && n->limit_in_wal > n->limit) {
+        sim_pg_crash(s, ev->a);
     } else if (n->promoting) {
         promoted(s, n);
         sim_check_promoted(s, ev->a);
@@ -203,6 +213,7 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
 {
     o->receive_lsn = n->receive;
     o->replay_lsn = n->replay;
+    o->replay_paused = sim_cond_paused(n);
     o->has_primary_conninfo = n->upstream >= 0;
     if (n->upstream >= 0) {
         (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), "node");
@@ -240,6 +251,7 @@ void sim_pg_observe(struct sim *s, int i, struct observation *o)
     o->clock = s->now;
     o->server_version_num = 150000;
     o->commit_flushes = true;
+    o->limits[0] = n->limit;
     o->read_only = n->read_only;
     o->idle_slots = sim_pg_idle_slots(s, i);
     (void)str_copy(o->synchronous_standby_names, sizeof(o->synchronous_standby_names),
@@ -303,6 +315,8 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
             n->upstream = -1;
         n->streaming = false;
         n->confirmed = 0;
+    } else if (fx->kind == FX_END_SENDERS) {
+        sim_cond_end_senders(s, fx->node);
     } else if (fx->kind == FX_STEP_DOWN) {
         if (!n->recovery)
             step_down(s, fx->node);
@@ -310,7 +324,7 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
         n->confirmed = 0;
         n->upstream = fx->to;
         n->use_slot = true;
-        n->streaming = false;
+        n->streaming = n->leaving = false;
     } else if (fx->kind == FX_PROMOTE) {
         if (!n->recovery)
             return false;
@@ -324,7 +338,7 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
 bool sim_pg_write(struct sim *s, int i, bool bypass, lsn_t *lsn)
 {
     struct sim_node *n = &s->nodes[i];
-    if (!works(n) || n->recovery || (n->read_only && !bypass))
+    if (!works(n) || n->recovery || n->disk_hangs || (n->read_only && !bypass))
         return false;
     n->flush += 20 + sim_below(s, 200);
     n->wrote_at = s->now;

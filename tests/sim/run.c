@@ -34,7 +34,8 @@ static void configure(struct sim *s)
     lag_policy_default(&s->lag);
     decide_policy_default(&s->decide);
     failover_policy_default(&s->failover);
-    s->decide.mode = FAILOVER_AUTOMATIC;
+    s->decide.mode = !s->quorum.k && sim_chance(s, 12) ? FAILOVER_FOLLOW : FAILOVER_AUTOMATIC;
+    s->health.stall_timeout = 3 * SIM_SEC;
     s->decide.quorum = s->failover.quorum = s->quorum;
     s->failover.wait_timeout = 10 * SIM_SEC;
     s->failover.promote_timeout = 8 * SIM_SEC;

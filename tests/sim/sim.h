@@ -12,6 +12,7 @@
 #include "../../replication/base/prng.h"
 #include "../../proxy/core/doubt.h"
 #include "../../replication/core/failover.h"
+#include "../../replication/core/prepare.h"
 #include "../../replication/core/slots.h"
 #include "../../replication/core/term.h"
 #include "event.h"
@@ -84,6 +85,14 @@ struct sim_node {
     usec_t life_at;               /* it began to write */
     uint64_t term;                /* highest of a decider that acted here */
     lsn_t life_lsn;
+    /* Since when replay is paused by command; 0: it is not. */
+    usec_t paused_at;
+    /* max_connections, and the highest one of a primary in its WAL. */
+    uint32_t limit, limit_in_wal;
+    /* Its receiver was told to stop, and still runs. */
+    bool leaving;
+    /* Now, and at any time of this run. */
+    bool disk_hangs, disk_hung;
 };
 
 enum sim_bug {
@@ -110,6 +119,10 @@ enum sim_bug {
     SIM_BUG_HASTY_ANSWER,     /* an answer counts before the manager has looked again */
     SIM_BUG_LOST_IF_SILENT,   /* whose id was not heard of is told that it was lost */
     SIM_BUG_NO_SECOND_CHANCE, /* silence counts although all were silent */
+    SIM_BUG_NO_PREPARE,       /* a switchover does not wait for replay before it holds writers */
+    SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
+    SIM_BUG_IGNORE_STALL,     /* a primary that answers counts as well */
+    SIM_BUG_IGNORE_PROMOTION, /* follow mode keeps the old primary while it answers */
     /* of several daemons */
     SIM_BUG_LATE_PERMIT,     /* a permit is counted from the answer */
     SIM_BUG_BELL_PERMIT,     /* a bell is taken for a permit */
@@ -165,6 +178,12 @@ struct sim_seat {
     struct register_row state; /* as it was when a bell told of it */
 };
 
+/* Answers of a node in a row while its disk hangs. */
+struct sim_stall {
+    usec_t since, at;
+    uint64_t inc;
+};
+
 struct sim_manager {
     struct sim_seat seat;
     uint64_t awaited; /* the action that writes a step of the run, until it is recorded; 0 none */
@@ -187,6 +206,12 @@ struct sim_manager {
     usec_t drain_deadline, drain_grace;
     usec_t published_at;
     bool switchover_wanted;
+    /* The wait before it, when it began, and the primary's position then. */
+    struct prepare prepare;
+    usec_t asked_at;
+    lsn_t asked_lsn;
+    uint32_t limit_seen[SIM_NODES_MAX];
+    struct sim_stall stalls[SIM_NODES_MAX];
     struct quorum_watch watch;
     bool taken; /* the cohort's next record is on its way to the store */
     usec_t apply_at;
@@ -412,6 +437,26 @@ void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out);
 bool sim_pg_idle_slots(const struct sim *s, int i);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
+
+/* conditions.c */
+bool sim_cond_paused(const struct sim_node *n);
+/* One step of a replica's replay. */
+void sim_cond_replay(struct sim_node *n);
+/* The receiver is told to stop. True if it goes on for now, because replay is behind. */
+bool sim_cond_keeps_receiver(struct sim_node *n);
+void sim_cond_end_senders(struct sim *s, int primary);
+/* Node i restarts with a higher limit; all nodes with lower ones restart with the highest. */
+void sim_cond_raise_limit(struct sim *s, int i);
+void sim_cond_level_limits(struct sim *s);
+/* The heartbeat that follows the answer o of node i. */
+void sim_cond_beat(struct sim *s, const struct sim_daemon *d, int i, struct observation *o);
+/* The other manager of follow mode makes every node a replica of the newest primary. */
+void sim_cond_manage(struct sim *s);
+/* Rules: a run has chosen its candidate; the view has taken a probe; decide() has answered. */
+void sim_cond_check_chosen(struct sim *s, const struct sim_daemon *d);
+void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answered);
+void sim_cond_check_decision(struct sim *s, const struct sim_daemon *d,
+                             const struct decision *found);
 
 /* manager.c */
 void sim_manager_start(struct sim *s, struct sim_daemon *d);

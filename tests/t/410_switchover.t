@@ -115,13 +115,15 @@ is(($t->cli('cancel'))[0], 4, 'nothing to cancel');
 isnt(($t->cli('switchover', '--at', '2001-01-01 00:00', '--yes'))[0], 0, 'a time that is past');
 
 # One that is under way: the old primary serves again, and no client notices.
-$c->pause_replay('pg3');
+my $go = $t->dir . '/go';
+$t->set(failover => pre_promote_command => "'until test -e $go; do sleep 0.1; done'", hook_timeout => '120s');
+is(($t->reload)[0], 0, 'a pre_promote_command that waits');
 $slow = Load->new(tanist => $t, writers => 2, readers => 1);
 ok($slow->wait_acks(5), 'cancel: a load runs');
 $mark = $t->log_offset;
 my $operator = $t->wire('tanist', user => 'tanist');
 $operator->send_message('Q', Wire::cstr('SWITCHOVER TO pg3'));
-ok($t->wait_for_event('failover.chosen', $mark, node => 'pg3'), 'cancel: it waits for pg3');
+ok($t->wait_for_event('failover.chosen', $mark, node => 'pg3'), 'cancel: writers are held');
 is(($t->cli('cancel'))[0], 0, 'cancel: accepted');
 like($operator->result->{error}{M} // '', qr/cancel/, 'cancel: who asked for it is told');
 ok($slow->wait_acks(5), 'cancel: the load goes on');
@@ -143,8 +145,9 @@ is(join(', ', map { $_->{error} ? $_->{error}{M} : () } map { $_->result } @held
 $_->terminate for @held;
 $operator->result;
 $t->set('pool *', pool_size => 20, query_wait_timeout => undef);
+$t->set(failover => pre_promote_command => undef, hook_timeout => undef);
+PostgreSQL::Test::Utils::append_to_file($go, '');
 is(($t->reload)[0], 0, 'held: settings as before');
-$c->resume_replay('pg3');
 eventually_ok(sub { node_row('pg3')->{readable} eq 't' }, 'cancel: pg3 is readable again');
 $c->wait_streaming;
 

@@ -258,6 +258,18 @@ static void tilt(void)
     v.tilt = true;
 }
 
+static void stalled_manual(void)
+{
+    p.mode = FAILOVER_MANUAL;
+    refuses(0, HEALTH_DOWN, HEALTH_STALLED, "");
+}
+
+static void superseded(void)
+{
+    p.mode = FAILOVER_FOLLOW;
+    coreview_primary(&v, 1, 2, 1100);
+}
+
 static const struct row {
     void (*world)(void);
     const char *verdict, *advice;
@@ -297,6 +309,8 @@ static const struct row {
     {all_upgraded, "down-no-candidate", "anew", "tanist adopt pg1"},
     {demoted, "demoted", "demoted", "pg1"},
     {refilling, "refilling", "refilling", "pg1"},
+    {stalled_manual, "down-manual", "stalled", "pg1 runs but cannot commit"},
+    {superseded, "superseded", "superseded", "pg2 is on a newer timeline than pg1"},
     {tilt, "tilt", "tilt", "clock"},
 };
 

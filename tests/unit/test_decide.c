@@ -504,7 +504,7 @@ static void unreadable_reasons(void **state)
     static const enum topo_unreadable wanted[] = {
         READ_OK,       READ_DOWN,     READ_UNKNOWN,       READ_FOREIGN,
         READ_TIMELINE, READ_DRAINED,  READ_NOT_STREAMING, READ_LAG_BYTES,
-        READ_FENCED,   READ_STARTING, READ_EJECTED};
+        READ_FENCED,   READ_STARTING, READ_EJECTED,       READ_PROMOTED};
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++) {
         world(3);
         struct view_node *n = &v.nodes[1];
@@ -533,6 +533,9 @@ static void unreadable_reasons(void **state)
             break;
         case READ_FENCED:
             coreview_primary(&v, 1, 1, 1);
+            break;
+        case READ_PROMOTED:
+            coreview_primary(&v, 1, 2, 1);
             break;
         case READ_STARTING:
             n->health.verdict = HEALTH_SUSPECT;

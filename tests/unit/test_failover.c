@@ -131,6 +131,8 @@ static void do_effect(const struct failover_effect *e)
     case FX_UNFENCE_NEW:
     case FX_REPORT_LOSS:
     case FX_NOTIFY:
+    case FX_END_SENDERS:
+    case FX_SHUT_OUT:
     case FX_NR:
         break;
     }
@@ -140,7 +142,7 @@ static bool is_answered(enum failover_effect_kind k)
 {
     return k == FX_JOURNAL || k == FX_DRAIN || k == FX_FENCE || k == FX_UNFENCE ||
            k == FX_STEP_DOWN || k == FX_STOP_RECEIVER || k == FX_PROMOTE || k == FX_CREATE_SLOT ||
-           k == FX_REPOINT;
+           k == FX_REPOINT || k == FX_END_SENDERS;
 }
 
 static void take(const struct failover_effects *fx)

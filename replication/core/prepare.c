@@ -1,0 +1,36 @@
+#include "prepare.h"
+
+#include "../base/bug.h"
+
+void prepare_start(struct prepare *p, usec_t now, usec_t timeout)
+{
+    BUG_ON(timeout <= 0);
+    *p = (struct prepare){.deadline = now + timeout, .round_at = now};
+}
+
+enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int writer,
+                                  const struct candidate_list *list, usec_t now)
+{
+    BUG_ON(writer < 0 || writer >= v->n_nodes);
+    const struct observation *primary = &v->nodes[writer].obs;
+    if (!p->goal && primary->position_at >= p->round_at)
+        p->goal = primary->flush_lsn;
+    const bool over = now - p->round_at > PREPARE_ROUND || now >= p->deadline;
+    uint64_t candidates = 0;
+    for (int k = 0; k < list->n; k++) {
+        const int i = list->order[k];
+        const struct observation *o = &v->nodes[i].obs;
+        candidates |= UINT64_C(1) << i;
+        if (!over && p->goal && o->position_at >= p->round_at && o->replay_lsn >= p->goal)
+            p->level |= UINT64_C(1) << i;
+    }
+    p->level &= candidates;
+    /* Each candidate gets the whole round, so that priority decides among those that keep up. */
+    if (p->level && (over || p->level == candidates))
+        return PREPARE_READY;
+    if (now >= p->deadline)
+        return PREPARE_LATE;
+    if (over)
+        *p = (struct prepare){.deadline = p->deadline, .round_at = now};
+    return PREPARE_WAIT;
+}
