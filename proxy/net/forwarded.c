@@ -65,6 +65,20 @@ static enum forwarded_kind parse_v2(const uint8_t *p, size_t n, struct forwarded
     return FORWARDED_CLIENT;
 }
 
+/* A member passes a CancelRequest on without a header, also from a host on which a proxy runs. The
+ * request proves itself by its key, and its address decides nothing. */
+static enum forwarded_kind parse_cancel(const uint8_t *p, size_t n)
+{
+    enum { LENGTH = 4 };
+    static const uint8_t code[] = {0x04, 0xd2, 0x16, 0x2e};
+    if (n <= LENGTH)
+        return FORWARDED_MORE;
+    const size_t have = n - LENGTH < sizeof(code) ? n - LENGTH : sizeof(code);
+    if (memcmp(p + LENGTH, code, have) != 0)
+        return FORWARDED_BAD;
+    return have < sizeof(code) ? FORWARDED_MORE : FORWARDED_ITSELF;
+}
+
 enum forwarded_kind forwarded_parse(const uint8_t *p, size_t n, struct forwarded *out)
 {
     static const char v1[] = "PROXY ", v2[] = "\r\n\r\n\0\r\nQUIT\n";
@@ -74,5 +88,5 @@ enum forwarded_kind forwarded_parse(const uint8_t *p, size_t n, struct forwarded
         return n < n1 ? FORWARDED_MORE : parse_v1(p, n, out);
     if (memcmp(p, v2, n < n2 ? n : n2) == 0)
         return n < n2 ? FORWARDED_MORE : parse_v2(p, n, out);
-    return FORWARDED_BAD;
+    return p[0] == 0 ? parse_cancel(p, n) : FORWARDED_BAD;
 }

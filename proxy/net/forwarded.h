@@ -22,6 +22,8 @@ struct forwarded {
     char peer[64]; /* of a client: "address:port", as stream_name writes it */
 };
 
+/* Reads the header at the start of n > 0 bytes. A CancelRequest needs none: FORWARDED_ITSELF, and
+ * total is 0. */
 enum forwarded_kind forwarded_parse(const uint8_t *p, size_t n, struct forwarded *out);
 
 #endif

@@ -84,6 +84,20 @@ static void wrong(void **state)
     }
 }
 
+static void cancel_needs_no_header(void **state)
+{
+    static const uint8_t cancel[] = "\0\0\0\x10\x04\xd2\x16\x2e"
+                                    "pid_key_";
+    static const uint8_t login[] = "\0\0\0\x10\0\x03\0\0user\0a\0";
+    struct forwarded f;
+    (void)state;
+    for (size_t n = 1; n <= 16; n++) {
+        assert_int_equal(forwarded_parse(cancel, n, &f), n < 8 ? FORWARDED_MORE : FORWARDED_ITSELF);
+        assert_int_equal(f.total, 0);
+        assert_int_equal(forwarded_parse(login, n, &f), n < 5 ? FORWARDED_MORE : FORWARDED_BAD);
+    }
+}
+
 static bool in(const char *list, const char *text)
 {
     struct sockaddr_in a4 = {.sin_family = AF_INET};
@@ -129,6 +143,7 @@ static void networks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(headers), cmocka_unit_test(wrong),
+                                       cmocka_unit_test(cancel_needs_no_header),
                                        cmocka_unit_test(networks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
