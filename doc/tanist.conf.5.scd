@@ -52,6 +52,9 @@ The daemon\.
 *stop_timeout* (duration, 0 \.\. 1h; default 10s)
 	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\.
 
+*stop_delay* (duration, 0 \.\. 1h, or auto; default auto)
+	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if \[coordination\] has other members and a check came within the last minute; else 0\.
+
 *max_db_connections* (number, 0 \.\. 100000; default 0)
 	Server connections at most for each node and database, of all its users and all workers together\. Who has idle ones gives them up to whoever waits longest\. 0: no limit\. \[database NAME\] may say otherwise\.
 

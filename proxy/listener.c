@@ -72,6 +72,8 @@ struct sock {
 struct open_sock {
     struct sock *sock;
     struct door door;
+    /* In the `before` of a change: systemd keeps the socket, its file and its queue. */
+    bool held;
 };
 
 struct sock_set {
@@ -433,12 +435,14 @@ static void close_fd(const struct sock *s, bool given)
 }
 
 /* Who has come in time is let in. */
-static void close_sock(struct sock *s, const struct change *t)
+static void close_sock(const struct open_sock *o, const struct change *t)
 {
-    for (int i = 0; i < BACKLOG && !t->stopping && !t->given && accept_one(s); i++)
+    struct sock *s = o->sock;
+    const bool stays_open = t->given || o->held;
+    for (int i = 0; i < BACKLOG && !t->stopping && !stays_open && accept_one(s); i++)
         ;
     uv_poll_stop(&s->poll);
-    close_fd(s, t->given);
+    close_fd(s, stays_open);
     tls_ctx_unref(s->door.tls);
     uv_close((uv_handle_t *)&s->poll, on_closed);
 }
@@ -463,11 +467,16 @@ static void on_change(struct loop_msg *m, struct loop *on)
     }
     for (int i = 0; i < t->before.n; i++)
         if (!in_set(&t->after, t->before.s[i].sock))
-            close_sock(t->before.s[i].sock, t);
+            close_sock(&t->before.s[i], t);
     free(t);
 }
 
 /* -- taking over -------------------------------------------------------------------------------------------------------- */
+
+static bool is_held(const struct listeners *l, const struct sock *s)
+{
+    return inherited_is_held(l->proxy->inherited, s->fd);
+}
 
 void listeners_abort(struct listeners *l)
 {
@@ -475,7 +484,7 @@ void listeners_abort(struct listeners *l)
         struct open_sock *o = &l->next.s[i];
         tls_ctx_unref(o->door.tls);
         if (!in_set(&l->now, o->sock)) {
-            close_fd(o->sock, l->given);
+            close_fd(o->sock, l->given || is_held(l, o->sock));
             free(o->sock);
         }
     }
@@ -491,6 +500,8 @@ void listeners_commit(struct listeners *l)
                          .before = l->now,
                          .after = l->next,
                          .msg.run = on_change};
+    for (int i = 0; i < t->before.n; i++)
+        t->before.s[i].held = is_held(l, t->before.s[i].sock);
     for (int i = 0; i < l->next.n; i++) {
         const struct open_sock *o = &l->next.s[i];
         if (o->door.listen_index >= 0 && !in_set(&l->now, o->sock))
@@ -521,6 +532,22 @@ int listeners_fds(const struct listeners *l, int *fds, int max)
     for (; n < l->now.n && n < max; n++)
         fds[n] = l->now.s[n].sock->fd;
     return n;
+}
+
+int listeners_close_held(struct listeners *l)
+{
+    if (l->next.n > 0) /* a takeover: nothing is accepted yet */
+        return 0;
+    for (int i = 0; i < l->now.n; i++) {
+        const struct open_sock *o = &l->now.s[i];
+        if (is_held(l, o->sock) && !o->door.control)
+            continue;
+        tls_ctx_ref(o->door.tls);
+        l->next.s[l->next.n++] = *o;
+    }
+    const int closed = l->now.n - l->next.n;
+    listeners_commit(l);
+    return closed;
 }
 
 void listeners_close(struct listeners *l, bool given)

@@ -24,6 +24,10 @@ void listeners_abort(struct listeners *l);
 /* Those that are open, for another process: so many, max at most. */
 int listeners_fds(const struct listeners *l, int *fds, int max);
 
+/* Closes the sockets that systemd keeps open, except the control socket: their clients wait in the
+ * queue for the next process. Returns how many. */
+int listeners_close_held(struct listeners *l);
+
 /* Accepts nothing more, as soon as the worker knows. given: another process has the same sockets. */
 void listeners_close(struct listeners *l, bool given);
 void listeners_free(struct listeners *l);

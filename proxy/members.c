@@ -162,6 +162,16 @@ bool members_unheard(struct members *m)
     return unheard;
 }
 
+bool members_have_other(struct members *m)
+{
+    struct table *t = m->rows(m->arg);
+    bool found = false;
+    for (int i = 0; t && i < table_n_rows(t) && !found; i++)
+        found = !is_here(t, i) && strcmp(table_value(t, i, "state"), "left") != 0;
+    table_free(t);
+    return found;
+}
+
 /* A member has a row for each cluster. */
 static bool is_repeated(const struct table *t, int row, const char *address)
 {

@@ -25,6 +25,9 @@ void members_free(struct members *m); /* NULL is allowed */
 int members_own(struct members *m);
 /* The store by which we agree with the others does not answer us. */
 bool members_unheard(struct members *m);
+/* Returns whether another member is known that has not left. A silent one counts: the fault may be
+ * our own connection to etcd. */
+bool members_have_other(struct members *m);
 
 struct members_cancel {
     int number; /* of the member that has the session; 0: any may have it */

@@ -26,7 +26,7 @@
 #include "takeover.h"
 #include "worker.h"
 
-enum { TICK_MS = 1000, LEAVE_MS = 20 };
+enum { TICK_MS = 1000 };
 
 /* -- gather ------------------------------------------------------------------------------------------------------------ */
 
@@ -130,6 +130,7 @@ void proxy_shutdown(struct proxy *p)
     const bool elder_serves = takeover_waits(p->takeover);
     if (!successor_serves(p->successor) && !elder_serves)
         service_stopping();
+    stop_close(&p->stop);
     listeners_close(p->listeners, successor_is_there(p->successor) || elder_serves);
     successor_close(p->successor);
     takeover_close(p->takeover);
@@ -141,29 +142,13 @@ void proxy_shutdown(struct proxy *p)
     manager_close(p->manager, on_manager_closed, p);
 }
 
-/* Requests that wait for a server may still be served, and sessions whose login was under way are found, too. */
-static void on_leaving(uv_timer_t *t)
-{
-    struct proxy *p = t->data;
-    if (limits_clients(p->limits) == 0 || clock_now(clock_real()) >= p->leaves_until) {
-        proxy_shutdown(p);
-        return;
-    }
-    for (int i = 0; i < p->n_workers; i++)
-        worker_leave(p->workers[i]);
-}
-
 void proxy_leave(struct proxy *p)
 {
     if (p->stopping || p->leaves_until)
         return;
-    log_notice("daemon.leaving",
-               "shutting down as soon as the transactions of %d clients have ended",
-               limits_clients(p->limits));
     service_stopping();
     manager_leave(p->manager);
-    p->leaves_until = clock_now(clock_real()) + p->conf->tanist.stop_timeout;
-    uv_timer_start(&p->tick, on_leaving, 0, LEAVE_MS);
+    stop_begin(p);
 }
 
 static void on_signal(uv_signal_t *h, int signum)
@@ -259,6 +244,7 @@ static int proxy_init(struct proxy *p, struct err *e)
     if (rc < 0)
         return rc;
     p->loop.data = p;
+    stop_init(&p->stop, &p->loop);
     p->publish = publish_new(&p->loop);
     p->limits = limits_new();
     p->control = control_new(p);
@@ -373,7 +359,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
                (long long)c->tanist.max_client_conn);
     service_ready();
     loop_run_here(&p->loop);
-    const bool in_vain = takeover_waits(p->takeover);
+    const bool failed = p->failed || takeover_waits(p->takeover);
     proxy_fini(p);
-    return in_vain;
+    return failed;
 }

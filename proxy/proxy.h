@@ -10,6 +10,7 @@
 #include "../replication/base/loop.h"
 #include "../replication/base/table.h"
 #include "conf/proxy_conf.h"
+#include "stop.h"
 #include "wire/crypto.h"
 
 struct auth_store;
@@ -68,8 +69,13 @@ struct proxy {
         [REPL_CLUSTERS_MAX]; /* relaxed; reads waited in vain to see on the primary what replicas showed then */
     uv_signal_t signals[4];
     uv_timer_t tick;
-    usec_t leaves_until; /* its sessions end where their transactions do, until then; 0: it stays */
+    struct stop stop;
+    /* A planned stop has begun, and ends by this time; 0: none has. Logins go on until a worker's
+     * `leaving` is set (stop.h). */
+    usec_t leaves_until;
     bool stopping;
+    /* The exit code is 1. */
+    bool failed;
     usec_t started_at;
     usec_t reloaded_at; /* wall clock; when the configuration in force was loaded */
     bool reload_failed; /* the last one */
@@ -93,7 +99,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
               const struct proxy_heritage *heritage);
 /* Lets clients in: behind that nothing can fail. */
 void proxy_open(struct proxy *p);
-/* Ends at once, or (leave) when transactions have ended, within stop_timeout. */
+/* Ends at once, or (leave) by a planned stop (stop.h). */
 void proxy_shutdown(struct proxy *p);
 void proxy_leave(struct proxy *p);
 

@@ -9,7 +9,8 @@ void service_sockets(struct inherited *in)
 {
     const int n = sd_listen_fds(1); /* a process that we start is given others */
     for (int i = 0; i < n; i++)
-        inherited_add(in, SD_LISTEN_FDS_START + i);
+        if (inherited_add(in, SD_LISTEN_FDS_START + i))
+            inherited_hold(in, SD_LISTEN_FDS_START + i);
 }
 
 void service_ready(void)

@@ -1,17 +1,21 @@
 #include "successor.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 #include "../replication/base/bug.h"
 #include "../replication/base/log.h"
+#include "../replication/base/str.h"
 #include "../replication/manager.h"
 #include "control.h"
 #include "core/carried.h"
 #include "http/http.h"
 #include "listener.h"
+#include "net/inherited.h"
 #include "net/passage.h"
 #include "pool/limits.h"
 #include "proxy.h"
@@ -100,6 +104,19 @@ static void part(struct successor *s)
     close(w->fd);
 }
 
+static void on_child_closed(uv_handle_t *h)
+{
+    free(CONTAINER_OF((uv_process_t *)h, struct child, process));
+}
+
+/* From now on libuv does not wait for the child. */
+static void release_child(struct successor *s)
+{
+    if (s->child)
+        uv_close((uv_handle_t *)&s->child->process, on_child_closed);
+    s->child = NULL;
+}
+
 /* -- it asks ------------------------------------------------------------------------------------------------------------ */
 
 static void decide_again(struct successor *s)
@@ -109,11 +126,23 @@ static void decide_again(struct successor *s)
         s->state = SUCCESSOR_NONE;
 }
 
+/* The new process has the ports and the journal, and has died. This process ends at once, with a
+ * failure: a supervisor starts the next one only then, and the next one could not tell this one of
+ * a change of the primary. */
+static void end_with_successor(struct successor *s, const char *why)
+{
+    log_error("takeover.lost", "the process that took over is lost, so this one ends, too: %s",
+              why);
+    service_hands_over(getpid());
+    s->proxy->failed = true;
+    proxy_shutdown(s->proxy);
+}
+
 static void fail(struct successor *s, const char *why)
 {
     part(s);
     if (s->state == SUCCESSOR_SERVES) {
-        log_warning("takeover.lost", "the process that took over has ended: %s", why);
+        end_with_successor(s, why);
         return;
     }
     log_warning("takeover.failed",
@@ -140,12 +169,29 @@ static void retire(struct successor *s)
         fail(s, e.text);
 }
 
+/* Versions that do not know the message ignore it. */
+static void send_held_sockets(const struct successor *s)
+{
+    int fds[PASSAGE_FDS_MAX], held = 0;
+    struct err e = {0};
+    const int n = listeners_fds(s->proxy->listeners, fds, PASSAGE_FDS_MAX);
+    for (int i = 0; i < n; i++)
+        if (inherited_is_held(s->proxy->inherited, fds[i]))
+            fds[held++] = fds[i];
+    if (held > 0 && passage_send(s->way->fd, "held", TAKEOVER_VERSION, fds, held, &e) < 0)
+        log_warning("takeover.parted", "%s", e.text);
+}
+
 static void give_way(struct successor *s, uint32_t form)
 {
     const struct proxy *p = s->proxy;
     struct err none = {0};
     s->state = SUCCESSOR_SERVES;
     service_hands_over(passage_pid(s->way->fd));
+    /* systemd takes messages from the main process only. If that dies as our child, its exit status
+     * must stay uncollected: systemd inherits it when we end. */
+    release_child(s);
+    send_held_sockets(s);
     s->served_at = clock_now(clock_real());
     s->form = form;
     listeners_close(p->listeners, true);
@@ -297,9 +343,29 @@ int successor_meet(struct successor *s, struct err *e)
 
 /* -- it is started ------------------------------------------------------------------------------------------------------ */
 
-static void on_child_closed(uv_handle_t *h)
+/* Returns false if the path names a descriptor (fexecve), or is too long. */
+static bool path_as_started(char *out, size_t cap)
 {
-    free(CONTAINER_OF((uv_process_t *)h, struct child, process));
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): that is the interface of getauxval */
+    const char *path = (const char *)getauxval(AT_EXECFN);
+    if (!path || strncmp(path, "/dev/fd/", 8) == 0 || strncmp(path, "/proc/", 6) == 0)
+        return false;
+    if (path[0] == '/')
+        return str_copy(out, cap, path);
+    /* Unlike getcwd, this keeps the symbolic links of $PWD. */
+    char *dir = get_current_dir_name();
+    const bool fits = dir && (size_t)snprintf(out, cap, "%s/%s", dir, path) < cap;
+    free(dir);
+    return fits;
+}
+
+void successor_program(char *out, size_t cap)
+{
+    BUG_ON(cap == 0);
+    if (path_as_started(out, cap))
+        return;
+    const ssize_t n = readlink("/proc/self/exe", out, cap - 1);
+    out[n > 0 ? n : 0] = '\0';
 }
 
 /* One that has come, and failed then, was told by its way. */
@@ -311,8 +377,7 @@ static void on_exit_status(uv_process_t *h, int64_t status, int signal)
     err_set(&e, ERR_STATE,
             "the new process has ended (%s %d), and this one goes on: the log tells why",
             signal ? "signal" : "exit code", signal ? signal : (int)status);
-    s->child = NULL;
-    uv_close((uv_handle_t *)h, on_child_closed);
+    release_child(s);
     answer(s, &e);
 }
 
@@ -343,8 +408,7 @@ void successor_start(struct successor *s, successor_done done, void *arg)
     if (rc == 0)
         return;
     err_set(&e, ERR_IO, "cannot start %.150s: %s", args[0], uv_strerror(rc));
-    s->child = NULL;
-    uv_close((uv_handle_t *)&c->process, on_child_closed);
+    release_child(s);
     answer(s, &e);
 }
 
@@ -353,9 +417,7 @@ void successor_close(struct successor *s)
     struct err e;
     err_set(&e, ERR_CANCELED, "tanist is shutting down");
     answer(s, &e);
-    if (s->child)
-        uv_close((uv_handle_t *)&s->child->process, on_child_closed);
-    s->child = NULL;
+    release_child(s);
     part(s);
     uv_close((uv_handle_t *)&s->again, NULL);
 }

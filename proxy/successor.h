@@ -3,6 +3,7 @@
 #define TANIST_PROXY_SUCCESSOR_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "../replication/base/attrs.h"
 #include "../replication/base/err.h"
@@ -13,6 +14,9 @@ struct successor;
 struct successor *successor_new(struct proxy *p) MUST_CHECK;
 /* TAKEOVER on the console: it waits for us in state_dir, and gets our sockets. */
 int successor_meet(struct successor *s, struct err *e) MUST_CHECK;
+/* Writes the path by which this process was started: absolute, with its symbolic links unresolved,
+ * so that RESTART runs the file that they lead to by then. Call it at the start. Any thread. */
+void successor_program(char *out, size_t cap);
 /* RESTART: starts it, and tells when it serves, or why not. Once, perhaps before the call returns. */
 typedef void (*successor_done)(void *arg, const struct err *e);
 void successor_start(struct successor *s, successor_done done, void *arg);

@@ -175,8 +175,11 @@ static int hear(struct takeover *t, struct err *e)
         on_session(t, &m);
         return 0;
     }
-    for (int i = 0; i < m.n_fds; i++)
+    for (int i = 0; i < m.n_fds; i++) {
+        if (strcmp(m.word, "held") == 0)
+            inherited_hold(t->proxy->inherited, m.fds[i]);
         close(m.fds[i]);
+    }
     return 0;
 }
 
@@ -255,6 +258,8 @@ void takeover_close(struct takeover *t)
 {
     if (!t || !t->started)
         return;
+    if (t->serves)
+        end_elder(t);
     part(t);
     uv_close((uv_handle_t *)&t->look, NULL);
 }

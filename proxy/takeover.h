@@ -7,7 +7,10 @@
  *     "decide"          -->             stops deciding, lets go of the files in state_dir
  *                       <-- "yours"
  *     "serves"          -->             closes its sockets: we accept now. Its clients stay with it until they end
- *     "end"             -->             the writer is about to change: it ends at once
+ *                       <-- "held"      the sockets that systemd keeps open, if there are any
+ *     "end"             -->             the primary is about to change, or we stop: it ends at once
+ *
+ * If the connection ends behind "serves" without "end", we have died: it ends with a failure.
  *
  * Manager's thread, and before it the main one. */
 #ifndef TANIST_PROXY_TAKEOVER_H

@@ -16,6 +16,7 @@
 #include "cli_conn.h"
 #include "../proxy.h"
 #include "../service.h"
+#include "../successor.h"
 #include "../takeover.h"
 #include "../net/inherited.h"
 #include "../net/tls.h"
@@ -98,8 +99,7 @@ static void successor_command(const struct cli *cli, struct again *a)
     static const char *const words[] = {"serve", "--takeover"};
     const char *own[ARRAY_LEN(a->args)] = {a->program};
     int n = 1;
-    const ssize_t len = readlink("/proc/self/exe", a->program, sizeof(a->program) - 1);
-    a->program[len > 0 ? len : 0] = 0;
+    successor_program(a->program, sizeof(a->program));
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         own[n++] = words[i];
     if (cli->src.file) {

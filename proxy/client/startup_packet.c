@@ -89,7 +89,8 @@ static void on_startup(struct client *c, const struct startup *s)
                      "Connect with sslmode=require.");
         return;
     }
-    if (c->w->leaving && c->rights != RIGHTS_ADMIN) {
+    if ((stop_fails_login_check(&c->w->proxy->stop, s) || c->w->leaving) &&
+        c->rights != RIGHTS_ADMIN) {
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "tanist is shutting down", NULL);
         return;
     }

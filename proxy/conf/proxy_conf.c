@@ -119,6 +119,12 @@ static const struct conf_setting tanist_rows[] = {
             "SIGTERM). Sessions between two transactions end at once (57P01), and new ones are "
             "refused (57P03), so that clients go on to the next host. 0: everything ends at once, "
             "as with SIGINT."},
+    {ROW(struct tanist_conf, stop_delay), .type = CONF_DURATION, .def = "auto", .unit = "s",
+     .flags = CONF_RELOAD | CONF_AUTO, .min = 0, .max = 3600 * USEC_PER_SEC,
+     .doc = "How long a stop fails the health checks of a load balancer (/readyz, HAProxy's "
+            "pgsql-check) while it still accepts and serves clients. stop_timeout begins "
+            "afterwards. auto: 7s, or stop_timeout if that is less, if [coordination] has other "
+            "members and a check came within the last minute; else 0."},
     {ROW(struct tanist_conf, max_db_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
      .doc = "Server connections at most for each node and database, of all its users and all "

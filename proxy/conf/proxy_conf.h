@@ -49,6 +49,8 @@ struct tanist_conf { /* [tanist] */
         [CONF_PATH_MAX]; /* for clients besides the control socket in state_dir; empty: none */
     usec_t client_login_timeout;
     usec_t stop_timeout;
+    /* Negative: auto. */
+    usec_t stop_delay;
     bool log_connections;
     int64_t max_db_connections, max_user_connections;               /* for each node; 0: no limit */
     int64_t max_db_client_connections, max_user_client_connections; /* 0: no limit */

@@ -239,6 +239,7 @@ void health_ready(const struct exchange *x)
     const char *purpose = httpd_argument(x->r, "for");
     const bool all = !httpd_argument(x->r, "cluster");
     struct subject s;
+    stop_record_check(&p->stop);
     if (purpose && strcmp(purpose, "logins") != 0) {
         health_refuse(x, 400, "the argument \"for\" can only be \"logins\"");
         return;

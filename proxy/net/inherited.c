@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -31,6 +32,24 @@ bool inherited_add(struct inherited *in, int fd)
     in->fds[in->n] = fd;
     in->at[in->n++] = at;
     return true;
+}
+
+void inherited_hold(struct inherited *in, int fd)
+{
+    struct stat st;
+    if (in->n_held < INHERITED_MAX && fstat(fd, &st) == 0)
+        in->held[in->n_held++] = st.st_ino;
+}
+
+bool inherited_is_held(const struct inherited *in, int fd)
+{
+    struct stat st;
+    if (in->n_held == 0 || fstat(fd, &st) < 0)
+        return false;
+    for (int i = 0; i < in->n_held; i++)
+        if (in->held[i] == st.st_ino)
+            return true;
+    return false;
 }
 
 static bool same(const struct sockaddr_storage *a, const struct sockaddr *b)

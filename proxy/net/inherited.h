@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <sys/socket.h>
+#include <sys/types.h>
 
 #include "../../replication/base/attrs.h"
 
@@ -15,10 +16,18 @@ struct inherited {
     int fds[INHERITED_MAX];    /* owned; -1: taken */
     bool only6[INHERITED_MAX]; /* IPv4 has a socket of its own */
     struct sockaddr_storage at[INHERITED_MAX];
+    /* Inodes of the sockets that systemd keeps open when this process closes them. */
+    int n_held;
+    ino_t held[INHERITED_MAX];
 };
 
 /* Takes fd. Closes it if it is no stream socket that listens: false. */
 bool inherited_add(struct inherited *in, int fd);
+
+/* Records that systemd keeps the socket of fd open. fd stays the caller's. */
+void inherited_hold(struct inherited *in, int fd);
+/* Returns whether inherited_hold was called with any descriptor of this socket. */
+bool inherited_is_held(const struct inherited *in, int fd);
 
 enum { INHERITED_NONE = -1, INHERITED_COVERED = -2 };
 /* Returns a socket that listens there, the caller's from now on; NONE; or COVERED: one that was asked for by its IPv6 address takes
