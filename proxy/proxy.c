@@ -24,6 +24,7 @@
 #include "service.h"
 #include "successor.h"
 #include "takeover.h"
+#include "test_switches.h"
 #include "worker.h"
 
 enum { TICK_MS = 1000 };
@@ -163,24 +164,11 @@ static void on_signal(uv_signal_t *h, int signum)
         log_error("config.refused", "reload: %s", e.text);
 }
 
-/* For tests of a lost permit to write: it is withheld while the file exists that TANIST_NO_PERMIT names. Not in builds with NDEBUG. */
-static void withhold_permit(struct proxy *p)
-{
-#ifndef NDEBUG
-    const char *file = getenv("TANIST_NO_PERMIT");
-    const bool has = publish_permitted_until(p->publish, 0) == USEC_NEVER;
-    if (file && has == (access(file, F_OK) == 0))
-        publish_permit(p->publish, 0, has ? clock_now(clock_real()) : USEC_NEVER);
-#else
-    (void)p;
-#endif
-}
-
 static void on_tick(uv_timer_t *t)
 {
     struct proxy *p = t->data;
     catalogs_tick(p->catalogs);
-    withhold_permit(p);
+    test_switches_tick(p);
 }
 
 static struct table *members_rows(void *arg)
@@ -220,9 +208,7 @@ static int count_workers(const struct config *c)
 static int start_workers(struct proxy *p, struct err *e)
 {
     const int n = count_workers(p->conf);
-#ifndef NDEBUG
-    p->check_labels = getenv("TANIST_CHECK_LABELS") != NULL;
-#endif
+    test_switches_start(p);
     for (int i = 0; i < n; i++) {
         struct worker *w = worker_new(p, i, e);
         if (!w)

@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "crash_at.h"
 
 /* The shell of the failover machine: executes its effects, feeds results back, and tells people what happens. */
 
@@ -307,19 +308,6 @@ static void do_probe(struct cluster *c, int node)
     else
         node_probe(c->nodes[node],
                    health_probe_timeout(&c->view.nodes[node].health, &c->health_policy));
-}
-
-/* For tests of what a crash leaves behind: the program ends, without any last word, where a state is entered or before
- * an effect is executed that TANIST_CRASH_AT (serve --crash-at) names. Not in builds with NDEBUG. */
-static void crash_at(const char *token)
-{
-#ifndef NDEBUG
-    const char *at = getenv("TANIST_CRASH_AT");
-    if (at && strcmp(at, token) == 0)
-        _exit(70);
-#else
-    (void)token;
-#endif
 }
 
 static void do_effect(struct cluster *c, const struct failover_effect *fx)

@@ -42,6 +42,10 @@ $(B)/fuzz/%: $(B)/tests/fuzz/%.o $(LIB)
 $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 	$(link-test)
 
+# The daemon with the switches of proxy/test_switches.h. It is never installed.
+$(B)/tanist-test: $(call obj,proxy/main.c tests/switches/test_switches.c) $(LIB) $(B)/tanist
+	$(link-test)
+
 $(foreach p,$(PROGRAMS),$(eval $(B)/$(p): $(call obj,$(wildcard tests/$(p)/*.c))))
 $(B)/classify_oracle: $(B)/tests/oracle/classify_oracle.o
 $(B)/unit/test_history.t: $(B)/tests/consistency/history.o
@@ -91,7 +95,7 @@ check-release: deps deps-page ## package, browser, real pgbouncer, other version
 	  check-upgrade check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
 	  $(MAKE) --no-print-directory $$part || failed+="FAILED: make $$part\n"; done; printf "$$failed"; [ -z "$$failed" ]
 
-build-tests: $(UNIT_BIN) $(PROGRAM_BIN)
+build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
 
 unit: $(UNIT_BIN) ## build and run the unit tests
 	@CMOCKA_MESSAGE_OUTPUT=TAP prove --exec '' $(UNIT_BIN)
@@ -100,7 +104,7 @@ unit: $(UNIT_BIN) ## build and run the unit tests
 sim: $(B)/sim ## run the failover simulator over SEEDS
 	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS)
 
-e2e: all $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
+e2e: all $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
 	@$(RUN_E2E) $(TESTS)
 
 # Servers of other versions come from other releases of Debian and are kept outside the tree.
@@ -109,7 +113,7 @@ SERVER_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-servers-$(shell id -un)
 check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versions: failover and routing)
 	@config=$$(tests/tools/server-version $(or $(PG),18) $(SERVER_CACHE)) && $(MAKE) --no-print-directory e2e PG_CONFIG="$$config"
 
-diff: all $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
+diff: all $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
 	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
 
 check-consistency: all $(B)/consistency ## the consistency checker with a million reads for each level (READS=...)

@@ -7,6 +7,7 @@
 
 #include "../../replication/base/bug.h"
 #include "../../replication/base/str.h"
+#include "../../replication/crash_at.h"
 #include "../version.h"
 #include "cli_screen.h"
 
@@ -46,7 +47,7 @@ struct option {
 
 static const struct option options[] = {
     {"config", 'c', "FILE", OPT_CONFIG,
-     "configuration file; default $TANIST_CONF, else /etc/tanist/tanist.conf"},
+     "configuration file; default $TANIST_CONF, else " "/etc/tanist/tanist.conf"},
     {"set", 's', "SECTION.NAME=VALUE", OPT_SET,
      "one setting, stronger than the file; may be repeated"},
     {"format", 'f', "table|json|tsv", OPT_FORMAT, "how to print"},
@@ -65,10 +66,8 @@ static const struct option options[] = {
     {"yes", 'y', NULL, OPT_YES, "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, "take over from the daemon that runs, without a pause"},
     {"live", 0, NULL, OPT_LIVE, "also connect to every node, and to etcd"},
-#ifndef NDEBUG
     {"crash-at", 0, "TOKEN", OPT_CRASH_AT,
      "for tests: end without a word where a failover enters this state, or before this step"},
-#endif
 };
 
 struct command {
@@ -335,7 +334,8 @@ static bool apply_option(struct cli *cli, enum option_id id, const char *value)
     case OPT_FOLLOW:
         return cli->follow = true;
     case OPT_CRASH_AT:
-        return setenv("TANIST_CRASH_AT", value, 1) == 0;
+        crash_at_set(value);
+        return true;
     default:
         BUG("an option that nobody applies");
     }

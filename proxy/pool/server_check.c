@@ -1,5 +1,5 @@
 /* The invariant that sharing rests on, checked: a server that is free has in its session what its label says and nothing
- * else. Not in builds with NDEBUG, and only with TANIST_CHECK_LABELS in the environment, because it costs a query for
+ * else. Only in tanist-test, with TANIST_CHECK_LABELS in the environment (test_switches.h), because it costs a query for
  * each transaction; tests of random sessions run with it. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -32,7 +32,7 @@ my $count = 0;
 
 # Options: cluster (a TanistCluster; its nodes are configured), settings (section => { name => value }, over the
 # defaults below; undef as value takes a line out), conf (the whole file as text, instead), conninfo (no file at all),
-# args (more arguments of serve), env, name, host (127.0.0.1), run (what its command begins with, as for a network namespace).
+# args (more arguments of serve), env, program (the path of the binary), name, host (127.0.0.1), run (what its command begins with, as for a network namespace).
 sub new
 {
     my ($class, %o) = @_;
@@ -136,8 +136,12 @@ sub _command
     my @conf = ('-c', $self->conf_file);
     @conf = ('--set', "tanist.state_dir=$self->{dir}", '--set', "listen.main.port=$self->{port}", $self->{conninfo})
         if defined $self->{conninfo};
+    # Only tanist-test obeys the switches of tests/switches.
+    my %env = (%ENV, %{ $self->{env} // {} });
+    my $program = $self->{program} // ($env{TANIST_CHECK_LABELS} || $env{TANIST_NO_PERMIT} ? "$binary-test" : $binary);
+    die "$program is missing or stale: run 'make build-tests'\n" if $program eq "$binary-test" && (!-e $program || -M $program > -M $binary);
     # The daemon must not outlive a test that was killed.
-    return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $binary, 'serve', @{ $self->{args} // [] }, @conf);
+    return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $program, 'serve', @{ $self->{args} // [] }, @conf);
 }
 
 # Options: wait (1): until it listens; topology (1): with a cluster, also until it has seen every node that runs and is ready (wait_ready)

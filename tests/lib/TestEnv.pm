@@ -48,7 +48,7 @@ sub stage
     system('cp', '-a', (grep { -e } map { "$top/$_" } qw(tests conf doc contrib README.md)), $dir) == 0 or die "cp: $?\n";
     if (-e "$build/tanist") {
         mkdir "$dir/build" or die "$dir/build: $!\n";
-        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(tanist consistency soak chaos store terms drivers diff classify_oracle page)), "$dir/build/") == 0 or die "cp: $?\n";
+        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(tanist tanist-test consistency soak chaos store terms drivers diff classify_oracle page)), "$dir/build/") == 0 or die "cp: $?\n";
     }
     system('chown', '-R', "$uid:$gid", $dir) == 0 or die "chown: $?\n";
     return $dir;

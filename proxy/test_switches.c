@@ -1,0 +1,11 @@
+#include "test_switches.h"
+
+void test_switches_start(struct proxy *p)
+{
+    (void)p;
+}
+
+void test_switches_tick(struct proxy *p)
+{
+    (void)p;
+}

@@ -1,0 +1,14 @@
+/* The places at which tests change what the daemon does. In the product they do nothing
+ * (test_switches.c). The binary tanist-test links tests/switches/test_switches.c instead, which reads
+ * the environment. Manager's thread. */
+#ifndef TANIST_PROXY_TEST_SWITCHES_H
+#define TANIST_PROXY_TEST_SWITCHES_H
+
+struct proxy;
+
+/* Called once, before the workers start. */
+void test_switches_start(struct proxy *p);
+/* Called every second. */
+void test_switches_tick(struct proxy *p);
+
+#endif

@@ -1,0 +1,24 @@
+/* The switches of tanist-test, in its environment:
+ *
+ *     TANIST_CHECK_LABELS      asks each released server connection whether its state is the tracked one
+ *     TANIST_NO_PERMIT=FILE    the first cluster has no write lease while the file exists */
+#include "../../proxy/test_switches.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "../../proxy/proxy.h"
+#include "../../replication/publish.h"
+
+void test_switches_start(struct proxy *p)
+{
+    p->check_labels = getenv("TANIST_CHECK_LABELS") != NULL;
+}
+
+void test_switches_tick(struct proxy *p)
+{
+    const char *file = getenv("TANIST_NO_PERMIT");
+    const bool has = publish_permitted_until(p->publish, 0) == USEC_NEVER;
+    if (file && has == (access(file, F_OK) == 0))
+        publish_permit(p->publish, 0, has ? clock_now(clock_real()) : USEC_NEVER);
+}
