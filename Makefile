@@ -15,6 +15,7 @@ override CC := clang
 endif
 B ?= build$(if $(SAN),-$(SAN))
 PREFIX ?= /usr/local
+SYSCONFDIR ?= /etc
 # How many compilers `make check`, asan, tsan and demo may run at once.
 JOBS ?= -j$(shell nproc)
 
@@ -96,6 +97,14 @@ $(B)/proxy/http/pages.o: ALL_CFLAGS += -Wa,-I$(B)/pages
 $(B)/pages/%.gz: proxy/http/pages/%
 	@mkdir -p $(@D)
 	$(Q)gzip -9nc $< >$@
+
+# The path of the configuration is compiled in. The stamp changes when SYSCONFDIR does.
+SYSCONF_OBJ := $(call obj,$(shell grep -l 'system_paths\.h"' $(SHELL_SRC)))
+$(SYSCONF_OBJ): $(B)/sysconfdir
+$(SYSCONF_OBJ): ALL_CFLAGS += -DSYSCONFDIR='"$(SYSCONFDIR)"'
+$(B)/sysconfdir: have-tools
+	@mkdir -p $(@D)
+	@[ "$$(cat $@ 2>/dev/null)" = '$(SYSCONFDIR)' ] || echo '$(SYSCONFDIR)' >$@
 
 .SECONDARY:
 

@@ -8,6 +8,7 @@
 #include "../../replication/base/bug.h"
 #include "../../replication/base/str.h"
 #include "../../replication/crash_at.h"
+#include "../conf/system_paths.h"
 #include "../version.h"
 #include "cli_screen.h"
 
@@ -47,7 +48,7 @@ struct option {
 
 static const struct option options[] = {
     {"config", 'c', "FILE", OPT_CONFIG,
-     "configuration file; default $TANIST_CONF, else " "/etc/tanist/tanist.conf"},
+     "configuration file; default $TANIST_CONF, else " SYSTEM_CONF_FILE},
     {"set", 's', "SECTION.NAME=VALUE", OPT_SET,
      "one setting, stronger than the file; may be repeated"},
     {"format", 'f', "table|json|tsv", OPT_FORMAT, "how to print"},
@@ -404,7 +405,7 @@ static bool asks_for_help(char **argv)
 /* Where the configuration is if nobody says: not with a connection string, which is a configuration by itself. */
 static void default_file(struct cli *cli, const struct command *c)
 {
-    static const char system_file[] = "/etc/tanist/tanist.conf";
+    static const char system_file[] = SYSTEM_CONF_FILE;
     if (cli->src.file || !(c->options & OPT_CONFIG) || (c->run == cli_serve && cli->n_args))
         return;
     const char *env = getenv("TANIST_CONF");

@@ -14,6 +14,7 @@
 #include "../../replication/store_check.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
+#include "../conf/system_paths.h"
 #include "../proxy.h"
 #include "../service.h"
 #include "../successor.h"
@@ -35,8 +36,8 @@ static struct config *load_config(const struct cli *cli, const char *conninfo, b
     struct config *c = NULL;
     struct conf_diags *diags = daemon_diags();
     if (!cli->src.file && !conninfo && cli->src.n_sets == 0) {
-        fputs("tanist: no configuration: give -c FILE, set TANIST_CONF, write "
-              "/etc/tanist/tanist.conf, or name the nodes:\n"
+        fputs("tanist: no configuration: give -c FILE, set TANIST_CONF, write " SYSTEM_CONF_FILE
+              ", or name the nodes:\n"
               "  tanist serve 'postgresql://postgres@host1,host2,host3/postgres'\n",
               stderr);
         return NULL;

@@ -5,6 +5,7 @@
 
 #include "../../replication/base/str.h"
 #include "draft.h"
+#include "../conf/system_paths.h"
 
 enum { NAME_ROOM = 36 }; /* "[database " and the name must fit into what a section may have */
 
@@ -121,7 +122,7 @@ void nodes_monitor(struct draft *d, const char *cluster, const char *user, const
     strbuf_init(&b, monitor, sizeof(monitor));
     add_keyword(&b, "user", *user ? user : "tanist");
     add_keyword(&b, "dbname", *database ? database : "postgres");
-    add_keyword(&b, "passfile", "/etc/tanist/pgpass");
+    add_keyword(&b, "passfile", SYSTEM_PASSFILE);
     (void)snprintf(section, sizeof(section), "cluster %s", cluster);
     (void)draft_set(d, section, "monitor", monitor, NULL);
 }
