@@ -111,7 +111,7 @@ $(B)/sysconfdir: have-tools
 # ---- Packages --------------------------------------------------------------------------------------------------
 
 DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev uthash-dev scdoc
-DEPS_DEB := debhelper
+DEPS_DEB := build-essential debhelper
 DEPS_RUN := postgresql-15 postgresql-client-15 perl util-linux
 # What `make check` needs, and what all other tests need.
 DEPS_CHECK := $(DEPS_RUN) postgresql-server-dev-15 libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
