@@ -7,7 +7,6 @@
 services:
   pg1:
     image: postgres:17
-    command: ["postgres", "-c", "wal_log_hints=on", "-c", "wal_keep_size=256MB"]
     environment:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?}
       MONITOR_PASSWORD: ${MONITOR_PASSWORD:?}
@@ -46,12 +45,12 @@ services:
     volumes:
       - state:/var/lib/tanist
     read_only: true
-    # Longer than stop_timeout, in which transactions may end.
+    # Longer than stop_delay and stop_timeout together.
     stop_grace_period: 30s
     cap_drop: ["ALL"]
     security_opt: ["no-new-privileges:true"]
     healthcheck:
-      # 6: clients wait for a primary. A restart would not help them.
+      # 6: clients cannot write. A restart would not help them.
       test: ["CMD-SHELL", "tanist status >/dev/null || [ $$? = 6 ]"]
       interval: 10s
     depends_on:

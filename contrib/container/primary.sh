@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs once in the new primary of compose.yaml: the roles of tanist and of the replica.
+# Runs once in the new primary of compose.yaml: the roles of tanist and of the replica, and settings.
 set -euo pipefail
 
 psql -v ON_ERROR_STOP=1 -v monitor="$MONITOR_PASSWORD" -v replication="$REPLICATION_PASSWORD" \
@@ -7,4 +7,6 @@ psql -v ON_ERROR_STOP=1 -v monitor="$MONITOR_PASSWORD" -v replication="$REPLICAT
 CREATE ROLE tanist LOGIN SUPERUSER PASSWORD :'monitor';
 CREATE ROLE replicator LOGIN REPLICATION PASSWORD :'replication';
 END
+# In the data directory, so that the replica copies them: it needs them when it becomes the primary.
+printf '%s\n' 'wal_log_hints = on' 'wal_keep_size = 256MB' >>"$PGDATA/postgresql.conf"
 echo "host replication replicator all scram-sha-256" >>"$PGDATA/pg_hba.conf"

@@ -2,7 +2,7 @@
 #
 #   kubectl apply -f contrib/kubernetes/tanist.yaml
 #
-# One pod only: a single tanist decides about a cluster. Its journal survives in a volume.
+# This is one pod, whose journal survives in a volume. More pods need [coordination] and etcd (doc/members.md), or mode = follow.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -89,7 +89,7 @@ spec:
               containerPort: 6432
             - name: http
               containerPort: 8432
-          # Alive as long as the daemon answers. Ready as long as it can serve: without a primary clients wait, and are not sent away.
+          # Alive as long as the daemon answers. Ready as long as it accepts logins: without a primary reads go on and writes wait.
           livenessProbe:
             httpGet:
               path: /livez
@@ -98,7 +98,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?for=logins
               port: http
             periodSeconds: 5
           resources:

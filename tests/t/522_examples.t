@@ -12,7 +12,7 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 
 my $dir = PostgreSQL::Test::Utils::tempdir();
-my %secret = (POSTGRES_PASSWORD => 'postgres-secret', MONITOR_PASSWORD => q{it's a "monitor"}, REPLICATION_PASSWORD => 'replication-secret');
+my %secret = (POSTGRES_PASSWORD => 'postgres-secret', MONITOR_PASSWORD => q{it's a "monitor"}, REPLICATION_PASSWORD => q{replication:it's\secret});
 local @ENV{ keys %secret } = values %secret;
 
 sub text { my ($file) = @_; open my $in, '<', "$top/$file" or die "$file: $!\n"; local $/; return <$in> }
@@ -22,7 +22,10 @@ sub text { my ($file) = @_; open my $in, '<', "$top/$file" or die "$file: $!\n";
 my $primary = PostgreSQL::Test::Cluster->new('pg1');
 $primary->init(allows_streaming => 1, extra => [ '-U', 'postgres', '--auth-local=trust' ]);
 $primary->append_conf('postgresql.conf', "listen_addresses = '127.0.0.1'\n");
-$primary->append_conf('pg_hba.conf', "host all all all scram-sha-256\n");    # as the image does
+# As in the image: TCP needs a password, and the two settings that the test library makes have their defaults.
+unlink $primary->data_dir . '/pg_hba.conf';
+$primary->append_conf('pg_hba.conf', "local all all trust\nhost all all all scram-sha-256\n");
+$primary->append_conf('postgresql.conf', "wal_log_hints = off\nwal_keep_size = 0\n");
 $primary->start;
 {
     local @ENV{qw(PGHOST PGPORT PGDATA)} = ($primary->host, $primary->port, $primary->data_dir);
@@ -44,6 +47,7 @@ if ($replica == 0) {
 END { my $status = $?; if ($replica) { kill 'INT', $replica; waitpid $replica, 0 } $? = $status }
 ok($primary->poll_query_until('postgres', q{SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'}), 'replica.sh: the replica streams')
     or diag(slurp_file("$dir/replica.log"));
+unlike(slurp_file("$dir/pg2/postgresql.auto.conf"), qr/password=/, 'its primary_conninfo has no password');
 
 # ---- tanist with the files of the examples ----
 
@@ -51,10 +55,23 @@ my $conf = text('contrib/container/tanist.conf');
 my ($kubernetes) = text('contrib/kubernetes/tanist.yaml') =~ /^  tanist\.conf: \|\n((?:    .*\n|\n)+)/m;
 $kubernetes =~ s/^    //mg;
 my @probes = text('contrib/kubernetes/tanist.yaml') =~ m{^\s+path: (/\S+)$}mg;
-is("@probes", '/livez /readyz', 'the probes of the pod');
+is("@probes", '/livez /readyz?for=logins', 'the probes of the pod');
 
 $ENV{PGPASSWORD} = $secret{MONITOR_PASSWORD};
 $primary->safe_psql('postgres', q{CREATE ROLE app LOGIN PASSWORD 'app-secret'});
+
+sub switch_over
+{
+    my ($t) = @_;
+    $t->{conf} .= "[tanist]\nstate_dir = " . $t->dir . "\n";
+    $t->write_conf;
+    $t->wait_candidates('pg2');
+    is(($t->cli('switchover', '--yes'))[0], 0, 'a switchover to the replica');
+    is($t->safe_psql('postgres', q{CREATE TEMP TABLE t (); SELECT inet_server_port(), current_setting('wal_log_hints'), current_setting('wal_keep_size')}),
+        "$port|on|256MB", 'the new primary takes writes, and has the settings of the old one');
+    return;
+}
+
 for ([ 'the image' => $conf], [ 'Kubernetes' => $kubernetes ]) {
     my ($name, $file) = @$_;
     my $http = PostgreSQL::Test::Cluster::get_free_port();
@@ -64,6 +81,7 @@ for ([ 'the image' => $conf], [ 'Kubernetes' => $kubernetes ]) {
     $t->start;
     eventually_ok(sub { ($t->psql('postgres', 'SELECT 1'))[1] eq '1' }, "the file of $name serves");
     is(HTTP::Tiny->new->get("http://127.0.0.1:$http$_")->{status}, 200, "probe $_") for @probes;
+    switch_over($t) if $name eq 'Kubernetes';
     is($t->stop, 0, 'and ends');
 }
 
