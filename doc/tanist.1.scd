@@ -142,7 +142,8 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 # EXIT STATUS
 
 0 done; 1 usage or configuration; 2 no answer from the daemon; 3 the daemon does not run; 4 refused, with the reason;
-5 timed out; 6 (*status*) clients wait, because there is no primary or something is paused.
+5 timed out; 6 (*status*) clients cannot write, or something is paused. *status* also ends with 0 while a replica is down or no failover is
+possible: its output says so.
 
 # FILES
 
@@ -154,14 +155,15 @@ _/var/lib/tanist_
 
 # SIGNALS
 
-SIGHUP reloads. SIGTERM lets transactions end within _stop_timeout_, then stops; SIGINT stops at once.
+SIGHUP reloads. SIGTERM fails health checks for _stop_delay_, lets transactions end within _stop_timeout_, then stops; SIGINT stops at once.
 
 # RESTART
 
 *tanist restart* starts a new process, of a new version say, that takes over from the one that runs; *tanist serve --takeover* is one. Both accept clients for a
 moment, so nobody is refused. Clients that are connected go on to the new process, with their sessions, as soon as they are between two
 transactions, and notice nothing. Those with TLS, those that are bound to a server and replication connections stay with the old process until they
-end, or until _stop_timeout_ is over. If the new process fails before it can serve, the old one goes on.
+end, or until _stop_timeout_ is over. If the new process fails before it can serve, the old one goes on. If it dies later, the old one ends
+with code 1.
 
 # SEE ALSO
 

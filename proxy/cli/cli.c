@@ -173,7 +173,7 @@ static void print_overview(FILE *out)
     }
     fputs("\nExit codes: 0 done, 1 usage or configuration, 2 no answer from the daemon, 3 daemon "
           "not running, 4 refused,\n"
-          "5 timed out, 6 no primary or paused (status). `tanist help COMMAND` shows a command's "
+          "5 timed out, 6 clients cannot write (status). `tanist help COMMAND` shows a command's "
           "options.\n",
           out);
 }
