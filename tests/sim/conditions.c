@@ -72,8 +72,8 @@ void sim_cond_check_chosen(struct sim *s, const struct sim_daemon *d)
     if (known && n->limit_in_wal > n->limit)
         sim_check_fail(s, "a replica that a promotion would end is not chosen", "node %d",
                        f->candidate);
-    if (f->kind == FAILOVER_SWITCHOVER && n->paused_at &&
-        n->paused_at < d->m.asked_at - 5 * SIM_SEC && n->replay < d->m.asked_lsn)
+    if (f->kind == FAILOVER_SWITCHOVER && n->paused_at && n->paused_at < d->m.asked_at &&
+        n->replay < d->m.asked_lsn)
         sim_check_fail(s, "a switchover holds no writer for replay that is known to stand still",
                        "node %d", f->candidate);
 }

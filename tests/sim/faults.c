@@ -349,6 +349,10 @@ static void strike(struct sim *s)
         if (fault == FAULT_CUT_PAIR)
             how = (node + how) % s->n_nodes;
         what.c = how;
+        if (fault == FAULT_PAUSE_REPLAY && aims(s, 80))
+            sim_push(s, SIM_SEC, (struct sim_event){.kind = SIM_EV_OPERATOR});
+        if (fault == FAULT_LIMIT && aims(s, 80))
+            plan(s, &(struct sim_event){.a = 1 + FAULT_CRASH, .b = node}, 4 * SIM_SEC, 5 * SIM_SEC);
         apply(s, fault, &what, true);
         sim_push(s, (50 + (usec_t)sim_below(s, sim_chance(s, 70) ? 3000 : 15000)) * SIM_MS, what);
     }
