@@ -167,6 +167,7 @@ static void on_signal(uv_signal_t *h, int signum)
 static void on_tick(uv_timer_t *t)
 {
     struct proxy *p = t->data;
+    manager_check_writes(p->manager);
     catalogs_tick(p->catalogs);
     test_switches_tick(p);
 }

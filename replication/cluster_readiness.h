@@ -5,6 +5,7 @@
 
 #include "core/readiness.h"
 #include "core/sync_standbys.h"
+#include "write_check.h"
 
 struct cluster;
 
@@ -17,8 +18,7 @@ struct cluster_readiness {
     struct sync_progress sync;
     /* Of the last assessment: who could be promoted, and why the others could not. */
     struct candidate_list candidates;
-    /* Set by disk_check.c. */
-    bool disk_full;
+    struct write_check checks[WRITE_CHECK_NR];
 };
 
 /* Assesses the cluster now and publishes the result for logins, so that they never contradict

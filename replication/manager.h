@@ -29,6 +29,10 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
 /* Any thread, cheap, coalesced: the data path saw an error of a node's connection; probe it now. It is a hint, never a
  * verdict. */
 void manager_hint(struct manager *m, int cluster, int node);
+/* Any thread: a node sent an error that a full disk may have caused. The next manager_check_writes() finds out more. */
+void manager_hint_disk_full(struct manager *m, int cluster);
+/* Manager thread, about once a second: runs the checks of write_check.h that are due. */
+void manager_check_writes(struct manager *m);
 
 /* Any thread, cheap, coalesced: a session waits for a fresh sample of the writer's position (and of replicas'
  * replay positions); sample soon instead of at the next interval. */

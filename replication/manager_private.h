@@ -34,6 +34,8 @@ struct manager {
     struct manager_wake wake;
     _Atomic uint64_t hints
         [REPL_CLUSTERS_MAX]; /* bit i: node i. fetch_or by any thread, exchange by the manager */
+    /* Bit i: cluster i. Relaxed: fetch_or by any thread, exchange by the manager. */
+    _Atomic uint64_t disk_hints;
     struct cluster_wishes wishes;
 
     bool started, freed;

@@ -157,6 +157,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         reply_out_of_step(k, 'E');
         return;
     }
+    if (slice_eq(m.sqlstate, "53100"))
+        manager_hint_disk_full(s->w->proxy->manager, s->pool->group->cluster);
     if (slice_eq(m.severity, "FATAL") || slice_eq(m.severity, "PANIC")) {
         on_fatal(k, &m, msg, have);
         return;

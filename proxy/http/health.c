@@ -180,6 +180,8 @@ static void health_run(const struct exchange *x, const struct subject *s, const 
         health_answer(x, s, check_node(s->topo, s->node, &c) ? 200 : 503, s->node);
         return;
     }
+    if (c.kind == CHECK_PRIMARY && !status_readiness(x->proxy->manager, s->cluster, false).ready)
+        c.barred = true;
     const int node = s->topo ? check_any(s->topo, &c) : -1;
     health_answer(x, s, node >= 0 ? 200 : 503, node);
 }

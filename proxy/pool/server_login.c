@@ -98,6 +98,9 @@ void server_login_fail(struct server *s, const struct err *e)
            "%s", copy.text);
     if (strcmp(copy.sqlstate, "28P01") == 0) /* the key is of an older verifier, maybe */
         w->watch->key_refused(w, p->group->cluster, p->group->user);
+    /* Older servers report "could not write init file" as an internal error. */
+    if (strcmp(copy.sqlstate, "53100") == 0 || strcmp(copy.sqlstate, "XX000") == 0)
+        manager_hint_disk_full(w->proxy->manager, p->group->cluster);
     role_key_failed(s, &copy);
     if (copy.code == ERR_AUTH && strcmp(copy.sqlstate, "28P01") == 0) {
         /* As PostgreSQL says it; an expired password looks to us as if the role had another one. */

@@ -41,6 +41,9 @@ static const struct {
                             "check the primary and the network to it"},
     [WRITE_DISK_FULL] = {"disk-full", EFFECT_READS_ONLY, "the data disk of the primary is full",
                          "free space on the primary's disk, or enlarge it"},
+    [WRITE_READ_ONLY] = {"read-only", EFFECT_READS_ONLY,
+                         "default_transaction_read_only is on at the primary",
+                         "find out why it was set, then reset it"},
     [WRITE_NO_QUORUM] = {"no-quorum", EFFECT_READS_ONLY,
                          "commits wait: too few synchronous replicas confirm them",
                          "start the synchronous replicas, or repair their replication"},
@@ -112,6 +115,8 @@ static enum write_reason with_primary(const struct readiness_facts *f)
         return WRITE_SUSPECT;
     if (f->disk_full)
         return WRITE_DISK_FULL;
+    if (f->read_only)
+        return f->changing || f->just_changed ? WRITE_CHANGING : WRITE_READ_ONLY;
     if (f->commits_wait)
         return f->changing || f->just_changed ? WRITE_CHANGING : WRITE_NO_QUORUM;
     return f->primary == PRIMARY_REJECTS_PROBE ? WRITE_UNCHECKED : WRITE_OK;

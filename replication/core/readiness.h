@@ -61,6 +61,8 @@ struct readiness_facts {
     /* Workers send writes to it. */
     bool published;
     bool disk_full;
+    /* default_transaction_read_only is on for every role. */
+    bool read_only;
     /* Its synchronous standbys do not confirm commits (sync_standbys.h). */
     bool commits_wait;
 
@@ -84,6 +86,7 @@ enum write_reason {
     WRITE_NO_PRIMARY,
     WRITE_PRIMARY_DOWN,
     WRITE_DISK_FULL,
+    WRITE_READ_ONLY,
     WRITE_NO_QUORUM,
     WRITE_NO_ETCD,
     WRITE_NO_PERMIT,

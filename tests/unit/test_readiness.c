@@ -68,6 +68,7 @@ static const struct {
     {"commits wait for a missing quorum", {ALONE, .commits_wait = true, .quorum_unreachable = true}, "no-quorum", "no-quorum", "logins"},
     {"another member sees that", {FOLLOWER, .commits_wait = true}, "no-quorum", "ok", "logins"},
     {"the data disk is full", {ALONE, .disk_full = true}, "disk-full", "ok", "logins"},
+    {"the primary is read-only by default", {ALONE, .read_only = true}, "read-only", "ok", "logins"},
     {"a lone tanist cannot reach the primary", {ALONE, .verdict = DECIDE_DOWN_VETOED, .primary = PRIMARY_DOWN}, "primary-down", "ok", "logins"},
 
     {"a member notices a crash first", {FOLLOWER, .primary = PRIMARY_DOWN}, "primary-down", "ok", "logins"},
