@@ -1,7 +1,9 @@
 #include "cli_ask.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "../conf/proxy_conf.h"
 #include "cli.h"
@@ -41,8 +43,9 @@ int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
     if (!c)
         return CLI_USAGE;
     struct err e = {0};
-    const int rc =
-        cli_find_daemon(c, cli->timeout_s ? cli->timeout_s : CLI_LOOK_TIMEOUT_S, out, &e);
+    int rc = cli_find_daemon(c, cli->timeout_s ? cli->timeout_s : CLI_LOOK_TIMEOUT_S, out, &e);
+    if (rc == ERR_NOTFOUND && cli_conn_find_forbidden((int)c->listens[0].port, &e) != 0)
+        rc = e.code;
     config_unref(c);
     if (rc == 0)
         return CLI_OK;
@@ -52,7 +55,12 @@ int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
         return CLI_NOT_RUNNING;
     /* Errors in the file may be why we look at the wrong place. */
     conf_diags_print(&diags, stderr);
-    fprintf(stderr, "tanist: the daemon is not running: %s\n", e.text);
+    if (cli->src.file && access(cli->src.file, R_OK) != 0 && errno == EACCES)
+        fputs("tanist: cannot find the daemon without its configuration: run this as the "
+              "daemon's user or as root\n",
+              stderr);
+    else
+        fprintf(stderr, "tanist: the daemon is not running: %s\n", e.text);
     return loaded == 0 ? CLI_NOT_RUNNING : CLI_USAGE;
 }
 

@@ -5,7 +5,9 @@
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -125,11 +127,45 @@ static void cli_conn_on_notice(void *arg, const char *message)
         fputs(message, stderr);
 }
 
+static int cli_conn_forbidden(const char *dir, struct err *e)
+{
+    char shown[160];
+    struct strbuf b;
+    struct stat st;
+    const struct passwd *owner = stat(dir, &st) == 0 ? getpwuid(st.st_uid) : NULL;
+    /* The path may be one that another user has chosen. */
+    strbuf_init(&b, shown, sizeof shown);
+    for (const char *p = dir; *p; p++)
+        strbuf_addc(&b, *p >= ' ' && *p <= '~' ? *p : '?');
+    return err_set(e, ERR_AUTH,
+                   "no right to the control socket: state_dir %s is open only to %s: run this as "
+                   "that user or as root",
+                   shown, owner ? owner->pw_name : "its owner");
+}
+
+int cli_conn_find_forbidden(int port, struct err *e)
+{
+    char line[512], name[32];
+    int rc = 0;
+    snprintf(name, sizeof name, "/.s.PGSQL.%d\n", port);
+    FILE *sockets = fopen("/proc/net/unix", "re");
+    while (sockets && rc == 0 && fgets(line, sizeof line, sockets)) {
+        char *dir = strstr(line, " /"), *last = strrchr(line, '/');
+        if (!dir || strcmp(last, name) != 0)
+            continue;
+        *last = '\0';
+        if (access(dir + 1, X_OK) != 0 && errno == EACCES)
+            rc = cli_conn_forbidden(dir + 1, e);
+    }
+    if (sockets)
+        (void)fclose(sockets);
+    return rc;
+}
+
 /* Why nobody answered at a Unix socket, of which libpq has only words. */
 static int cli_conn_missing(const char *dir, int port, struct err *e)
 {
     struct sockaddr_un un = {.sun_family = AF_UNIX};
-    struct stat st;
     snprintf(un.sun_path, sizeof un.sun_path, "%s/.s.PGSQL.%d", dir, port);
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     const int failed = connect(fd, (const struct sockaddr *)&un, sizeof un) == 0 ? 0 : errno;
@@ -137,11 +173,7 @@ static int cli_conn_missing(const char *dir, int port, struct err *e)
         (void)close(fd);
     if (failed == ENOENT || failed == ECONNREFUSED)
         return err_set(e, ERR_NOTFOUND, "nobody listens at %s", un.sun_path);
-    if (failed != EACCES)
-        return e->code;
-    const struct passwd *owner = stat(dir, &st) == 0 ? getpwuid(st.st_uid) : NULL;
-    return err_set(e, ERR_AUTH, "state_dir %s is open only to %s: run this as that user or as root",
-                   dir, owner ? owner->pw_name : "its owner");
+    return failed == EACCES ? cli_conn_forbidden(dir, e) : e->code;
 }
 
 int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_conn **out,

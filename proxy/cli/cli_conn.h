@@ -11,6 +11,9 @@ struct table;
 /* Errors: ERR_NOTFOUND nobody listens, ERR_TIMEOUT, ERR_AUTH, ERR_IO, ERR_SERVER. Returned connection is owned. */
 int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_conn **out,
                           struct err *e) MUST_CHECK;
+/* Returns ERR_AUTH if a socket for this port is open in a folder that this user may not enter,
+ * else 0. The default state_dir depends on the user, so the daemon's may be another one. */
+int cli_conn_find_forbidden(int port, struct err *e) MUST_CHECK;
 /* A node by the monitor's connection string; host and port are added. */
 int cli_conn_open_node(const char *conninfo, const char *host, int port, int timeout_s,
                        struct cli_conn **out, struct err *e) MUST_CHECK;
