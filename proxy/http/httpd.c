@@ -28,6 +28,8 @@ struct httpd {
     uv_poll_t poll;
     uv_timer_t again, sweep;
     int open_handles;
+    /* A connection was closed in the present MHD_run. */
+    bool closed_one;
     bool stopping;
 };
 
@@ -74,9 +76,14 @@ static void on_again(uv_timer_t *t);
 static void run(struct httpd *h)
 {
     MHD_UNSIGNED_LONG_LONG ms;
+    h->closed_one = false;
     MHD_run(h->daemon);
-    /* What it has read already makes no descriptor readable. */
-    if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
+    /* At its limit of connections or descriptors the library stops watching the listening socket.
+     * It resumes only at the start of a run, and no event may be left to cause one. Data that it
+     * has read already causes no event either. */
+    if (h->closed_one)
+        uv_timer_start(&h->again, on_again, 0, 0);
+    else if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
         uv_timer_start(&h->again, on_again, ms, 0);
     else
         uv_timer_stop(&h->again);
@@ -110,6 +117,20 @@ static void set_due(struct link *l)
     l->due = clock_now(clock_real()) + HTTPD_PATIENCE_S * USEC_PER_SEC;
 }
 
+/* Closes the connection that has waited longest for its client, so that idle connections cannot
+ * keep health checks out. Streams and requests that await their answer stay. */
+static void make_room(const struct httpd *h)
+{
+    struct link *oldest = NULL;
+    LIST_FOR_EACH (n, &h->links) {
+        struct link *l = LIST_ENTRY(n, struct link, node);
+        if (l->due && (!oldest || l->due < oldest->due))
+            oldest = l;
+    }
+    if (oldest)
+        shutdown(oldest->fd, SHUT_RDWR);
+}
+
 static void on_connection(void *arg, struct MHD_Connection *c, void **context,
                           enum MHD_ConnectionNotificationCode code)
 {
@@ -123,6 +144,8 @@ static void on_connection(void *arg, struct MHD_Connection *c, void **context,
         l->fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         (void)setsockopt(l->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
         set_due(l);
+        if (h->links.count + 1 >= HTTPD_CONNECTIONS_MAX)
+            make_room(h);
         list_push_back(&h->links, &l->node);
         *context = l;
         if (h->links.count == 1 && !h->stopping)
@@ -132,6 +155,7 @@ static void on_connection(void *arg, struct MHD_Connection *c, void **context,
         list_remove(&h->links, &l->node);
         free(l);
         *context = NULL;
+        h->closed_one = true;
         if (list_empty(&h->links) && !h->stopping)
             uv_timer_stop(&h->sweep);
     }
@@ -294,6 +318,29 @@ const char *httpd_header(const struct httpd_request *r, const char *name)
 const char *httpd_argument(const struct httpd_request *r, const char *name)
 {
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+struct argument_test {
+    bool (*test)(void *arg, const char *name, const char *value);
+    void *arg;
+    bool passed;
+};
+
+static enum MHD_Result on_argument(void *arg, enum MHD_ValueKind kind, const char *name,
+                                   const char *value)
+{
+    struct argument_test *t = arg;
+    (void)kind;
+    t->passed = t->test(t->arg, name, value ? value : "");
+    return t->passed ? MHD_YES : MHD_NO;
+}
+
+bool httpd_all_arguments(const struct httpd_request *r,
+                         bool (*test)(void *arg, const char *name, const char *value), void *arg)
+{
+    struct argument_test t = {.test = test, .arg = arg, .passed = true};
+    (void)MHD_get_connection_values(r->connection, MHD_GET_ARGUMENT_KIND, on_argument, &t);
+    return t.passed;
 }
 
 const char *httpd_body(const struct httpd_request *r, size_t *n)

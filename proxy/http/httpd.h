@@ -42,6 +42,9 @@ const char *httpd_header(const struct httpd_request *r, const char *name); /* or
 const char *httpd_argument(const struct httpd_request *r,
                            const char *name);                     /* of the URL; or NULL */
 const char *httpd_body(const struct httpd_request *r, size_t *n); /* NUL-terminated */
+/* Returns true if every argument of the URL passes the test. A missing value is "". */
+bool httpd_all_arguments(const struct httpd_request *r,
+                         bool (*test)(void *arg, const char *name, const char *value), void *arg);
 
 struct httpd_answer {
     int status;
