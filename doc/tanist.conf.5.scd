@@ -136,6 +136,9 @@ One PostgreSQL server\.
 *zone* (text)
 	Where the node stands; any word\. See zones and allow\_zones of \[routing\]\.
 
+*tags* (text)
+	Tags for health checks with Patroni's tag\_ arguments, such as dc=east, tier=1\.
+
 *max_in_flight* (number, 0 \.\. 100000; default 0)
 	Statements and transactions of all clients at most at once on the node\. Reads go to other replicas then, and wait if all are full\. 0: no limit\.
 

@@ -58,6 +58,8 @@ static const struct conf_setting node_rows[] = {
             "can serve them."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Where the node stands; any word. See zones and allow_zones of [routing]."},
+    {ROW(struct node_conf, tags), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Tags for health checks with Patroni's tag_ arguments, such as dc=east, tier=1."},
     {ROW(struct node_conf, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Statements and transactions of all clients at most at once on the node. Reads go to "

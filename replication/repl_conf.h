@@ -26,6 +26,7 @@ struct node_conf {
     int64_t weight;        /* 0..1000 */
     int64_t max_in_flight; /* 0: no limit */
     char zone[TOPO_NAME_MAX];
+    char tags[256];
     bool promotable;
     int64_t priority; /* candidate preference among equals; higher first */
 };

@@ -375,6 +375,13 @@ int status_server_version(const struct manager *m, int cluster, int node)
     return c && node < c->view.n_nodes ? c->view.nodes[node].obs.server_version_num : 0;
 }
 
+struct sync_nodes status_sync_nodes(const struct manager *m, int cluster)
+{
+    BUG_ON(cluster < 0 || cluster >= m->n_clusters);
+    const struct cluster *c = m->clusters[cluster];
+    return sync_nodes_of(&c->view, cluster_last_primary(c), c->memory.quorum.secret);
+}
+
 bool status_maintenance(const struct manager *m, int cluster)
 {
     return cluster < m->n_clusters && m->clusters[cluster]->maintenance;

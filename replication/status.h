@@ -5,6 +5,7 @@
 
 #include "base/table.h"
 #include "core/readiness.h"
+#include "core/sync_standbys.h"
 
 struct manager;
 
@@ -36,6 +37,8 @@ struct table *status_runs(struct manager *m);
 
 /* As PostgreSQL numbers them, 150004; 0: not known. */
 int status_server_version(const struct manager *m, int cluster, int node);
+/* The nodes of one configured cluster by their part in synchronous replication. */
+struct sync_nodes status_sync_nodes(const struct manager *m, int cluster);
 bool status_maintenance(const struct manager *m, int cluster);
 
 /* cluster, epoch, version, timeline, writer, mode, authority, failover_possible, because, system_identifier, nodes, quorum,

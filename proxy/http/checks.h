@@ -16,6 +16,17 @@ enum check_kind {
     CHECK_REPLICA,   /* takes reads and is no primary */
     CHECK_READ_ONLY, /* either */
     CHECK_HEALTH,    /* PostgreSQL runs */
+    /* A replica by its part in synchronous replication. */
+    CHECK_SYNC,
+    CHECK_QUORUM,
+    CHECK_ASYNC,
+    /* The primary, or such a replica. */
+    CHECK_READ_ONLY_SYNC,
+    CHECK_READ_ONLY_QUORUM,
+    /* The primary, or a node that runs; with a limit, one that streams and is within it. */
+    CHECK_READINESS,
+    /* Never true: tanist has no standby clusters. */
+    CHECK_STANDBY_LEADER,
 };
 
 struct check {
@@ -24,10 +35,17 @@ struct check {
     bool streaming; /* replication_state=streaming */
     bool barred; /* another tanist may have promoted another node by now: we know of no primary */
     uint64_t lag_max; /* bytes */
+    /* Bit i: node i confirms commits as a sync or quorum standby, or is known not to. */
+    uint64_t sync, quorum, async;
+    /* Bit i: node i lacks a tag that was asked for. */
+    uint64_t untagged;
 };
 
 /* "primary", "master", "replica", ... as the paths are called; CHECK_NONE: it is none of them. */
 enum check_kind check_kind_of(const char *name);
+
+/* Returns true if `tags`, a list like "dc=east, tier=1", gives the tag `name` this value. */
+bool check_has_tag(const char *tags, const char *name, const char *value);
 
 bool check_node(const struct topology *t, int node, const struct check *c);
 /* The node that satisfies the check, the primary first and then the freshest; -1: none does. */

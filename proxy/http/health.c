@@ -40,6 +40,14 @@ static void health_add(struct outbuf *b, const char *name, const char *value)
     outbuf_add_json(b, value);
 }
 
+static void health_add_sync(struct outbuf *b, struct sync_nodes nodes, int node)
+{
+    if ((nodes.sync >> node) & 1)
+        outbuf_adds(b, "\"sync_standby\": true, ");
+    if ((nodes.quorum >> node) & 1)
+        outbuf_adds(b, "\"quorum_standby\": true, ");
+}
+
 static void health_add_node(struct outbuf *b, const struct exchange *x, const struct subject *s,
                             int node)
 {
@@ -56,6 +64,7 @@ static void health_add_node(struct outbuf *b, const struct exchange *x, const st
                 n->replay_lsn, n->timeline);
     if (n->role == ROLE_REPLICA && n->unreadable != READ_NOT_STREAMING)
         outbuf_adds(b, "\"replication_state\": \"streaming\", ");
+    health_add_sync(b, status_sync_nodes(x->proxy->manager, s->cluster), node);
     outbuf_addf(b, "\"database_system_identifier\": \"%" PRIu64 "\", ", s->topo->system_identifier);
     if (status_maintenance(x->proxy->manager, s->cluster))
         outbuf_adds(b, "\"pause\": true, ");
@@ -150,6 +159,26 @@ static bool health_read_limits(const struct exchange *x, struct check *c)
     return false;
 }
 
+/* An argument tag_NAME=VALUE must be among the node's tags. Others pass. */
+static bool health_tag_fits(void *tags, const char *name, const char *value)
+{
+    static const char prefix[] = "tag_";
+    return strncmp(name, prefix, sizeof prefix - 1) != 0 || !*value ||
+           check_has_tag(tags, name + sizeof prefix - 1, value);
+}
+
+static uint64_t health_untagged(const struct exchange *x, const struct topology *t)
+{
+    struct repl_conf *conf = &x->proxy->conf->repl;
+    uint64_t untagged = 0;
+    for (int i = 0; t && i < conf->n_nodes; i++) {
+        const int node = topology_find(t, conf->nodes[i].name);
+        if (node >= 0 && !httpd_all_arguments(x->r, health_tag_fits, conf->nodes[i].tags))
+            untagged |= UINT64_C(1) << node;
+    }
+    return untagged;
+}
+
 static void health_answer(const struct exchange *x, const struct subject *s, int status, int node)
 {
     struct outbuf b = {0};
@@ -164,7 +193,16 @@ static void health_answer(const struct exchange *x, const struct subject *s, int
 
 static void health_run(const struct exchange *x, const struct subject *s, const char *name)
 {
-    struct check c = {.kind = check_kind_of(name)};
+    const struct sync_nodes nodes = status_sync_nodes(x->proxy->manager, s->cluster);
+    struct check c = {.kind = check_kind_of(name),
+                      .sync = nodes.sync,
+                      .quorum = nodes.quorum,
+                      .async = nodes.async,
+                      .untagged = health_untagged(x, s->topo)};
+    if (strcmp(name, "liveness") == 0) {
+        health_live(x);
+        return;
+    }
     if (strcmp(name, "patroni") == 0) {
         health_answer(x, s, 200, s->node >= 0 ? s->node : s->topo ? s->topo->writer : -1);
         return;

@@ -4,6 +4,7 @@
 
 #include "../base/bug.h"
 #include "../base/str.h"
+#include "quorum.h"
 
 static const char SPACE[] = " \t\n\r\f\v";
 
@@ -94,6 +95,48 @@ void sync_standbys_of(const char *names, const struct observe_peers *peers, bool
         out->confirmed = confirmed_position(out, peers, apply);
     else
         *out = (struct sync_standbys){0};
+}
+
+/* Returns the nodes that the walsender may serve: one if it has a node's name. */
+static uint64_t nodes_of_peer(const struct view *v, const struct observe_peer *p, uint64_t secret)
+{
+    uint64_t at_address = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        char name[QUORUM_NAME_MAX];
+        quorum_name(secret, v->nodes[i].name, name);
+        if (strcmp(p->application_name, name) == 0 ||
+            slice_ieq(slice_of(p->application_name), v->nodes[i].name))
+            return UINT64_C(1) << i;
+        if (i != v->peers_of && p->client_addr[0] && strcmp(p->client_addr, v->nodes[i].addr) == 0)
+            at_address |= UINT64_C(1) << i;
+    }
+    return at_address;
+}
+
+struct sync_nodes sync_nodes_of(const struct view *v, int primary, uint64_t secret)
+{
+    BUG_ON(primary >= (int)v->n_nodes);
+    struct sync_nodes out = {0};
+    struct sync_standbys s;
+    if (primary < 0 || v->peers_of != primary)
+        return out;
+    sync_standbys_of(v->nodes[primary].obs.synchronous_standby_names, &v->peers, false, &s);
+    uint64_t confirming = 0, others = 0;
+    bool all_placed = true;
+    for (int i = 0; i < v->peers.n; i++) {
+        const uint64_t nodes = nodes_of_peer(v, &v->peers.peers[i], secret);
+        if (s.roles[i] != SYNC_SYNC && s.roles[i] != SYNC_QUORUM) {
+            others |= nodes;
+            continue;
+        }
+        confirming |= nodes;
+        all_placed &= nodes != 0;
+        if ((nodes & (nodes - 1)) == 0)
+            *(s.roles[i] == SYNC_SYNC ? &out.sync : &out.quorum) |= nodes;
+    }
+    /* A confirming walsender that fits no node may serve any node that has no other one. */
+    out.async = (all_placed ? ~(UINT64_C(1) << primary) : others) & ~confirming;
+    return out;
 }
 
 /* The first line of commit_defaults is the server's. */

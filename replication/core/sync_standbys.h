@@ -33,6 +33,16 @@ struct sync_standbys {
 void sync_standbys_of(const char *names, const struct observe_peers *peers, bool apply,
                       struct sync_standbys *out);
 
+/* Bit i: node i of the view. A node is in none of them if it cannot be told from another. */
+struct sync_nodes {
+    uint64_t sync, quorum, async;
+};
+
+/* Sorts the nodes by their part in the commits of `primary` (a node of the view, or -1). A
+ * walsender belongs to the node whose name it has, or whose quorum name under `secret`, or else
+ * to the only other node at its address. */
+struct sync_nodes sync_nodes_of(const struct view *v, int primary, uint64_t secret);
+
 /* What sync_commits_wait() remembers between probes. Zeroed at first. */
 struct sync_progress {
     lsn_t confirmed;

@@ -110,9 +110,30 @@ static void stalled_standby(void **state)
     assert_true(waits(4, 300, 300));
 }
 
+static void nodes(void **state)
+{
+    (void)state;
+    begin("");
+    struct observe_peer *p = &v.peers.peers[0];
+    p->flush_lsn = 1;
+    /* It fits no node: pg_receivewal, or pg2 behind NAT. */
+    assert_int_equal(sync_nodes_of(&v, 0, 7).async, 0);
+    v.peers.peers[v.peers.n++] = (struct observe_peer){"pg2", .state = PEER_STREAMING};
+    assert_int_equal(sync_nodes_of(&v, 0, 7).async, 2);
+    v.peers.n--;
+    (void)str_copy(p->client_addr, sizeof(p->client_addr), "10.0.0.2");
+    (void)str_copy(v.nodes[1].addr, sizeof(v.nodes[1].addr), "10.0.0.2");
+    assert_int_equal(sync_nodes_of(&v, 0, 7).sync, 2);
+    /* Two replicas on one host. */
+    (void)str_copy(v.nodes[view_add_node(&v, "pg3")].addr, sizeof(v.nodes[2].addr), "10.0.0.2");
+    const struct sync_nodes unsure = sync_nodes_of(&v, 0, 7);
+    assert_int_equal((unsure.sync | unsure.quorum | unsure.async) & 7, 0);
+    assert_int_equal(sync_nodes_of(&v, -1, 7).async, 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(settings),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(settings), cmocka_unit_test(nodes),
                                        cmocka_unit_test(missing_standby),
                                        cmocka_unit_test(stalled_standby)};
     return cmocka_run_group_tests(tests, NULL, NULL);
