@@ -70,10 +70,16 @@ $b->run('await page.setViewportSize({ width: 1280, height: 900 })');
 
 # ---- What the first line says ----
 
-my %calm = (writer => 'a1', mode => 'automatic', nodes => 2, failover_possible => 1, failover_safe => 1, quorum => undef, verdict => 'steady', advice => undef);
+my %calm = (writer => 'a1', mode => 'automatic', nodes => 2, failover_possible => 1, failover_safe => 1, quorum => undef, verdict => 'steady', advice => undef,
+    can_write => 1, accepts_logins => 1);
 for my $case (
     [ 'nothing', [], {} ],
-    [ 'The primary is down, and a failover waits', ['bad'], { writer => undef, verdict => 'down-manual', advice => 'a1 is down: start it' } ],
+    [ 'The primary is down, and a failover waits', ['bad'],
+        { writer => undef, can_write => undef, write_reason => 'no-primary', verdict => 'down-manual', advice => 'a1 is down: start it' } ],
+    [ 'nothing on a member that does not lead', [], { verdict => 'no-authority' } ],
+    [ 'nothing in follow mode', [], { failover_possible => undef, failover_reason => 'follow' } ],
+    [ 'Commits wait. Clients cannot write.', ['bad'], { can_write => undef, write_reason => 'no-quorum', write_because => 'commits wait' } ],
+    [ 'No etcd. New clients are refused.', ['bad'], { can_write => undef, accepts_logins => undef, write_because => 'no etcd' } ],
     [ 'If a1 fails now, no replica takes over.', ['warn'], { failover_possible => undef, because => 'a2 is down' } ],
     [ 'A failover now could lose acknowledged writes.', ['warn'], { quorum => 'any 1 of a2', failover_safe => undef, safe_because => 'a2 is late' } ],
     [ 'Maintenance is on', ['info'], { mode => 'maintenance' } ])
@@ -182,5 +188,17 @@ for my $try ([ "not-$token", 'That was not the token' ], [ $token, "$replica is 
     enter();
     shows('#verdict', $try->[1], $try->[1]);
 }
+
+# ---- After a failover ----
+
+$c->node($replica)->start;
+$t->wait_candidates($replica);
+$c->kill9($to);
+shows('#verdict li:first-child', 'There was a failover at', 'the first line says that there was a failover');
+shows('#verdict li:first-child', "$replica took over from $to. $to is down, and must come back as a replica", 'and from whom');
+my $verdict = $b->run('return await page.locator("#verdict").innerText()');
+like($verdict, qr/pg_rewind .*port=${\ $c->node($replica)->port }/, 'how the old primary comes back');
+unlike($verdict, qr/Start PostgreSQL/, 'which is not by starting it');
+$b->run('await page.screenshot({ path: args.path })', path => "$PostgreSQL::Test::Utils::log_path/failover.png");
 $b->stop;
 done_testing();

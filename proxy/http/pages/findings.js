@@ -5,6 +5,8 @@ import { duration, parseTime, plural, sentence, when } from './format.js';
 /**
  * @typedef {import('./state.js').Sample} Sample
  * @typedef {import('./state.js').Event_} Event_
+ * @typedef {import('./state.js').Cluster} Cluster
+ * @typedef {import('./state.js').Node_} Node_
  * @typedef {'bad' | 'warn' | 'info'} Level
  * @typedef {{level: Level, key: string, cluster?: string, text: string, advice?: string | null, command?: string, switchover?: boolean, args?: Record<string, any>, label?: string}} Finding
  */
@@ -25,15 +27,51 @@ const VERDICTS = {
   mixed: 'the nodes belong to different clusters',
   fenced: 'the only primary is an old one and may not serve',
   tilt: 'the clock jumped, so tanist only observes',
-  'no-authority': 'this tanist may not decide',
 };
+
+/** Reasons against writes that a verdict tells in more detail. */
+const DETAILED = /^(no-primary|primary-down|awaits-manager|suspect|refilling|paused)$/;
+/** For so long a failover is mentioned, even if its old primary is back. */
+const RECENT_MS = 3600000;
+
+/** Whether a promotion has replaced this node, and it is no replica yet. @param {Node_} n @param {Cluster | undefined} c */
+const isOldPrimary = (n, c) => !!c?.writer && n.role === 'primary' && (n.timeline ?? 0) < c.timeline;
+
+/** That the primary was replaced, and how each old one comes back. @param {Sample} s @param {Event_[]} events @param {Cluster} c @returns {Finding[]} */
+function ofPromotion(s, events, c) {
+  const own = events.filter((e) => e.cluster === c.cluster);
+  const change = own.findLast((e) => /^(failover|switchover)\.done$/.test(e.event));
+  const old = s.nodes.filter((n) => n.cluster === c.cluster && isOldPrimary(n, c));
+  old.sort((a, b) => (b.timeline ?? 0) - (a.timeline ?? 0));
+  const to = s.nodes.find((n) => n.cluster === c.cluster && n.node === c.writer);
+  const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
+  if (!to) return [];
+  // Only the member that promoted has the event, and a later promotion may have been another's.
+  const known = change?.message.startsWith(`${to.node} `) ? change : undefined;
+  const text = known
+    ? `${prefix}There was a ${known.event.split('.')[0]} at ${when(parseTime(known.time))}: ${known.message}.`
+    : `${prefix}There was a failover or switchover: ${to.node} is the primary now.`;
+  if (!old.length) {
+    const recent = known?.event === 'failover.done' && Date.now() - parseTime(known.time).getTime() < RECENT_MS;
+    return recent ? [{ level: 'info', key: `promotion ${c.cluster}`, text }] : [];
+  }
+  return old.map((n, i) => ({
+    level: 'warn',
+    key: `node ${n.cluster} ${n.node}`,
+    text: `${i ? `${prefix}The earlier primary` : text} ${n.node} ${n.state === 'down' ? 'is down' : 'is out of use'}, and must come back as a replica.`,
+    advice:
+      `On ${n.node} (${n.host}, port ${n.port}), with PostgreSQL stopped, run “pg_rewind -D DATADIR -R --source-server='host=${to.host} port=${to.port} user=… dbname=postgres'”, ` +
+      'or make a new copy with “pg_basebackup -R”. Start it only after that. tanist then uses it again by itself.',
+  }));
+}
 
 /** @param {Sample} s @param {string} cluster @returns {Finding[]} */
 function ofCluster(s, cluster) {
   const c = /** @type {import('./state.js').Cluster} */ (s.clusters.find((o) => o.cluster === cluster));
   const f = s.failover.find((o) => o.cluster === cluster);
   const names = s.nodes.map((n) => n.node);
-  const say = (/** @type {string} */ text) => (s.clusters.length > 1 ? `${cluster}: ${text}.` : sentence(text));
+  const say = (/** @type {string} */ text, lower = names) =>
+    s.clusters.length > 1 ? `${cluster}: ${text}.` : sentence(text, lower);
   /** @type {Finding[]} */
   const out = [];
   if (f && f.state !== 'steady') {
@@ -45,22 +83,25 @@ function ofCluster(s, cluster) {
       text: say(`the primary is being changed${f.candidate ? ` to ${f.candidate}` : ''} (${f.state})`),
       advice: `Clients that write wait.${limit} You need not do anything.`,
     });
-  } else if (VERDICTS[c.verdict] || c.advice) {
-    out.push({
-      level: c.writer ? 'warn' : 'bad',
-      key: `verdict ${cluster}`,
-      text: say(VERDICTS[c.verdict] ?? c.verdict) + (c.writer ? '' : ' Clients that write wait.'),
-      advice: sentence(c.advice ?? '', names),
-      switchover: c.failover_possible && /^(down-manual|demoted)$/.test(c.verdict),
-    });
-  } else if (!c.writer) {
+  } else if (c.write_reason === 'paused' && !VERDICTS[c.verdict]) {
+    // Said with the pauses.
+  } else if (!c.can_write) {
+    const why = (DETAILED.test(c.write_reason) && VERDICTS[c.verdict]) || c.write_because;
     out.push({
       level: 'bad',
       key: `verdict ${cluster}`,
-      text: say('there is no primary, and clients that write wait'),
-      advice: sentence(c.advice ?? c.because, names),
+      text: `${say(why, ['tanist', 'etcd', 'default_transaction_read_only'])} ${c.accepts_logins ? 'Clients cannot write.' : 'New clients are refused.'}`,
+      advice: sentence(c.advice ?? '', names),
+      switchover: c.failover_possible && /^(down-manual|demoted)$/.test(c.verdict),
     });
-  } else if (!c.failover_possible && c.nodes > 1) {
+  } else if (VERDICTS[c.verdict] || c.advice) {
+    out.push({
+      level: 'warn',
+      key: `verdict ${cluster}`,
+      text: say(VERDICTS[c.verdict] ?? 'something needs attention'),
+      advice: sentence(c.advice ?? '', names),
+    });
+  } else if (!c.failover_possible && !/^(no-replica|follow)$/.test(c.failover_reason)) {
     out.push({
       level: 'warn',
       key: `possible ${cluster}`,
@@ -96,8 +137,8 @@ function ofCluster(s, cluster) {
   return out;
 }
 
-/** @param {Sample} s @param {Event_[]} events @param {import('./state.js').Node_} n @returns {Finding | null} */
-function ofNode(s, events, n) {
+/** @param {Sample} s @param {Node_} n @returns {Finding | null} */
+function ofNode(s, n) {
   const c = s.clusters.find((o) => o.cluster === n.cluster);
   const busy = s.failover.some((f) => f.cluster === n.cluster && f.state !== 'steady');
   const name = s.clusters.length > 1 ? `${n.cluster}: ${n.node}` : n.node;
@@ -111,24 +152,21 @@ function ofNode(s, events, n) {
       args: { node: n.node, cluster: n.cluster },
       label: 'Take it back',
     };
-  // Said by the advice for its cluster.
-  if (c?.advice?.startsWith(`${n.node} `)) return null;
+  // Said by the findings for its cluster.
+  if (c?.advice?.startsWith(`${n.node} `) || isOldPrimary(n, c)) return null;
+  if (n.node === c?.writer && !c.can_write) return null;
+  // Not seen since tanist started.
+  const perhapsOld = n.role === 'unknown' && c?.writer && c.timeline > 1;
   if (n.state === 'down')
     return {
       level: 'warn',
       key,
       text: `${name} is down: it ${n.reason}.`,
-      advice: `Start PostgreSQL on ${n.host}, port ${n.port}. If it runs, check the network between it and tanist.`,
+      advice:
+        (perhapsOld ? 'If it was the primary before, make it a replica first (pg_rewind, or a new copy). ' : '') +
+        `Start PostgreSQL on ${n.host}, port ${n.port}. If it runs, check the network between it and tanist.`,
     };
   if (n.readable || n.node === c?.writer || busy) return null;
-  const rejoin = events.findLast((e) => e.event === 'rejoin.needed' && e.node === n.node && e.cluster === n.cluster);
-  if (n.role === 'primary')
-    return {
-      level: 'warn',
-      key,
-      text: `${name} was the primary before and stays out of use until it is made a replica.`,
-      advice: sentence(rejoin?.message ?? n.reason, [n.node]),
-    };
   return { level: 'warn', key, text: `${name} gets no reads: it ${n.reason}.` };
 }
 
@@ -143,7 +181,7 @@ function ofPools(s) {
   // Without a primary, or paused, they wait for that.
   const served = (/** @type {string} */ database) =>
     !s.pauses.some((p) => p.database === '*' || p.database === database) &&
-    s.clusters.some((c) => c.cluster === clusterOf(s, database) && c.writer);
+    s.clusters.some((c) => c.cluster === clusterOf(s, database) && c.can_write);
   const late = s.pools
     .filter((p) => p.cl_waiting > 0 && p.maxwait >= 1 && served(p.database))
     .sort((a, b) => b.maxwait - a.maxwait);
@@ -166,7 +204,9 @@ const ORDER = { bad: 0, warn: 1, info: 2 };
 /** @param {Sample} s @param {Event_[]} events @returns {Finding[]} */
 export function findings(s, events) {
   /** @type {Finding[]} */
-  const out = s.clusters.flatMap((c) => ofCluster(s, c.cluster).map((f) => ({ ...f, cluster: c.cluster })));
+  const out = s.clusters.flatMap((c) =>
+    [...ofPromotion(s, events, c), ...ofCluster(s, c.cluster)].map((f) => ({ ...f, cluster: c.cluster })),
+  );
   for (const p of s.pauses) {
     const all = p.database === '*';
     const paused = p.state === 'paused';
@@ -180,7 +220,7 @@ export function findings(s, events) {
     });
   }
   for (const n of s.nodes) {
-    const f = ofNode(s, events, n);
+    const f = ofNode(s, n);
     if (f) out.push({ ...f, cluster: n.cluster });
   }
   return out.concat(ofPools(s)).sort((a, b) => ORDER[a.level] - ORDER[b.level]);

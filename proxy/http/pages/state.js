@@ -6,7 +6,8 @@ import { clusterOf } from './findings.js';
 /**
  * Rows as the console has them (doc/console.md).
  * @typedef {{cluster: string, epoch: number, timeline: number, writer: string | null, mode: string, failover_possible: boolean, because: string,
- *   nodes: number, quorum: string | null, failover_safe: boolean, safe_because: string, verdict: string, advice: string | null}} Cluster
+ *   nodes: number, quorum: string | null, failover_safe: boolean, safe_because: string, verdict: string, advice: string | null,
+ *   can_write: boolean, write_reason: string, write_because: string, failover_reason: string, accepts_logins: boolean}} Cluster
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean}} Node_

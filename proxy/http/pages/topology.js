@@ -22,6 +22,7 @@ export function start(all) {
 
 /** Level, mark and words for the state of a node. @param {Node_} n @param {Cluster} c */
 function judge(n, c) {
+  if (n.node === c.writer && !c.can_write) return { level: 'bad', text: `takes no writes: ${c.write_because}` };
   if (n.node === c.writer)
     return { level: 'ok', text: n.state === 'ok' ? 'takes writes' : `takes writes, but is ${n.state}` };
   if (n.state === 'down') return { level: 'bad', text: `down: ${n.reason}` };
