@@ -31,6 +31,16 @@ groups:
           action: Run `tanist events` there. Usually it does not reach etcd.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnowritepermit
 
+      - alert: TanistCannotWrite
+        # The two alerts above have their own reasons. A pause and a short failover count as ready.
+        expr: tanist_cluster_ready == 0 and tanist_cluster_primary_known == 1 unless tanist_cluster_write_permit == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Clients of tanist on {{ $labels.instance }} cannot write to cluster {{ $labels.cluster }}
+          action: Run `tanist status` there. It says why, and what to do.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcannotwrite
+
       - alert: TanistNobodyDecides
         expr: sum by (job, cluster) (tanist_cluster_decides) == 0
         for: 1m
@@ -84,7 +94,7 @@ groups:
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistreplicagetsnoreads
 
       - alert: TanistFailoverImpossible
-        expr: tanist_cluster_failover_possible == 0 and tanist_cluster_maintenance == 0
+        expr: tanist_cluster_failover_possible == 0 and tanist_cluster_maintenance == 0 unless on (instance, job, cluster) tanist_cluster_state_info{failover_reason="follow"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -93,7 +103,7 @@ groups:
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistfailoverimpossible
 
       - alert: TanistClusterUnhealthy
-        expr: tanist_cluster_healthy == 0 and tanist_cluster_primary_known == 1
+        expr: tanist_cluster_healthy == 0 and tanist_cluster_can_write == 1
         for: 10m
         labels: {severity: warning}
         annotations:

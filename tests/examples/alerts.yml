@@ -60,3 +60,24 @@ tests:
               summary: tanist on a has 950 clients, over 90 % of max_client_conn
               action: Raise max_client_conn and restart tanist, or close connections that nobody needs.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistmanyclients
+  # Commits of prod wait for a quorum. Cluster other is paused, and Patroni manages it.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_cluster_primary_known{job="tanist", instance="a", cluster="prod"}', values: '1x80'}
+      - {series: 'tanist_cluster_ready{job="tanist", instance="a", cluster="prod"}', values: '1x20 0x60'}
+      - {series: 'tanist_cluster_primary_known{job="tanist", instance="a", cluster="other"}', values: '1x80'}
+      - {series: 'tanist_cluster_ready{job="tanist", instance="a", cluster="other"}', values: '1x80'}
+      - {series: 'tanist_cluster_failover_possible{job="tanist", instance="a", cluster="other"}', values: '0x80'}
+      - {series: 'tanist_cluster_maintenance{job="tanist", instance="a", cluster="other"}', values: '0x80'}
+      - {series: 'tanist_cluster_state_info{job="tanist", instance="a", cluster="other", failover_reason="follow"}', values: '1x80'}
+    alert_rule_test:
+      - {alertname: TanistCannotWrite, eval_time: 5m30s}
+      - {alertname: TanistFailoverImpossible, eval_time: 15m}
+      - alertname: TanistCannotWrite
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tanist, instance: a, cluster: prod}
+            exp_annotations:
+              summary: Clients of tanist on a cannot write to cluster prod
+              action: Run `tanist status` there. It says why, and what to do.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcannotwrite
