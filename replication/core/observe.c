@@ -58,14 +58,16 @@ const char OBSERVE_SQL[] =
     " WHEN p.others = 2 THEN 'Patroni'"
     " WHEN EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'pgautofailover')"
     " THEN 'pg_auto_failover' END,"
-    " chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||"
+    /* Names have the encoding of the database that made them, so they travel as escaped bytes. */
+    " encode(decode(replace(chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||"
     " coalesce((SELECT string_agg(coalesce(ro.rolname, '') || chr(9) || coalesce(da.datname, '') "
     "|| chr(9)"
     " || substr(x, 20) || chr(10), '' ORDER BY ro.rolname, da.datname)"
     " FROM pg_catalog.pg_db_role_setting d CROSS JOIN unnest(d.setconfig) x"
     " LEFT JOIN pg_catalog.pg_roles ro ON ro.oid = d.setrole"
     " LEFT JOIN pg_catalog.pg_database da ON da.oid = d.setdatabase"
-    " WHERE x LIKE 'synchronous_commit=%'), ''),"
+    " WHERE x LIKE 'synchronous_commit=%'), ''), chr(92), repeat(chr(92), 2)), 'escape'), "
+    "'escape'),"
     " EXISTS (SELECT FROM pg_catalog.pg_replication_slots"
     " WHERE slot_type = 'physical' AND NOT active AND left(slot_name, 7) = 'tanist_'),"
     " r.rec AND current_setting('restore_command', true) <> '',"
@@ -211,6 +213,22 @@ static void row_text(const struct row *r, int col, char *out, size_t cap)
     (void)str_copy(out, cap, r->f[col] ? r->f[col] : "");
 }
 
+/* The same for the result of encode(bytes, 'escape'): a backslash is followed by another one, or by three octal digits. */
+static void row_bytes(const struct row *r, int col, char *out, size_t cap)
+{
+    struct strbuf b;
+    strbuf_init(&b, out, cap);
+    for (const char *p = r->f[col]; p && *p; p++) {
+        if (*p == '\\' && strspn(p + 1, "01234567") >= 3) {
+            strbuf_addc(&b, (char)((p[1] - '0') * 64 + (p[2] - '0') * 8 + (p[3] - '0')));
+            p += 3;
+        } else {
+            strbuf_addc(&b, *p);
+            p += p[0] == '\\' && p[1] == '\\';
+        }
+    }
+}
+
 static void row_require(struct row *r, int col)
 {
     if (!r->rc && !r->f[col])
@@ -268,7 +286,7 @@ static void parse_settings(struct row *r, struct observation *o)
     o->restores = row_bool(r, COL_RESTORES);
     o->delayed = row_bool(r, COL_DELAYED);
     o->idle_slots = row_bool(r, COL_IDLE_SLOTS);
-    row_text(r, COL_COMMIT_DEFAULTS, o->commit_defaults, sizeof(o->commit_defaults));
+    row_bytes(r, COL_COMMIT_DEFAULTS, o->commit_defaults, sizeof(o->commit_defaults));
     row_text(r, COL_MANAGER, o->manager, sizeof(o->manager));
     o->receiver_timeout = row_i64(r, COL_RECEIVER_TIMEOUT);
     o->has_primary_conninfo = row_bool(r, COL_HAS_CONNINFO);

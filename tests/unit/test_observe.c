@@ -40,7 +40,7 @@ static const char *const primary_row[OBSERVE_COLUMNS] = {
     "60000000",
     "1:726",
     NULL,
-    "\t\ton\nweak\t\toff\n",
+    "\t\ton\nw\\374\\\\101\t\toff\n",
     "f",
     "f",
     "f",
@@ -82,7 +82,7 @@ static void primary(void **state)
     assert_false(o.streaming);
     assert_false(o.message_age_known);
     assert_true(o.commit_flushes);
-    assert_string_equal(o.commit_defaults, "\t\ton\nweak\t\toff\n");
+    assert_string_equal(o.commit_defaults, "\t\ton\nw\374\\101\t\toff\n");
     assert_true(o.start_xid == (UINT64_C(1) << 32 | 726));
     assert_false(o.read_only);
     assert_int_equal(o.server_version_num, 150020);
