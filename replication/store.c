@@ -1,5 +1,6 @@
 #include "store.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,9 @@
 #include "store_text.h"
 
 enum { BELL_PAUSE_MIN_MS = 100, BELL_PAUSE_MAX_MS = 5000 };
+
+static_assert((int)COORDINATION_URLS_MAX <= (int)STORE_HOSTS_MAX,
+              "each endpoint may have its own host");
 
 enum store_login {
     LOGIN_WANTED = 1, /* before anything else */

@@ -7,10 +7,15 @@
 
 #include "base/bug.h"
 #include "base/list.h"
+#include "store_name.h"
 
 struct store_http {
     uv_loop_t *loop;
     uv_timer_t timer;
+    /* For the first call that waits for addresses. */
+    uv_timer_t name_timer;
+    int n_names;
+    struct store_name names[STORE_HOSTS_MAX];
     CURLM *multi; /* NULL: closed */
     struct store_http_files files;
     struct list calls;
@@ -31,7 +36,12 @@ struct store_call {
     struct store_http *http;
     struct store_post post;
     CURL *easy;
-    struct curl_slist *headers;
+    struct curl_slist *headers, *addresses;
+    /* NULL: the URL has a numeric address. */
+    struct store_name *name;
+    long port;
+    /* Until when it waits for addresses, in ms of the loop; 0: libcurl has it. */
+    uint64_t wait_until;
     size_t body_size, body_sent;
     char *in; /* what came, of which the first in_used bytes were handed over */
     size_t in_size, in_used, in_cap;
@@ -45,6 +55,7 @@ static void call_free(struct store_call *c)
 {
     curl_easy_cleanup(c->easy);
     curl_slist_free_all(c->headers);
+    curl_slist_free_all(c->addresses);
     free(c->post.body);
     free(c->in);
     free(c);
@@ -53,7 +64,8 @@ static void call_free(struct store_call *c)
 static void call_unlink(struct store_call *c)
 {
     list_remove(&c->http->calls, &c->node);
-    (void)curl_multi_remove_handle(c->http->multi, c->easy);
+    if (!c->wait_until)
+        (void)curl_multi_remove_handle(c->http->multi, c->easy);
 }
 
 void store_http_cancel(struct store_call *c)
@@ -88,6 +100,8 @@ static void call_end(struct store_call *c, CURLcode rc)
                                        .why = c->too_long ? "the answer is too long"
                                               : c->why[0] ? c->why
                                                           : curl_easy_strerror(rc)};
+    if (c->name && rc != CURLE_OK)
+        c->name->suspect = true;
     call_unlink(c);
     c->post.on_end(c->post.arg, &end);
     call_free(c);
@@ -113,8 +127,9 @@ static void deliver(struct store_http *h)
 
 /* ---- libcurl on the loop ------------------------------------------------------------------------------------------- */
 
-static void on_handle_closed(struct store_http *h)
+static void on_handle_closed(void *http)
 {
+    struct store_http *h = http;
     if (--h->handles > 0)
         return;
     void (*done)(void *) = h->done;
@@ -289,6 +304,85 @@ static void set_transport(struct store_call *c, const struct store_post *p)
         SET(CURLOPT_SSLKEY, files->key);
 }
 
+/* ---- Host names ---------------------------------------------------------------------------------------------------- */
+
+static void call_begin(struct store_call *c)
+{
+    if (c->name) {
+        char *entry = NULL;
+        BUG_ON(asprintf(&entry, "%s:%ld:%s", c->name->host, c->port, c->name->addresses) < 0);
+        c->addresses = curl_slist_append(NULL, entry);
+        BUG_ON(!c->addresses);
+        free(entry);
+        SET(CURLOPT_RESOLVE, c->addresses);
+    }
+    c->wait_until = 0;
+    BUG_ON(curl_multi_add_handle(c->http->multi, c->easy) != CURLM_OK);
+}
+
+static void on_name_known(void *arg)
+{
+    struct store_http *h = arg;
+    LIST_FOR_EACH (at, &h->calls) {
+        struct store_call *c = LIST_ENTRY(at, struct store_call, node);
+        if (c->wait_until && c->name->addresses[0])
+            call_begin(c);
+    }
+}
+
+static struct store_call *first_waiting(struct store_http *h)
+{
+    LIST_FOR_EACH (at, &h->calls) {
+        struct store_call *c = LIST_ENTRY(at, struct store_call, node);
+        if (c->wait_until)
+            return c;
+    }
+    return NULL;
+}
+
+static void on_name_timer(uv_timer_t *t)
+{
+    struct store_http *h = t->data;
+    const uint64_t now = uv_now(h->loop);
+    for (struct store_call *c; h->multi && (c = first_waiting(h)) != NULL;) {
+        if (c->wait_until > now) {
+            uv_timer_start(t, on_name_timer, c->wait_until - now, 0);
+            return;
+        }
+        snprintf(c->why, sizeof(c->why), "cannot resolve the host name: %s", c->name->error);
+        call_end(c, CURLE_COULDNT_RESOLVE_HOST);
+    }
+}
+
+static struct store_name *find_name(struct store_http *h, const char *host)
+{
+    for (int i = 0; i < h->n_names; i++)
+        if (strcmp(h->names[i].host, host) == 0)
+            return &h->names[i];
+    BUG_ON(h->n_names == STORE_HOSTS_MAX);
+    struct store_name *n = &h->names[h->n_names++];
+    store_name_init(n, h->loop, host, on_name_known, h);
+    h->handles++;
+    return n;
+}
+
+static void set_name(struct store_call *c, const char *url)
+{
+    char host[STORE_HOST_MAX];
+    unsigned char ipv4[4];
+    const char *start = strstr(url, "://");
+    BUG_ON(!start);
+    start += strlen("://");
+    const size_t n = strcspn(start, ":");
+    BUG_ON(n >= sizeof(host) || !start[n]);
+    snprintf(host, sizeof(host), "%.*s", (int)n, start);
+    if (host[0] == '[' || uv_inet_pton(AF_INET, host, ipv4) == 0)
+        return;
+    c->port = strtol(start + n + 1, NULL, 10);
+    c->name = find_name(c->http, host);
+    store_name_refresh(c->name);
+}
+
 struct store_call *store_http_post(struct store_http *h, const struct store_post *p)
 {
     struct store_call *c = calloc(1, sizeof(*c));
@@ -311,7 +405,13 @@ struct store_call *store_http_post(struct store_http *h, const struct store_post
     set_headers(c, p);
     set_transport(c, p);
     list_push_back(&h->calls, &c->node);
-    BUG_ON(curl_multi_add_handle(h->multi, c->easy) != CURLM_OK);
+    set_name(c, p->url);
+    if (!c->name || c->name->addresses[0]) {
+        call_begin(c);
+    } else {
+        c->wait_until = uv_now(h->loop) + STORE_CONNECT_MS;
+        uv_timer_start(&h->name_timer, on_name_timer, 0, 0);
+    }
     return c;
 }
 
@@ -331,8 +431,9 @@ struct store_http *store_http_new(uv_loop_t *loop, const struct store_http_files
     h->files = *files;
     list_init(&h->calls);
     BUG_ON(uv_timer_init(loop, &h->timer) != 0);
-    h->timer.data = h;
-    h->handles = 1;
+    BUG_ON(uv_timer_init(loop, &h->name_timer) != 0);
+    h->timer.data = h->name_timer.data = h;
+    h->handles = 2;
     (void)curl_multi_setopt(h->multi, CURLMOPT_SOCKETFUNCTION, want_socket);
     (void)curl_multi_setopt(h->multi, CURLMOPT_SOCKETDATA, h);
     (void)curl_multi_setopt(h->multi, CURLMOPT_TIMERFUNCTION, want_timer);
@@ -351,4 +452,7 @@ void store_http_close(struct store_http *h, void (*done)(void *arg), void *arg)
     h->done = done;
     h->done_arg = arg;
     uv_close((uv_handle_t *)&h->timer, on_timer_closed);
+    uv_close((uv_handle_t *)&h->name_timer, on_timer_closed);
+    for (int i = 0; i < h->n_names; i++)
+        store_name_close(&h->names[i], on_handle_closed);
 }

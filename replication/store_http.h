@@ -1,5 +1,5 @@
-/* HTTP requests on a uv loop: the one adapter of libcurl. Runs on its loop's thread and has no thread of its own (libcurl has one while
- * it looks up a name).
+/* HTTP requests on a uv loop: the one adapter of libcurl. Runs on its loop's thread. Host names are looked up in the background
+ * (store_name.h); a request waits STORE_CONNECT_MS for the first addresses.
  *
  * A request is never repeated here, not even when a kept connection turns out to be dead: whoever asked must know whether somebody
  * may have got it. */
@@ -34,6 +34,7 @@ struct store_http_end {
 };
 
 struct store_post {
+    /* SCHEME://HOST:PORT/PATH, with one of at most STORE_HOSTS_MAX hosts. */
     const char *url;
     char *body;        /* takes (free) */
     const char *token; /* for Authorization; empty: none */
@@ -44,7 +45,12 @@ struct store_post {
     void *arg;
 };
 
-enum { STORE_CONNECT_MS = 400, STORE_SILENCE_S = 10, STORE_ANSWER_MAX = 4 << 20 };
+enum {
+    STORE_CONNECT_MS = 400,
+    STORE_SILENCE_S = 10,
+    STORE_ANSWER_MAX = 4 << 20,
+    STORE_HOSTS_MAX = 9
+};
 
 /* POST of JSON. No callback before the return, and none after on_end or a cancel. */
 struct store_call *store_http_post(struct store_http *h, const struct store_post *p);

@@ -1,6 +1,7 @@
 /* A name server for tests, preloaded into the daemon by Hosts.pm. nss_wrapper cannot be silent, and rereads its file without a lock.
  *
- * The answer for NAME is the file $TEST_HOSTS/NAME: numeric addresses, "fail" or "silent". Names without a file are looked up as usual.
+ * The answer for NAME is the file $TEST_HOSTS/NAME: numeric addresses, "fail" or "silent"; "slow" before them takes a second.
+ * Names without a file are looked up as usual.
  * Each lookup appends one byte to NAME.lookups. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -39,6 +40,8 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
     while (fscanf(answer, "%63s", word) == 1 && strcmp(word, "fail") != 0) {
         if (strcmp(word, "silent") == 0)
             sleep(SILENCE_S);
+        else if (strcmp(word, "slow") == 0)
+            sleep(1);
         else if (next(word, service, req, tail) == 0)
             while (*tail)
                 tail = &(*tail)->ai_next;
