@@ -98,6 +98,8 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_BUSY_FOLLOWER] = "busy-follower",
         [SIM_BUG_NO_SECOND_LOOK] = "no-second-look",
         [SIM_BUG_OLD_SESSION] = "old-session",
+        [SIM_BUG_UNEQUAL_LEADER] = "unequal-leader",
+        [SIM_BUG_OWN_LEASE] = "own-lease",
         [SIM_BUG_TRUSTS_BACKUP] = "trusts-backup",
     };
     return (unsigned)b < SIM_BUG_NR ? names[b] : "invalid";

@@ -41,6 +41,10 @@ void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum council_ask aske
     struct council *k = &d->m.seat.k;
     if (s->bug == SIM_BUG_LATE_PERMIT && asked == COUNCIL_RENEW && done)
         k->permit_until = sim_manager_now(s, d) + k->policy.patience;
+    if (s->bug == SIM_BUG_UNEQUAL_LEADER)
+        k->agreement.differs = false;
+    if (s->bug == SIM_BUG_OWN_LEASE)
+        k->agreement.lease = (struct council_lease_rules){k->policy.counted, k->policy.patience};
     int n = 0;
     for (int i = 0; s->bug == SIM_BUG_GONE_IS_DRAINED && i < k->n_members; i++)
         if (!k->members[i].vanished)

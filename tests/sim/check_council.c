@@ -87,8 +87,10 @@ static void check_run_ends(struct sim *s, struct sim_daemon *d)
 void sim_check_offices(struct sim *s)
 {
     int held = 0;
-    for (int i = 0; s->store.on && i < s->n_daemons; i++)
+    for (int i = 0; s->store.on && i < s->n_daemons; i++) {
         check_run_ends(s, &s->daemons[i]);
+        sim_files_check_leader(s, &s->daemons[i]);
+    }
     for (int i = 0; i < s->n_daemons; i++)
         held += s->daemons[i].m.alive && !s->daemons[i].stopped && !s->clock_stood &&
                 sim_seat_authority(s, &s->daemons[i]) == AUTHORITY_HELD;

@@ -59,6 +59,7 @@ static void begin_anew(struct sim *s)
         s->nodes[i].term = 0;
     s->check.reign.term = 0;
     s->decider = s->store.founder;
+    sim_files_correct(s);
     sim_store_clear(s);
     s->store.restore = RESTORE_CLEARED;
 }

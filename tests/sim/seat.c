@@ -30,8 +30,8 @@ void sim_seat_start(struct sim *s, struct sim_daemon *d)
         return;
     self.name[1] = (char)('0' + d->index);
     council_policy_default(&p);
-    p.counted = s->quorum.k > 0;
     council_init(&a->k, &self, &p);
+    sim_files_load(s, d);
     if (s->bug != SIM_BUG_TRUSTS_BACKUP || s->store.restore != RESTORE_DONE)
         a->k.newest = d->durable_mark;
 }
@@ -295,18 +295,33 @@ void sim_seat_bell(struct sim *s, struct sim_daemon *d, bool of_state)
     pump(s, d);
 }
 
+static void watch_lag(struct sim *s, struct sim_daemon *d)
+{
+    struct sim_manager *m = &d->m;
+    const bool bounded = m->topology.version && s->decide.mode != FAILOVER_FOLLOW;
+    const int w = view_find(&m->view, m->memory.writer);
+    const lsn_t reported = council_reported_lsn(&m->seat.k, &m->memory);
+    council_watch_lag(&m->seat.k, &m->view, bounded ? m->topology.writer : TOPO_NO_WRITER,
+                      s->decide.failover_max_lag, sim_manager_now(s, d));
+    if (m->seat.term && w >= 0 && m->view.nodes[w].health.verdict != HEALTH_OK &&
+        !failover_running(&m->run) && reported > m->memory.writer_lsn)
+        m->memory.writer_lsn = reported;
+}
+
 void sim_seat_tick(struct sim *s, struct sim_daemon *d)
 {
     struct sim_seat *a = &d->m.seat;
     if (!s->store.on)
         return;
+    sim_files_tick(s, d);
     look_at_office(s, d);
+    watch_lag(s, d);
     council_heard(&a->k, d->m.heard_at);
     const bool drained = a->reign == a->k.state.reign && sim_manager_workers_drained(d, a->epoch);
     if (drained)
         council_drained(&a->k, a->k.state.reign);
     /* A permit is good for whatever writer the workers still use. Quorum mode has none, and a silent member is not waited for. */
-    if (a->revision == a->k.state_revision && (drained || a->k.policy.counted))
+    if (a->revision == a->k.state_revision && (drained || council_counted(&a->k)))
         council_follow(&a->k);
     a->permit = council_permit(&a->k);
     pump(s, d);

@@ -135,6 +135,8 @@ enum sim_bug {
     SIM_BUG_BUSY_FOLLOWER,   /* who does not decide repairs all the same */
     SIM_BUG_NO_SECOND_LOOK,  /* clients hear of commits though the permit has run out */
     SIM_BUG_OLD_SESSION,     /* a node goes on to obey the decider before */
+    SIM_BUG_UNEQUAL_LEADER,  /* a daemon whose file differs decides all the same */
+    SIM_BUG_OWN_LEASE,       /* its permit follows its own file, not the recorded settings */
     SIM_BUG_TRUSTS_BACKUP,   /* a daemon that starts believes whatever the store shows */
     SIM_BUG_NR
 };

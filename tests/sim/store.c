@@ -33,6 +33,7 @@ void sim_store_init(struct sim *s)
     s->store.now.id = sim_id(s);
     s->store.now.revision = 1;
     s->store.then = s->store.now;
+    sim_files_init(s);
 }
 
 /* ---- the registers ---- */
@@ -106,6 +107,8 @@ static void carry_out(struct sim *s, struct sim_request *r)
         bool state = false;
         for (int i = 0; i < t->n_changes; i++) {
             put(p, t->changes[i].key, r->values[i]);
+            if (strcmp(t->changes[i].key, "settings") == 0)
+                sim_files_check_recorded(s, text + r->values[i]);
             state = state || strcmp(t->changes[i].key, "state") == 0;
         }
         if (state) {
@@ -228,19 +231,26 @@ void sim_store_lag(struct sim *s, bool on)
     s->store.then = s->store.now;
 }
 
-/* Somebody tidies up: the register of a daemon is gone. */
+static int find_member(const struct sim_picture *p, int daemon)
+{
+    const char whose[] = {'m', 'e', 'm', 'b', 'e', 'r', '/', 't', (char)('0' + daemon), '.', '\0'};
+    for (int i = 0; i < p->n; i++)
+        if (strncmp(text + p->rows[i].key, whose, strlen(whose)) == 0)
+            return i;
+    return -1;
+}
+
+/* An operator tidies up: the key of a daemon is gone. That is also how a change of settings is forced, so the key of t0, whose file
+ * is always right, stays while another file is wrong. */
 void sim_store_delete(struct sim *s, int daemon)
 {
     struct sim_picture *p = &s->store.now;
-    const char whose[] = {'m', 'e', 'm', 'b', 'e', 'r', '/', 't', (char)('0' + daemon), '.', '\0'};
-    for (int i = 0; i < p->n; i++) {
-        if (strncmp(text + p->rows[i].key, whose, strlen(whose)) != 0)
-            continue;
-        p->revision++;
-        p->rows[i] = p->rows[--p->n];
-        ring(s, false);
+    const int i = find_member(p, daemon);
+    if (i < 0 || (daemon == 0 && sim_files_mistaken(s)))
         return;
-    }
+    p->revision++;
+    p->rows[i] = p->rows[--p->n];
+    ring(s, false);
 }
 
 /* As another cluster or the same, with the revision of then or a higher one. The checks go on with the last true record. */

@@ -35,6 +35,25 @@ struct sim_request {
 
 enum sim_restore { RESTORE_NOT = 0, RESTORE_SAVED, RESTORE_AWAY, RESTORE_DONE, RESTORE_CLEARED };
 
+/* What a daemon's file says (files_council.c). */
+enum sim_file {
+    FILE_COMMON = 0,
+    /* Mistakes in one file: the other replication mode, a longer patience. */
+    FILE_OTHER_MODE,
+    FILE_OTHER_PATIENCE,
+    /* A change that the operator makes in all files. */
+    FILE_CHANGED
+};
+
+struct sim_files {
+    enum sim_file of[SIM_DAEMONS_MAX];
+    /* Daemon i gets the file `edit` at edit_at[i]; 0: never. A mistake is corrected when the faults end. */
+    enum sim_file edit;
+    usec_t edit_at[SIM_DAEMONS_MAX];
+    /* The text of the key `settings`, as it was written last. */
+    const char *recorded;
+};
+
 struct sim_store {
     bool on;     /* false: one daemon that needs none */
     bool lost;   /* no quorum: nobody gets an answer that counts */
@@ -45,6 +64,7 @@ struct sim_store {
     int forgetful_percent; /* answers that are lost though the change was made */
     usec_t lost_at;
     struct sim_picture now, then, backup;
+    struct sim_files files;
     enum sim_restore restore;
     uint64_t served_from; /* older requests are over */
     int founder;          /* the daemon that starts first after it */
@@ -62,6 +82,19 @@ void sim_store_lag(struct sim *s, bool on);
 void sim_store_delete(struct sim *s, int daemon);
 void sim_store_restore(struct sim *s);
 void sim_store_clear(struct sim *s);
+
+/* files_council.c */
+void sim_files_init(struct sim *s);
+/* Gives the daemon's council its file: at its start, and at each tick if the file was edited. */
+void sim_files_load(struct sim *s, struct sim_daemon *d);
+void sim_files_tick(struct sim *s, struct sim_daemon *d);
+/* Returns true while some file has, or will get, a mistake. */
+bool sim_files_mistaken(const struct sim *s);
+/* The operator makes all files equal. */
+void sim_files_correct(struct sim *s);
+/* Invariants: the key `settings` is written; a daemon has authority. */
+void sim_files_check_recorded(struct sim *s, const char *text);
+void sim_files_check_leader(struct sim *s, const struct sim_daemon *d);
 
 /* restore.c */
 void sim_restore_init(struct sim *s);
