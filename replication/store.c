@@ -82,7 +82,7 @@ static void bell_close(struct bell *b, uint64_t pause);
 
 static void set_trouble(struct store *s, int endpoint, const char *why)
 {
-    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.230s", s->urls[endpoint], why);
+    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.310s", s->urls[endpoint], why);
 }
 
 /* Whatever failed there, the next endpoint is asked from now on; the bells go along. */

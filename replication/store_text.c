@@ -174,15 +174,13 @@ static const struct {
      "correct user or password_file in [coordination]; a reload reads the file again"},
 };
 
+/* The advice goes first: it survives a truncation, and the quoted answer ends the text. */
 static void add_advice(struct store_failure *f)
 {
-    const size_t n = strlen(f->why);
-    for (size_t i = 0; i < ARRAY_LEN(advices); i++) {
-        if (!strstr(f->why, advices[i].words))
-            continue;
-        snprintf(f->why + n, sizeof(f->why) - n, "; %s", advices[i].advice);
-        return;
-    }
+    const struct store_failure plain = *f;
+    for (size_t i = 0; i < ARRAY_LEN(advices); i++)
+        if (strstr(plain.why, advices[i].words))
+            fail(f, plain.code, "%s. Error: %s", advices[i].advice, plain.why);
 }
 
 /* Quotes the printable start of text, which need not end with a NUL. */

@@ -10,7 +10,7 @@ enum {
     REGISTER_KEY_MAX = 96,
     REGISTER_VALUE_MAX = 20000,
     REGISTER_OPS_MAX = 4,
-    REGISTER_WHY_MAX = 320,
+    REGISTER_WHY_MAX = 400,
     REGISTER_ROWS_MAX = 80 /* more than a picture may have (COUNCIL_MEMBERS_MAX) */
 };
 

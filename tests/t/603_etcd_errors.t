@@ -112,7 +112,7 @@ subtest 'the gateway is off' => sub {
     $etcd->{args} = ['--enable-grpc-gateway=false'];
     $etcd->start('m1');
     my $t = tanist(etcd => $etcd->urls);
-    explained_ok($t, qr/404 page not found; start etcd with --enable-grpc-gateway/);
+    explained_ok($t, qr/start etcd with --enable-grpc-gateway.*404 page not found/);
     $t->stop;
     $etcd->stop('m1');
 };
