@@ -4,8 +4,14 @@
 
 /* After a promotion, replicas reconnect and members renew their permits within this time. */
 static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
-/* Synchronous standbys that confirm nothing for so long, or for check_timeout, have stalled. */
-static const usec_t SYNC_STALL_MIN = 3 * USEC_PER_SEC;
+/* A disk or a synchronous standby that makes no progress for so long, or for check_timeout, has
+ * stalled. That is sooner than stall_timeout, because nothing is promoted for it. */
+static const usec_t STALL_MIN = 3 * USEC_PER_SEC;
+
+static usec_t stall_limit(const struct cluster *c)
+{
+    return c->health_policy.check_timeout > STALL_MIN ? c->health_policy.check_timeout : STALL_MIN;
+}
 
 int cluster_last_primary(const struct cluster *c)
 {
@@ -17,14 +23,14 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     const struct council *k = c->council;
     if (!k)
         return ETCD_UNUSED;
-    const bool young = now - c->began < k->policy.patience && !k->trouble;
+    const bool young = now - c->began < council_patience(k) && !k->trouble;
     if (!k->store || (!k->state.reign && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
     /* The first permit is on its way. */
     if (young && !council_permit(k) && !council_writes_barred(k))
         return ETCD_CONNECTING;
     /* A member renews no permit while it drains, but still sees the leader renew its lease. */
-    const bool answers = now < k->permit_until || now - k->decider_changed_at < k->policy.patience;
+    const bool answers = now < k->permit_until || now - k->decider_changed_at < council_patience(k);
     return !k->trouble && (answers || young) ? ETCD_CONNECTED : ETCD_LOST;
 }
 
@@ -49,7 +55,7 @@ static bool others_reach_primary(const struct cluster *c, int primary, usec_t no
     for (int i = 0; i < k->n_members; i++) {
         const struct council_member *m = &k->members[i];
         if (!m->doubts && !m->vanished && m->drained != COUNCIL_GONE && m->changed_at > probed &&
-            now - m->changed_at < k->policy.patience)
+            now - m->changed_at < council_patience(k))
             return true;
     }
     return false;
@@ -65,11 +71,16 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
                 return PRIMARY_NOT_PROBED;
         return PRIMARY_NONE;
     }
-    const struct health *h = &c->view.nodes[primary].health;
+    const struct view_node *n = &c->view.nodes[primary];
+    const struct health *h = &n->health;
     if (h->verdict == HEALTH_UNKNOWN)
         return PRIMARY_NOT_PROBED;
+    if (h->reason == HEALTH_STALLED)
+        return PRIMARY_STALLED;
+    /* The WAL writer may take three rounds to flush a heartbeat. */
     if (h->verdict == HEALTH_OK)
-        return PRIMARY_ANSWERS;
+        return n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay ? PRIMARY_STALLED
+                                                                              : PRIMARY_ANSWERS;
     if (h->reason == HEALTH_AUTH || h->reason == HEALTH_TOO_MANY || h->reason == HEALTH_BROKEN)
         return PRIMARY_REJECTS_PROBE;
     return h->verdict == HEALTH_DOWN ? PRIMARY_DOWN : PRIMARY_SUSPECT;
@@ -100,8 +111,6 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
 {
     struct cluster_readiness *s = &c->readiness;
     const int primary = cluster_last_primary(c);
-    const usec_t timeout = c->health_policy.check_timeout;
-    const usec_t stall = timeout > SYNC_STALL_MIN ? timeout : SYNC_STALL_MIN;
     return (struct readiness_facts){
         .paused = c->planned.state == PLANNED_PAUSED,
         .mode = c->decide_policy.mode,
@@ -120,7 +129,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .published = c->topo.writer >= 0,
         .disk_full = write_check_confirmed(c, WRITE_CHECK_DISK),
         .read_only = write_check_confirmed(c, WRITE_CHECK_READ_ONLY),
-        .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall),
+        .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
         .n_nodes = c->n_nodes,
         .n_candidates = rank_candidates(c, primary),
         .quorum_unreachable = c->quorum_policy.k && !quorum_revoked(&c->memory.quorum, &c->view,

@@ -35,10 +35,15 @@ static const struct {
                          "the primary was restarted, and its synchronous replicas are catching up",
                          NULL},
     [WRITE_AWAITS_MANAGER] = {"awaits-manager", EFFECT_HELD,
-                              "the cluster's manager has not promoted a new primary yet", NULL},
-    [WRITE_NO_PRIMARY] = {"no-primary", EFFECT_READS_ONLY, "there is no primary", NULL},
+                              "the cluster's manager has not finished replacing the primary", NULL},
+    [WRITE_NO_PRIMARY] =
+        {"no-primary", EFFECT_READS_ONLY, "there is no primary",
+         "see tanist events; with several members, run tanist status on the leader"},
     [WRITE_PRIMARY_DOWN] = {"primary-down", EFFECT_READS_ONLY, "the primary does not answer",
                             "check the primary and the network to it"},
+    [WRITE_STALLED] = {"stalled", EFFECT_READS_ONLY,
+                       "the primary cannot commit: its WAL does not reach the disk",
+                       "check the storage of the primary"},
     [WRITE_DISK_FULL] = {"disk-full", EFFECT_READS_ONLY, "the data disk of the primary is full",
                          "free space on the primary's disk, or enlarge it"},
     [WRITE_READ_ONLY] = {"read-only", EFFECT_READS_ONLY,
@@ -96,12 +101,16 @@ static enum write_reason without_primary(const struct readiness_facts *f)
     const bool down = f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT;
     if (f->changing || f->verdict == DECIDE_FAILOVER || f->verdict == DECIDE_SUCCEEDED)
         return WRITE_CHANGING;
+    if (f->primary == PRIMARY_STALLED)
+        return WRITE_STALLED;
     if (f->verdict == DECIDE_REFILLING)
         return WRITE_REFILLING;
     if (f->primary == PRIMARY_NOT_PROBED)
         return WRITE_STARTING;
     if (f->verdict == DECIDE_SUSPECT)
         return WRITE_SUSPECT;
+    if (f->verdict == DECIDE_SUPERSEDED)
+        return WRITE_AWAITS_MANAGER;
     if (f->mode == FAILOVER_FOLLOW && (down || f->verdict == DECIDE_DEMOTED))
         return WRITE_AWAITS_MANAGER;
     return f->just_changed && f->primary == PRIMARY_ANSWERS ? WRITE_CHANGING : WRITE_NO_PRIMARY;
@@ -113,6 +122,8 @@ static enum write_reason with_primary(const struct readiness_facts *f)
         return WRITE_PRIMARY_DOWN;
     if (f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT)
         return WRITE_SUSPECT;
+    if (f->primary == PRIMARY_STALLED)
+        return WRITE_STALLED;
     if (f->disk_full)
         return WRITE_DISK_FULL;
     if (f->read_only)

@@ -29,6 +29,8 @@ enum readiness_primary {
     PRIMARY_ANSWERS,
     /* It runs, but rejects the probe: a wrong password, no free connection. */
     PRIMARY_REJECTS_PROBE,
+    /* It runs, but its WAL does not reach the disk (stall.h). */
+    PRIMARY_STALLED,
     PRIMARY_SUSPECT,
     PRIMARY_DOWN,
     PRIMARY_NR
@@ -85,6 +87,7 @@ enum write_reason {
     WRITE_AWAITS_MANAGER,
     WRITE_NO_PRIMARY,
     WRITE_PRIMARY_DOWN,
+    WRITE_STALLED,
     WRITE_DISK_FULL,
     WRITE_READ_ONLY,
     WRITE_NO_QUORUM,

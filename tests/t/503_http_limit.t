@@ -7,6 +7,7 @@ use Readiness;
 use TanistCluster;
 use TestEnv qw(eventually_ok poll_until);
 use IO::Socket::INET;
+use PostgreSQL::Test::Utils;
 use Test::More;
 
 my $LIMIT = 200;
@@ -19,11 +20,13 @@ sub connection { return IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort 
 # On a new connection. Silent connections are closed after 30 s, which must not be what helps.
 sub livez { return Http->new(port => $port, ua => HTTP::Tiny->new(timeout => 20, keep_alive => 0))->get('/livez')->{status} }
 
+# Returns once the daemon has accepted them all: the last one is answered.
 sub fill
 {
-    my $before = $t->fds;
-    my @idle   = map { connection() } 1 .. $LIMIT;
-    poll_until(sub { $t->fds >= $before + $LIMIT - 10 });
+    my @idle = map { connection() } 1 .. $LIMIT;
+    my $newest = $idle[-1];
+    print $newest "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    readline($newest) // die "the last connection was closed\n";
     return @idle;
 }
 
@@ -31,6 +34,7 @@ my $fds  = $t->fds;
 my @idle = fill();
 # The daemon sees all of them end in one turn of its loop.
 kill 'STOP', $t->pid;
+poll_until(sub { slurp_file('/proc/' . $t->pid . '/stat') =~ /\) T / });
 @idle = ();
 kill 'CONT', $t->pid;
 is(livez(), 200, 'after all connections have ended at once');

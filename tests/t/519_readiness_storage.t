@@ -1,8 +1,9 @@
-# A primary that answers but takes no writes: it is read-only by default, or its data disk is full.
+# A primary that answers but takes no writes: it is read-only by default, its storage hangs, or its data disk is full.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Fcntl qw(F_SETLEASE F_WRLCK);
 use IPC::Run ();
 use Readiness;
 use TanistCluster;
@@ -13,7 +14,7 @@ use Test::More;
 my $c    = TanistCluster->new(replicas => 0);
 my $node = $c->node('pg1');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
-my $t = Readiness::daemon(cluster => $c);
+my $t = Readiness::daemon(cluster => $c, settings => { failover => { stall_timeout => '1h' } });
 $t->start;
 Readiness::says($t, $Readiness::WELL, 'all is well');
 
@@ -31,6 +32,19 @@ subtest 'a client raises 53100 by itself' => sub {
     is($t->wire->query(q{DO $$BEGIN RAISE SQLSTATE '53100'; END$$})->{error}{C}, '53100', 'the error');
     eventually_ok(sub { slurp_file($node->logfile) =~ /temporary file.*\n.*temp_tablespaces/ }, 'makes tanist check the disk');
     is(Readiness::summary($t), $Readiness::WELL, 'which has room');
+};
+
+# A lease on the next WAL segment blocks the process that opens it.
+subtest 'its storage hangs, and stall_timeout is far off' => sub {
+    local $SIG{IO} = 'IGNORE';
+    my $path = $node->data_dir . '/pg_wal/' . $c->sql('pg1', 'SELECT pg_walfile_name(pg_current_wal_insert_lsn() + 16 * 1024 * 1024)');
+    open my $segment, '>>', $path or die "$path: $!\n";
+    truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
+    fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
+    $c->sql('pg1', 'SELECT pg_switch_wal()');
+    Readiness::says($t, 'stalled: status 6, readyz 503, login ok, metric 0', 'clients cannot write');
+    close $segment;
+    Readiness::says($t, $Readiness::WELL, 'all is well again');
 };
 
 # The tables move to a small tmpfs that only the server sees. WAL stays where it is, so the server goes on.

@@ -26,6 +26,7 @@ const VERDICTS = {
   many: 'there are several primaries',
   mixed: 'the nodes belong to different clusters',
   fenced: 'the only primary is an old one and may not serve',
+  superseded: 'another node was promoted, so the old primary gets no writes',
   tilt: 'the clock jumped, so tanist only observes',
 };
 
