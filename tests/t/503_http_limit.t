@@ -20,22 +20,23 @@ sub connection { return IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort 
 # On a new connection. Silent connections are closed after 30 s, which must not be what helps.
 sub livez { return Http->new(port => $port, ua => HTTP::Tiny->new(timeout => 20, keep_alive => 0))->get('/livez')->{status} }
 
-# Returns once the daemon has accepted them all: the last one is answered.
+# Opens $n idle connections. Returns once the daemon has them all, but for one that made room.
 sub fill
 {
-    my @idle = map { connection() } 1 .. $LIMIT;
-    my $newest = $idle[-1];
-    print $newest "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
-    readline($newest) // die "the last connection was closed\n";
+    my ($n)    = @_;
+    my $before = $t->fds;
+    my @idle   = map { connection() } 1 .. $n;
+    poll_until(sub { $t->fds >= $before + $n - 2 });
+    $t->console('SHOW VERSION');
     return @idle;
 }
 
 my $fds  = $t->fds;
-my @idle = fill();
+my @idle = fill($LIMIT);
 # The daemon sees all of them end in one turn of its loop.
 kill 'STOP', $t->pid;
 poll_until(sub { slurp_file('/proc/' . $t->pid . '/stat') =~ /\) T / });
-@idle = ();
+close $_ for @idle;
 kill 'CONT', $t->pid;
 is(livez(), 200, 'after all connections have ended at once');
 eventually_ok(sub { $t->fds < $fds + 10 }, 'their descriptors are closed');
@@ -43,7 +44,7 @@ eventually_ok(sub { $t->fds < $fds + 10 }, 'their descriptors are closed');
 my $stream = connection();
 print $stream "GET /api/v1/stream HTTP/1.1\r\nHost: localhost\r\n\r\n";
 like(scalar <$stream>, qr/ 200 /, 'a stream is open');
-@idle = fill();
+@idle = fill($LIMIT - 1);
 is(livez(), 200, 'while idle clients hold all connections') for 1 .. 3;
 is(($t->cli('maintenance', 'on'))[0], 0, 'an event');
 my $line;
