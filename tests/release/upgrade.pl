@@ -20,16 +20,6 @@ $c->sql('pg1', 'CREATE TABLE t (n serial); GRANT ALL ON t, t_n_seq TO app', 'app
 my %settings = (tanist => { stop_timeout => '60s' }, failover => { synchronous => 'quorum', demote => 'sql' });
 my $rows = 0;
 
-# Runs code while Tanist.pm uses another binary.
-sub with_binary
-{
-    my ($path, $code) = @_;
-    $binary = $path;
-    $code->();
-    $binary = $new;
-    return;
-}
-
 sub cluster { my ($t) = @_; return ($t->console('SHOW CLUSTERS'))[0] }
 sub version { my ($t) = @_; return ($t->console('SHOW VERSION'))[0]{version} }
 
@@ -67,7 +57,8 @@ subtest 'alone, as a package is upgraded' => sub {
     my $t = Tanist->new(cluster => $c, settings => \%settings);
     my $installed = $t->dir . '/tanist';
     system('install', $old, $installed) == 0 or die "install: $?\n";
-    with_binary($installed, sub { $t->start });
+    $t->{program} = $installed;
+    $t->start;
     my ($idle, $busy) = map { open_session($t) } 1, 2;
     switchover($t, 'pg2');
     session_works($idle, 'before');
@@ -93,7 +84,8 @@ subtest 'one of three members after the other' => sub {
     my $etcd = EtcdCluster->new(members => 1);
     my @t = map { Tanist->new(cluster => $c, settings => { %settings, coordination => { etcd => $etcd->urls, name => "t$_", patience => '60s' } }) } 1 .. 3;
     $_->set('coordination', address => $_->host . ':' . $_->port) for @t;
-    with_binary($old, sub { $_->start for @t });
+    $_->{program} = $old for @t;
+    $_->start for @t;
     my @sessions = map { open_session($_) } @t;
 
     # Every member sees three that follow, and one leader; returns the leader.
@@ -108,6 +100,7 @@ subtest 'one of three members after the other' => sub {
     };
     my $last = $leader->();
     my ($upgraded, $other) = grep { $_ != $last } @t;
+    $upgraded->{program} = $new;
     is($upgraded->ended($upgraded->takeover), 0, 'a follower is taken over');
     is(version($leader->()), $old_version, 'an old member leads');
     switchover($upgraded, 'pg2', $last);
@@ -116,7 +109,7 @@ subtest 'one of three members after the other' => sub {
     # The old members return as followers only, so that the new one has to lead them.
     for my $t ($other, $last) {
         $t->set('coordination', decide => 'off');
-        with_binary($old, sub { is($t->ended($t->takeover), 0, 'an old member may not lead any more') });
+        is($t->ended($t->takeover), 0, 'an old member may not lead any more');
     }
     is(version($leader->()), $new_version, 'the new member leads');
     switchover($other, 'pg3', $upgraded);
@@ -124,6 +117,7 @@ subtest 'one of three members after the other' => sub {
 
     for my $t ($other, $last) {
         $t->set('coordination', decide => undef);
+        $t->{program} = $new;
         is($t->ended($t->takeover), 0, 'the next member is taken over');
         $leader->();
     }
