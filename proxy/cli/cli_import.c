@@ -11,6 +11,7 @@
 #include "../../replication/base/str.h"
 #include "../conf/proxy_conf.h"
 #include "../import/import.h"
+#include "../net/tls.h"
 #include "cli.h"
 
 static bool write_all(int fd, const char *text)
@@ -42,15 +43,34 @@ static int create(const char *path, const char *text)
     return CLI_USAGE;
 }
 
-/* What `tanist check` will say about it, under the name that the reader knows. */
-static void check(const char *text, const char *name)
+/* Can the certificates and keys be used? */
+static bool loads_tls(const struct config *c)
+{
+    struct tls_ctx *ctx = NULL;
+    struct err e = {0};
+    int rc = tls_ctx_server(&c->server_tls, &ctx, &e);
+    tls_ctx_unref(ctx);
+    for (int i = 0; rc == 0 && i < c->n_listens; i++) {
+        ctx = NULL;
+        rc = tls_ctx_listen(&c->listens[i], &ctx, &e);
+        tls_ctx_unref(ctx);
+    }
+    if (rc != 0)
+        fprintf(stderr, "error: %s\n", e.text);
+    return rc == 0;
+}
+
+/* Prints what `tanist check` will say about the text, under the name that the reader knows. */
+static bool passes_check(const char *text, const char *name)
 {
     static struct conf_diags diags;
     char path[32];
     struct config *c = NULL;
     const int fd = memfd_create("import", MFD_CLOEXEC);
-    if (fd < 0 || !write_all(fd, text))
-        return;
+    if (fd < 0 || !write_all(fd, text)) {
+        fprintf(stderr, "tanist: cannot check the result: %s\n", strerror(errno));
+        return false;
+    }
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
     const struct conf_source src = {.file = path};
     const int rc = config_load_check(&src, &c, &diags);
@@ -58,32 +78,37 @@ static void check(const char *text, const char *name)
         if (strcmp(diags.d[i].where.file, path) == 0)
             (void)str_copy(diags.d[i].where.file, sizeof(diags.d[i].where.file), name);
     conf_diags_print(&diags, stderr);
-    if (rc == 0)
-        config_unref(c);
+    const bool passes = rc == 0 && loads_tls(c);
+    config_unref(c);
     (void)close(fd);
+    return passes;
 }
 
 int cli_import(const struct cli *cli)
 {
     struct err e = {0};
-    int n = 0;
-    char *text = import_file(cli->args[0], cli->args[1], &n, &e);
-    if (!text) {
+    struct import_result r;
+    if (import_file(cli->args[0], cli->args[1], &r, &e) != 0) {
         fprintf(stderr, "tanist: %s\n", e.text);
         return CLI_USAGE;
     }
     int rc = CLI_OK;
     if (cli->output)
-        rc = create(cli->output, text);
+        rc = create(cli->output, r.text);
     else
-        fputs(text, stdout);
-    if (rc == CLI_OK) {
-        check(text, cli->output ? cli->output : "tanist.conf");
-        if (n > 0)
-            fprintf(stderr,
-                    "%d line%s of %s could not be taken over: see the comments at the top.\n", n,
-                    n == 1 ? "" : "s", cli->args[1]);
+        fputs(r.text, stdout);
+    (void)fflush(stdout);
+    if (rc == CLI_OK && *r.notes)
+        fprintf(stderr,
+                "Not taken over, or not certain (the comments at the top say the same):\n%s\n",
+                r.notes);
+    if (rc == CLI_OK && !passes_check(r.text, cli->output ? cli->output : "tanist.conf")) {
+        fputs("tanist: the result is written, but tanist will not start with it. Correct the "
+              "errors above, then run `tanist check`.\n",
+              stderr);
+        rc = CLI_USAGE;
     }
-    free(text);
+    free(r.text);
+    free(r.notes);
     return rc;
 }

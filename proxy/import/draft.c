@@ -12,6 +12,7 @@
 #include "source.h"
 
 enum { SHOWN_MAX = 72 }; /* of a line that a note is about */
+enum { TRIAL_PORT = 7432 };
 
 struct setting {
     char *name, *value;
@@ -34,7 +35,8 @@ struct draft {
     struct map *names; /* of sections, to their index */
     struct note *notes;
     int n_notes, cap_notes;
-    bool failed;
+    bool failed, restricted;
+    struct err refusal;
 };
 
 struct draft *draft_new(void)
@@ -64,9 +66,17 @@ void draft_free(struct draft *d)
     free(d);
 }
 
-bool draft_failed(const struct draft *d)
+int draft_check(const struct draft *d, struct err *e)
 {
-    return d->failed;
+    if (d->failed)
+        return err_set(e, ERR_NOMEM, "out of memory");
+    *e = d->refusal;
+    return e->code;
+}
+
+void draft_out_of_memory(struct draft *d)
+{
+    d->failed = true;
 }
 
 /* The array with room for one more element; NULL without memory, and then the old one is as it was. */
@@ -183,12 +193,27 @@ bool draft_can_name(struct draft *d, const char *section, const struct source_li
     return false;
 }
 
+/* The default of these settings would protect less than the source, or mean another server. */
+static bool is_essential(const char *section, const char *name)
+{
+    static const char *const names[] = {"address",     "port",          "host",        "dbname",
+                                        "user",        "password",      "monitor",     "tls",
+                                        "tls_ca_file", "tls_cert_file", "tls_key_file"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return strcmp(section, "auth") == 0 || strcmp(section, "server_tls") == 0;
+}
+
 bool draft_set(struct draft *d, const char *section, const char *name, const char *value,
                const struct source_line *at)
 {
     struct err e = {0};
     if (!is_taken(d, row_of(section, name), value, &e)) {
-        draft_note(d, at, false, "%s.", e.text);
+        if (is_essential(section, name))
+            draft_refuse(d, at, "%s of section [%s]: %s", name, section, e.text);
+        else
+            draft_note(d, at, false, "%s.", e.text);
         return false;
     }
     put(d, section, name, value);
@@ -209,7 +234,8 @@ void draft_unset(struct draft *d, const char *section, const char *name)
         return;
     free(old->name);
     free(old->value);
-    *old = s->settings[--s->n];
+    s->n--;
+    memmove(old, old + 1, (size_t)(s->settings + s->n - old) * sizeof(*old));
 }
 
 void draft_copy(struct draft *d, const char *from, const char *to)
@@ -270,12 +296,53 @@ void draft_comment(struct draft *d, const char *section, const char *fmt, ...)
     s->comment = all;
 }
 
-/* What stands in the line, but never a password. */
+/* How many bytes of a line a note quotes: whole characters, and never a secret. */
 static int shown(const char *text)
 {
-    const char *secret = strcasestr(text, "passw");
-    const size_t n = secret ? (size_t)(secret - text) + strcspn(secret, "=") + 1 : strlen(text);
-    return n > SHOWN_MAX ? SHOWN_MAX : (int)(n < strlen(text) ? n : strlen(text));
+    static const char *const secrets[] = {"passw",  "passphrase", "authkey", "auth ",
+                                          "auth\t", "secret",     "setenv",  "authorization"};
+    size_t n = strnlen(text, SHOWN_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
+        const char *word = strcasestr(text, secrets[i]);
+        const size_t end = word ? (size_t)(word - text) + strcspn(word, "= \t") : n;
+        n = end < n ? end : n;
+    }
+    while (n > 0 && ((unsigned char)text[n] & 0xc0) == 0x80)
+        n--;
+    return (int)n;
+}
+
+void draft_refuse(struct draft *d, const struct source_line *at, const char *fmt, ...)
+{
+    char why[ERR_TEXT_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(why, sizeof(why), fmt, ap);
+    va_end(ap);
+    if (d->refusal.code)
+        return;
+    if (at)
+        err_set(&d->refusal, ERR_INVALID, "%.100s:%d: %s", at->file, at->line, why);
+    else
+        err_set(&d->refusal, ERR_INVALID, "%s", why);
+}
+
+void draft_restrict(struct draft *d, const struct source_line *at, const char *fmt, ...)
+{
+    char why[768];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(why, sizeof(why), fmt, ap);
+    va_end(ap);
+    d->restricted = true;
+    draft_note(d, at, false,
+               "%s Until you change their address, listeners accept only clients on this machine.",
+               why);
+}
+
+bool draft_is_restricted(const struct draft *d)
+{
+    return d->restricted;
 }
 
 void draft_note(struct draft *d, const struct source_line *at, bool harmless, const char *fmt, ...)
@@ -299,36 +366,52 @@ void draft_note(struct draft *d, const struct source_line *at, bool harmless, co
     d->notes[d->n_notes++] = (struct note){text, harmless};
 }
 
-int draft_n_notes(const struct draft *d)
+static int count_notes(const struct draft *d, bool harmless)
 {
     int n = 0;
     for (int i = 0; i < d->n_notes; i++)
-        n += !d->notes[i].harmless;
+        n += d->notes[i].harmless == harmless;
     return n;
 }
 
 /* ---- The file ----------------------------------------------------------------------------------------------------- */
 
-static void print_notes(const struct draft *d, bool harmless, const char *head, FILE *out)
+/* Each note follows an empty line. Every line begins with `mark`. */
+static void print_notes(const struct draft *d, bool harmless, const char *mark, FILE *out)
 {
-    bool any = false;
+    char indent[16];
+    (void)snprintf(indent, sizeof(indent), "%s    ", mark);
     for (int i = 0; i < d->n_notes; i++) {
-        const char *text = d->notes[i].text, *why = strchr(text, '\n') + 1;
+        const char *text = d->notes[i].text, *why = strrchr(text, '\n') + 1;
         if (d->notes[i].harmless != harmless)
             continue;
-        if (!any)
-            fprintf(out, "#\n# %s\n", head);
-        any = true;
+        fprintf(out, "%.1s\n", mark);
         if (why > text + 1)
-            fprintf(out, "#\n# %.*s\n", (int)(why - 1 - text), text);
-        else
-            fputs("#\n", out);
-        conf_print_wrapped(out, "#     ", why);
+            fprintf(out, "%s%.*s\n", mark, (int)(why - 1 - text), text);
+        conf_print_wrapped(out, indent, why);
     }
+}
+
+void draft_print_notes(const struct draft *d, FILE *out)
+{
+    print_notes(d, false, "", out);
+}
+
+/* The command that starts tanist while the old program still has its ports. */
+static void print_trial_command(const struct draft *d, FILE *out)
+{
+    int port = TRIAL_PORT;
+    fputs("# To try it beside the old program:\n#   tanist serve -c FILE", out);
+    for (int i = 0; i < d->n; i++)
+        if (slice_starts(slice_of(d->sections[i].name), "listen "))
+            fprintf(out, " --set listen.%s.port=%d", strchr(d->sections[i].name, ' ') + 1, port++);
+    fputc('\n', out);
 }
 
 static void print_section(const struct section *s, FILE *out)
 {
+    if (s->n == 0 && !s->comment)
+        return;
     fputc('\n', out);
     for (const char *p = s->comment; p && *p; p += strcspn(p, "\n") + 1) {
         char line[1024];
@@ -349,7 +432,10 @@ void draft_print(const struct draft *d, const char *file, FILE *out)
     const struct conf_section *kinds = config_sections(&n);
     fprintf(out, "# Configuration of tanist, made from %s. `tanist check -c FILE` checks it.\n",
             file);
-    print_notes(d, false, "Not taken over. Look at each of these:", out);
+    print_trial_command(d, out);
+    if (count_notes(d, false) > 0)
+        fputs("#\n# Not taken over, or not certain. Look at each of these:\n", out);
+    print_notes(d, false, "# ", out);
     for (int i = 0; i < n; i++)
         for (int k = 0; k < d->n; k++) {
             const char *name = d->sections[k].name;
@@ -357,7 +443,7 @@ void draft_print(const struct draft *d, const char *file, FILE *out)
             if (strlen(kinds[i].kind) == kind && strncmp(kinds[i].kind, name, kind) == 0)
                 print_section(&d->sections[k], out);
         }
-    if (d->n_notes > draft_n_notes(d))
-        fputc('\n', out);
-    print_notes(d, true, "Not needed any more:", out);
+    if (count_notes(d, true) > 0)
+        fputs("\n#\n# Not needed any more:\n", out);
+    print_notes(d, true, "# ", out);
 }

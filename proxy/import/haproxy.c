@@ -1,375 +1,400 @@
-/* haproxy.cfg: frontends become listeners, the servers of backends become nodes. What a health check asks Patroni for says
- * whether a port is for writes or for reads. Lines about HTTP services and about HAProxy itself are left. */
+/* haproxy.cfg: the frontends of one PostgreSQL cluster become listeners. A listener of tanist does
+ * not select a cluster, so further clusters are named and left out, like other services. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "../../replication/base/str.h"
 #include "../conf/proxy_conf.h"
+#include "access.h"
 #include "draft.h"
+#include "haproxy_backends.h"
 #include "import.h"
-#include "nodes.h"
-#include "source.h"
 
-enum { WORDS_MAX = 64, WORD_MAX = 256, PARTS_MAX = 512, BINDS_MAX = 8, SERVERS_MAX = 64 };
-
-enum role { ROLE_ANY = 0, ROLE_WRITES, ROLE_READS };
-
-struct server {
-    char name[TOPO_NAME_MAX], host[TOPO_HOST_MAX], port[8], weight[8];
-    const struct source_line *at;
+struct listener {
+    char section[NODES_SECTION_MAX];
+    struct nodes_server address;
 };
 
-/* A frontend, a backend, or both (listen). */
-struct part {
-    char name[WORD_MAX], backend[WORD_MAX];
-    bool http, other; /* not for PostgreSQL */
-    enum role role;
-    int n_binds, n_servers;
-    const struct source_line *binds[BINDS_MAX];
-    struct server servers[SERVERS_MAX];
+/* A frontend that is imported, and the index of its backend. */
+struct port {
+    const struct haproxy_section *frontend;
+    int backend;
 };
 
 struct haproxy {
     struct draft *d;
-    bool http; /* of `defaults` */
-    bool patroni;
-    struct part *parts[PARTS_MAX];
-    int n;
-    const struct server *seen[TOPO_NODES_MAX];
-    int n_seen;
+    struct haproxy_file file;
+    struct haproxy_backends backends;
+    struct port ports[HAPROXY_SECTIONS_MAX];
+    int n_ports;
+    struct listener listeners[CONF_LISTENS_MAX];
+    int n_listeners;
+    /* The first `bind` that passes TLS through to the servers, or NULL. */
+    const struct haproxy_line *passes_tls;
 };
 
-struct words {
-    char w[WORDS_MAX][WORD_MAX];
-    int n;
-};
+/* ---- Rules ---- */
 
-static void split(const char *p, struct words *out)
+static bool mentions_source(const struct haproxy_line *l)
 {
-    out->n = 0;
-    for (p += strspn(p, " \t"); *p && *p != '#' && out->n < WORDS_MAX; p += strspn(p, " \t")) {
-        char *word = out->w[out->n++], quote = 0;
-        size_t n = 0;
-        for (; *p && (quote || !strchr(" \t#", *p)); p++) {
-            if (!quote && (*p == '"' || *p == '\'')) {
-                quote = *p;
-            } else if (*p == quote) {
-                quote = 0;
-            } else {
-                p += *p == '\\' && p[1] && quote != '\'';
-                if (n + 1 < WORD_MAX)
-                    word[n++] = *p;
-            }
-        }
-        word[n] = '\0';
-    }
-}
-
-static const char *word_at(const struct words *w, int i)
-{
-    return i < w->n ? w->w[i] : "";
-}
-
-static bool is_one_of(const char *word, const char *const *list)
-{
-    for (; *list; list++)
-        if (strcasecmp(word, *list) == 0)
+    for (int i = 1; i < l->n; i++)
+        if (strncmp(haproxy_word(l, i), "src", 3) == 0)
             return true;
     return false;
 }
 
-/* "host:port", "[v6]:port", ":port" and "ipv4@host:port"; a host alone has no port. */
-static void split_address(const char *text, char host[TOPO_HOST_MAX], char port[8])
+/* Notes the rules of a section and its defaults. Returns whether one may refuse a client. */
+static bool note_rules(struct haproxy *h, const struct haproxy_section *s)
 {
-    const char *at = strchr(text, '@'), *colon = strrchr(text, ':');
-    text = at ? at + 1 : text;
-    if (colon && (strchr(colon, ']') || (text[0] != '[' && strchr(text, ':') != colon)))
-        colon = NULL; /* an address of IPv6 alone */
-    const size_t n = colon ? (size_t)(colon - text) : strlen(text);
-    (void)snprintf(host, TOPO_HOST_MAX, "%.*s", (int)n, text);
-    (void)snprintf(port, 8, "%.7s", colon ? colon + 1 : "");
-    if (host[0] == '[') {
-        host[strcspn(host, "]")] = '\0';
-        memmove(host, host + 1, strlen(host));
+    bool any = false;
+    for (; s; s = s->defaults) {
+        bool knows_source = false;
+        for (const struct haproxy_line *l = s->lines + 1; l < s->end; l++) {
+            const bool selects =
+                (haproxy_starts(l, "use_backend") && l->n > 2) || haproxy_starts(l, "use-server");
+            knows_source = knows_source || mentions_source(l);
+            const bool refuses = haproxy_argument(l, "reject") ||
+                                 haproxy_argument(l, "silent-drop") ||
+                                 haproxy_starts(l, "tcp-request connection expect-proxy") ||
+                                 (selects && knows_source);
+            if (refuses || selects)
+                draft_note(h->d, l->at, false,
+                           "Rules about connections are not supported. Use several listeners, "
+                           "[database NAME] sections and a firewall.%s",
+                           refuses ? " Until you change its address, the listener accepts only "
+                                     "clients on this machine."
+                                   : "");
+            any = any || refuses;
+        }
     }
+    return any;
 }
 
-/* ---- Reading ------------------------------------------------------------------------------------------------------ */
-
-/* What the health check of Patroni's HTTP port asks for. */
-static void take_check(struct haproxy *h, struct part *p, const char *uri,
-                       const struct source_line *at)
+/* Notes the options of a `bind` that limit who can connect, and that tanist lacks. */
+static bool note_bind_limits(struct haproxy *h, const struct haproxy_line *bind)
 {
-    static const char *const writes[] = {"/",       "/primary",    "/master",
-                                         "/leader", "/read-write", NULL};
-    static const char *const reads[] = {"/replica",      "/read-only", "/standby",
-                                        "/synchronous",  "/sync",      "/read-only-sync",
-                                        "/asynchronous", "/async",     NULL};
-    char path[WORD_MAX];
-    (void)str_copy(path, sizeof(path), uri);
-    const char *lag = strstr(uri, "lag=");
-    path[strcspn(path, "?")] = '\0';
-    if (is_one_of(path, writes))
-        p->role = ROLE_WRITES;
-    else if (is_one_of(path, reads))
-        p->role = ROLE_READS;
-    else
+    static const char *const limits[] = {"interface", "namespace", "crl-file", "accept-proxy"};
+    const char *version = haproxy_argument(bind, "ssl-min-ver");
+    const char *found = version && strcmp(version, "TLSv1.3") == 0 ? "ssl-min-ver" : NULL;
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++)
+        found = haproxy_argument(bind, limits[i]) ? limits[i] : found;
+    if (found)
+        draft_note(h->d, bind->at, false,
+                   "%s is not taken over%s. Until you change its address, the listener accepts "
+                   "only clients on this machine.",
+                   found,
+                   haproxy_argument(bind, "accept-proxy")
+                       ? ": list the proxies in proxy_protocol_from"
+                       : "");
+    return found != NULL;
+}
+
+/* ---- Listeners ---- */
+
+static void take_bind_tls(struct haproxy *h, const struct haproxy_line *bind, const char *section)
+{
+    const char *crt = haproxy_argument(bind, "crt"), *ca = haproxy_argument(bind, "ca-file");
+    const char *verify = haproxy_argument(bind, "verify");
+    const bool verifies = verify && strcmp(verify, "none") != 0;
+    if (!haproxy_argument(bind, "ssl")) {
+        h->passes_tls = h->passes_tls ? h->passes_tls : bind;
         return;
-    h->patroni = true;
-    if (lag) {
-        char value[32];
-        (void)snprintf(value, sizeof(value), "%.*s", (int)strcspn(lag + 4, "&"), lag + 4);
-        (void)draft_set(h->d, "routing", "max_lag_bytes", value, at);
     }
+    (void)draft_set(h->d, section, "tls", verifies ? "verify-ca" : "require", bind->at);
+    if (crt) {
+        haproxy_set_file(&h->file, (struct haproxy_tls_file){section, "tls_cert_file", crt, bind},
+                         h->d);
+        haproxy_set_file(&h->file, (struct haproxy_tls_file){section, "tls_key_file", crt, bind},
+                         h->d);
+    }
+    if (verifies && ca)
+        haproxy_set_file(&h->file, (struct haproxy_tls_file){section, "tls_ca_file", ca, bind},
+                         h->d);
+    draft_note(h->d, bind->at, false,
+               "Clients now ask for TLS in PostgreSQL's protocol (sslmode=require), not through a "
+               "TLS tunnel.");
 }
 
-static void take_server(struct haproxy *h, struct part *p, const struct words *w,
-                        const struct source_line *at)
+/* Returns a new listener with a free name, or NULL if one has this address already. */
+static const struct listener *add_listener(struct haproxy *h, const char *name,
+                                           const struct nodes_server *address)
 {
-    if (p->n_servers == SERVERS_MAX) {
-        draft_note(h->d, at, false, "These are more than %d servers.", SERVERS_MAX);
+    char plain[TOPO_NAME_MAX];
+    for (int i = 0; i < h->n_listeners; i++)
+        if (strcmp(h->listeners[i].address.host, address->host) == 0 &&
+            strcmp(h->listeners[i].address.port, address->port) == 0)
+            return NULL;
+    if (h->n_listeners == CONF_LISTENS_MAX) {
+        draft_refuse(h->d, address->at, "these are more than %d listeners", CONF_LISTENS_MAX);
+        return NULL;
+    }
+    struct listener *l = &h->listeners[h->n_listeners++];
+    l->address = *address;
+    nodes_plain_name(name, plain);
+    (void)snprintf(l->section, sizeof(l->section), "listen %s", plain);
+    for (int i = 2; draft_get(h->d, l->section, "route"); i++)
+        (void)snprintf(l->section, sizeof(l->section), "listen %.40s-%d", plain, i);
+    return l;
+}
+
+/* text is one address of the line `bind`. */
+static void write_listener(struct haproxy *h, const struct port *p, const struct haproxy_line *bind,
+                           const char *text, enum access_reach reach)
+{
+    static const char *const routes[] = {
+        [BACKEND_PRIMARY] = "primary", [BACKEND_REPLICA] = "replica", [BACKEND_ANY] = "auto"};
+    const enum haproxy_role role = h->backends.of[p->backend].role;
+    struct nodes_server given = {.at = bind->at};
+    haproxy_split_address(text, &given);
+    if (!given.port[0] || strchr(given.port, '-') || given.host[0] == '/') {
+        draft_note(h->d, bind->at, false,
+                   "A listener has one TCP port. unix_socket_dir in section [tanist] is the "
+                   "folder of Unix sockets.");
         return;
     }
-    struct server *s = &p->servers[p->n_servers++];
-    s->at = at;
-    nodes_plain_name(word_at(w, 1), s->name);
-    split_address(word_at(w, 2), s->host, s->port);
-    for (int i = 3; i + 1 < w->n; i++)
-        if (strcmp(w->w[i], "weight") == 0)
-            (void)str_copy(s->weight, sizeof(s->weight), w->w[i + 1]);
+    /* HAProxy's * is IPv4 only; tanist's is IPv6, too. */
+    if (!given.host[0] || strcmp(given.host, "*") == 0)
+        (void)str_copy(given.host, sizeof(given.host),
+                       strncmp(text, "ipv6@", 5) == 0 ? "::" : "0.0.0.0");
+    struct nodes_server allowed = given;
+    (void)str_copy(allowed.host, sizeof(allowed.host), access_address(given.host, reach));
+    const struct listener *l = add_listener(h, p->frontend->name, &allowed);
+    if (!l) {
+        draft_note(h->d, bind->at, false, "Another listener has %s port %s. This one is left out.",
+                   allowed.host, allowed.port);
+        return;
+    }
+    access_set_address(h->d, l->section, given.host, reach, bind->at);
+    (void)draft_set(h->d, l->section, "port", given.port, bind->at);
+    (void)draft_set(h->d, l->section, "route", routes[role], bind->at);
+    if (role == BACKEND_PRIMARY)
+        draft_comment(h->d, l->section,
+                      "With route = auto this port sends reads to replicas by itself.");
+    take_bind_tls(h, bind, l->section);
 }
 
-/* Milliseconds, unless there is a unit; minutes are called m there. */
-static void take_timeout(struct haproxy *h, const struct words *w, const struct source_line *at)
+static void write_listeners(struct haproxy *h, const struct port *p)
+{
+    const struct haproxy_section *s = p->frontend, *backend = &h->file.sections[p->backend];
+    char address[TOPO_HOST_MAX];
+    bool has_rules = note_rules(h, s);
+    if (backend != s)
+        has_rules = note_rules(h, backend) || has_rules;
+    for (const struct haproxy_line *l = s->lines; l < s->end; l++) {
+        /* An old form of bind is "listen NAME ADDRESS:PORT". */
+        const bool in_title = l == s->lines && strchr(haproxy_word(l, 2), ':');
+        if (!in_title && !haproxy_starts(l, "bind"))
+            continue;
+        const bool limited = note_bind_limits(h, l) || has_rules;
+        for (const char *list = haproxy_word(l, in_title ? 2 : 1); *list;) {
+            const size_t n = strcspn(list, ",");
+            (void)snprintf(address, sizeof(address), "%.*s", (int)n, list);
+            write_listener(h, p, l, address, limited ? ACCESS_LOOPBACK : ACCESS_ALL);
+            list += n + (list[n] == ',');
+        }
+    }
+}
+
+/* Writes the listeners of a frontend, or says why it is left out. */
+static void take_frontend(struct haproxy *h, const struct haproxy_section *s)
+{
+    static const char *const why_not[] = {
+        [SERVICE_NONE] = "It has no `server` lines, and is left out.",
+        [SERVICE_NOT_POSTGRES] = "This is not PostgreSQL, and is left out. Keep HAProxy for it.",
+        [SERVICE_UNKNOWN] = "Nothing shows that this is PostgreSQL, so it is left out. Keep "
+                            "HAProxy for it.",
+        [SERVICE_OTHER_CLUSTER] =
+            "Its servers seem to be another cluster, so it is left out. A port of tanist does not "
+            "select a cluster: import a copy of the file with only this one, for a second tanist."};
+    const int index = haproxy_backends_target(&h->file, s);
+    const struct haproxy_backend *b = index < 0 ? NULL : &h->backends.of[index];
+    const struct source_line *at = s->lines->at;
+    if (haproxy_find(s, "disabled")) {
+        draft_note(h->d, at, true, "This section is disabled.");
+    } else if (!b && strcmp(haproxy_word(haproxy_find(s, "mode"), 1), "http") == 0) {
+        draft_note(h->d, at, true, "For statistics see section [http] and `tanist status`.");
+    } else if (!b || b->service != SERVICE_IMPORTED) {
+        draft_note(h->d, at, false, "%s", why_not[b ? b->service : SERVICE_NONE]);
+    } else if (b->role == BACKEND_SPECIAL) {
+        draft_note(h->d, at, false, "This port (%.60s) is left out. %s", b->uri, b->doubt);
+    } else {
+        if (b->doubt)
+            draft_note(h->d, at, false, "%s", b->doubt);
+        h->ports[h->n_ports] = (struct port){s, index};
+        write_listeners(h, &h->ports[h->n_ports++]);
+    }
+}
+
+/* ---- Settings of the imported ports ---- */
+
+/* Returns the milliseconds of a `timeout` line, and the same in tanist's units. 0 without a line,
+ * -1 if it is no duration. */
+static double read_timeout(const struct haproxy_line *l, char text[32])
 {
     static const struct {
-        const char *name, *setting;
-    } known[] = {{"client", "client_idle_timeout"},
-                 {"connect", "server_connect_timeout"},
-                 {"queue", "query_wait_timeout"}};
-    char value[32];
-    const char *v = word_at(w, 2);
-    const size_t digits = strspn(v, "0123456789");
-    (void)snprintf(value, sizeof(value), "%.*s%s", (int)(digits < 20 ? digits : 20), v,
-                   !v[digits]                     ? "ms"
-                   : strcmp(v + digits, "m") == 0 ? "min"
-                                                  : v + digits);
-    for (size_t i = 0; i < ARRAY_LEN(known); i++)
-        if (strcmp(word_at(w, 1), known[i].name) == 0) {
-            (void)draft_set(h->d, "pool *", known[i].setting, value, at);
+        const char *theirs, *ours;
+        double ms;
+    } units[] = {{"", "ms", 1},     {"us", "us", 1e-3}, {"ms", "ms", 1},  {"s", "s", 1e3},
+                 {"m", "min", 6e4}, {"h", "h", 36e5},   {"d", "d", 864e5}};
+    const char *value = haproxy_word(l, 2);
+    const size_t digits = strspn(value, "0123456789");
+    for (size_t i = 0; digits > 0 && digits < 20 && i < ARRAY_LEN(units); i++)
+        if (strcmp(value + digits, units[i].theirs) == 0) {
+            (void)snprintf(text, 32, "%.*s%s", (int)digits, value, units[i].ours);
+            return (double)strtoull(value, NULL, 10) * units[i].ms;
+        }
+    return l ? -1 : 0;
+}
+
+/* tanist has one value for all ports: the longest. A port without the timeout has no limit. */
+static void take_timeout(struct haproxy *h, const char *words, const char *setting, bool of_backend)
+{
+    const struct haproxy_line *longest = NULL;
+    char text[32];
+    double most = 0, least = -1;
+    for (const struct port *p = h->ports; p < h->ports + h->n_ports; p++) {
+        const struct haproxy_line *l =
+            haproxy_find(of_backend ? &h->file.sections[p->backend] : p->frontend, words);
+        const double ms = read_timeout(l, text);
+        if (ms < 0) {
+            draft_note(h->d, l->at, false, "This is no duration.");
             return;
         }
-    draft_note(h->d, at, true, "Other timeouts are those of section [pool *].");
+        longest = ms > most ? l : longest;
+        most = ms > most ? ms : most;
+        least = least < 0 || ms < least ? ms : least;
+    }
+    if (longest && least > 0 && read_timeout(longest, text) > 0)
+        (void)draft_set(h->d, "pool *", setting, text, longest->at);
+    if (longest && least < most)
+        draft_note(h->d, longest->at, false,
+                   "The ports differ in this timeout, and tanist has one %s for all. It has %s.",
+                   setting, least > 0 ? "the longest" : "its default");
 }
 
-static void take_balance(struct haproxy *h, const struct words *w, const struct source_line *at)
+static void take_balance(struct haproxy *h, const struct haproxy_line *l)
 {
-    static const char *const robin[] = {"roundrobin", "static-rr", NULL};
-    const char *by = word_at(w, 1);
+    const char *by = haproxy_word(l, 1);
+    const bool in_turn = strcmp(by, "roundrobin") == 0 || strcmp(by, "static-rr") == 0;
     (void)draft_set(h->d, "routing", "balance",
-                    is_one_of(by, robin)            ? "round_robin"
+                    in_turn                         ? "round_robin"
                     : strncmp(by, "random", 6) == 0 ? "random"
                                                     : "least_busy",
-                    at);
+                    l->at);
 }
 
-static void take_option(struct haproxy *h, struct part *p, const struct words *w,
-                        const struct source_line *at)
+/* HAProxy uses a replica however far it lags, unless the check says lag=. With tanist's default
+ * limits a port for replicas would hold reads that HAProxy served. */
+static void take_reads(struct haproxy *h)
 {
-    static const char *const others[] = {"redis-check", "mysql-check", "smtpchk", "ldap-check",
-                                         NULL};
-    const char *what = word_at(w, 1);
-    if (strcmp(what, "httpchk") == 0 && p)
-        take_check(h, p, w->n > 3 ? w->w[3] : word_at(w, 2), at);
-    else if (is_one_of(what, others) && p)
-        p->other = true;
-    else
-        draft_note(h->d, at, true, "tanist needs no such option.");
-}
-
-static void take_line(struct haproxy *h, struct part *p, const struct words *w,
-                      const struct source_line *at)
-{
-    const char *word = w->w[0];
-    if (strcmp(word, "timeout") == 0) {
-        take_timeout(h, w, at);
-    } else if (strcmp(word, "option") == 0) {
-        take_option(h, p, w, at);
-    } else if (strcmp(word, "balance") == 0) {
-        take_balance(h, w, at);
-    } else if (strcmp(word, "mode") == 0) {
-        *(p ? &p->http : &h->http) = strcmp(word_at(w, 1), "http") == 0;
-    } else if (strcmp(word, "maxconn") == 0 && !p) {
-        (void)draft_set(h->d, "tanist", "max_client_conn", word_at(w, 1), at);
-    } else if (p && strcmp(word, "bind") == 0 && p->n_binds < BINDS_MAX) {
-        p->binds[p->n_binds++] = at;
-    } else if (p && strcmp(word, "server") == 0) {
-        take_server(h, p, w, at);
-    } else if (p && strcmp(word, "default_backend") == 0) {
-        (void)str_copy(p->backend, sizeof(p->backend), word_at(w, 1));
-    } else if (p && strcmp(word, "http-check") == 0) {
-        for (int i = 1; i + 1 < w->n; i++)
-            if (strcmp(w->w[i], "uri") == 0)
-                take_check(h, p, w->w[i + 1], at);
-    } else if (p && (strcmp(word, "use_backend") == 0 || strcmp(word, "acl") == 0 ||
-                     strncmp(word, "tcp-request", 11) == 0)) {
-        draft_note(h->d, at, false,
-                   "Rules about connections are not supported. Use several listeners, [database "
-                   "NAME] sections and a firewall.");
-    } else {
-        draft_note(h->d, at, true, "This is about HAProxy itself.");
-    }
-}
-
-static struct part *new_part(struct haproxy *h, const struct words *w, const struct source_line *at)
-{
-    struct part *p = h->n < PARTS_MAX ? calloc(1, sizeof(*p)) : NULL;
-    if (!p) {
-        draft_note(h->d, at, false, "There are more than %d sections.", PARTS_MAX);
-        return NULL;
-    }
-    (void)str_copy(p->name, sizeof(p->name), word_at(w, 1));
-    p->http = h->http;
-    /* An old form of bind: listen NAME ADDRESS:PORT */
-    if (w->n > 2 && strchr(w->w[2], ':'))
-        p->binds[p->n_binds++] = at;
-    return h->parts[h->n++] = p;
-}
-
-static void read_parts(struct haproxy *h, const struct source *s)
-{
-    static const char *const wanted[] = {"frontend", "backend", "listen", NULL};
-    static const char *const others[] = {
-        "peers",       "userlist", "resolvers", "program",     "cache",  "mailers", "ring",
-        "http-errors", "fcgi-app", "crt-store", "log-forward", "traces", NULL};
-    struct words *w = malloc(sizeof(*w));
-    struct part *p = NULL;
-    bool skips = false;
-    for (int i = 0; w && i < s->n; i++) {
-        const struct source_line *at = &s->lines[i];
-        split(at->text, w);
-        if (w->n == 0)
+    char limit[32], first[32] = "";
+    for (const struct port *p = h->ports; p < h->ports + h->n_ports; p++) {
+        const struct haproxy_backend *b = &h->backends.of[p->backend];
+        const struct haproxy_line *balance = haproxy_find(&h->file.sections[p->backend], "balance");
+        const char *lag = strstr(b->uri, "lag=");
+        if (balance && b->role != BACKEND_PRIMARY)
+            take_balance(h, balance);
+        if (b->role != BACKEND_REPLICA)
             continue;
-        if (is_one_of(w->w[0], wanted)) {
-            p = new_part(h, w, at);
-            skips = !p;
-        } else if (strcmp(w->w[0], "global") == 0 || strcmp(w->w[0], "defaults") == 0) {
-            p = NULL;
-            skips = false;
-        } else if (is_one_of(w->w[0], others)) {
-            skips = true;
-        } else if (!skips) {
-            take_line(h, p, w, at);
+        (void)snprintf(limit, sizeof(limit), "%.*s", lag ? (int)strcspn(lag + 4, "&") : 1,
+                       lag ? lag + 4 : "0");
+        if (!*first) {
+            draft_comment(h->d, "routing", "The limits of lag are those of the health check.");
+            (void)draft_set(h->d, "routing", "max_lag", "off", NULL);
+        } else if (strcmp(first, limit) != 0) {
+            draft_note(h->d, p->frontend->lines->at, false,
+                       "The ports differ in the lag that they accept, and tanist has one limit "
+                       "for all: check max_lag_bytes in section [routing].");
+        }
+        if (!*first || (lag && strcmp(first, "0") == 0)) {
+            (void)draft_set(h->d, "routing", "max_lag_bytes", limit,
+                            b->check ? b->check->at : NULL);
+            (void)str_copy(first, sizeof(first), limit);
         }
     }
-    free(w);
 }
 
-/* ---- Writing ------------------------------------------------------------------------------------------------------ */
-
-static struct part *backend_of(const struct haproxy *h, struct part *p)
+/* Names the lines of the imported sections that nothing above has read. */
+static void note_other_lines(struct haproxy *h, const struct haproxy_section *s)
 {
-    for (int i = 0; p->backend[0] && i < h->n; i++)
-        if (h->parts[i]->n_binds == 0 && strcmp(h->parts[i]->name, p->backend) == 0)
-            return h->parts[i];
-    return p;
-}
-
-/* Backends for writes and for reads list the same servers; the first one names them. NULL: there are too many. */
-static const struct server *first_seen(struct haproxy *h, const struct server *s)
-{
-    for (int i = 0; i < h->n_seen; i++)
-        if (strcmp(h->seen[i]->host, s->host) == 0 && strcmp(h->seen[i]->port, s->port) == 0)
-            return h->seen[i];
-    if (h->n_seen == TOPO_NODES_MAX) {
-        draft_note(h->d, s->at, false, "There are more than %d servers.", TOPO_NODES_MAX);
-        return NULL;
-    }
-    return h->seen[h->n_seen++] = s;
-}
-
-static void write_servers(struct haproxy *h, struct part *p)
-{
-    char section[TOPO_NAME_MAX + 16];
-    for (int i = 0; i < p->n_servers; i++) {
-        struct server *s = &p->servers[i];
-        const struct server *first = first_seen(h, s);
-        if (!first)
+    static const char *const read[] = {"bind",           "server",          "default-server",
+                                       "mode",           "balance",         "default_backend",
+                                       "use_backend",    "use-server",      "acl",
+                                       "tcp-request",    "option httpchk",  "http-check",
+                                       "timeout client", "timeout connect", "timeout queue"};
+    for (const struct haproxy_line *l = s->lines + 1; l < s->end; l++) {
+        bool was_read = s->kind == HAPROXY_GLOBAL && haproxy_starts(l, "maxconn");
+        for (size_t i = 0; i < ARRAY_LEN(read); i++)
+            was_read = was_read || haproxy_starts(l, read[i]);
+        if (was_read)
             continue;
-        (void)snprintf(section, sizeof(section), "node %s", first->name);
-        if (first == s) {
-            if (draft_get(h->d, section, "host")) /* another server of this name */
-                nodes_name(h->d, s->host, s->port[0] ? s->port : "5432", s->name);
-            (void)snprintf(section, sizeof(section), "node %s", s->name);
-            (void)draft_set(h->d, section, "cluster", "main", s->at);
-            (void)draft_set(h->d, section, "host", s->host, s->at);
-            if (s->port[0])
-                (void)draft_set(h->d, section, "port", s->port, s->at);
-        }
-        if (s->weight[0])
-            (void)draft_set(h->d, section, "weight", s->weight, s->at);
-    }
-}
-
-static void write_listeners(struct haproxy *h, const struct part *p, enum role role)
-{
-    static const char *const routes[] = {"auto", "primary", "replica"};
-    struct words *w = malloc(sizeof(*w));
-    char host[TOPO_HOST_MAX], port[8], name[TOPO_NAME_MAX], section[TOPO_NAME_MAX + 32];
-    nodes_plain_name(p->name, name);
-    for (int i = 0; w && i < p->n_binds; i++) {
-        split(p->binds[i]->text, w);
-        split_address(word_at(w, strcmp(w->w[0], "bind") == 0 ? 1 : 2), host, port);
-        if (!port[0] || port[strspn(port, "0123456789")]) {
-            draft_note(h->d, p->binds[i], false,
-                       "A listener has one TCP port. unix_socket_dir in section [tanist] is the "
-                       "folder of Unix sockets.");
-            continue;
-        }
-        if (i == 0)
-            (void)snprintf(section, sizeof(section), "listen %s", name);
+        if (haproxy_starts(l, "maxconn") || haproxy_starts(l, "rate-limit"))
+            draft_note(h->d, l->at, false,
+                       "A port has no limit of its own. See max_client_conn in section [tanist].");
+        else if (haproxy_starts(l, "server-template"))
+            draft_note(h->d, l->at, false, "Add a section [node NAME] for each of these servers.");
         else
-            (void)snprintf(section, sizeof(section), "listen %s-%d", name, i + 1);
-        (void)draft_set(h->d, section, "address", host[0] ? host : "*", p->binds[i]);
-        (void)draft_set(h->d, section, "port", port, p->binds[i]);
-        (void)draft_set(h->d, section, "route", routes[role], p->binds[i]);
-        if (role == ROLE_WRITES)
-            draft_comment(h->d, section,
-                          "With route = auto this port sends reads to replicas by itself.");
-        for (int k = 2; k < w->n; k++)
-            if (strcmp(w->w[k], "ssl") == 0)
-                draft_note(h->d, p->binds[i], false,
-                           "For TLS set tls, tls_cert_file and tls_key_file of section [%s].",
-                           section);
+            draft_note(h->d, l->at, true, "This is about HAProxy itself.");
     }
-    free(w);
+}
+
+/* Do the lines of a section apply to an imported port? */
+static bool applies(const struct haproxy *h, const struct haproxy_section *s)
+{
+    for (const struct port *p = h->ports; p < h->ports + h->n_ports; p++) {
+        const struct haproxy_section *ends[] = {p->frontend, &h->file.sections[p->backend]};
+        for (size_t i = 0; i < ARRAY_LEN(ends); i++)
+            for (const struct haproxy_section *from = ends[i]; from; from = from->defaults)
+                if (from == s)
+                    return true;
+    }
+    return s->kind == HAPROXY_GLOBAL;
+}
+
+static void take_all(struct haproxy *h)
+{
+    const struct haproxy_file *f = &h->file;
+    const struct haproxy_line *maxconn = haproxy_find_global(f, "maxconn");
+    haproxy_backends_find(&h->backends, f, h->d);
+    for (const struct haproxy_section *s = f->sections; s < f->sections + f->n; s++)
+        if (s->kind == HAPROXY_FRONTEND || s->kind == HAPROXY_LISTEN)
+            take_frontend(h, s);
+    if (h->n_listeners == 0)
+        draft_refuse(h->d, NULL,
+                     "the file has no TCP port with `server` lines for PostgreSQL that tanist can "
+                     "take over");
+    if (h->passes_tls)
+        draft_note(h->d, h->passes_tls->at, false,
+                   "HAProxy passed TLS through to PostgreSQL; now it ends at tanist, which has no "
+                   "certificate yet. If clients use TLS, set tls = require, tls_cert_file and "
+                   "tls_key_file in each section [listen], and mode in [server_tls].");
+    haproxy_backends_write(&h->backends, f, h->d);
+    if (maxconn)
+        (void)draft_set(h->d, "tanist", "max_client_conn", haproxy_word(maxconn, 1), maxconn->at);
+    take_timeout(h, "timeout client", "client_idle_timeout", false);
+    take_timeout(h, "timeout connect", "server_connect_timeout", true);
+    take_timeout(h, "timeout queue", "query_wait_timeout", true);
+    take_reads(h);
+    for (const struct haproxy_section *s = f->sections; s < f->sections + f->n; s++) {
+        if (applies(h, s))
+            note_other_lines(h, s);
+        else if (s->kind == HAPROXY_BACKEND && !haproxy_find(s, "server-template") &&
+                 h->backends.of[s - f->sections].service == SERVICE_NONE)
+            draft_note(h->d, s->lines->at, false, "No frontend uses this backend. It is left out.");
+    }
 }
 
 void import_haproxy(struct draft *d, const struct source *s)
 {
     struct haproxy *h = calloc(1, sizeof(*h));
-    if (!h)
+    if (!h) {
+        draft_out_of_memory(d);
         return;
-    h->d = d;
-    read_parts(h, s);
-    nodes_monitor(d, "main", "", "");
-    nodes_explain_monitor(d, "main");
-    for (int i = 0; i < h->n; i++) {
-        struct part *p = h->parts[i];
-        struct part *b = backend_of(h, p);
-        if (p->n_binds == 0)
-            continue;
-        if (p->http || p->other || b->other || b->http || b->n_servers == 0) {
-            draft_note(d, p->binds[0], true, "\"%s\" is no service of PostgreSQL.", p->name);
-            continue;
-        }
-        write_listeners(h, p, b->role ? b->role : p->role);
-        write_servers(h, b);
     }
-    nodes_failover(d, h->patroni ? "follow" : "manual");
-    for (int i = 0; i < h->n; i++)
-        free(h->parts[i]);
+    h->d = d;
+    haproxy_file_init(&h->file, s, d);
+    take_all(h);
+    haproxy_file_fini(&h->file);
     free(h);
 }

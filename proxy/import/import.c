@@ -15,40 +15,54 @@ static const struct {
     {"haproxy", NULL, import_haproxy},
 };
 
-static char *print(const struct draft *d, const char *path, struct err *e)
+/* Returns the file that is made from `path`, or the notes alone if path is NULL. NULL without
+ * memory. */
+static char *print_to_memory(const struct draft *d, const char *path)
 {
     char *text = NULL;
     size_t n = 0;
     FILE *out = open_memstream(&text, &n);
-    if (out && !draft_failed(d))
-        draft_print(d, path, out);
-    if (!out || fclose(out) != 0 || draft_failed(d)) {
-        err_set(e, ERR_NOMEM, "out of memory");
-        free(text);
+    if (!out)
         return NULL;
-    }
-    return text;
+    if (path)
+        draft_print(d, path, out);
+    else
+        draft_print_notes(d, out);
+    if (fclose(out) == 0)
+        return text;
+    free(text);
+    return NULL;
 }
 
-char *import_file(const char *program, const char *path, int *n_notes, struct err *e)
+static int print_result(const struct draft *d, const char *path, struct import_result *out,
+                        struct err *e)
+{
+    *out = (struct import_result){print_to_memory(d, path), print_to_memory(d, NULL)};
+    if (out->text && out->notes)
+        return 0;
+    free(out->text);
+    free(out->notes);
+    return err_set(e, ERR_NOMEM, "out of memory");
+}
+
+int import_file(const char *program, const char *path, struct import_result *out, struct err *e)
 {
     for (size_t i = 0; i < ARRAY_LEN(programs); i++) {
         if (strcmp(programs[i].name, program) != 0)
             continue;
         struct source s = {.include = programs[i].include};
         struct draft *d = draft_new();
-        char *text = NULL;
-        if (!d)
-            err_set(e, ERR_NOMEM, "out of memory");
-        else if (source_read(&s, path, e) == 0) {
+        int rc = d ? source_read(&s, path, e) : err_set(e, ERR_NOMEM, "out of memory");
+        if (rc == 0) {
             programs[i].read(d, &s);
-            text = print(d, path, e);
-            *n_notes = draft_n_notes(d);
+            rc = draft_check(d, e);
         }
+        if (rc == 0)
+            rc = print_result(d, path, out, e);
         draft_free(d);
         source_free(&s);
-        return text;
+        return rc;
     }
-    err_set(e, ERR_INVALID, "\"%.40s\" is not known: choose pgbouncer, pgpool or haproxy", program);
-    return NULL;
+    return err_set(e, ERR_INVALID, "\"%.40s\" is not known: choose pgbouncer, pgpool or haproxy",
+                   program);
 }

@@ -11,7 +11,15 @@ void import_bouncer(struct draft *d, const struct source *s);
 void import_pgpool(struct draft *d, const struct source *s);
 void import_haproxy(struct draft *d, const struct source *s);
 
-/* The file of a program as text of tanist.conf, which the caller frees. *n_notes: how many lines need something to be done. */
-char *import_file(const char *program, const char *path, int *n_notes, struct err *e) MUST_CHECK;
+struct import_result {
+    /* The text of tanist.conf. */
+    char *text;
+    /* The lines of the source that need a decision, each with its reason. May be empty. */
+    char *notes;
+};
+
+/* Translates the file of a program. On success the caller frees both texts of the result. */
+int import_file(const char *program, const char *path, struct import_result *out, struct err *e)
+    MUST_CHECK;
 
 #endif

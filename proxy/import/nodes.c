@@ -1,53 +1,53 @@
 #include "nodes.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "../../replication/base/str.h"
-#include "draft.h"
 #include "../conf/system_paths.h"
+#include "draft.h"
 
 enum { NAME_ROOM = 36 }; /* "[database " and the name must fit into what a section may have */
 
-static const char default_socket[] = "/var/run/postgresql";
-
-static int find(const struct nodes *n, const char *hosts, const char *ports)
+static const char *port_of(const struct nodes_server *s)
 {
-    for (int i = 0; i < n->n; i++)
-        if (strcmp(n->clusters[i].hosts, hosts) == 0 && strcmp(n->clusters[i].ports, ports) == 0)
-            return i;
-    return -1;
+    return s->port[0] ? s->port : "5432";
 }
 
-void nodes_add(struct nodes *n, const char *hosts, const char *ports, const struct source_line *at)
+static bool is_local(const char *host)
 {
-    if (strcmp(ports, "5432") == 0)
-        ports = "";
-    if (find(n, hosts, ports) >= 0)
-        return;
-    if (n->n == REPL_CLUSTERS_MAX) {
-        draft_note(n->d, at, false,
-                   "These are more than %d clusters. Run a second tanist for this database.",
-                   REPL_CLUSTERS_MAX);
-        return;
-    }
-    struct nodes_cluster *c = &n->clusters[n->n++];
-    (void)str_copy(c->hosts, sizeof(c->hosts), hosts);
-    (void)str_copy(c->ports, sizeof(c->ports), ports);
+    return host[0] == '/' || strcasecmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 ||
+           strcmp(host, "::1") == 0;
 }
 
-const char *nodes_cluster(const struct nodes *n, const char *hosts, const char *ports)
+bool nodes_same_server(const struct nodes_server *a, const struct nodes_server *b)
 {
-    const int at = find(n, hosts, strcmp(ports, "5432") == 0 ? "" : ports);
-    return at < 0 ? NULL : n->clusters[at].name;
+    return strcmp(port_of(a), port_of(b)) == 0 &&
+           (strcasecmp(a->host, b->host) == 0 || (is_local(a->host) && is_local(b->host)));
 }
 
-/* The i-th of a list; the last one speaks for those behind it. */
-static struct slice item(const char *list, int i)
+/* Is `word` in the name, with no letter next to it? */
+static bool has_word(const char *name, const char *word)
 {
-    for (const char *comma; i > 0 && (comma = strchr(list, ',')); i--)
-        list = comma + 1;
-    return slice_trim((struct slice){list, strcspn(list, ",")});
+    for (const char *p = name; (p = strcasestr(p, word)); p++)
+        if ((p == name || !isalpha((unsigned char)p[-1])) &&
+            !isalpha((unsigned char)p[strlen(word)]))
+            return true;
+    return false;
+}
+
+bool nodes_suggests_replica(const char *name)
+{
+    static const char *const words[] = {"ro", "read", "reads", "reader", "readers"};
+    static const char *const parts[] = {"replica", "standby", "slave", "readonly", "secondar"};
+    bool suggests = false;
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        suggests = suggests || has_word(name, words[i]);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        suggests = suggests || strcasestr(name, parts[i]);
+    return suggests && !strcasestr(name, "write") && !strcasestr(name, "replicat");
 }
 
 void nodes_plain_name(const char *name, char out[TOPO_NAME_MAX])
@@ -81,30 +81,31 @@ static void free_name(const struct draft *d, const char *kind, const char *setti
     }
 }
 
-void nodes_name(const struct draft *d, const char *host, const char *port, char out[TOPO_NAME_MAX])
+void nodes_name_cluster(const struct draft *d, const struct nodes_server *s,
+                        char out[TOPO_NAME_MAX])
 {
-    free_name(d, "node", "host", host, port, out);
+    free_name(d, "cluster", "monitor", s->host, port_of(s), out);
 }
 
-static void write_nodes(struct draft *d, const struct nodes_cluster *c)
+void nodes_write_node(struct draft *d, const struct nodes_server *s, const char *cluster,
+                      const char *name, char section[NODES_SECTION_MAX])
 {
-    char host[TOPO_HOST_MAX], port[16], name[TOPO_NAME_MAX], section[TOPO_NAME_MAX + 16];
-    int n = 1;
-    for (const char *p = c->hosts; *p; p++)
-        n += *p == ',';
-    for (int i = 0; i < n; i++) {
-        const struct slice h = item(c->hosts, i), p = item(c->ports, i);
-        (void)snprintf(host, sizeof(host), "%.*s", (int)h.n, h.p);
-        (void)snprintf(port, sizeof(port), "%.*s", (int)(p.n < 8 ? p.n : 8), p.p);
-        if (!host[0])
-            (void)str_copy(host, sizeof(host), default_socket);
-        nodes_name(d, host, port[0] ? port : "5432", name);
-        (void)snprintf(section, sizeof(section), "node %s", name);
-        (void)draft_set(d, section, "cluster", c->name, NULL);
-        (void)draft_set(d, section, "host", host, NULL);
-        if (port[0])
-            (void)draft_set(d, section, "port", port, NULL);
+    char plain[TOPO_NAME_MAX];
+    nodes_plain_name(name ? name : "", plain);
+    (void)snprintf(section, NODES_SECTION_MAX, "node %s", plain);
+    if (!name || draft_get(d, section, "host")) {
+        free_name(d, "node", "host", s->host, port_of(s), plain);
+        (void)snprintf(section, NODES_SECTION_MAX, "node %s", plain);
     }
+    (void)draft_set(d, section, "cluster", cluster, s->at);
+    (void)draft_set(d, section, "host", s->host, s->at);
+    if (s->port[0])
+        (void)draft_set(d, section, "port", s->port, s->at);
+    if (strpbrk(s->host, "${}<>;#\"' ") || s->host[0] == '%')
+        draft_note(d, s->at, false,
+                   "\"%.60s\" is no host name. Write the real one into section [%s]; ${NAME} there "
+                   "reads the environment.",
+                   s->host, section);
 }
 
 static void add_keyword(struct strbuf *b, const char *keyword, const char *value)
@@ -115,14 +116,33 @@ static void add_keyword(struct strbuf *b, const char *keyword, const char *value
         strbuf_add_conninfo(b, keyword, value);
 }
 
+/* The control connections do not use [server_tls], and they carry the hashes of passwords. */
+static void add_tls_keywords(struct strbuf *b, const struct draft *d)
+{
+    static const struct {
+        const char *setting, *keyword;
+    } files[] = {{"ca_file", "sslrootcert"}, {"cert_file", "sslcert"}, {"key_file", "sslkey"}};
+    static const char *const strict[] = {"require", "verify-ca", "verify-full"};
+    const char *mode = draft_get(d, "server_tls", "mode");
+    for (size_t i = 0; mode && i < ARRAY_LEN(strict); i++)
+        if (strcasecmp(mode, strict[i]) == 0)
+            add_keyword(b, "sslmode", strict[i]);
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        const char *path = draft_get(d, "server_tls", files[i].setting);
+        if (path)
+            add_keyword(b, files[i].keyword, path);
+    }
+}
+
 void nodes_monitor(struct draft *d, const char *cluster, const char *user, const char *database)
 {
-    char section[TOPO_NAME_MAX + 16], monitor[512];
+    char section[TOPO_NAME_MAX + 16], monitor[2 * REPL_CONNINFO_MAX];
     struct strbuf b;
     strbuf_init(&b, monitor, sizeof(monitor));
     add_keyword(&b, "user", *user ? user : "tanist");
     add_keyword(&b, "dbname", *database ? database : "postgres");
     add_keyword(&b, "passfile", SYSTEM_PASSFILE);
+    add_tls_keywords(&b, d);
     (void)snprintf(section, sizeof(section), "cluster %s", cluster);
     (void)draft_set(d, section, "monitor", monitor, NULL);
 }
@@ -145,104 +165,4 @@ void nodes_failover(struct draft *d, const char *mode)
                       ? "Patroni goes on to decide about failovers; tanist follows."
                       : "tanist promotes nothing by itself until you change this to automatic.");
     (void)draft_set(d, "failover", "mode", mode, NULL);
-}
-
-void nodes_write(struct nodes *n, const char *monitor_user, const char *monitor_database)
-{
-    char section[TOPO_NAME_MAX + 16], first[TOPO_HOST_MAX];
-    for (int i = 0; i < n->n; i++) {
-        struct nodes_cluster *c = &n->clusters[i];
-        const struct slice h = item(c->hosts, 0);
-        (void)snprintf(first, sizeof(first), "%.*s", (int)h.n, h.n ? h.p : "");
-        if (n->n == 1)
-            (void)str_copy(c->name, sizeof(c->name), "main");
-        else
-            free_name(n->d, "cluster", "monitor", first[0] ? first : default_socket,
-                      c->ports[0] ? c->ports : "5432", c->name);
-        (void)snprintf(section, sizeof(section), "cluster %s", c->name);
-        if (i == 0) {
-            nodes_explain_monitor(n->d, c->name);
-            draft_comment(n->d, section,
-                          "Add a section [node NAME] for each replica: tanist sends reads there.");
-        }
-        if (i == 0 && n->n > 1)
-            draft_comment(n->d, section,
-                          "Each of these servers became a cluster of its own. If some of them are "
-                          "primary and replica of each other, put their nodes into one cluster.");
-        nodes_monitor(n->d, c->name, monitor_user, monitor_database);
-        write_nodes(n->d, c);
-    }
-}
-
-void nodes_listen(struct draft *d, const char *addresses, const struct source_line *at)
-{
-    char section[32] = "listen main", address[TOPO_HOST_MAX];
-    int n = 0;
-    while (*addresses) {
-        struct slice a = slice_trim((struct slice){addresses, strcspn(addresses, ",")});
-        addresses += strcspn(addresses, ",");
-        addresses += *addresses == ',';
-        if (a.n == 0)
-            continue;
-        if (slice_ieq(a, "localhost"))
-            a = slice_of("127.0.0.1");
-        (void)snprintf(address, sizeof(address), "%.*s", (int)(a.n < 250 ? a.n : 250), a.p);
-        if (n++ > 0)
-            (void)snprintf(section, sizeof(section), "listen main%d", n);
-        (void)draft_set(d, section, "address", address, at);
-    }
-    if (n == 0)
-        draft_note(d, at, false,
-                   "A listener always has a TCP port. It is 127.0.0.1 here; unix_socket_dir adds a "
-                   "Unix socket.");
-}
-
-static bool is_readable(const char *path)
-{
-    FILE *f = fopen(path, "r");
-    if (f)
-        (void)fclose(f);
-    return f != NULL;
-}
-
-void nodes_check_tls(struct draft *d)
-{
-    static const struct {
-        const char *section, *mode, *files[3];
-    } ends[] = {
-        {"listen main", "tls", {"tls_cert_file", "tls_key_file", "tls_ca_file"}},
-        {"server_tls", "mode", {"cert_file", "key_file", "ca_file"}},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-        const char *section = ends[i].section, *mode = draft_get(d, section, ends[i].mode);
-        bool use = i > 0 || (mode && strcmp(mode, "off") != 0);
-        for (size_t k = 0; k < 3 && use; k++) {
-            const char *file = draft_get(d, section, ends[i].files[k]);
-            if (!file || is_readable(file))
-                continue;
-            draft_note(
-                d, NULL, false,
-                "%s cannot be read here. Put it where tanist can read it, then set %s and %s in "
-                "section [%s].",
-                file, ends[i].mode, ends[i].files[k], section);
-            draft_unset(d, section, ends[i].mode);
-            use = false;
-        }
-        for (size_t k = 0; k < 3 && !use; k++)
-            draft_unset(d, section, ends[i].files[k]);
-    }
-}
-
-void nodes_listen_alike(struct draft *d)
-{
-    char section[32], address[TOPO_HOST_MAX];
-    for (int i = 2;; i++) {
-        (void)snprintf(section, sizeof(section), "listen main%d", i);
-        const char *own = draft_get(d, section, "address");
-        if (!own)
-            return;
-        (void)str_copy(address, sizeof(address), own);
-        draft_copy(d, "listen main", section);
-        (void)draft_set(d, section, "address", address, NULL);
-    }
 }

@@ -9,25 +9,27 @@
 struct draft;
 struct source_line;
 
-struct nodes_cluster {
-    char hosts[REPL_CONNINFO_MAX],
-        ports[REPL_CONNINFO_MAX]; /* comma-separated; empty: the local socket, 5432 */
-    char name[TOPO_NAME_MAX];
+struct nodes_server {
+    /* An empty port is 5432. */
+    char host[TOPO_HOST_MAX], port[16];
+    const struct source_line *at;
 };
 
-struct nodes {
-    struct draft *d;
-    struct nodes_cluster clusters[REPL_CLUSTERS_MAX];
-    int n;
-};
+/* Are both one server? All loopback names and Unix sockets of a port are. */
+bool nodes_same_server(const struct nodes_server *a, const struct nodes_server *b);
+/* Writes a section [node NAME] and returns its title in `section`. The name is made from the host
+ * if `name` is NULL or taken. */
+enum { NODES_SECTION_MAX = TOPO_NAME_MAX + 16 };
+void nodes_write_node(struct draft *d, const struct nodes_server *s, const char *cluster,
+                      const char *name, char section[NODES_SECTION_MAX]);
+/* Makes a name from the server that no [cluster] has yet. */
+void nodes_name_cluster(const struct draft *d, const struct nodes_server *s,
+                        char out[TOPO_NAME_MAX]);
+/* Does a name such as "app_ro" or "pg-standby2" suggest a replica? */
+bool nodes_suggests_replica(const char *name);
 
-/* Servers that belong together. Nothing happens if they are there. */
-void nodes_add(struct nodes *n, const char *hosts, const char *ports, const struct source_line *at);
-/* When all are there: their sections. */
-void nodes_write(struct nodes *n, const char *monitor_user, const char *monitor_database);
-/* The cluster's name after nodes_write; NULL: there were too many. */
-const char *nodes_cluster(const struct nodes *n, const char *hosts, const char *ports);
-/* How tanist logs in to the nodes of a cluster; empty user and database: those that the documentation uses. */
+/* Sets how tanist logs in to the nodes of a cluster, with the TLS that [server_tls] has by now.
+ * Empty user and database: those that the documentation uses. */
 void nodes_monitor(struct draft *d, const char *cluster, const char *user, const char *database);
 /* A comment above the cluster. */
 void nodes_explain_monitor(struct draft *d, const char *cluster);
@@ -35,13 +37,5 @@ void nodes_explain_monitor(struct draft *d, const char *cluster);
 void nodes_failover(struct draft *d, const char *mode);
 /* A name from elsewhere, cut and cleaned so that a section can have it. */
 void nodes_plain_name(const char *name, char out[TOPO_NAME_MAX]);
-/* The name of a section [node NAME] that does not exist yet. */
-void nodes_name(const struct draft *d, const char *host, const char *port, char out[TOPO_NAME_MAX]);
-/* Addresses to listen on, comma-separated: [listen main], [listen main2] and so on. */
-void nodes_listen(struct draft *d, const char *addresses, const struct source_line *at);
-/* Without TLS its files mean nothing; and a configuration that names a file which is not there would be refused as a whole. */
-void nodes_check_tls(struct draft *d);
-/* Once the first listener is complete, the others are like it. */
-void nodes_listen_alike(struct draft *d);
 
 #endif

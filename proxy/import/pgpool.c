@@ -1,27 +1,25 @@
 /* pgpool.conf: settings by the table of their names; backends with their numbers become the nodes of one cluster. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "../../replication/base/str.h"
+#include "../conf/proxy_conf.h"
+#include "access.h"
 #include "draft.h"
 #include "import.h"
 #include "nodes.h"
+#include "pairs.h"
 #include "source.h"
 
-enum { VALUE_MAX = 2048, BACKENDS_MAX = 128 };
-
-struct backend {
-    char host[TOPO_HOST_MAX], port[16], weight[32];
-    bool always_primary, stays; /* of backend_flag */
-    const struct source_line *at;
-};
+enum { VALUE_MAX = 2048, BACKENDS_MAX = 128, WEIGHT_MAX = 1000 };
 
 struct pgpool {
     struct draft *d;
-    struct backend backends[BACKENDS_MAX];
-    char user[TOPO_NAME_MAX], database[TOPO_NAME_MAX];
+    /* The names are in lower case. */
+    struct pairs settings;
 };
 
 /* name = 'value' # comment; a doubled quote and a backslash are as in postgresql.conf, and the "=" may be missing there. */
@@ -51,73 +49,22 @@ static bool split(const char *text, char name[TOPO_NAME_MAX], char value[VALUE_M
     return true;
 }
 
-/* ---- Backends ----------------------------------------------------------------------------------------------------- */
-
-static bool take_backend(struct pgpool *p, const char *name, int number, const char *value,
-                         const struct source_line *at)
+static void read_settings(struct pgpool *p, const struct source *s)
 {
-    struct backend *b = &p->backends[number];
-    if (strcmp(name, "backend_hostname") == 0) {
-        (void)str_copy(b->host, sizeof(b->host), *value ? value : "/var/run/postgresql");
-        b->at = at;
-    } else if (strcmp(name, "backend_port") == 0) {
-        (void)str_copy(b->port, sizeof(b->port), value);
-    } else if (strcmp(name, "backend_weight") == 0) {
-        (void)str_copy(b->weight, sizeof(b->weight), value);
-    } else if (strcmp(name, "backend_flag") == 0) {
-        b->always_primary = strcasestr(value, "ALWAYS_") != NULL;
-        b->stays = strcasestr(value, "DISALLOW_TO_FAILOVER") != NULL;
-    } else {
-        return false;
-    }
-    return true;
-}
-
-/* Weights are relative and may be fractions there; here they are whole numbers up to 1000. */
-static double weight_scale(const struct pgpool *p)
-{
-    double top = 0, scale = 1;
-    bool fractions = false;
-    for (int i = 0; i < BACKENDS_MAX; i++) {
-        const double w = strtod(p->backends[i].weight, NULL);
-        top = w > top ? w : top;
-        fractions = fractions || w != (double)(long long)w;
-    }
-    if (fractions || top > 1000)
-        scale = 100 / top;
-    return scale;
-}
-
-static void write_backends(struct pgpool *p)
-{
-    const double scale = weight_scale(p);
-    char name[TOPO_NAME_MAX], section[TOPO_NAME_MAX + 16], weight[32];
-    for (int i = 0; i < BACKENDS_MAX; i++) {
-        const struct backend *b = &p->backends[i];
-        if (!b->at)
+    char name[TOPO_NAME_MAX], value[VALUE_MAX];
+    for (const struct source_line *at = s->lines; at < s->lines + s->n; at++) {
+        if (!*at->text || *at->text == '#')
             continue;
-        nodes_name(p->d, b->host, b->port[0] ? b->port : "5432", name);
-        (void)snprintf(section, sizeof(section), "node %s", name);
-        (void)draft_set(p->d, section, "cluster", "main", b->at);
-        (void)draft_set(p->d, section, "host", b->host, b->at);
-        if (b->port[0])
-            (void)draft_set(p->d, section, "port", b->port, b->at);
-        if (b->weight[0]) {
-            const double w = strtod(b->weight, NULL) * scale;
-            (void)snprintf(weight, sizeof(weight), "%lld", (long long)(w + 0.5));
-            (void)draft_set(p->d, section, "weight", weight, b->at);
+        if (!split(at->text, name, value)) {
+            draft_refuse(p->d, at, "expected \"name = value\"");
+            continue;
         }
-        if (b->stays)
-            (void)draft_set(p->d, section, "promotable", "off", b->at);
-        if (b->always_primary)
-            draft_note(
-                p->d, b->at, false,
-                "ALWAYS_PRIMARY: tanist finds out the role of a node by itself. For a service "
-                "that fails over by itself set mode = follow in section [failover].");
+        for (char *c = name; *c; c++)
+            *c = (char)tolower((unsigned char)*c);
+        if (!pairs_put(&p->settings, name, value, at))
+            draft_out_of_memory(p->d);
     }
 }
-
-/* ---- Settings ----------------------------------------------------------------------------------------------------- */
 
 /* The table's row for a name without its number, or for a group of names. */
 static const struct foreign_name *find(const char *name)
@@ -140,6 +87,127 @@ static bool is_off(const char *value)
     return false;
 }
 
+/* Returns the setting if it is there and neither off nor empty, else NULL. */
+static const struct pair *active(const struct pgpool *p, const char *name)
+{
+    const struct pair *found = pairs_find(&p->settings, name);
+    return found && !is_off(found->value) ? found : NULL;
+}
+
+/* ---- Backends ---- */
+
+/* Returns a setting of backend `number`, such as backend_port0, or NULL. */
+static const struct pair *backend_setting(const struct pgpool *p, const char *name, int number)
+{
+    char whole[TOPO_NAME_MAX];
+    (void)snprintf(whole, sizeof(whole), "backend_%s%d", name, number);
+    return pairs_find(&p->settings, whole);
+}
+
+static bool backend_server(const struct pgpool *p, int number, struct nodes_server *s)
+{
+    const struct pair *host = backend_setting(p, "hostname", number);
+    const struct pair *port = backend_setting(p, "port", number);
+    if (!host)
+        return false;
+    s->at = host->at;
+    (void)str_copy(s->host, sizeof(s->host), *host->value ? host->value : "/var/run/postgresql");
+    (void)str_copy(s->port, sizeof(s->port), port ? port->value : "");
+    return true;
+}
+
+/* Returns -1 if the backend has no weight, or one that is no number. */
+static double backend_weight(const struct pgpool *p, int number)
+{
+    const struct pair *weight = backend_setting(p, "weight", number);
+    char *end = NULL;
+    const double w = weight ? strtod(weight->value, &end) : -1;
+    return weight && end != weight->value && !*end && (w == 0 || (w > 1e-9 && w < 1e9)) ? w : -1;
+}
+
+/* Weights are relative and may be fractions there; here they are whole numbers up to 1000. */
+static double weight_scale(const struct pgpool *p)
+{
+    double top = 0;
+    bool fractions = false;
+    for (int i = 0; i < BACKENDS_MAX; i++) {
+        const double w = backend_weight(p, i);
+        top = w > top ? w : top;
+        fractions = fractions || w != (double)(long long)w;
+    }
+    return fractions || top > WEIGHT_MAX ? 100 / top : 1;
+}
+
+static void write_backend(struct pgpool *p, int number, const struct nodes_server *s)
+{
+    char section[NODES_SECTION_MAX], text[32];
+    const struct pair *flag = backend_setting(p, "flag", number);
+    const struct pair *weight = backend_setting(p, "weight", number);
+    const double w = backend_weight(p, number) * weight_scale(p);
+    nodes_write_node(p->d, s, "main", NULL, section);
+    if (w >= 0) {
+        /* A weight of 0 has a meaning of its own, so a small one is rounded up. */
+        (void)snprintf(text, sizeof(text), "%d", w > 0 && w < 1 ? 1 : (int)(w + 0.5));
+        (void)draft_set(p->d, section, "weight", text, s->at);
+    } else if (weight) {
+        draft_note(p->d, weight->at, false, "This weight is no number.");
+    }
+    if (flag && strcasestr(flag->value, "DISALLOW_TO_FAILOVER"))
+        (void)draft_set(p->d, section, "promotable", "off", flag->at);
+    if (flag && strcasestr(flag->value, "ALWAYS_"))
+        draft_note(p->d, flag->at, false,
+                   "tanist finds out the role of a node by itself. For a service that fails over "
+                   "by itself set mode = follow in section [failover].");
+}
+
+/* Returns how many nodes there are. */
+static int write_backends(struct pgpool *p)
+{
+    struct nodes_server seen[BACKENDS_MAX];
+    int n = 0;
+    for (int number = 0; number < BACKENDS_MAX; number++) {
+        if (!backend_server(p, number, &seen[n]))
+            continue;
+        int i = 0;
+        while (!nodes_same_server(&seen[i], &seen[n]))
+            i++;
+        if (i < n)
+            draft_note(p->d, seen[n].at, false,
+                       "An earlier backend is the same server. It is one node here.");
+        else
+            write_backend(p, number, &seen[n++]);
+    }
+    return n;
+}
+
+/* tanist needs physical replicas. In the other modes each backend is a primary that takes writes. */
+static void check_mode(struct pgpool *p, int n_nodes)
+{
+    const struct pair *mode = pairs_find(&p->settings, "backend_clustering_mode");
+    const struct pair *sub_mode = active(p, "master_slave_sub_mode");
+    const struct pair *other = active(p, "replication_mode");
+    const bool old_streaming = active(p, "master_slave_mode");
+    const bool raw = mode ? strcasecmp(mode->value, "raw") == 0 : !old_streaming;
+    if (mode && !raw && strcasecmp(mode->value, "streaming_replication") != 0)
+        other = mode;
+    else if (!other && old_streaming && sub_mode && strcasecmp(sub_mode->value, "stream") != 0)
+        other = sub_mode;
+    other = other ? other : active(p, "native_replication_mode");
+    if (other)
+        draft_refuse(p->d, other->at,
+                     "tanist needs PostgreSQL's streaming replication: in this mode it would write "
+                     "to only one backend. Rebuild the others with pg_basebackup -R first");
+    if (raw && n_nodes > 1)
+        draft_note(
+            p->d, mode ? mode->at : NULL, false,
+            "The file does not say that the backends use streaming replication. tanist "
+            "needs one primary and its replicas; `tanist check --live` shows what they are.");
+    if (raw && mode)
+        (void)draft_set(p->d, "routing", "read_write_split", "off", mode->at);
+}
+
+/* ---- Settings ---- */
+
 /* Function lists are regular expressions there. */
 static void take_functions(struct pgpool *p, const struct foreign_name *f, const char *value,
                            const struct source_line *at)
@@ -153,84 +221,221 @@ static void take_functions(struct pgpool *p, const struct foreign_name *f, const
         (void)draft_set(p->d, "routing", f->setting, value, at);
 }
 
-static bool take_special(struct pgpool *p, const char *name, const char *value,
-                         const struct source_line *at)
+/* With ssl = on Pgpool-II offers TLS to clients, and verifies the backends if it has a CA. */
+static void take_tls(struct pgpool *p)
 {
-    if (strcmp(name, "listen_addresses") == 0) {
-        nodes_listen(p->d, value, at);
-    } else if (strcmp(name, "port") == 0) {
-        (void)draft_set(p->d, "listen main", "port", value, at);
-    } else if (strcmp(name, "ssl") == 0) {
-        if (!is_off(value))
-            (void)draft_set(p->d, "listen main", "tls", "allow", at);
-    } else if (strcmp(name, "backend_clustering_mode") == 0) {
-        if (strcasecmp(value, "streaming_replication") != 0 && strcasecmp(value, "raw") != 0)
-            draft_note(p->d, at, false, "%s", find(name)->advice);
-    } else if (strcmp(name, "sr_check_user") == 0) {
-        (void)str_copy(p->user, sizeof(p->user), value);
-    } else if (strcmp(name, "sr_check_database") == 0) {
-        (void)str_copy(p->database, sizeof(p->database), value);
-    } else if (strcmp(name, "statement_level_load_balance") == 0) {
-        (void)draft_set(p->d, "routing", "balance_by", is_off(value) ? "session" : "statement", at);
-    } else if (strcmp(name, "disable_load_balance_on_write") == 0) {
-        if (strcasecmp(value, "always") == 0)
-            draft_note(
-                p->d, at, false,
-                "Not needed as a rule: a session that has written reads on replicas only what "
-                "it wrote or newer. consistency = primary in section [routing] reads "
-                "everything on the primary.");
+    const struct pair *ssl = active(p, "ssl"), *cert = active(p, "ssl_cert");
+    const struct pair *key = active(p, "ssl_key"), *ca = active(p, "ssl_ca_cert");
+    const struct pair *ca_dir = active(p, "ssl_ca_cert_dir"), *crl = active(p, "ssl_crl_file");
+    if (!ssl)
+        return;
+    if (cert && key) {
+        (void)draft_set(p->d, "listen main", "tls", "allow", ssl->at);
+        access_set_file(p->d, "listen main", "tls_cert_file", cert->value, cert->at);
+        access_set_file(p->d, "listen main", "tls_key_file", key->value, key->at);
+    } else {
+        draft_note(p->d, ssl->at, false,
+                   "Without ssl_cert and ssl_key clients get no TLS. For TLS set tls, "
+                   "tls_cert_file and tls_key_file in section [listen main].");
+    }
+    if (ca || ca_dir)
+        (void)draft_set(p->d, "server_tls", "mode", "verify-ca", ssl->at);
+    if (ca) {
+        access_set_file(p->d, "server_tls", "ca_file", ca->value, ca->at);
+        draft_note(p->d, ca->at, false,
+                   "tanist verifies the nodes with this CA, and refuses a node without TLS.");
+    } else if (ca_dir) {
+        /* A folder is no valid ca_file, so the check fails. None would mean the system's CAs. */
+        access_set_file(p->d, "server_tls", "ca_file", ca_dir->value, ca_dir->at);
+        draft_note(p->d, ca_dir->at, false,
+                   "Put the certificates into one file. Name it in ca_file of section [server_tls] "
+                   "and in sslrootcert of `monitor`.");
+    }
+    if (crl)
+        draft_restrict(p->d, crl->at, "tanist reads no list of revoked certificates.");
+}
+
+/* Appends a condition for the users of pool_passwd, whose lines are "user:password". */
+static void add_listed_users(struct strbuf *query, const struct source *list)
+{
+    char name[TOPO_NAME_MAX];
+    strbuf_adds(query, " AND rolname IN (NULL");
+    for (int i = 0; i < list->n; i++) {
+        const char *line = list->lines[i].text;
+        if (!*line || *line == '#' || !strchr(line, ':'))
+            continue;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(line, ":"), line);
+        strbuf_adds(query, ", ");
+        strbuf_add_sql_literal(query, name);
+    }
+    strbuf_addc(query, ')');
+}
+
+/* For md5 and SCRAM, Pgpool-II knows only the users in pool_passwd. at is any line of the file. */
+static void take_user_list(struct pgpool *p, const struct source_line *at)
+{
+    const struct pair *given = pairs_find(&p->settings, "pool_passwd");
+    const bool has_hba = active(p, "enable_pool_hba");
+    char path[SOURCE_PATH_MAX], text[sizeof(((struct auth_conf *)NULL)->auth_query)];
+    struct source list = {0};
+    struct err e = {0};
+    struct strbuf query;
+    if ((given && !*given->value) || (!has_hba && active(p, "allow_clear_text_frontend_auth")))
+        return;
+    source_path(given ? given->at : at, given ? given->value : "pool_passwd", path);
+    strbuf_init(&query, text, sizeof(text));
+    strbuf_adds(&query, ACCESS_AUTH_QUERY);
+    const bool read = source_read(&list, path, &e) == 0;
+    add_listed_users(&query, &list);
+    source_free(&list);
+    if (read && !query.truncated) {
+        draft_comment(p->d, "auth",
+                      "Only the users of pool_passwd may log in, with their passwords of "
+                      "PostgreSQL. Remove auth_query to admit all roles.");
+        (void)draft_set(p->d, "auth", "auth_query", text, NULL);
+    } else if (read || given || has_hba || source_exists(path)) {
+        draft_restrict(p->d, given ? given->at : NULL,
+                       "The users of pool_passwd are not taken over (%s), so every role may log in "
+                       "with its password. Limit that with auth_file or auth_query in [auth].",
+                       read ? "they are too many" : e.text);
+    } else {
+        draft_note(p->d, NULL, false,
+                   "There is no pool_passwd beside this file, so every role may log in with its "
+                   "password. If Pgpool-II has one, import again with it.");
+    }
+}
+
+static void take_delay(struct pgpool *p, const struct pair *s)
+{
+    draft_take(p->d, find(s->name), NULL, s->value, s->at);
+    if (!is_off(s->value) && !s->value[strspn(s->value, "0123456789")])
+        draft_note(p->d, s->at, false,
+                   "The number is taken as milliseconds, as Pgpool-II reads it now. Its first "
+                   "versions with this setting read seconds: check max_lag in section [routing].");
+}
+
+static void take_socket_dir(struct pgpool *p, const struct pair *s)
+{
+    char first[VALUE_MAX];
+    const size_t n = strcspn(s->value, ", ");
+    (void)snprintf(first, sizeof(first), "%.*s", (int)n, s->value);
+    (void)draft_set(p->d, "tanist", "unix_socket_dir", first, s->at);
+    if (s->value[n])
+        draft_note(p->d, s->at, false, "tanist has one folder of Unix sockets: the first.");
+}
+
+/* Is the setting read by a function that asks for it by name? name has no number at its end. */
+static bool is_taken_elsewhere(const char *name)
+{
+    static const char *const names[] = {"backend_hostname",
+                                        "backend_port",
+                                        "backend_weight",
+                                        "backend_flag",
+                                        "backend_clustering_mode",
+                                        "listen_addresses",
+                                        "enable_pool_hba",
+                                        "unix_socket_permissions",
+                                        "sr_check_user",
+                                        "pool_passwd",
+                                        "sr_check_database",
+                                        "ssl",
+                                        "ssl_cert",
+                                        "ssl_key",
+                                        "ssl_ca_cert",
+                                        "ssl_ca_cert_dir",
+                                        "ssl_crl_file"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* Settings whose meaning here differs from what their name says. Returns false for the others. */
+static bool take_special(struct pgpool *p, const struct pair *s)
+{
+    if (strcmp(s->name, "port") == 0) {
+        (void)draft_set(p->d, "listen main", "port", s->value, s->at);
+    } else if (strcmp(s->name, "delay_threshold_by_time") == 0) {
+        take_delay(p, s);
+    } else if (strcmp(s->name, "unix_socket_directories") == 0) {
+        take_socket_dir(p, s);
+    } else if (strcmp(s->name, "statement_level_load_balance") == 0) {
+        (void)draft_set(p->d, "routing", "balance_by", is_off(s->value) ? "session" : "statement",
+                        s->at);
+    } else if (strcmp(s->name, "log_connections") == 0 ||
+               strcmp(s->name, "log_disconnections") == 0) {
+        const bool on = active(p, "log_connections") || active(p, "log_disconnections");
+        (void)draft_set(p->d, "tanist", "log_connections", on ? "on" : "off", s->at);
+    } else if (strcmp(s->name, "disable_load_balance_on_write") == 0) {
+        if (strcasecmp(s->value, "always") == 0)
+            draft_note(p->d, s->at, false,
+                       "Not needed as a rule: a session that has written reads on replicas only "
+                       "what it wrote or newer. consistency = primary in section [routing] reads "
+                       "everything on the primary.");
     } else {
         return false;
     }
     return true;
 }
 
-static void take(struct pgpool *p, const char *name, const char *value,
-                 const struct source_line *at)
+static void take_setting(struct pgpool *p, const struct pair *s)
 {
+    char name[TOPO_NAME_MAX];
+    size_t n = strlen(s->name);
+    while (n > 0 && isdigit((unsigned char)s->name[n - 1]))
+        n--;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)n, s->name);
     const struct foreign_name *f = find(name);
-    if (take_special(p, name, value, at))
+    if (is_taken_elsewhere(name) || take_special(p, s))
         return;
     if (!f)
-        draft_note(p->d, at, false, "This setting of Pgpool-II is not known.");
+        draft_note(p->d, s->at, is_off(s->value), "This setting of Pgpool-II is not known.");
+    else if (f->setting && s->name[n])
+        draft_note(p->d, s->at, false, "In tanist %s holds for all nodes.", f->setting);
     else if (f->setting && strstr(f->setting, "_functions"))
-        take_functions(p, f, value, at);
+        take_functions(p, f, s->value, s->at);
     else if (f->setting && strcmp(f->section, "pool") == 0)
-        draft_take(p->d, f, "pool *", value, at);
-    else if (f->setting && strcmp(f->section, "listen") == 0 && *value)
-        draft_take(p->d, f, "listen main", value, at);
-    else if (f->setting ? *value != '\0' : !is_off(value))
-        draft_take(p->d, f, NULL, value, at);
+        draft_take(p->d, f, "pool *", s->value, s->at);
+    else if (f->setting ? *s->value != '\0' : !is_off(s->value))
+        draft_take(p->d, f, NULL, s->value, s->at);
+}
+
+static void take_all(struct pgpool *p, const struct source *s)
+{
+    const struct pair *hba = active(p, "enable_pool_hba");
+    const struct pair *addresses = pairs_find(&p->settings, "listen_addresses");
+    /* The defaults of Pgpool-II. */
+    (void)draft_set(p->d, "listen main", "address", "127.0.0.1", NULL);
+    (void)draft_set(p->d, "listen main", "port", "9999", NULL);
+    for (int i = 0; i < p->settings.n; i++)
+        take_setting(p, &p->settings.all[i]);
+    take_tls(p);
+    take_user_list(p, &s->lines[0]);
+    access_check_socket_mode(p->d, pairs_find(&p->settings, "unix_socket_permissions"));
+    if (addresses && !*addresses->value)
+        draft_note(p->d, addresses->at, false, "tanist always has a TCP port, here on 127.0.0.1.");
+    access_listen(p->d, addresses,
+                  hba ? access_take_hba(p->d, "pool_hba.conf", hba->at) : ACCESS_ALL);
+
+    /* "nobody" is the default of Pgpool-II, and no role. */
+    nodes_monitor(p->d, "main",
+                  pairs_is(&p->settings, "sr_check_user", "nobody")
+                      ? ""
+                      : pairs_value(&p->settings, "sr_check_user"),
+                  pairs_value(&p->settings, "sr_check_database"));
+    nodes_explain_monitor(p->d, "main");
+    const int n_nodes = write_backends(p);
+    if (n_nodes == 0)
+        draft_refuse(p->d, NULL,
+                     "the file names no server (backend_hostname0); is it pgpool.conf?");
+    check_mode(p, n_nodes);
+    nodes_failover(p->d, "manual");
 }
 
 void import_pgpool(struct draft *d, const struct source *s)
 {
-    struct pgpool *p = calloc(1, sizeof(*p));
-    char name[TOPO_NAME_MAX], value[VALUE_MAX];
-    for (int i = 0; p && i < s->n; i++) {
-        const struct source_line *at = &s->lines[i];
-        p->d = d;
-        if (!*at->text || *at->text == '#' || !split(at->text, name, value))
-            continue;
-        for (char *c = name; *c; c++)
-            *c |= *c >= 'A' && *c <= 'Z' ? 32 : 0;
-        char *digits = name + strlen(name);
-        while (digits > name && digits[-1] >= '0' && digits[-1] <= '9')
-            digits--;
-        const long number = *digits ? strtol(digits, NULL, 10) : -1;
-        *digits = '\0';
-        if (number < 0 || number >= BACKENDS_MAX || !take_backend(p, name, (int)number, value, at))
-            take(p, name, value, at);
-    }
-    if (!draft_get(d, "listen main", "port"))
-        (void)draft_set(d, "listen main", "port", "9999", NULL); /* its own default */
-    nodes_check_tls(d);
-    nodes_listen_alike(d);
-    if (p) {
-        nodes_monitor(d, "main", p->user, p->database);
-        nodes_explain_monitor(d, "main");
-        write_backends(p);
-        nodes_failover(d, "manual");
-    }
-    free(p);
+    struct pgpool p = {.d = d};
+    read_settings(&p, s);
+    take_all(&p, s);
+    pairs_fini(&p.settings);
 }

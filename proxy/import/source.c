@@ -1,13 +1,37 @@
 #include "source.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "../../replication/base/str.h"
 
-enum { PATH_BYTES_MAX = 1024 };
+bool source_exists(const char *path)
+{
+    char resolved[PATH_MAX];
+    return realpath(path, resolved) || errno == EACCES;
+}
+
+void source_path(const struct source_line *at, const char *name, char out[SOURCE_PATH_MAX])
+{
+    char folder[PATH_MAX], beside[SOURCE_PATH_MAX];
+    const char *slash = strrchr(at->file, '/');
+    struct strbuf b;
+    (void)snprintf(beside, sizeof(beside), "%.*s.", slash ? (int)(slash + 1 - at->file) : 0,
+                   at->file);
+    const char *const bases[] = {beside, ".", beside};
+    (void)str_copy(out, SOURCE_PATH_MAX, name);
+    for (size_t i = 0; *name && *name != '/' && i < ARRAY_LEN(bases); i++) {
+        if (!realpath(bases[i], folder))
+            continue;
+        strbuf_init(&b, out, SOURCE_PATH_MAX);
+        strbuf_addf(&b, "%s/%s", folder[1] ? folder : "", name);
+        if (source_exists(out))
+            return;
+    }
+}
 
 /* Of n bytes; 0 if it is text in UTF-8 or something like it. */
 static int check_text(const char *text, size_t n, const char *path, struct err *e)
@@ -62,7 +86,7 @@ static char *read_text(const char *path, struct err *e)
     return text;
 }
 
-static int add_line(struct source *s, char *text, int line, struct err *e)
+static int add_line(struct source *s, const struct source_line *at, struct err *e)
 {
     if (s->n == s->cap) {
         const int cap = s->cap ? 2 * s->cap : 256;
@@ -72,7 +96,7 @@ static int add_line(struct source *s, char *text, int line, struct err *e)
         s->lines = lines;
         s->cap = cap;
     }
-    s->lines[s->n++] = (struct source_line){text, s->files[s->n_files - 1], line};
+    s->lines[s->n++] = *at;
     return 0;
 }
 
@@ -86,41 +110,47 @@ static char *trimmed(char *line)
     return line + (s.p - line);
 }
 
-/* Old code pages: names would become others. In comments nobody minds. */
-static bool is_utf8(const char *line)
+/* Returns what is wrong with the characters of a line, or NULL. In an old code page names would
+ * become others; control characters would reach the result and the terminal. Comments may have
+ * anything. */
+static const char *line_fault(const char *line)
 {
-    size_t n = strlen(line), i = 0, len = 1;
-    while (i < n && *line != '#' && *line != ';' && (len = str_utf8_len(line + i, n - i)) > 0)
-        i += len;
-    return len > 0;
+    const size_t n = *line == '#' || *line == ';' ? 0 : strlen(line);
+    for (size_t i = 0, len; i < n; i += len) {
+        len = str_utf8_len(line + i, n - i);
+        if (len == 0)
+            return "is not in UTF-8: save the file as UTF-8";
+        if (line[i] != '\t' && str_is_control(line + i, len))
+            return "has a control character: remove it";
+    }
+    return NULL;
 }
 
 static int read_file(struct source *s, const char *path, int depth, struct err *e);
 
-/* False: the line is no include, or its file cannot be read. */
-static bool include(struct source *s, const char *from, const char *line, int depth, struct err *e)
+static bool is_include(const struct source *s, const char *line)
 {
     const size_t word = s->include ? strlen(s->include) : 0;
-    if (!word || strncmp(line, s->include, word) != 0 || !strchr(" \t", line[word]))
-        return false;
-    struct slice path = slice_trim(slice_of(line + word));
-    char whole[PATH_BYTES_MAX];
-    struct err quiet = {0};
-    const char *slash = strrchr(from, '/');
-    struct strbuf b;
-    if (path.n >= 2 && strchr("'\"", path.p[0]) && path.p[path.n - 1] == path.p[0])
-        path = (struct slice){path.p + 1, path.n - 2};
-    strbuf_init(&b, whole, sizeof(whole));
-    if (path.n && path.p[0] != '/' && slash)
-        strbuf_add(&b, from, (size_t)(slash + 1 - from));
-    strbuf_add(&b, path.p, path.n);
-    if (b.truncated || !path.n || depth == SOURCE_DEPTH_MAX)
-        return false;
-    if (read_file(s, whole, depth + 1, &quiet) == 0)
-        return true;
-    if (quiet.code != ERR_NOTFOUND)
-        *e = quiet;
-    return false;
+    return word && strncmp(line, s->include, word) == 0 && strchr(" \t=", line[word]);
+}
+
+/* A file that cannot be read is an error: any protection of the source may stand in it. */
+static int include(struct source *s, const struct source_line *at, int depth, struct err *e)
+{
+    const char *rest = at->text + strlen(s->include);
+    struct slice path = slice_trim(slice_of(rest + strspn(rest, " \t=")));
+    const char *close = path.n && strchr("'\"", path.p[0]) ? strchr(path.p + 1, path.p[0]) : NULL;
+    char name[SOURCE_PATH_MAX], whole[SOURCE_PATH_MAX];
+    if (close)
+        path = (struct slice){path.p + 1, (size_t)(close - path.p) - 1};
+    (void)snprintf(name, sizeof(name), "%.*s", (int)path.n, path.p);
+    source_path(at, name, whole);
+    if (depth == SOURCE_DEPTH_MAX)
+        return err_set(e, ERR_LIMIT, "%.150s:%d: includes are nested more than %d deep", at->file,
+                       at->line, SOURCE_DEPTH_MAX);
+    if (read_file(s, whole, depth + 1, e) == ERR_NOTFOUND && depth == 0)
+        return err_wrap(e, "%.100s:%d", at->file, at->line);
+    return e->code;
 }
 
 static int read_file(struct source *s, const char *path, int depth, struct err *e)
@@ -141,11 +171,11 @@ static int read_file(struct source *s, const char *path, int depth, struct err *
         char *next = *end ? end + 1 + (end[0] == '\r' && end[1] == '\n') : end;
         *end = '\0';
         char *t = trimmed(p);
-        if (!is_utf8(t))
-            return err_set(e, ERR_INVALID, "%.150s:%d is not in UTF-8: save the file as UTF-8",
-                           path, line);
-        if (!include(s, path, t, depth, e) && !e->code && add_line(s, t, line, e) == 0)
-            s->lines[s->n - 1].file = s->files[own];
+        const char *fault = line_fault(t);
+        if (fault)
+            return err_set(e, ERR_INVALID, "%.150s:%d %s", path, line, fault);
+        const struct source_line at = {t, s->files[own], line};
+        (void)(is_include(s, t) ? include(s, &at, depth, e) : add_line(s, &at, e));
         p = next;
     }
     return e->code;

@@ -51,18 +51,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const char *const programs[] = {"pgbouncer", "pgpool", "haproxy"};
     char path[32];
     int fd;
-    if (memmem(data, size, "include", 7)) /* files of this machine are not for a fuzzer */
+    /* Files of this machine are not for a fuzzer. */
+    if (memmem(data, size, "include", 7) || memmem(data, size, "hba", 3) ||
+        memmem(data, size, "passwd", 6))
         return 0;
     file_of(data, size, path, &fd);
     for (size_t i = 0; i < ARRAY_LEN(programs); i++) {
         struct err e = {0};
-        int n = 0;
-        char *text = import_file(programs[i], path, &n, &e);
-        BUG_ON(!text && !e.code);
-        const struct ini_sink sink = {on_section, on_value, on_include, on_error, text};
-        if (text)
-            ini_read_string("result", text, strlen(text), &sink);
-        free(text);
+        struct import_result r;
+        if (import_file(programs[i], path, &r, &e) != 0) {
+            BUG_ON(!e.code);
+            continue;
+        }
+        const struct ini_sink sink = {on_section, on_value, on_include, on_error, r.text};
+        ini_read_string("result", r.text, strlen(r.text), &sink);
+        free(r.text);
+        free(r.notes);
     }
     (void)close(fd);
     return 0;

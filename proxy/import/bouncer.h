@@ -1,0 +1,29 @@
+/* The parts of the import of pgbouncer.ini: bouncer.c reads the file and takes section [pgbouncer],
+ * bouncer_databases.c takes [databases] and [users], bouncer_auth.c decides who may log in. */
+#ifndef TANIST_PROXY_IMPORT_BOUNCER_H
+#define TANIST_PROXY_IMPORT_BOUNCER_H
+
+#include <stdbool.h>
+
+#include "access.h"
+#include "pairs.h"
+
+enum { BOUNCER_TEXT_MAX = 4096 };
+
+struct bouncer {
+    struct draft *d;
+    /* The names of the settings are in lower case. */
+    struct pairs settings, databases, users;
+};
+
+/* Finds an option in the connection string of a database or user. Returns false, and an empty
+ * value, if it is not there. */
+bool bouncer_option(const struct pair *entry, const char *key, char value[BOUNCER_TEXT_MAX]);
+
+/* Writes the clusters, nodes, databases, users and pools. Needs [pool *] and [server_tls]. */
+void bouncer_take_databases(struct bouncer *b);
+
+/* Writes section [auth], and returns where clients may come from. Needs the TLS settings. */
+enum access_reach bouncer_take_auth(struct bouncer *b);
+
+#endif
