@@ -336,7 +336,8 @@ static bool judge_by_file(struct client *c)
     const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)conf->auth.method;
     if (k->secret != hash || strcmp(k->user, c->user) != 0) {
         *k = (struct known){.cluster = -1, .secret = hash};
-        k->found = make_verifier(c, secret, k);
+        /* As in PostgreSQL and pgbouncer, an empty password never matches. */
+        k->found = *secret && make_verifier(c, secret, k);
         (void)str_copy(k->user, sizeof(k->user), c->user);
     }
     client_auth_on_verifier(c, k->found ? k->verifier : NULL, &none);
