@@ -97,8 +97,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Ends the daemon.
 
 *import* pgbouncer|pgpool|haproxy _file_ [*-o* _file_]
-	Prints a configuration made of that of another program. Comments at its top name each line that has no place in it, and
-	what to do instead. *-o* writes a new file, and refuses to overwrite one.
+	Prints a configuration made of that of another program. Comments at its top, and standard error, name each line that has
+	no place in it or is uncertain. *-o* writes a new file, and refuses to overwrite one. The exit code is 1 if no correct file
+	can be made, or if *check* refuses the result.
 
 *config dump*, *config sample*, *config man*
 	Prints the effective settings, a commented sample file, the settings part of *tanist.conf*(5).
