@@ -117,6 +117,9 @@ A primary and its replicas\.
 *replication_user* (text)
 	User in primary\_conninfo of a replica that is pointed at a new primary\. Empty: keep what the replica has\.
 
+*patroni_ca_file* (text)
+	Certificates (PEM) of the authorities that may have signed the certificates of Patroni's REST API\. Empty: the system's\.
+
 ## [node NAME]
 
 One PostgreSQL server\.
@@ -147,6 +150,9 @@ One PostgreSQL server\.
 
 *priority* (number, -1000 \.\. 1000; default 0)
 	Preference among equally advanced candidates for promotion; the higher is preferred\.
+
+*patroni* (text)
+	URL of the REST API of the node's Patroni, without a path: http://10\.0\.0\.1:8008\. Set it for every node\. tanist then follows, and sends no writes to a node that is not Patroni's leader\.
 
 ## [database NAME]
 
@@ -410,7 +416,7 @@ What happens when the primary is down\.
 	A primary that has WAL to flush and flushes none for this long has failed, although it answers: its storage hangs\. Without the heartbeat this shows only while clients commit\. 0: never\.
 
 *ignore_manager* (on or off; default off)
-	tanist acts as in mode follow when a node shows that somebody else manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, a cloud provider)\. on: it does not care; two managers may then promote two nodes\.
+	tanist acts as in mode follow when a node shows that somebody else manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, repmgr, Stolon, a cloud provider)\. on: it does not care; two managers may then promote two nodes\.
 
 *receiver_timeout* (duration, 0 \.\. 1h; default 2s)
 	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so that it can say whether the primary lives though tanist does not reach it\. 0: leave it as it is\.

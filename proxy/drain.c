@@ -68,12 +68,13 @@ static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
     return left;
 }
 
-/* Nothing will come from there any more. A silent writer that was not given up may only stand still, or only our way to it is
+/* Nothing will come from there any more, or nothing that may be acknowledged. A silent writer that was not given up may only stand still, or only our way to it is
  * cut: what is under way there has the time of a drain to be answered. */
 static bool is_dead(const struct worker *w, int cluster, int node)
 {
     const struct topology *t = worker_topo(w, cluster);
-    return t && node < t->n_nodes && node != t->writer && t->nodes[node].unreadable == READ_DOWN;
+    return t && node < t->n_nodes && node != t->writer &&
+           (t->nodes[node].unreadable == READ_DOWN || t->nodes[node].deposed);
 }
 
 static int sweep(struct worker *w, int cluster, bool cut)

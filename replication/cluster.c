@@ -140,6 +140,7 @@ static void cluster_decide(struct cluster *c)
         return;
     cluster_council_tick(c);
     cluster_outliers(c);
+    cluster_judge_patroni(c);
     view_refresh(&c->view, c->topo.writer, &c->lag_policy, clock_now(c->clock));
     if (failover_running(&c->failover)) {
         cluster_failover_tick(c);
@@ -221,9 +222,7 @@ static void on_tick(uv_timer_t *t)
         cluster_probe_all(c);
     if (clock_now(c->clock) < c->settle_until)
         probe_unreadable(c);
-    for (int i = 0; i < c->n_nodes; i++)
-        node_tick(c->nodes[i], c->health_policy.check_timeout,
-                  c->decide_policy.mode == FAILOVER_FOLLOW);
+    cluster_follow_tick(c);
     cluster_plan_due(c);
     cluster_decide(c);
     tick_start(c);

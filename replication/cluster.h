@@ -165,9 +165,10 @@ struct cluster {
     enum decide_verdict said; /* verdict that was logged last */
     struct topology topo;     /* published last */
     struct topology scratch;
-    bool writer_moved;     /* see cluster_hold_if_moved */
-    struct term_fork fork; /* of the last promotion */
-    usec_t writerless_at;  /* since when there is no writer; of no meaning while there is one */
+    bool writer_moved;        /* see cluster_hold_if_moved */
+    usec_t leader_certain_at; /* when the writer's Patroni last said that it leads; 0: never */
+    struct term_fork fork;    /* of the last promotion */
+    usec_t writerless_at;     /* since when there is no writer; of no meaning while there is one */
 
     struct failover failover;
     struct failover_effects effects;
@@ -352,8 +353,15 @@ void cluster_journal_now(struct cluster *c); /* here only, not in the store; a f
 void cluster_take_drained(struct cluster *c, const struct journal_record *r);
 
 /* Two managers would promote two nodes: from the first sign of another one on tanist only follows, until the configuration is
- * read anew and no node shows one (cluster_observe.c). */
-void cluster_respect_manager(struct cluster *c, const struct view_node *n);
+ * read anew and no node shows one (cluster_follow.c). */
+void cluster_respect_manager(struct cluster *c, const struct view_node *n,
+                             const struct node_conf *conf);
+/* At every tick: starts the requests to Patroni, and the lookups and checks of addresses, that are due. */
+void cluster_follow_tick(struct cluster *c);
+/* Before every decision: puts the mode and Patroni's verdicts into the view. */
+void cluster_judge_patroni(struct cluster *c);
+/* The on_patroni of node_sink. */
+void cluster_patroni_answered(void *arg);
 /* cluster_moved.c. The on_addr of node_sink. */
 void cluster_node_moved(void *arg, struct node *node);
 /* After the writer's node has moved to another server, withholds the writer until every worker has left the old server. */

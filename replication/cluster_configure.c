@@ -148,7 +148,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
             repairing |= (c->repairing >> was & 1) << n->index;
         }
         configure_view_node(&c->view.nodes[n->index], nc, node_addr(n));
-        cluster_respect_manager(c, &c->view.nodes[n->index]);
+        cluster_respect_manager(c, &c->view.nodes[n->index], nc);
     }
     for (int i = 0; i < c->n_nodes; i++) {
         if (!c->nodes[i])

@@ -93,18 +93,6 @@ static bool excused(struct cluster *c, struct node *node, const struct probe_res
     return true;
 }
 
-void cluster_respect_manager(struct cluster *c, const struct view_node *n)
-{
-    if (!n->seen || !n->obs.manager[0] || c->failover_conf.ignore_manager ||
-        c->decide_policy.mode == FAILOVER_FOLLOW)
-        return;
-    c->decide_policy.mode = FAILOVER_FOLLOW;
-    log_event(LOG_WARNING, "cluster.managed",
-              LOG_KV({"cluster", c->conf.name}, {"node", n->name}, {"manager", n->obs.manager}), 3,
-              "%s manages this cluster: tanist only follows (mode = follow; ignore_manager)",
-              n->obs.manager);
-}
-
 static void on_result(void *arg, struct node *node, const struct probe_result *r)
 {
     struct cluster *c = arg;
@@ -136,7 +124,7 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
     log_health(c, i, &was, r);
     if (good) {
         log_role(c, i, role);
-        cluster_respect_manager(c, n);
+        cluster_respect_manager(c, n, &node->conf);
     }
     node_schedule(node, &n->health, &c->health_policy);
     if (i == c->topo.writer && was.verdict == HEALTH_OK && n->health.verdict != HEALTH_OK)
@@ -311,5 +299,6 @@ struct node_sink cluster_sink(struct cluster *c)
                               .on_sample = on_sample,
                               .on_reached = on_reached,
                               .on_addr = cluster_node_moved,
+                              .on_patroni = cluster_patroni_answered,
                               .arg = c};
 }

@@ -306,6 +306,12 @@ void node_claim(struct node *n, uint32_t term)
     office_claim(&n->office, term);
 }
 
+static void on_patroni(void *arg)
+{
+    struct node *n = arg;
+    n->sink.on_patroni(n->sink.arg);
+}
+
 /* ---- life ---- */
 
 struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct node_conf *conf,
@@ -334,6 +340,7 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
     probe_init(&n->second, loop, clock, &n->target, &second);
     await_init(&n->await, loop, clock, &n->address.observed, on_reached, n);
     office_init(&n->office, loop, clock, &n->address.observed, n->conf.name);
+    patroni_api_init(&n->patroni, loop, clock, &n->conf, on_patroni, n);
     return n;
 }
 
@@ -341,7 +348,10 @@ void node_reconfigure(struct node *n, const struct node_conf *conf, const char *
 {
     const bool moved = strcmp(n->conf.host, conf->host) != 0 || n->conf.port != conf->port ||
                        strcmp(n->target.conninfo, monitor) != 0;
+    const bool other_api = strcmp(n->conf.patroni, conf->patroni) != 0;
     n->conf = *conf;
+    if (other_api)
+        patroni_api_reset(&n->patroni);
     if (!moved)
         return;
     probe_disconnect(&n->probe);
@@ -365,6 +375,7 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     n->on_closed = on_closed;
     n->closed_arg = arg;
     n->closing = 4;
+    patroni_api_close(&n->patroni);
     node_address_close(&n->address);
     await_close(&n->await);
     office_close(&n->office);

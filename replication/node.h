@@ -13,6 +13,7 @@
 #include "core/health.h"
 #include "node_address.h"
 #include "office.h"
+#include "patroni_api.h"
 #include "probe.h"
 #include "repl_conf.h"
 
@@ -23,6 +24,7 @@ struct node_sink {
     void (*on_sample)(void *arg, struct node *n, const struct probe_sample *s);
     void (*on_reached)(void *arg, struct node *n); /* what node_await asked for */
     void (*on_addr)(void *arg, struct node *n);    /* node_addr or node_server changed */
+    void (*on_patroni)(void *arg);                 /* patroni.known changed */
     void *arg;
 };
 
@@ -39,6 +41,7 @@ struct node {
     struct probe second;
     struct await await;
     struct office office;
+    struct patroni_api patroni;
     struct observation
         miss; /* what the first witness had to say, kept until the other one is heard */
     bool has_miss, first_failed;

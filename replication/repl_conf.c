@@ -41,6 +41,9 @@ static const struct conf_setting cluster_rows[] = {
     {ROW(struct cluster_conf, replication_user), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "User in primary_conninfo of a replica that is pointed at a new primary. Empty: keep "
             "what the replica has."},
+    {ROW(struct cluster_conf, patroni_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Certificates (PEM) of the authorities that may have signed the certificates of "
+            "Patroni's REST API. Empty: the system's."},
 };
 
 static const struct conf_setting node_rows[] = {
@@ -70,6 +73,10 @@ static const struct conf_setting node_rows[] = {
     {ROW(struct node_conf, priority), .type = CONF_INT, .def = "0", .min = -1000, .max = 1000,
      .flags = CONF_RELOAD,
      .doc = "Preference among equally advanced candidates for promotion; the higher is preferred."},
+    {ROW(struct node_conf, patroni), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "URL of the REST API of the node's Patroni, without a path: http://10.0.0.1:8008. "
+            "Set it for every node. tanist then follows, and sends no writes to a node that is "
+            "not Patroni's leader."},
 };
 
 static const struct conf_setting failover_rows[] = {
@@ -147,7 +154,8 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, ignore_manager), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "tanist acts as in mode follow when a node shows that somebody else manages the "
-            "cluster (Patroni, CloudNativePG, pg_auto_failover, a cloud provider). on: it does "
+            "cluster (Patroni, CloudNativePG, pg_auto_failover, repmgr, Stolon, a cloud "
+            "provider). on: it does "
             "not care; two managers may then promote two nodes."},
     {ROW(struct failover_conf, receiver_timeout), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
@@ -443,6 +451,19 @@ static bool cluster_exists(const struct repl_conf *c, const char *name)
     return false;
 }
 
+static bool is_base_url(const char *url)
+{
+    const char *host = strncmp(url, "http://", 7) == 0    ? url + 7
+                       : strncmp(url, "https://", 8) == 0 ? url + 8
+                                                          : "";
+    const size_t n = strcspn(host, "/?#@ ");
+    size_t port = n;
+    while (port > 0 && host[port - 1] >= '0' && host[port - 1] <= '9')
+        port--;
+    return port > 1 && port < n && host[port - 1] == ':' && n < TOPO_HOST_MAX &&
+           (!host[n] || strcmp(host + n, "/") == 0);
+}
+
 static void check_node(struct repl_conf *c, int at, struct conf_diags *diags)
 {
     struct node_conf *n = &c->nodes[at];
@@ -459,7 +480,13 @@ static void check_node(struct repl_conf *c, int at, struct conf_diags *diags)
     else if (n->cluster[0] && !cluster_exists(c, n->cluster))
         conf_diag_add(diags, false, section, "cluster",
                       "is unknown: there is no section [cluster %s]", n->cluster);
+    if (n->patroni[0] && !is_base_url(n->patroni))
+        conf_diag_add(diags, false, section, "patroni",
+                      "must be a URL with a port and without a path, like http://10.0.0.1:8008");
     for (int i = 0; i < at; i++) {
+        if (n->patroni[0] && strcmp(c->nodes[i].patroni, n->patroni) == 0)
+            conf_diag_add(diags, false, section, "patroni",
+                          "is that of node %s: each node has its own", c->nodes[i].name);
         if (strcmp(c->nodes[i].host, n->host) == 0 && c->nodes[i].port == n->port)
             conf_diag_add(diags, false, section, "host", "is that of node %s, with the same port",
                           c->nodes[i].name);

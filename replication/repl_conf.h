@@ -28,7 +28,8 @@ struct node_conf {
     char zone[TOPO_NAME_MAX];
     char tags[256];
     bool promotable;
-    int64_t priority; /* candidate preference among equals; higher first */
+    int64_t priority;                 /* candidate preference among equals; higher first */
+    char patroni[TOPO_HOST_MAX + 32]; /* URL of its REST API; empty: none */
 };
 
 struct cluster_conf {
@@ -39,6 +40,7 @@ struct cluster_conf {
     int64_t check_misses; /* unanswered probes in a row that make a node down; default 2 */
     char replication_user
         [TOPO_NAME_MAX]; /* for primary_conninfo when re-pointing; empty: keep what the replica has */
+    char patroni_ca_file[REPL_CONNINFO_MAX];
 };
 
 struct failover_conf {

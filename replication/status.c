@@ -57,7 +57,10 @@ static void node_row(struct table *t, const struct cluster *c, int i)
     table_cell(t, health_verdict_name(v->health.verdict));
     table_cell_bool(t, why == READ_OK);
     /* One reason: why it does not serve, else why it is suspected, else nothing. */
-    if (why != READ_OK && v->health.verdict == HEALTH_OK)
+    if (why != READ_OK && v->health.verdict == HEALTH_OK && v->obs.role == ROLE_PRIMARY &&
+        v->patroni != PATRONI_ALLOWS)
+        table_cell(t, patroni_verdict_text(v->patroni));
+    else if (why != READ_OK && v->health.verdict == HEALTH_OK)
         table_cell(t, topo_unreadable_text(why));
     else if (v->health.verdict != HEALTH_OK)
         table_cell(t, health_reason_text(v->health.reason));
@@ -102,8 +105,8 @@ struct table *status_nodes(struct manager *m)
 
 struct table *status_spread(struct manager *m)
 {
-    static const char *const columns[] = {"cluster",    "node",    "share",        "ejected_ms",
-                                          "returns_ms", "drained", "max_in_flight"};
+    static const char *const columns[] = {"cluster",    "node",    "share",         "ejected_ms",
+                                          "returns_ms", "drained", "max_in_flight", "patroni"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++) {
         const struct cluster *c = m->clusters[i];
@@ -112,6 +115,7 @@ struct table *status_spread(struct manager *m)
             table_cell(t, c->view.nodes[j].name);
             spread_cells(t, c, j);
             table_cell_i64(t, c->nodes[j]->conf.max_in_flight);
+            table_cell(t, patroni_state_name(c->nodes[j]->patroni.known.state));
         }
     }
     return t;

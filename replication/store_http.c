@@ -1,6 +1,7 @@
 #include "store_http.h"
 
 #include <curl/curl.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,7 +94,13 @@ static struct store_call *next_line(struct store_http *h, const char **line, siz
 
 static void call_end(struct store_call *c, CURLcode rc)
 {
+    long status = 0, os_errno = 0;
+    (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
+    (void)curl_easy_getinfo(c->easy, CURLINFO_OS_ERRNO, &os_errno);
     const struct store_http_end end = {.whole = rc == CURLE_OK,
+                                       .refused =
+                                           rc == CURLE_COULDNT_CONNECT && os_errno == ECONNREFUSED,
+                                       .status = status,
                                        .sent = c->body_sent > 0,
                                        .text = c->in ? c->in : "",
                                        .n = c->in_size,
@@ -390,7 +397,7 @@ struct store_call *store_http_post(struct store_http *h, const struct store_post
     c->http = h;
     c->post = *p;
     c->post.url = c->post.token = NULL; /* libcurl has copies */
-    c->body_size = strlen(p->body);
+    c->body_size = p->body ? strlen(p->body) : 0;
     c->easy = curl_easy_init();
     BUG_ON(!c->easy);
     SET(CURLOPT_URL, p->url);
@@ -398,6 +405,7 @@ struct store_call *store_http_post(struct store_http *h, const struct store_post
     SET(CURLOPT_ERRORBUFFER, c->why);
     SET(CURLOPT_POST, 1L);
     SET(CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body_size);
+    SET(CURLOPT_HTTPGET, p->body ? 0L : 1L);
     SET(CURLOPT_READFUNCTION, on_body);
     SET(CURLOPT_READDATA, c);
     SET(CURLOPT_WRITEFUNCTION, on_answer);

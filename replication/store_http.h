@@ -26,8 +26,10 @@ struct store_http *store_http_new(uv_loop_t *loop, const struct store_http_files
 void store_http_close(struct store_http *h, void (*done)(void *arg), void *arg);
 
 struct store_http_end {
-    bool whole; /* an answer came to its end, whatever its status */
-    bool sent;  /* somebody may have got the request */
+    bool whole;   /* an answer came to its end, whatever its status */
+    bool sent;    /* somebody may have got the request */
+    bool refused; /* nothing listens at the address */
+    long status;  /* of HTTP, if whole */
     const char *text;
     size_t n;
     const char *why; /* if not whole: for people */
@@ -36,7 +38,7 @@ struct store_http_end {
 struct store_post {
     /* SCHEME://HOST:PORT/PATH, with one of at most STORE_HOSTS_MAX hosts. */
     const char *url;
-    char *body;        /* takes (free) */
+    char *body;        /* takes (free); NULL: the request is a GET */
     const char *token; /* for Authorization; empty: none */
     int patience_ms; /* for all of it; 0: an endless answer, which ends after STORE_SILENCE_S without a byte */
     /* An endless answer is handed over by lines (lent for the call), else whole at the end. The call may be cancelled in both. */

@@ -96,7 +96,12 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         const bool fine = is(t, row, "readable", "t") && is(t, row, "state", "ok");
         for (int i = first; i < n; i++)
             table_cell(shown, table_value(t, row, columns[i]));
-        table_cell(shown, fine ? NULL : table_value(t, row, "reason"));
+        char text[TABLE_CELL_MAX];
+        struct strbuf b;
+        strbuf_init(&b, text, sizeof text);
+        add_note(&b, "", fine ? NULL : table_value(t, row, "reason"));
+        add_note(&b, "Patroni", table_value(t, row, "patroni"));
+        table_cell(shown, text);
     }
     if (shown)
         cli_print_people(shown, NULL, "note", style, out);

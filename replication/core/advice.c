@@ -170,6 +170,8 @@ struct advice advise(const struct advice_facts *f)
         return down(f, w);
     case DECIDE_DEMOTED:
         return about(ADVICE_DEMOTED, w, -1);
+    case DECIDE_NOT_LEADER:
+        return about(ADVICE_NOT_LEADER, -1, -1);
     case DECIDE_REFILLING:
         return about(ADVICE_REFILLING, w, -1);
     case DECIDE_NONE:
@@ -263,6 +265,9 @@ static const struct {
         {"demoted",
          "$1 was the primary and is a replica now: check that the present primary is in the "
          "configuration, or see what tanist failover --dry-run says"},
+    [ADVICE_NOT_LEADER] = {"not-leader",
+                           "Patroni does not confirm the primary as its leader: see patronictl "
+                           "list, and check that Patroni runs on every node"},
     [ADVICE_REFILLING] = {"refilling",
                           "$1 was restarted: clients wait until its quorum has what it has"},
     [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},

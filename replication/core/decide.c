@@ -226,7 +226,7 @@ static int successor_beside(const struct scene *s, const struct decide_policy *p
     int w = newest_claim(s, claims, than);
     if (w < 0 || s->v->nodes[w].health.verdict != HEALTH_OK)
         return -1;
-    if (is_target(s, w))
+    if (is_target(s, w) || s->v->nodes[w].patroni_leader)
         return w;
     if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
         return -1;
@@ -402,6 +402,16 @@ static void barrier(const struct view *v, const struct topology *prev, int publi
         answer(d, DECIDE_SUCCEEDED, TOPO_NO_WRITER, true);
 }
 
+static void respect_patroni(const struct view *v, int published, struct decision *d)
+{
+    const enum patroni_verdict verdict =
+        d->writer < 0 ? PATRONI_ALLOWS : v->nodes[d->writer].patroni;
+    if (verdict == PATRONI_WAIT && d->writer != published)
+        answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
+    else if (verdict > PATRONI_WAIT)
+        answer(d, DECIDE_NOT_LEADER, TOPO_NO_WRITER, true);
+}
+
 /* An interrupted run told a node to promote, and it has not been asked since. */
 static bool target_not_asked(const struct scene *s)
 {
@@ -465,6 +475,7 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     }
     if (s.announced < 0) {
         discover(&s, out);
+        respect_patroni(v, published, out);
         return;
     }
     const struct view_node *w = &v->nodes[s.announced];
@@ -492,6 +503,7 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     if (p->mode == FAILOVER_FOLLOW)
         respect_promotion(&s, published, out);
     barrier(v, prev, published, out);
+    respect_patroni(v, published, out);
     out->kept = out->verdict == DECIDE_REFILLING ? s.announced : out->writer;
 }
 
@@ -513,6 +525,7 @@ static const struct {
     [DECIDE_DOWN_NO_CANDIDATE] = {"down-no-candidate",
                                   "the writer is down and no replica may be promoted"},
     [DECIDE_DEMOTED] = {"demoted", "the writer became a replica and no other node was promoted"},
+    [DECIDE_NOT_LEADER] = {"not-leader", "Patroni does not confirm the primary as its leader"},
     [DECIDE_DOWN_QUORUM] =
         {"down-quorum", "the writer is down and too few replicas of its quorum can be revoked: a "
                         "promotion could lose acknowledged writes"},

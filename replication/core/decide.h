@@ -61,6 +61,7 @@ enum decide_verdict {
     DECIDE_REFILLING,     /* the writer restarted: clients wait until its quorum has its position */
     DECIDE_DOWN_NO_CANDIDATE, /* down, nobody is eligible (see candidates) */
     DECIDE_DEMOTED,           /* the announced writer is a replica now and nobody succeeded it */
+    DECIDE_NOT_LEADER,        /* Patroni forbids writes to the primary (patroni.h) */
     DECIDE_NONE,              /* no primary seen yet */
     DECIDE_MANY,              /* several primaries and no rule picks one */
     DECIDE_MIXED, /* as many nodes of one cluster as of another, and nothing says which is meant */

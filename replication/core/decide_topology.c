@@ -84,6 +84,13 @@ static usec_t readable_since(const struct topo_node *before, const struct topo_n
     return is_new && what->now - what->began < FIRST_LOOK ? TOPO_ALWAYS : what->now;
 }
 
+static bool is_deposed(const struct view *v, int i, const struct topology *t)
+{
+    const struct view_node *n = &v->nodes[i];
+    return i != t->writer && n->seen && n->obs.role == ROLE_PRIMARY &&
+           (patroni_ends_transactions(n->patroni) || (v->follows && decide_superseder(v, i) >= 0));
+}
+
 static void fill_node(const struct view *v, int i, const struct topology *prev, uint64_t next_epoch,
                       struct topology *out)
 {
@@ -103,6 +110,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->role_since =
         was >= 0 && prev->nodes[was].role == t->role ? prev->nodes[was].role_since : next_epoch;
     t->unreadable = why_unreadable(v, i, out);
+    t->deposed = is_deposed(v, i, out);
     t->lag_known = n->lag.known;
     t->lag = n->lag.time;
     t->lag_bytes = n->lag.bytes;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../base/str.h"
+#include "manager_signs.h"
 
 /* OBSERVE_SQL is longer than the 4095 bytes that C asks of every compiler. */
 #pragma GCC diagnostic ignored "-Woverlength-strings"
@@ -50,14 +51,8 @@ const char OBSERVE_SQL[] =
     " current_setting('port'),"
     " (extract(epoch FROM current_setting('wal_receiver_timeout')::interval) * 1000000)::bigint,"
     " CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.next_xid END,"
-    /* Settings that only these have; Patroni gives what must be alike on all nodes on the command line. */
-    " CASE WHEN current_setting('cnpg.config_sha256', true) IS NOT NULL THEN 'CloudNativePG'"
-    " WHEN current_setting('rds.extensions', true) IS NOT NULL THEN 'Amazon RDS'"
-    " WHEN current_setting('cloudsql.supported_extensions', true) IS NOT NULL THEN 'Cloud SQL'"
-    " WHEN current_setting('azure.extensions', true) IS NOT NULL THEN 'Azure'"
-    " WHEN p.others = 2 THEN 'Patroni'"
-    " WHEN EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'pgautofailover')"
-    " THEN 'pg_auto_failover' END,"
+    /* The sign of another manager. */
+    MANAGER_SIGNS_SQL ","
     /* Names have the encoding of the database that made them, so they travel as escaped bytes. */
     " encode(decode(replace(chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||"
     " coalesce((SELECT string_agg(coalesce(ro.rolname, '') || chr(9) || coalesce(da.datname, '') "

@@ -109,7 +109,7 @@ static enum write_reason without_primary(const struct readiness_facts *f)
         return WRITE_STARTING;
     if (f->verdict == DECIDE_SUSPECT)
         return WRITE_SUSPECT;
-    if (f->verdict == DECIDE_SUPERSEDED)
+    if (f->verdict == DECIDE_SUPERSEDED || f->verdict == DECIDE_NOT_LEADER)
         return WRITE_AWAITS_MANAGER;
     if (f->mode == FAILOVER_FOLLOW && (down || f->verdict == DECIDE_DEMOTED))
         return WRITE_AWAITS_MANAGER;

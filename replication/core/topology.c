@@ -66,7 +66,7 @@ bool topology_same_rules(const struct topology *a, const struct topology *b)
         const struct topo_node *x = &a->nodes[i], *y = &b->nodes[i];
         if (strcmp(x->name, y->name) != 0 || strcmp(x->zone, y->zone) != 0 || !same_address(x, y) ||
             x->role != y->role || x->role_since != y->role_since || x->weight != y->weight ||
-            x->drained != y->drained ||
+            x->drained != y->drained || x->deposed != y->deposed ||
             right_to_serve(x->unreadable) != right_to_serve(y->unreadable))
             return false;
     }

@@ -68,6 +68,8 @@ struct topo_node {
     usec_t readable_since; /* READ_OK since then, TOPO_ALWAYS: since we know it; 0: it is not */
     uint32_t weight;       /* 0: gets reads only when nobody else can */
     bool drained;          /* by the operator; a writer goes on serving what must run on it */
+    /* A primary whose commits would be lost: its transactions are ended, not drained. */
+    bool deposed;
     bool lag_known;
     usec_t lag;         /* time behind, when lag_known */
     uint64_t lag_bytes; /* behind the newest known primary position */

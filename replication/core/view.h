@@ -10,6 +10,7 @@
 #include "lag.h"
 #include "observe.h"
 #include "outlier.h"
+#include "patroni.h"
 #include "stall.h"
 #include "timeline.h"
 #include "visible.h"
@@ -42,6 +43,8 @@ struct view_node {
     struct stall stall;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
+    enum patroni_verdict patroni; /* set by the manager before decide */
+    bool patroni_leader;          /* likewise: its Patroni is the leader, and nothing contradicts */
     enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */
     /* Without a gap over VIEW_GAP it was heard in between what runs there, or that nothing does. */
     usec_t watched_from, watched_to;
@@ -54,6 +57,7 @@ struct view {
     char cluster[TOPO_NAME_MAX];
     uint16_t n_nodes;
     bool tilt;
+    bool follows; /* another manager promotes; set by the manager before decide */
     bool
         drained; /* set by the manager before decide: every worker has drained the newest published epoch */
     usec_t heard_at;            /* set likewise: the writer answered a client of ours; 0 never */

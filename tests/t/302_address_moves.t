@@ -61,7 +61,8 @@ subtest 'roles that cannot run the plain query' => sub {
     $c->sql('pg1', 'REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time() FROM PUBLIC', 'strict');
     $c->wait_catchup;
     $t->start;
-    eventually_ok(sub { $t->safe_psql('app', 'BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SELECT pg_is_in_recovery(); COMMIT', user => 'other') eq 't' },
+    my $client = $t->wire('app', user => 'other');
+    eventually_ok(sub { $client->value('BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SELECT here(); COMMIT') != $port{pg1} },
         'a role that is serializable by default logs in to replicas');
     is($t->safe_psql('strict', 'SELECT 1'), 1, 'a database that denies the function is served');
     ok($t->find_event('server.unverified', 0, database => 'strict'), 'with a warning');

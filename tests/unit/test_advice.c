@@ -253,6 +253,12 @@ static void refilling(void)
     refuses(0, HEALTH_SUSPECT, HEALTH_STARTING, "57P03");
 }
 
+static void not_leader(void)
+{
+    p.mode = FAILOVER_FOLLOW;
+    v.nodes[0].patroni = PATRONI_DENIES;
+}
+
 static void tilt(void)
 {
     v.tilt = true;
@@ -308,6 +314,7 @@ static const struct row {
     {upgraded, "down-planned", "anew", "tanist adopt pg1"},
     {all_upgraded, "down-no-candidate", "anew", "tanist adopt pg1"},
     {demoted, "demoted", "demoted", "pg1"},
+    {not_leader, "not-leader", "not-leader", "patronictl"},
     {refilling, "refilling", "refilling", "pg1"},
     {stalled_manual, "down-manual", "stalled", "pg1 runs but cannot commit"},
     {superseded, "superseded", "superseded", "pg2 is on a newer timeline than pg1"},
