@@ -32,8 +32,17 @@ sub differs_ok
     eventually_ok(sub { row($t)->{state} eq 'differs' }, "$what: the state is differs", 20) or die "$what: no difference is shown\n";
     like(row($t)->{reason}, $reason, "$what: SHOW MEMBERS names it");
     like(($t->cli('status'))[1] =~ s/\s+/ /gr, $reason, "$what: status names it");
-    isnt(($t->cli('status'))[0], 0, "$what: status fails");
+    is(($t->console('SHOW CLUSTERS'))[0]{healthy}, 'f', "$what: it is not healthy");
     like($t->wait_for_event('member.differs', 0)->{msg}, $reason, "$what: the log names it");
+    return;
+}
+
+sub takes_no_writes_ok
+{
+    my ($t) = @_;
+    is(row($t)->{may_write}, 'f', 'its clients may not write');
+    is(($t->cli('status'))[0], 6, 'status says that writes wait');
+    is($t->wire('app', fail_ok => 1)->{error}{C}, '57P03', 'logins are sent on to another member');
     return;
 }
 
@@ -63,7 +72,7 @@ subtest 'other node names' => sub {
     rename_section($t, "node pg$_", "node db$_") for 1 .. 3;
     $t->start(topology => 0);
     differs_ok($t, qr/\[node db1\] is not in the cluster.*\[node pg1\] is missing/, 'renamed');
-    is(row($t)->{may_write}, 'f', 'its clients may not write');
+    takes_no_writes_ok($t);
     eventually_ok(sub { (row($leader, 'renamed')->{may_write} // '') eq 'f' }, 'the leader shows that');
     $t->stop;
 };
@@ -73,7 +82,7 @@ subtest 'two node names swapped' => sub {
     $t->set('node pg1', port => $c->node('pg2')->port)->set('node pg2', port => $c->node('pg1')->port);
     $t->start(topology => 0);
     differs_ok($t, qr/\[node pg1\] has the address of another node/, 'swapped');
-    is(row($t)->{may_write}, 'f', 'its clients may not write');
+    takes_no_writes_ok($t);
     $t->stop;
 };
 
@@ -92,8 +101,7 @@ subtest 'another cluster name' => sub {
     $t->start(topology => 0);
     differs_ok($t, qr/these servers are cluster prod in etcd/, 'misnamed');
     refrains_ok($t, 'misnamed');
-    is(row($t)->{may_write}, 'f', 'its clients may not write');
-    is($t->wire('app', fail_ok => 1)->{error}{C}, '57P03', 'logins are sent on to another member');
+    takes_no_writes_ok($t);
     is($etcd->get('/tanist/production/state'), undef, 'there is no second state in etcd');
     $t->stop;
 };
