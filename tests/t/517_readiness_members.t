@@ -41,8 +41,11 @@ subtest 'one member cannot reach the primary' => sub {
     Readiness::says($other,  refuses('unreachable'), 'it refuses logins');
     Readiness::says($leader, $Readiness::WELL,       'the leader does not');
     is($other->{http}->get('/readyz?for=logins')->{status}, 503, 'no balancer should use it');
-    my %both = (host => '127.0.0.1,127.0.0.1', port => $other->port . ',' . $leader->port);
-    is($other->safe_psql('app', 'INSERT INTO t VALUES (1) RETURNING a', %both), '1', 'a list of hosts leads to the leader');
+  SKIP: {
+        skip 'libpq tries its next host after 57P03 since version 14', 1 if $c->node('pg1')->pg_version < 14;
+        my %both = (host => '127.0.0.1,127.0.0.1', port => $other->port . ',' . $leader->port);
+        is($other->safe_psql('app', 'INSERT INTO t VALUES (1) RETURNING a', %both), '1', 'a list of hosts leads to the leader');
+    }
     is(Readiness::login($other, port => $other->{reads}), 'ok', 'its port for reads accepts logins');
     is(scalar $other->console('SHOW CLUSTERS'), 1, 'and so does its console');
     $relay->set(mode => 'pass');

@@ -1,4 +1,4 @@
-# Asynchronous mode with several tanists: logins are held during a switchover, and refused while etcd is away.
+# Asynchronous mode with several tanists: logins are held during a switchover and a failover, and refused while etcd is away.
 use strict;
 use warnings;
 use FindBin;
@@ -7,17 +7,18 @@ use EtcdCluster;
 use IPC::Run ();
 use Readiness;
 use TanistCluster;
+use TestEnv qw(poll_until);
 use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
 my $etcd = EtcdCluster->new(members => 1);
-my $c    = TanistCluster->new(replicas => 1);
+my $c    = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my ($leader, $other) = map {
     Readiness::daemon(cluster => $c, name => "t$_", settings => {
             failover     => { drain_timeout => '60s', client_hold => '90s' },
-            coordination => { etcd => $etcd->urls, name => "t$_", patience => '2s', decide => $_ == 1 ? 'on' : 'off' } })
+            coordination => { etcd => $etcd->urls, name => "t$_", decide => $_ == 1 ? 'on' : 'off' } })
 } 1 .. 2;
 $_->start for $leader, $other;
 Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well") for $leader, $other;
@@ -40,6 +41,18 @@ subtest 'a switchover waits for a transaction' => sub {
     $open->terminate;
     ok($switchover->finish, 'the switchover ends') or diag($out);
     Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well again") for $leader, $other;
+};
+
+subtest 'the primary crashes' => sub {
+    $leader->wait_candidates('pg3');
+    my %answers;
+    $c->kill9('pg2');
+    poll_until(sub {
+            $answers{ Readiness::login($_) } = 1 for $leader, $other;
+            my $row = Readiness::cluster($other);
+            return $row->{can_write} && $row->{writer} eq 'pg3';
+        });
+    is(join(' ', keys %answers), 'ok', 'no member refuses a login during the failover');
 };
 
 $_->stop for $leader, $other;

@@ -37,7 +37,8 @@ subtest 'a client raises 53100 by itself' => sub {
 # A lease on the next WAL segment blocks the process that opens it.
 subtest 'its storage hangs, and stall_timeout is far off' => sub {
     local $SIG{IO} = 'IGNORE';
-    my $path = $node->data_dir . '/pg_wal/' . $c->sql('pg1', 'SELECT pg_walfile_name(pg_current_wal_insert_lsn() + 16 * 1024 * 1024)');
+    my $next = $c->sql('pg1', 'SELECT pg_walfile_name(pg_current_wal_insert_lsn())') =~ s/(.{8})$/sprintf '%08X', hex($1) + 1/er;
+    my $path = $node->data_dir . "/pg_wal/$next";
     open my $segment, '>>', $path or die "$path: $!\n";
     truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
     fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
