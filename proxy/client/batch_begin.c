@@ -4,9 +4,11 @@
 #include "../../replication/base/bug.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
+#include "../session/setup.h"
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
 #include "../worker.h"
+#include "await_setup.h"
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
@@ -48,6 +50,13 @@ static void hold(struct client *c, const struct route_out *r)
     client_wait_in(c, &c->w->held[c->group->cluster]);
 }
 
+/* PostgreSQL treats statements differently once a pipeline has executed one: it refuses VACUUM, and since version 18 a Query does
+ * not commit before the Sync. An empty SELECT stands in for the reads that a replica has run. */
+static bool reopen_pipeline(struct client *c)
+{
+    return LIKELY(!c->continues_pipeline) || setup_send(&c->session, "SELECT");
+}
+
 static bool link_ready(struct client *c, size_t end, bool flush)
 {
     struct server *s = c->session.server;
@@ -67,6 +76,7 @@ static bool link_ready(struct client *c, size_t end, bool flush)
     c->session.asks |= end == 0 ? TOUCH_SETTINGS : 0U; /* not all of it is here */
     switch (session_send(&c->session, client_next(c))) {
     case SESSION_WAIT:
+        c->batch->started = now;
         return false;
     case SESSION_FAILED:
         s->close_after = true;
@@ -77,15 +87,17 @@ static bool link_ready(struct client *c, size_t end, bool flush)
     default:
         break;
     }
-    if (!client_begin_send(c)) {
+    if (!client_begin_send(c) || !reopen_pipeline(c)) {
         s->close_after = true;
         client_let_go(c);
         client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "cannot begin the transaction", NULL);
         return false;
     }
-    if (end > 0 && !flush && client_retain(c, end) && c->session.unnamed_done &&
-        !c->batch->unnamed_before)
-        c->batch->unnamed_before = pstmt_ref(c->session.unnamed_done);
+    if (end > 0 && (!flush || s->setups > 0) && client_retain(c, end)) {
+        c->batch->retained_for_setup = flush;
+        if (c->session.unnamed_done && !c->batch->unnamed_before)
+            c->batch->unnamed_before = pstmt_ref(c->session.unnamed_done);
+    }
     c->session.batch_no++;
     c->request_at = c->batch->started = now;
     c->session.lease.asked_at = 0;
@@ -100,14 +112,10 @@ static bool link_ready(struct client *c, size_t end, bool flush)
 void client_on_matched(struct session *ss, const struct err *refused)
 {
     struct client *c = client_with(ss);
-    if (!refused) {
-        batch_move(c->batch, BATCH_LINKED);
-        client_process(c);
+    if (!await_setup_on_settings(c, refused))
         return;
-    }
-    client_let_go(c);
-    client_error(c, (int)errresp_code_of(refused->sqlstate, ERRRESP_INVALID_PARAMETER_VALUE),
-                 refused->text, "A setting of the session is refused by the server now; RESET it.");
+    batch_move(c->batch, BATCH_LINKED);
+    client_process(c);
 }
 
 bool client_batch_begin(struct client *c, size_t *answered)

@@ -69,6 +69,8 @@ static void settle_batch(struct client *c, uint8_t status)
     time_count(&w->stats.statements, now - c->batch->started);
     cost_end(c, now);
     c->tx_session = status != 'I' && (c->tx_session || (c->batch->bits & CLASS_SESSION));
+    c->tx_implicit = status == 'T' && !(c->batch->each & CLASS_TX_BEGIN) &&
+                     (c->session.tx == 'I' ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);
     if (UNLIKELY(c->session.touches & TOUCH_LISTEN) && status != 'I')
         c->session.told_listening = true;
     if (status == 'I')
@@ -140,6 +142,7 @@ void client_on_ready(struct client *c, uint8_t status)
     session_settle_unnamed(&c->session);
     s->unnamed = s->unnamed_done; /* what was only expected of skipped requests is forgotten */
     c->lost_runs = 0;
+    c->session.setup_failures = 0;
     settle_batch(c, status);
     if (UNLIKELY(c->replay != NULL) && !client_replay_on_ready(c, status))
         return;

@@ -5,8 +5,8 @@
 #include "../members.h"
 #include "../pool/cancel.h"
 #include "../pool/server.h"
-#include "../session/expect.h"
 #include "../worker.h"
+#include "await_setup.h"
 #include "client.h"
 #include "commit_xid.h"
 
@@ -48,21 +48,13 @@ static struct client *find(const struct worker *w, uint32_t pid, const struct ca
     return NULL;
 }
 
-/* The server is at a Query of ours that must not fail: settings, or BEGIN. What was sent behind it would run without them. */
-static bool makes_ready(const struct pl_entry *head)
-{
-    return head->kind == PL_HIDDEN_QUERY && (head->tag == TAG_NONE || head->tag == TAG_FAILS);
-}
-
 void cancel_batch(struct client *c)
 {
     struct server *s = c->session.server;
-    const struct pl_entry *head = pipeline_head(&s->pl);
-    c->batch->cancel_waits = head && makes_ready(head);
-    if (c->batch->cancel_waits)
-        stream_expect_any(&s->st);
-    else if (head && !client_xid_commits(c))
-        cancel_server(s);
+    if (pipeline_empty(&s->pl) || client_xid_commits(c))
+        return;
+    c->batch->cancel_sent = true;
+    cancel_server(s);
 }
 
 /* False: nobody here has that key. */
@@ -78,7 +70,7 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     if (c->state != CLIENT_READY)
         return true;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
-    if (c->session.server && batch_opened(c->batch))
+    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))
         cancel_batch(c);
     else if (c->session.lease.in && !c->home_end.at)
         client_cancel_wait(c);

@@ -15,8 +15,7 @@ struct client;
  * when the request has reached its worker: true if the caller closes it now, false if that happens later. */
 bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_key *key)
     MUST_CHECK;
-/* Cancels what its server runs for it, but no commit. While the server is at a Query of ours in front of that, it only sets
- * batch.cancel_waits, and is called again when that is answered. */
+/* Cancels what its server runs for it, setup included, but no commit. */
 void cancel_batch(struct client *c);
 
 #endif

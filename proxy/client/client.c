@@ -339,6 +339,7 @@ void client_on_left(struct session *ss, const struct err *refused)
     c->session.server->unnamed = c->session.server->unnamed_done;
     c->session.tx = c->session.server->tx; /* it may have ended one */
     c->inspected = 0;
+    c->continues_pipeline &= c->batch->completed > 0;
     client_begin_left(c);
     client_batch_reset(c, false);
     if (c->session.tx != 'E')

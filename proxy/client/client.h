@@ -124,7 +124,14 @@ struct client {
     uint8_t skip;          /* enum client_skip */
     uint8_t lost_runs;     /* what it asks was lost so often, one server after the other */
 
+    /* The next message continues a pipeline whose first statements a replica has run. */
+    bool continues_pipeline;
+    /* client_check has reported it. */
+    bool inconsistent;
+
     /* Its transaction. */
+    /* It has no BEGIN, so the next Sync commits it: PostgreSQL 18 reports a Query within a pipeline that way. */
+    bool tx_implicit;
     bool on_replica;
     bool tx_session;   /* it may have changed settings */
     uint8_t tx_commit; /* enum classify_commit; only while worker->weak */

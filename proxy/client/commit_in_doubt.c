@@ -67,7 +67,7 @@ static bool can_tell(const struct client *c, const struct doubt_owed *o)
     for (int i = 0; i < o->n; i++) {
         const uint8_t k = o->kinds[i];
         const bool ours = k == PL_HIDDEN_QUERY || k == PL_PARSE_HIDDEN || k == PL_BIND_HIDDEN ||
-                          k == PL_EXECUTE_HIDDEN || k == PL_SYNC;
+                          k == PL_EXECUTE_HIDDEN || k == PL_SETUP || k == PL_SYNC;
         const bool of_commit = k == PL_QUERY || k == PL_PARSE || k == PL_BIND || k == PL_DESCRIBE ||
                                k == PL_EXECUTE || k == PL_CLOSE_FAKE;
         if (!ours && !(commit && of_commit))

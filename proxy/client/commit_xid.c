@@ -141,7 +141,8 @@ bool client_xid_converts(const struct client *c, const struct frame *f)
 {
     const struct batch *b = c->batch;
     return f->type == 'Q' && c->session.tx == 'I' && b->reason == REASON_DML &&
-           b->n_statements == 1 && !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
+           !c->continues_pipeline && b->n_statements == 1 &&
+           !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
            wanted(c, RESOLVE_ALL) && f->total <= c->view_n &&
            is_plain(c, (const char *)c->view + FRAME_HEADER, f->body_len);
 }

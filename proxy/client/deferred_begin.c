@@ -17,6 +17,7 @@
 #include "../pool/pool.h"
 #include "../pool/server.h"
 #include "../session/expect.h"
+#include "../session/setup.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
@@ -357,6 +358,8 @@ bool client_begin_send(struct client *c)
         [ISOLATION_REPEATABLE_READ] = ", ISOLATION LEVEL REPEATABLE READ",
         [ISOLATION_SERIALIZABLE] = ", ISOLATION LEVEL SERIALIZABLE",
     };
+    static const char fails[] =
+        "ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\"";
     const struct begin *b = &c->begin;
     struct strbuf s;
     char sql[BEGIN_TEXT_MAX + 128];
@@ -369,10 +372,8 @@ bool client_begin_send(struct client *c)
         strbuf_adds(&s, b->text->sql);
     if (b->read)
         strbuf_adds(&s, "\n;SELECT");
-    const bool failed = must_fail(c);
-    if (failed)
-        strbuf_adds(&s, "\n;ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\"");
-    return !s.truncated && server_hide_as(c->session.server, sql, failed ? TAG_FAILS : TAG_NONE);
+    return !s.truncated && setup_send(&c->session, sql) &&
+           (!must_fail(c) || server_hide_as(c->session.server, fails, TAG_FAILS));
 }
 
 void client_begin_settle(struct client *c, uint8_t status)

@@ -13,6 +13,7 @@
 #include "../pool/roles.h"
 #include "../pool/server.h"
 #include "../session/expect.h"
+#include "../session/setup.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
@@ -306,6 +307,7 @@ static void on_verified(struct session *ss, const struct err *e)
     struct client *c = client_with(ss);
     struct server *s = c->session.server;
     if (!e) {
+        ss->setup_failures = 0;
         params_become(&c->session.params->told, s->reports);
         c->state = CLIENT_WELCOME;
         if (session_begin(&c->session))
@@ -317,6 +319,13 @@ static void on_verified(struct session *ss, const struct err *e)
         return;
     }
     s->close_after = true;
+    if (setup_may_retry(ss, slice_of(e->sqlstate), false)) {
+        ss->setup_failures++;
+        client_let_go(c);
+        c->state = CLIENT_WELCOME;
+        client_login_welcome(c);
+        return;
+    }
     client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_INVALID_PARAMETER_VALUE), e->text,
                  NULL);
 }

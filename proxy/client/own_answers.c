@@ -100,8 +100,7 @@ static void answer_and_skip(struct client *c)
     client_batch_reset(c, false);
 }
 
-/* Nothing of the batch was used: a Query is dropped, extended messages up to Sync. */
-static void skip_unused(struct client *c)
+void client_skip_request(struct client *c)
 {
     const uint8_t *next = c->view_n > 0 ? c->view : c->in.n > 0 ? c->in.p : NULL;
     if (next && (*next == MSG_F_QUERY || *next == MSG_F_FUNCTION_CALL))
@@ -168,7 +167,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
     if (batch_opened(c->batch))
         answer_and_skip(c);
     else
-        skip_unused(c);
+        client_skip_request(c);
     client_process(c);
 }
 
@@ -179,7 +178,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
     if (c->session.server && !opened && !in_tx) {
         send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
         client_batch_reset(c, false);
-        skip_unused(c);
+        client_skip_request(c);
         c->run = RUNS_AGAIN;
         return;
     }

@@ -18,6 +18,9 @@ COLD void client_error(struct client *c, int code, const char *message, const ch
 /* The same, and a server may be linked: its transaction is lost. */
 void client_refuse(struct client *c, int code, const char *message, const char *hint);
 
+/* Drops a request that got an error before any of it was used: one Query, or extended messages up to Sync. */
+void client_skip_request(struct client *c);
+
 /* BackendKeyData: what cancels the client's statements. */
 void client_write_key(const struct client *c, struct writer *w);
 /* ReadyForQuery with the state that the client believes in. */

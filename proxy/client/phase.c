@@ -1,9 +1,8 @@
 #include "phase.h"
 
-#include "../../replication/base/bug.h"
+#include "../../replication/base/log.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
-#include "../worker.h"
 #include "client.h"
 
 enum client_phase {
@@ -57,20 +56,31 @@ static bool keeps(const struct client *c)
            c->group->conf.pool_mode == POOL_SESSION || c->session.server->pool->group->moved;
 }
 
-static NOINLINE void check(const struct client *c)
+/* The invariant that does not hold, or NULL. */
+static const char *violation(const struct client *c, enum client_phase p)
 {
-    const enum client_phase p = phase_of(c);
     const struct server *s = c->session.server;
-    BUG_ON(s && (s->lease != &c->session.lease || s->state != SERVER_LINKED));
-    BUG_ON(phases[p].server == HAS_ONE && !s);
-    BUG_ON(phases[p].server == HAS_NONE && s);
-    BUG_ON(p == PHASE_IDLE && s && !keeps(c));
-    BUG_ON(p == PHASE_LOST && c->session.tx != 'E');
-    BUG_ON(c->session.then && !s);
+    if (p == PHASE_LOST && c->session.tx != 'E')
+        return "its transaction has not failed";
+    if (!s)
+        return phases[p].server == HAS_ONE || c->session.then ? "it has no server connection"
+                                                              : NULL;
+    if (s->lease != &c->session.lease || s->state != SERVER_LINKED)
+        return "its server connection is not linked to it";
+    if (phases[p].server == HAS_NONE || (p == PHASE_IDLE && !keeps(c)))
+        return "it holds a server connection";
+    return NULL;
 }
 
-void client_check(const struct client *c)
+void client_check(struct client *c)
 {
-    if (UNLIKELY(c->w->proxy->check_labels) && c->state == CLIENT_READY)
-        check(c);
+    if (c->state != CLIENT_READY)
+        return;
+    const enum client_phase p = phase_of(c);
+    const char *what = violation(c, p);
+    if (LIKELY(!what) || c->inconsistent)
+        return;
+    c->inconsistent = true;
+    log_error("client.inconsistent", "client %s is in phase %s, but %s", c->peer, phases[p].name,
+              what);
 }

@@ -6,7 +6,8 @@ struct client;
 
 /* For SHOW CLIENTS. Empty during a login, at the console and for replication. */
 const char *client_phase_name(const struct client *c);
-/* With TANIST_CHECK_LABELS, after each event: does not return if what is known of the client contradicts itself. */
-void client_check(const struct client *c);
+/* Checks the invariants of the client's phase; called after each event. A violation is logged once for a client
+ * (client.inconsistent), which fails every end-to-end test. It is no reason to end the daemon with all its other clients. */
+void client_check(struct client *c);
 
 #endif

@@ -11,6 +11,7 @@
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
 #include "../worker.h"
+#include "await_setup.h"
 #include "batch_begin.h"
 #include "client.h"
 #include "commit_in_doubt.h"
@@ -60,6 +61,23 @@ static bool is_skipped(const struct client *c, uint8_t type)
     return c->session.server->pl.skipping && type != 'S' && type != 'H';
 }
 
+/* In PostgreSQL 18 a Sync directly behind a Query within a pipeline reports the end of the transaction but does not commit it, and
+ * the connection's next statement fails with XX000. Any Bind in between lets it commit. Source: PostgresMain, finish_xact_command. */
+static bool make_sync_commit(struct client *c)
+{
+    char name[PSTMT_NAME_MAX];
+    if (c->batch->n_statements > 0 || c->session.server->pl.skipping)
+        return true;
+    if (!session_prepare_ours(&c->session, SID_TAKEN, "", name) ||
+        !session_expect(&c->session, PL_BIND_HIDDEN, 0, TAG_NONE))
+        return false;
+    struct writer w = gather_writer(&c->w->gather, PSTMT_NAME_MAX + 32);
+    encode_bind_head(&w, "", name, ENCODE_BIND_REST_EMPTY);
+    encode_bind_rest_empty(&w);
+    gather_wrote(&c->w->gather, &w);
+    return true;
+}
+
 static size_t forward(struct client *c, const struct frame *f)
 {
     const uint8_t *body = c->view + FRAME_HEADER;
@@ -77,7 +95,7 @@ static size_t forward(struct client *c, const struct frame *f)
     case 'E':
         return client_extended_forward(c, f, body, have);
     case 'S':
-        if (!client_xid_before_sync(c))
+        if (!client_xid_before_sync(c) || (UNLIKELY(c->tx_implicit) && !make_sync_commit(c)))
             return client_no_room(c);
         batch_move(c->batch, BATCH_WHOLE);
         return client_pass_expecting(c, f, PL_SYNC);
@@ -142,8 +160,9 @@ static bool must_leave(const struct client *c, unsigned before)
            c->batch->tx.isolation == ISOLATION_UNSPECIFIED;
 }
 
-static size_t leave(struct client *c)
+static size_t leave(struct client *c, unsigned before)
 {
+    c->continues_pipeline = c->session.tx == 'I' && !(before & CLASS_TX);
     client_aim(c);
     if (!session_expect(&c->session, PL_SYNC_HIDDEN, 0, TAG_NONE))
         return client_no_room(c);
@@ -161,7 +180,14 @@ static bool owes_too_much(struct client *c)
         return false;
     gather_flush(&c->w->gather);
     client_send_fakes(c, s); /* these would wait for the answer to the next request */
-    return s->pl.n >= PL_HIGH;
+    if (s->pl.n < PL_HIGH)
+        return false;
+    /* The oldest answer may be a short one that the server keeps in its buffer. */
+    client_aim(c);
+    struct writer w = gather_writer(&c->w->gather, 8);
+    encode_empty(&w, MSG_F_FLUSH);
+    gather_wrote(&c->w->gather, &w);
+    return true;
 }
 
 /* What a session has by SQL, and a batch may use or end anywhere: its server must have it before the first message. */
@@ -218,6 +244,22 @@ static size_t forward_inspected(struct client *c, const struct frame *f)
     return used;
 }
 
+/* Sends what goes ahead of f, the first message of a batch. False: f waits, or the client is gone. */
+static bool open_batch(struct client *c, const struct frame *f)
+{
+    const enum await_setup setup = await_setup(c);
+    if (UNLIKELY(setup == SETUP_AWAITED)) {
+        c->inspected += f->total;
+        return false;
+    }
+    if (setup == SETUP_NO_MEMORY || !client_xid_precede(c)) {
+        client_no_room(c);
+        return false;
+    }
+    batch_move(c->batch, BATCH_OPEN);
+    return true;
+}
+
 static size_t step_linked(struct client *c, const struct frame *f)
 {
     struct server *s = c->session.server;
@@ -229,6 +271,8 @@ static size_t step_linked(struct client *c, const struct frame *f)
         return f->total <= c->view_n ? f->total : 0;
     }
     if (stream_kept(&s->st) > STREAM_HIGH || owes_too_much(c))
+        return 0;
+    if (UNLIKELY(c->batch->retained_for_setup) && c->batch->used >= client_request(c)->retained.n)
         return 0;
     if (s->cancels > 0 && !batch_opened(c->batch))
         return 0; /* a cancel under way was meant for the batch before: it shall not hit this one */
@@ -252,6 +296,7 @@ static size_t step_linked(struct client *c, const struct frame *f)
         if (c->session.tx == 'I')
             c->request_at = now;
         c->wait.reason = RR_GOES_ON;
+        c->batch->facts |= c->tx_implicit ? BATCH_COMMITS : 0U;
         client_aim(c);
     }
     const unsigned before =
@@ -264,17 +309,10 @@ static size_t step_linked(struct client *c, const struct frame *f)
         return 0;
     if (UNLIKELY(c->on_replica) && must_leave(c, before)) {
         c->session.touches = touched; /* it is looked at again there, if it is not skipped */
-        return leave(c);
+        return leave(c, before);
     }
     client_aim(c);
-    if (!batch_opened(c->batch) &&
-        (!session_precede(&c->session, client_next(c)) || !client_xid_precede(c))) {
-        client_no_room(c);
-        return 0;
-    }
-    if (!batch_opened(c->batch))
-        batch_move(c->batch, BATCH_OPEN);
-    return forward_inspected(c, f);
+    return batch_opened(c->batch) || open_batch(c, f) ? forward_inspected(c, f) : 0;
 }
 
 /* DEALLOCATE of a name that lives in the session needs no server. */
@@ -368,6 +406,7 @@ static void step_all(struct client *c)
         c->view += used;
         c->view_n -= used;
         c->batch->used += used;
+        c->continues_pipeline = false;
         amid = c->inspected + used == inspected;
     }
 }

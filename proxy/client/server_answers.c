@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
 #include "../pool/pool.h"
 #include "../pool/reports.h"
 #include "../session/expect.h"
@@ -14,7 +13,7 @@
 #include "../wire/msgtype.h"
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
-#include "cancel_request.h"
+#include "await_setup.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
 #include "notifications.h"
@@ -268,6 +267,8 @@ static void on_head(struct chunk *k, const struct frame *f, size_t have)
         describe = hidden && (f->type == 't' || f->type == 'T' || f->type == 'n');
         if (done.kind == PL_DESCRIBE_HIDDEN)
             s->describing = done;
+        else if (done.kind == PL_SETUP)
+            await_setup_on_done(k->c);
         else if (done.kind != PL_NONE)
             expect_over(s, &done);
         if (f->type == 'C' && !drop) {
@@ -412,15 +413,6 @@ static void unsynced(struct chunk *k)
     server_broken(k->s, &e, false);
 }
 
-/* Nobody waits for it, but what the client has sent behind it cannot be what it means. */
-static void on_refusal(struct client *c, const struct err *e)
-{
-    log_warning("client.params.refused", "%s: %s", c->peer, e->text);
-    c->session.server->close_after = true;
-    client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_INVALID_PARAMETER_VALUE), e->text,
-                 NULL);
-}
-
 /* A query of ours was answered. True: there may be more to do for the client. */
 static bool after_question(struct chunk *k)
 {
@@ -437,11 +429,7 @@ static bool after_question(struct chunk *k)
     c->session.then = NULL;
     if (then)
         then(&c->session, e.code ? &e : NULL);
-    else if (e.code)
-        on_refusal(c, &e);
-    else if (UNLIKELY(c->batch->cancel_waits))
-        cancel_batch(c);
-    return !then && !e.code;
+    return !then;
 }
 
 static void after_scan(struct chunk *k)

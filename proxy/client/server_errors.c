@@ -12,6 +12,7 @@
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
+#include "await_setup.h"
 #include "deferred_begin.h"
 #include "home_server.h"
 #include "kept_request.h"
@@ -147,6 +148,19 @@ static void pass_copy(struct chunk *k, struct slice msg)
     gather_wrote(k->g, &w);
 }
 
+/* True: the error is that of setup, and the connection was closed for it. */
+static bool on_setup_error(struct chunk *k, const struct msg_error *m)
+{
+    struct err e;
+    decode_error_to(m, &e);
+    if (!await_setup_failed(k->c, &e))
+        return false;
+    /* Only notifications can have been collected, and the gather must be free for another connection. */
+    gather_flush(k->g);
+    k->dead = await_setup_on_error(k->c, &e);
+    return k->dead;
+}
+
 /* `have` bytes of it are there; all, unless it is very long. */
 void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
@@ -164,6 +178,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         return;
     }
     reply_fakes(k); /* of what came before the request that failed */
+    if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
+        return;
     const struct pl_entry *head = pipeline_head(&s->pl);
     /* Or the client's transaction has failed, and did not end as expected: what we sent changed nothing, like its own. */
     const bool meant =

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../../replication/base/bug.h"
+#include "../core/setup_retry.h"
 #include "../pool/pool.h"
 #include "../session/expect.h"
 #include "../worker.h"
@@ -15,7 +16,8 @@
 static int suits(const struct lease *l, const struct server *s)
 {
     const struct client *c = client_of(l);
-    if (session_would_notice(&c->session, s))
+    if (session_would_notice(&c->session, s) ||
+        (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;
     const int most = c->session.wrote ? 5 : 3, score = 1 + 2 * session_owns(&c->session, s) +
                                                        (s->params == c->session.params) +
@@ -136,8 +138,9 @@ void client_let_go_at(struct client *c, usec_t now)
         left.dirty =
             s->tx != 'I' || !pipeline_empty(&s->pl) || s->forward_left > 0 || batch_opened(b);
         left.discard = leaves_state(c);
-        left.unsynced = batch_opened(b) && s->pl.turns == 0;
-        left.worth = s->tx == 'I' && (b->bits & ~(unsigned)CLASS_READ) && b->phase == BATCH_WHOLE;
+        left.unsynced = (batch_opened(b) || s->setups > 0) && s->pl.turns == 0;
+        left.worth =
+            c->session.tx == 'I' && (b->bits & ~(unsigned)CLASS_READ) && b->phase == BATCH_WHOLE;
     }
     c->session.server = NULL;
     c->session.then = NULL;

@@ -90,7 +90,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         c->lost_runs++;
     session_settle_unnamed(&c->session);
     session_forget(&c->session);
-    c->session.tx_wrote = false;
+    c->session.tx_wrote = c->tx_implicit = false;
     if (c->batch->phase == BATCH_LINKED)
         batch_move(c->batch, BATCH_RESTS);
     if (UNLIKELY(c->doubt != NULL) && !pinned) {

@@ -10,6 +10,7 @@
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
+#include "await_setup.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "commit_in_doubt.h"
@@ -34,7 +35,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                                           .idle_transaction = f->idle_transaction_timeout,
                                           .client_idle = f->client_idle_timeout,
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
-    const bool running = c->session.server && batch_opened(c->batch);
+    const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
     const struct poolpolicy_client v = {
         .waiting = c->session.lease.at != NULL || waits_for_room(c),
         .held = c->session.lease.in != NULL,

@@ -55,6 +55,13 @@ enum batch_phase {
     BATCH_PHASE_NR
 };
 
+/* How far the statements have come that tanist sends ahead of it (client/await_setup.h). */
+enum batch_setup {
+    BATCH_SETUP_OPEN = 0, /* more may be added */
+    BATCH_SETUP_SENT,
+    BATCH_SETUP_FAILED /* the client got the error, and the batch will not be sent */
+};
+
 /* An ErrorResponse came. */
 enum batch_error {
     BATCH_FINE = 0,
@@ -89,8 +96,9 @@ struct batch {
 
     /* What was sent. */
     usec_t started;
-    bool read;         /* it was routed as one */
-    bool cancel_waits; /* for the server to come to it */
+    bool read;        /* it was routed as one */
+    bool cancel_sent; /* for the client, or by query_timeout */
+    enum batch_setup setup;
     enum batch_phase phase;
     enum batch_form form;
     size_t used;        /* bytes that were forwarded */
@@ -98,6 +106,8 @@ struct batch {
 
     /* For running again. */
     bool retry; /* it does; not once more */
+    /* It ends with a Flush. It is retained, and later messages wait, only until its setup has succeeded. */
+    bool retained_for_setup;
     struct pstmt
         *unnamed_before; /* the session's when it began, with a reference; if it is retained */
     unsigned n_closed;

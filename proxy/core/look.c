@@ -19,6 +19,7 @@ static const char *const pins[PIN_NR] = {
     [PIN_FUNCTION] = "function",
     [PIN_SEQUENCE] = "sequence",
     [PIN_STATE] = "unknown-state",
+    [PIN_ROLE] = "role",
 };
 
 const char *pin_name(enum pin p)
@@ -33,11 +34,17 @@ enum pin look_pin(unsigned found)
         unsigned bit;
         enum pin pin;
     } rows[] = {
-        {TOUCH_TEMP, PIN_TEMP},           {TOUCH_LOCKS, PIN_ADVISORY},
-        {TOUCH_CURSORS, PIN_CURSOR_HOLD}, {TOUCH_LISTEN, PIN_LISTEN},
-        {TOUCH_PREPARED, PIN_PREPARE},    {TOUCH_LOAD, PIN_LOAD},
-        {TOUCH_SEED, PIN_SEED},           {TOUCH_FUNCTION, PIN_FUNCTION},
-        {TOUCH_SEQUENCE, PIN_SEQUENCE},   {LOOK_STATE, PIN_STATE},
+        {TOUCH_TEMP, PIN_TEMP},
+        {TOUCH_LOCKS, PIN_ADVISORY},
+        {TOUCH_CURSORS, PIN_CURSOR_HOLD},
+        {TOUCH_LISTEN, PIN_LISTEN},
+        {TOUCH_PREPARED, PIN_PREPARE},
+        {TOUCH_LOAD, PIN_LOAD},
+        {TOUCH_SEED, PIN_SEED},
+        {TOUCH_FUNCTION, PIN_FUNCTION},
+        {TOUCH_SEQUENCE, PIN_SEQUENCE},
+        {LOOK_STATE, PIN_STATE},
+        {LOOK_ROLE, PIN_ROLE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
         if (found & rows[i].bit)
@@ -223,6 +230,13 @@ static const struct {
      "SELECT '?cursor','' WHERE EXISTS(SELECT FROM pg_catalog.pg_cursors WHERE "
      "is_holdable)"},
     {TOUCH_LISTEN, "?listen", "SELECT '?listen',c FROM pg_catalog.pg_listening_channels() c"},
+    /* An extension (set_user) can change the role without the settings, so that no other connection can be given it. */
+    {LOOK_ROLE, "?role",
+     "SELECT '?role','' WHERE current_user OPERATOR(pg_catalog.<>) CASE WHEN "
+     "pg_catalog.current_setting('role') OPERATOR(pg_catalog.=) 'none' THEN session_user ELSE "
+     "pg_catalog.current_setting('role')::pg_catalog.name END OR session_user "
+     "OPERATOR(pg_catalog.<>) "
+     "pg_catalog.current_setting('session_authorization')::pg_catalog.name"},
     /* Those that Parse made have no text there. */
     {TOUCH_PREPARED, NULL,
      "SELECT '" LOOK_STATEMENT "' OPERATOR(pg_catalog.||) name,CASE WHEN from_sql THEN statement "

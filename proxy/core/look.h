@@ -28,12 +28,13 @@ enum pin {
     PIN_FUNCTION,
     PIN_SEQUENCE,
     PIN_STATE, /* its state could not be read, or is too much to carry */
+    PIN_ROLE,  /* its role is not the one that its settings name */
     PIN_NR
 };
 
 const char *pin_name(enum pin p); /* short token: "temporary-object" */
-/* The reason to name for bits of enum classify_touch that were found; LOOK_STATE besides. */
-enum { LOOK_STATE = 1 << 30 };
+/* The reason to name for bits of enum classify_touch that were found; LOOK_STATE and LOOK_ROLE besides. */
+enum { LOOK_STATE = 1 << 30, LOOK_ROLE = 1 << 29 };
 enum pin look_pin(unsigned found);
 
 /* Names of settings, each once, in lower case, NUL-terminated one after another. */

@@ -139,6 +139,15 @@ static enum pl_verdict reply_extended(struct pipeline *p, uint8_t type, uint8_t 
     }
 }
 
+static enum pl_verdict reply_setup(struct pipeline *p, uint8_t type, struct pl_entry *done)
+{
+    if (type == '3')
+        pop(p, done);
+    else if (type != '1' && type != '2' && type != 'D' && type != 'C')
+        return PL_BROKEN;
+    return PL_SWALLOW;
+}
+
 enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry *done)
 {
     done->kind = PL_NONE;
@@ -161,6 +170,8 @@ enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry
     }
     if (head == PL_HIDDEN_QUERY)
         return PL_SWALLOW;
+    if (head == PL_SETUP)
+        return reply_setup(p, type, done);
     return reply_extended(p, type, head, done);
 }
 

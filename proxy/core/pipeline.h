@@ -31,6 +31,7 @@ enum pl_kind {
     PL_CLOSE_FAKE,
     PL_SYNC,
     PL_SYNC_HIDDEN, /* ours: ends what the client has not ended yet */
+    PL_SETUP, /* ours: any number of Parse, Bind and Execute, then one Close (session/setup.h) */
     PL_NR
 };
 
@@ -91,7 +92,8 @@ static inline bool pipeline_hidden(const struct pipeline *p)
 {
     const unsigned ours = 1U << PL_HIDDEN_QUERY | 1U << PL_PARSE_HIDDEN | 1U << PL_PARSE_QUIET |
                           1U << PL_BIND_HIDDEN | 1U << PL_DESCRIBE_HIDDEN |
-                          1U << PL_EXECUTE_HIDDEN | 1U << PL_CLOSE_HIDDEN | 1U << PL_SYNC_HIDDEN;
+                          1U << PL_EXECUTE_HIDDEN | 1U << PL_CLOSE_HIDDEN | 1U << PL_SYNC_HIDDEN |
+                          1U << PL_SETUP;
     return p->n > 0 && (ours >> p->ring[p->head].kind & 1);
 }
 

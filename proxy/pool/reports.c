@@ -40,6 +40,12 @@ void reports_settle(struct server *s)
     s->reports = r;
 }
 
+uint64_t reports_user(const struct server *s)
+{
+    const char *user = params_get(params_said(s->reports), "session_authorization");
+    return user ? slice_hash(slice_of(user)) : 0;
+}
+
 /* Sets have names in lower case. */
 static const char *spelled(const char *name)
 {

@@ -21,6 +21,9 @@ void reports_hear(struct server *s, const uint8_t *body, size_t n);
 /* It sent ReadyForQuery. */
 void reports_settle(struct server *s);
 
+/* A hash of the session_authorization that the server reported last; 0 if it reported none. */
+uint64_t reports_user(const struct server *s);
+
 /* All of them as messages, REPORTS_ROOM at most. */
 void reports_write(struct writer *w, const struct params *p);
 /* Those that are not as they were told last, REPORTS_ROOM at most. */

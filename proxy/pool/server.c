@@ -18,6 +18,7 @@
 #include "home.h"
 #include "lease.h"
 #include "pool.h"
+#include "reports.h"
 #include "roles.h"
 #include "../wire/encode.h"
 #include "../wire/msgtype.h"
@@ -416,6 +417,9 @@ void server_link(struct server *s, struct lease *l)
     l->ops->linked(l, s);
     spread_link(s, l);
     s->tx = 'I';
+    s->setups = 0;
+    if (s->links++ == 0)
+        s->login_user = reports_user(s);
     s->w->in_flight[s->pool->group->cluster][s->pool->node]++;
     s->pool->group->stats.assignments++;
 }

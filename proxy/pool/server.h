@@ -69,6 +69,12 @@ struct server {
     bool
         other_way; /* its login is tried again with TLS instead of without, or the other way round */
     enum server_copy copy;
+    /* PL_SETUP entries that are unanswered, while it is linked. */
+    uint8_t setups;
+    /* How often it was linked. */
+    uint64_t links;
+    /* reports_user before its first link. An extension (set_session_auth) can change what RESET leads to, so DISCARD ALL is verified. */
+    uint64_t login_user;
     uint16_t cancels;    /* cancel requests under way for it */
     uint64_t role_since; /* of its node at login */
     int64_t server;      /* likewise: topo_node.server */
@@ -157,7 +163,7 @@ void server_give_up(struct server *s, const char *why);
 
 /* Pushes what the message just added to the gather will be answered with. false: too many, or no memory. */
 bool server_expect(struct server *s, enum pl_kind kind, uint64_t ref, uint32_t tag) MUST_CHECK;
-/* A query of ours, collected for the same packet as what follows; its answer is swallowed. false: no room. */
+/* Collects a query of ours, whose answer is swallowed. The client's request waits for that answer. false: no room. */
 bool server_hide(struct server *s, const char *sql) MUST_CHECK;
 /* The same with a tag that has no reference. */
 bool server_hide_as(struct server *s, const char *sql, uint32_t tag) MUST_CHECK;

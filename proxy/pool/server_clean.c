@@ -7,6 +7,7 @@
 #include "../../replication/base/bug.h"
 #include "cancel.h"
 #include "pool.h"
+#include "reports.h"
 #include "server.h"
 #include "../wire/encode.h"
 #include "../wire/msgtype.h"
@@ -35,11 +36,18 @@ static void discard(struct server *s)
     s->params = NULL;
     s->used_by = 0;
     s->unsure = false;
-    ask(s, "DISCARD ALL");
+    /* An extension that has taken over the role (set_user) refuses this, but does not notice DISCARD ALL. */
+    ask(s, "RESET role");
+    if (s->state == SERVER_CLEANING)
+        ask(s, "DISCARD ALL");
 }
 
 static void release(struct server *s)
 {
+    if (s->clean == CLEAN_DISCARD && reports_user(s) != s->login_user) {
+        server_close(s, "DISCARD ALL did not restore the session user");
+        return;
+    }
     if (s->clean == CLEAN_CHECK)
         server_check_end(s);
     else if (server_check_begin(s))

@@ -43,6 +43,10 @@ static void on_error(struct server *s, const uint8_t *body, size_t n)
         server_broken(s, &e, false);
         return;
     }
+    if (!pipeline_empty(&s->pl) && pipeline_head(&s->pl)->kind == PL_SETUP) {
+        server_close(s, "the setup for a session failed");
+        return;
+    }
     if (pipeline_error(&s->pl) == PL_SWALLOW)
         s->refused = e;
     take_skipped(s);

@@ -40,23 +40,38 @@ void session_set_pins(struct session *ss, unsigned pinned)
         ss->server->close_after = true;
 }
 
-/* What is known of it is spelled in an encoding that it has no more, maybe. */
-static bool spells_anew(const struct session *ss)
+static bool names_setting(const struct session *ss, const char *name)
 {
     uint16_t at = 0;
     const char *n;
     while (ss->names && look_name_next(ss->names, &at, &n))
-        if (strcmp(n, "client_encoding") == 0)
-            return !params_plain_ascii(&ss->params->p);
+        if (strcmp(n, name) == 0)
+            return true;
     return false;
+}
+
+/* What is known of it is spelled in an encoding that it has no more, maybe. */
+static bool spells_anew(const struct session *ss)
+{
+    return names_setting(ss, "client_encoding") && !params_plain_ascii(&ss->params->p);
+}
+
+/* A session user that code has set may be irrevocable (set_session_auth), and would not be so on another connection. */
+static bool code_changed_user(const struct session *ss, const struct look_seen *seen)
+{
+    static const char name[] = "session_authorization";
+    const char *before = params_get(&ss->params->p, name), *now = params_get(&seen->settings, name);
+    return now && (!before || strcmp(before, now) != 0) && !names_setting(ss, name);
 }
 
 static struct look_ask question(const struct session *ss)
 {
+    const bool all =
+        (ss->touches & TOUCH_SETTINGS) && ((ss->facts & FACT_ALL_SETTINGS) || spells_anew(ss));
     return (struct look_ask){
-        .objects = (ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS,
-        .all =
-            (ss->touches & TOUCH_SETTINGS) && ((ss->facts & FACT_ALL_SETTINGS) || spells_anew(ss)),
+        .objects =
+            ((ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS) | (all ? LOOK_ROLE : 0U),
+        .all = all,
         .names = ss->touches & TOUCH_SETTINGS ? ss->names : NULL,
         .custom = &ss->group->custom,
         .base = &ss->base->p,
@@ -263,6 +278,8 @@ static void on_looked(struct session *ss, const struct err *refused)
     }
     if (!refused && session_take_channels(ss, seen))
         found &= ~(unsigned)TOUCH_LISTEN;
+    if (!refused && code_changed_user(ss, seen))
+        found |= LOOK_ROLE;
     if (refused || !adopt(ss, seen))
         found |= LOOK_STATE;
     if (refused)

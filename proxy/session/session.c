@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "../core/batch.h"
+#include "../core/raw_name.h"
+#include "../core/setup_retry.h"
 #include "../core/sqllex.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
@@ -14,6 +16,7 @@
 #include "expect.h"
 #include "listen.h"
 #include "session_private.h"
+#include "setup.h"
 
 enum {
     /* Who asks for currval() does so right behind the INSERT. One that wrote so often without asking never will, it seems. */
@@ -239,18 +242,17 @@ bool session_owns(const struct session *ss, const struct server *s)
 }
 
 /* Nobody can ask a server what currval() would say, nor tell it. So the session stays on the server that it wrote on last,
- * if nobody else has written there since; if somebody has, that one's values are forgotten rather than told. */
-static bool keep_sequences(struct session *ss)
+ * if nobody else has written there since; if somebody has, that one's values are forgotten rather than told. True: they must be. */
+static bool claim_sequences(struct session *ss)
 {
     struct server *s = ss->server;
     ss->asks &= ~(unsigned)TOUCH_SEQUENCE;
     ss->group->uses_sequences = true;
     atomic_store_explicit(&s->pool->limit->sequences, true, memory_order_relaxed);
-    if (session_owns(ss, s)) {
-        session_set_pins(ss, ss->pinned | TOUCH_SEQUENCE);
+    if (!session_owns(ss, s))
         return true;
-    }
-    return server_hide(s, "DISCARD SEQUENCES");
+    session_set_pins(ss, ss->pinned | TOUCH_SEQUENCE);
+    return false;
 }
 
 /* Behind a failure its server has forgotten already what others had there: before the transaction. */
@@ -260,7 +262,7 @@ static bool ask_sequence(struct session *ss)
         ss->asks &= ~(unsigned)TOUCH_SEQUENCE;
         return true;
     }
-    return keep_sequences(ss);
+    return !claim_sequences(ss) || server_hide(ss->server, "DISCARD SEQUENCES");
 }
 
 bool session_precede(struct session *ss, struct slice next)
@@ -309,8 +311,8 @@ static bool needs_names(const struct session *ss)
 
 static session_then on_applied;
 
-static bool set_encoding(struct session *ss, const struct params *then, const char *sql,
-                         bool fragile)
+/* A Query is converted as a whole, so an encoding that the other settings are spelled in goes ahead in one of its own. */
+static bool ask_encoding(struct session *ss, const struct params *then, struct strbuf *sql)
 {
     struct server *s = ss->server;
     struct params_ref *label = pool_params(ss->group, then);
@@ -318,54 +320,46 @@ static bool set_encoding(struct session *ss, const struct params *then, const ch
         return false;
     params_unref(s->params);
     s->params = label;
-    return fragile ? session_ask(ss, sql, on_applied) : server_hide(s, sql);
+    const bool asked = session_ask(ss, sql->p, on_applied);
+    strbuf_init(sql, sql->p, sql->cap);
+    return asked;
 }
 
-/* afresh: the server forgets first whatever others have set there. */
-static NOINLINE enum session_sent send_difference(struct session *ss, struct slice next,
-                                                  bool afresh)
+/* Code can change the session user that RESET leads to (set_session_auth). This statement fails then. */
+static void add_user_check(const struct session *ss, struct strbuf *sql)
 {
-    static const char forget[] = "RESET role;RESET session_authorization;RESET ALL;";
+    char user[RAW_NAME_HEX_ROOM];
+    raw_name_encode(ss->group->user, user);
+    strbuf_addf(sql,
+                "SELECT '\"tanist: RESET did not restore the session user\"'::pg_catalog.text"
+                "::pg_catalog.regclass WHERE %s OPERATOR(pg_catalog.<>) '%s';",
+                RAW_NAME_SQL("session_user"), user);
+}
+
+/* Adds the statements that give the server the session's settings. afresh: it forgets first whatever others have set there.
+ * as_query: they will be sent as a Query. */
+static bool add_settings(struct session *ss, bool afresh, bool as_query, struct strbuf *sql)
+{
     static const struct params nothing;
-    struct server *s = ss->server;
-    const struct params *have = params_said(s->params), *want = &ss->params->p;
-    char sql[GATHER_SCRATCH / 2];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof(sql));
-    ss->asking = afresh ? ASKING_AFRESH : ASKING_SETTINGS;
-    if (afresh || !params_equal(have, want)) {
-        const bool fragile = params_fragile(want);
-        struct params between;
-        session_leaves_settings(s, want);
-        if (afresh) {
-            strbuf_adds(&b, forget);
-            have = &nothing;
-        }
-        const size_t before = b.n;
-        if (!params_encoding_sql(have, want, &between, &b))
-            return SESSION_FAILED;
-        if (UNLIKELY(b.n > before)) {
-            if (!set_encoding(ss, &between, sql, fragile))
-                return SESSION_FAILED;
-            have = &s->params->p;
-            strbuf_init(&b, sql, sizeof(sql));
-        }
-        if (!params_diff_sql(have, want, &b))
-            return SESSION_FAILED;
-        if (fragile) {
-            return session_ask(ss, sql, on_applied) ? SESSION_WAIT : SESSION_FAILED;
-        }
-        if (!server_hide(s, sql))
-            return SESSION_FAILED;
+    const struct params *have = params_said(ss->server->params), *want = &ss->params->p;
+    struct params between;
+    session_leaves_settings(ss->server, want);
+    if (afresh) {
+        strbuf_adds(sql, "RESET role;RESET session_authorization;RESET ALL;");
+        if (ss->server->unsure)
+            add_user_check(ss, sql);
+        have = &nothing;
     }
-    if (afresh)
-        session_forgets(s, ss);
-    params_become(&s->params, ss->params);
-    if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && !keep_sequences(ss))
-        return SESSION_FAILED;
-    if (needs_names(ss) && !session_send_names(ss))
-        return SESSION_FAILED;
-    return session_replay_channels(ss, next, false) ? SESSION_SENT : SESSION_FAILED;
+    const size_t before = sql->n;
+    if (!params_encoding_sql(have, want, &between, sql))
+        return false;
+    if (UNLIKELY(sql->n > before)) {
+        have = &between;
+        strbuf_addc(sql, ';');
+        if (as_query && !ask_encoding(ss, &between, sql))
+            return false;
+    }
+    return params_diff_sql(have, want, sql);
 }
 
 /* Who writes here next would find what somebody else's currval() was, and so would who asks for it where a transaction has failed. In
@@ -377,16 +371,46 @@ static bool must_forget_sequences(const struct session *ss)
            s->written_by && !session_owns(ss, s);
 }
 
+static NOINLINE enum session_sent send_difference(struct session *ss, struct slice next,
+                                                  bool afresh)
+{
+    struct server *s = ss->server;
+    const struct params *have = params_said(s->params), *want = &ss->params->p;
+    const bool differs = afresh || !params_equal(have, want);
+    char sql[GATHER_SCRATCH / 2];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+
+    /* Names beyond ASCII cannot be reset one by one: their encoding may be reset before them. */
+    afresh |= differs && !params_plain_ascii(have);
+    /* A connection survives a Query that it refuses, so settings that may be refused go that way. */
+    const bool as_query = differs && (params_fragile(want) || ss->setup_failures > 0);
+    ss->asking = afresh ? ASKING_AFRESH : ASKING_SETTINGS;
+    if (differs && !add_settings(ss, afresh, as_query, &b))
+        return SESSION_FAILED;
+    if (as_query)
+        return session_ask(ss, sql, on_applied) ? SESSION_WAIT : SESSION_FAILED;
+
+    const bool forgets = must_forget_sequences(ss);
+    if (forgets)
+        s->written_by = 0;
+    if ((UNLIKELY(ss->asks & TOUCH_SEQUENCE) && claim_sequences(ss)) || forgets)
+        strbuf_adds(&b, ";DISCARD SEQUENCES");
+    if (b.truncated || (b.n > 0 && !setup_send_committed(ss, sql)))
+        return SESSION_FAILED;
+    if (afresh)
+        session_forgets(s, ss);
+    params_become(&s->params, ss->params);
+    if (needs_names(ss) && !session_send_names(ss))
+        return SESSION_FAILED;
+    return session_replay_channels(ss, next, false) ? SESSION_SENT : SESSION_FAILED;
+}
+
 enum session_sent session_send(struct session *ss, struct slice next)
 {
-    if (must_forget_sequences(ss)) {
-        ss->server->written_by = 0;
-        if (!server_hide(ss->server, "DISCARD SEQUENCES"))
-            return SESSION_FAILED;
-    }
     const bool afresh = session_takes_over(ss);
     if (LIKELY(ss->server->params == ss->params && !afresh && !(ss->asks & TOUCH_SEQUENCE) &&
-               ss->subs.count == 0 && !needs_names(ss)))
+               ss->subs.count == 0 && !needs_names(ss) && !must_forget_sequences(ss)))
         return SESSION_SENT;
     return send_difference(ss, next, afresh);
 }
@@ -409,7 +433,8 @@ static void on_applied(struct session *ss, const struct err *refused)
         if (ss->asking == ASKING_AFRESH)
             session_forgets(s, ss);
         params_become(&s->params, ss->params);
-    } else if (gives_up(ss)) {
+    } else if (gives_up(ss) && !setup_interrupted(slice_of(refused->sqlstate)) &&
+               !setup_may_retry(ss, slice_of(refused->sqlstate), false)) {
         params_become(&ss->params, ss->base);
         refused = NULL;
     }

@@ -113,6 +113,8 @@ struct session {
     bool matched;      /* the linked server has the session's names, and nobody else's */
     uint8_t awaiting;  /* type of a request that waits for our Describe of its statement; 0: none */
     uint8_t cancelled; /* so often a cancel has hit our question */
+    /* Server connections on which the setup of its current request has failed (setup.h). */
+    uint8_t setup_failures;
     struct lease lease; /* of a server, or of whatever else it waits for */
     struct server *server;
     uint64_t batch_no;             /* of the last batch that got a server */

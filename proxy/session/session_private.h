@@ -15,8 +15,9 @@ struct named;
 struct sqlname;
 
 enum {
-    /* Nobody can ask a server for these; only its end ends them. */
-    SESSION_STICKY = TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION | LOOK_STATE,
+    /* Nobody can ask a server for these; only its end ends them. A role that was changed back counts too: reset_user() leaves
+     * settings behind that no session may set. */
+    SESSION_STICKY = TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION | LOOK_STATE | LOOK_ROLE,
 };
 
 /* Begins to read what comes next, if that is a Query and all there. */

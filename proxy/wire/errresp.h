@@ -29,6 +29,7 @@
     X(INVALID_CURSOR_NAME, "34000", ERROR)                                            \
     X(INVALID_CATALOG_NAME, "3D000", FATAL)  /* no such database */                   \
     X(SERIALIZATION_FAILURE, "40001", ERROR) /* certainly not committed: try again */ \
+    X(DEADLOCK_DETECTED, "40P01", ERROR)                                              \
     X(SYNTAX_ERROR, "42601", ERROR)                                                   \
     X(INSUFFICIENT_PRIVILEGE, "42501", ERROR)                                         \
     X(UNDEFINED_OBJECT, "42704", ERROR)                                               \
@@ -39,6 +40,7 @@
     X(PROGRAM_LIMIT, "54000", ERROR)                                                  \
     X(NOT_IN_PREREQUISITE_STATE, "55000", ERROR)                                      \
     X(CANT_CHANGE_PARAM, "55P02", ERROR)                                              \
+    X(LOCK_NOT_AVAILABLE, "55P03", ERROR)                                             \
     X(QUERY_CANCELED, "57014", ERROR)                                                 \
     X(ADMIN_SHUTDOWN, "57P01", FATAL)                                                 \
     X(CANNOT_CONNECT_NOW, "57P03", FATAL)                                             \

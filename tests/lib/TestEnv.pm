@@ -236,7 +236,7 @@ sub sanitizer_reports
 {
     my ($text) = @_;
     return grep {
-        /ERROR: (?:Address|Leak|UndefinedBehavior)Sanitizer|WARNING: ThreadSanitizer|runtime error:|^BUG\b|event=bug\b|== ERROR SUMMARY: [1-9]/
+        /ERROR: (?:Address|Leak|UndefinedBehavior)Sanitizer|WARNING: ThreadSanitizer|runtime error:|^BUG\b|event=(?:bug|client\.inconsistent)\b|== ERROR SUMMARY: [1-9]/
     } split /\n/, $text;
 }
 

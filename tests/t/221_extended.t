@@ -213,7 +213,17 @@ same('prepared as asyncpg does it', [ P('i', 'INSERT INTO w VALUES ($1) RETURNIN
     [ P('r', 'SELECT a FROM w ORDER BY a') . D('S', 'r') . H(), 'T' ], B('', 'r') . E('') . S());
 same('a read and a write in one pipeline', P('r', 'SELECT a FROM t WHERE a = 1') . B('', 'r') . E('') . P('i', 'INSERT INTO w VALUES (1)') . B('', 'i') . E('') . S(), Q('SELECT * FROM w'));
 same('a write behind several Flushes', [ P('a', 'SELECT 1') . H(), '1' ], [ P('b', 'SELECT 2') . H(), '1' ], [ P('i', 'INSERT INTO w VALUES (1)') . H(), '1' ], [ B('', 'a') . E('') . H(), 'C' ], B('', 'i') . E('') . S(), Q('SELECT * FROM w'));
-same('a Query behind a Flush', [ P('a', 'SELECT 1') . B('', 'a') . E('') . H(), 'C' ], Q('INSERT INTO w VALUES (1)'), S(), Q('SELECT * FROM w'));
+# PostgreSQL 18 keeps the pipeline's transaction open behind a Query. Its Sync then fails to commit, so only the messages up to the Sync
+# are compared; through the port the row must be there on every version.
+for my $case ([ 'a read', 'SELECT 1' ], [ 'a write', 'DELETE FROM w WHERE false' ]) {
+    my @steps = ([ P('a', $case->[1]) . B('', 'a') . E('') . H(), 'C' ], Q('INSERT INTO w VALUES (1)'));
+    same("a Query behind a Flush of $case->[0]", @steps, S());
+    is($c->sql('pg1', 'SELECT count(*) FROM w', 'app'), 1, "a Query behind a Flush of $case->[0] is committed");
+    is($t->wire->query('DELETE FROM w')->{error}, undef, "another session can use the connection behind a Flush of $case->[0]");
+    same("a Query behind a Flush of $case->[0], then an error", @steps, Q('SELECT 1/0'), S(), Q('SELECT * FROM w'));
+}
+same('a Bind and a Query behind a Flush', [ P('a', 'SELECT 1') . B('', 'a') . E('') . H(), 'C' ], [ P('i', 'INSERT INTO w VALUES (2)') . B('', 'i') . H(), '2' ], Q('INSERT INTO w VALUES (1)'), S());
+same('VACUUM behind a Flush', [ P('a', 'SELECT 1') . B('', 'a') . E('') . H(), 'C' ], P('', 'VACUUM w') . B('', '') . E('') . S());
 same('a write of an older batch behind a Flush', P('i', 'INSERT INTO w VALUES (1)') . S(), [ P('a', 'SELECT 1') . B('', 'a') . E('') . H(), 'C' ], B('', 'i') . E('') . S(), Q('SELECT * FROM w'));
 
 # ---- Bounds ----

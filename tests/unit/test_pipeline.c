@@ -475,6 +475,7 @@ static void model_does(struct model *m, const struct op *o)
         says(m, o->fails ? "E" : "3");
         break;
     case PL_SYNC_HIDDEN:
+    case PL_SETUP:
     case PL_PARSE_QUIET:
     case PL_DESCRIBE_PARAMS:
     case PL_NONE:
@@ -517,8 +518,9 @@ static void random_ops(struct prng *r, struct op *ops, size_t n)
         enum pl_kind k;
         do {
             k = (enum pl_kind)(1 + prng_below(r, PL_NR - 1));
-        } while (k == PL_SYNC_HIDDEN || k == PL_PARSE_QUIET || k == PL_DESCRIBE_PARAMS ||
-                 (k == PL_HIDDEN_QUERY && !turn) || (k == PL_QUERY && prng_below(r, 4) != 0));
+        } while (k == PL_SYNC_HIDDEN || k == PL_SETUP || k == PL_PARSE_QUIET ||
+                 k == PL_DESCRIBE_PARAMS || (k == PL_HIDDEN_QUERY && !turn) ||
+                 (k == PL_QUERY && prng_below(r, 4) != 0));
         ops[i] = (struct op){.kind = k,
                              .fails = !is_fake(k) && prng_below(r, 12) == 0,
                              .rows = prng_below(r, 2) != 0};

@@ -1,0 +1,93 @@
+#include "setup.h"
+
+#include "../../replication/base/bug.h"
+#include "../core/setup_retry.h"
+#include "../core/sqllex.h"
+#include "../pool/server.h"
+#include "../wire/encode.h"
+#include "../worker.h"
+#include "session.h"
+
+/* Bytes of Parse, Bind and Execute besides the text; Close is shorter. */
+enum { FRAMING_MAX = 48 };
+
+static void add_statement(struct gather *g, struct slice sql)
+{
+    struct writer w = gather_writer(g, sql.n + FRAMING_MAX);
+    encode_parse(&w, "", sql, NULL, 0);
+    encode_bind_head(&w, "", "", ENCODE_BIND_REST_EMPTY);
+    encode_bind_rest_empty(&w);
+    encode_execute(&w, "", 0);
+    gather_wrote(g, &w);
+}
+
+/* Parse takes one statement. Text that cannot be split goes as it is, and the server reports the error. */
+static void add_statements(struct gather *g, struct slice sql)
+{
+    struct lexer lx;
+    const char *from = sql.p;
+    bool empty = true;
+    lex_init(&lx, sql, false);
+    for (struct lex_token t = lex_next(&lx); t.kind != LEX_END; t = lex_next(&lx)) {
+        if (t.kind != LEX_SEMI) {
+            empty = false;
+            if (t.kind == LEX_ERROR)
+                break;
+            continue;
+        }
+        if (!empty)
+            add_statement(g, (struct slice){from, (size_t)(t.text.p - from)});
+        from = t.text.p + 1;
+        empty = true;
+    }
+    if (!empty)
+        add_statement(g, (struct slice){from, (size_t)(sql.p + sql.n - from)});
+}
+
+static bool send_group(struct session *ss, const char *sql, bool committed)
+{
+    struct server *s = ss->server;
+    struct gather *g = &ss->w->gather;
+    BUG_ON(!s || s->tx != 'I');
+    if (!server_expect(s, PL_SETUP, 0, 0))
+        return false;
+    if (gather_empty(g))
+        gather_begin(g, &s->st);
+    BUG_ON(g->to != &s->st);
+
+    /* Only COMMIT commits without a Sync, and without BEGIN it would put a warning into the server's log. */
+    if (committed)
+        add_statement(g, slice_of("BEGIN"));
+    add_statements(g, slice_of(sql));
+    if (committed)
+        add_statement(g, slice_of("COMMIT"));
+
+    /* The client must not find our portal, and CloseComplete marks the end of the answers. */
+    struct writer w = gather_writer(g, FRAMING_MAX);
+    encode_close(&w, 'P', "");
+    gather_wrote(g, &w);
+    s->unnamed = s->unnamed_done = 0;
+    s->setups++;
+    return true;
+}
+
+bool setup_send(struct session *ss, const char *sql)
+{
+    return send_group(ss, sql, false);
+}
+
+bool setup_send_committed(struct session *ss, const char *sql)
+{
+    return send_group(ss, sql, true);
+}
+
+bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipelined)
+{
+    const struct server *s = ss->server;
+    BUG_ON(!s);
+    return setup_retries(
+        &(struct setup_failure){.sqlstate = sqlstate,
+                                .earlier = ss->setup_failures,
+                                .pipelined = pipelined,
+                                .shared = s->links > 1 && s->used_by != ss->serial});
+}

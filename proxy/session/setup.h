@@ -1,0 +1,30 @@
+/* Setup: the statements that tanist sends ahead of a client's request, so that the server connection has the session's state.
+ * Worker's thread.
+ *
+ * The request must not run if its setup failed. There are two ways to send setup:
+ *
+ * - Pipelined (this file): as Parse, Bind and Execute, without a Sync. After an error in such a message PostgreSQL discards
+ *   everything up to the next Sync, a simple Query too. So the request can follow in the same packet.
+ * - As a Query (server_hide). A Query protects nothing behind it, so the request waits for its answer (client/await_setup.h). */
+#ifndef TANIST_SESSION_SETUP_H
+#define TANIST_SESSION_SETUP_H
+
+#include <stdbool.h>
+
+#include "../../replication/base/attrs.h"
+#include "../../replication/base/str.h"
+
+struct session;
+
+/* Collects the statements of sql as pipelined setup for the session's server connection, which must be newly linked. A transaction
+ * that they begin, even an implicit one, stays open for the request. False: no memory. */
+bool setup_send(struct session *ss, const char *sql) MUST_CHECK;
+
+/* The same in a transaction of their own, so that a rollback of the request does not undo them. */
+bool setup_send_committed(struct session *ss, const char *sql) MUST_CHECK;
+
+/* Setup on the linked connection failed with this SQLSTATE. True: the caller is to close the connection and try another one.
+ * pipelined: as in struct setup_failure. */
+bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipelined);
+
+#endif
