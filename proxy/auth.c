@@ -10,6 +10,7 @@
 #include "../replication/base/str.h"
 #include "../replication/query.h"
 #include "client/client.h"
+#include "pool/failed_checks.h"
 #include "pool/roles.h"
 #include "conf/auth_file.h"
 #include "wire/crypto.h"
@@ -190,6 +191,11 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     } else {
         log_warning("auth.query.failed", "auth_query for user %s: %s", e->user, err->text);
     }
+    /* A data exception is about this user's name, which any client can choose. */
+    const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = e->cluster};
+    if (slice_starts(slice_of(err->sqlstate), "22") ||
+        failed_checks_record(e->store->proxy, check, err) == CHECK_BROKEN)
+        e->fetched_at = 0;
     /* While nobody can be asked, what was known last holds: a crowded primary shall not lock out who knows the password. */
     const bool known = err->code == 0 || (e->found && e->fetched_at);
     struct question *q = e->waiting;

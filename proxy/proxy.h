@@ -12,6 +12,7 @@
 #include "conf/proxy_conf.h"
 #include "stop.h"
 #include "wire/crypto.h"
+#include "pool/failed_checks.h"
 
 struct auth_store;
 struct catalogs;
@@ -45,6 +46,7 @@ struct proxy {
     struct auth_store *auth;
     struct roles *roles; /* made and freed with auth */
     struct catalogs *catalogs;
+    struct failed_checks failed_checks;
     struct hub *hub; /* listen.c */
     struct http *http;
     struct limits *limits;

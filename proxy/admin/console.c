@@ -185,6 +185,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_SHOW_MEMBERS] = show_members,
     [CONSOLE_SHOW_EVENTS] = show_events,
     [CONSOLE_SHOW_FAILOVER] = show_failover,
+    [CONSOLE_SHOW_FAILED_CHECKS] = show_failed_checks,
     [CONSOLE_SHOW_POOLS] = traffic_pools,
     [CONSOLE_SHOW_STATS] = traffic_stats,
     [CONSOLE_SHOW_STATS_TOTALS] = traffic_stats,

@@ -41,6 +41,7 @@ enum console_args_kind {
       "the tanists of each cluster, and who decides")                                              \
     X(SHOW_EVENTS, "SHOW EVENTS", "", LOOK, NONE, "the latest events, newest last")                \
     X(SHOW_FAILOVER, "SHOW FAILOVER", "", LOOK, NONE, "where the failover machine stands")         \
+    X(SHOW_FAILED_CHECKS, "SHOW FAILED_CHECKS", "", LOOK, NONE, "background queries that fail")    \
     X(SHOW_POOLS, "SHOW POOLS", "", LOOK, NONE, "clients and servers of each database and user")   \
     X(SHOW_STATS, "SHOW STATS", "", LOOK, NONE, "totals and averages of each database")            \
     X(SHOW_STATS_TOTALS, "SHOW STATS_TOTALS", "", LOOK, NONE, "the totals alone")                  \

@@ -40,6 +40,11 @@ void show_failover(struct console_call *call)
     console_answer_rows(call, status_failover(call->proxy->manager), tag);
 }
 
+void show_failed_checks(struct console_call *call)
+{
+    console_answer_rows(call, failed_checks_table(call->proxy), tag);
+}
+
 /* ---- The daemon --------------------------------------------------------------------------------------------------- */
 
 static void show_config_section(struct table *t, const struct conf_section *s, const void *root)

@@ -10,6 +10,7 @@ void show_members(struct console_call *call);
 void show_lag(struct console_call *call);
 void show_events(struct console_call *call);
 void show_failover(struct console_call *call);
+void show_failed_checks(struct console_call *call);
 void show_pauses(struct console_call *call);
 void show_state(struct console_call *call);
 void show_config(struct console_call *call);

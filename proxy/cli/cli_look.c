@@ -132,7 +132,7 @@ static int ask_newer(struct cli_conn *conn, const char *sql, struct table **out)
 static int status(const struct cli *cli, FILE *out)
 {
     struct cli_conn *conn;
-    struct table *clusters = NULL, *nodes = NULL, *pauses = NULL, *members = NULL;
+    struct table *clusters = NULL, *nodes = NULL, *pauses = NULL, *members = NULL, *checks = NULL;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
         rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_LOOK_TIMEOUT_S, &clusters);
@@ -142,24 +142,32 @@ static int status(const struct cli *cli, FILE *out)
         rc = ask_newer(conn, "SHOW PAUSES", &pauses);
     if (rc == CLI_OK)
         rc = ask_newer(conn, "SHOW MEMBERS", &members);
+    if (rc == CLI_OK)
+        rc = ask_newer(conn, "SHOW FAILED_CHECKS", &checks);
     if (rc == CLI_OK) {
         /* People get what fits a terminal, programs get everything. */
-        const struct cli_status s = {
-            .clusters = clusters, .nodes = nodes, .pauses = pauses, .members = members};
+        const struct cli_status s = {.clusters = clusters,
+                                     .nodes = nodes,
+                                     .pauses = pauses,
+                                     .members = members,
+                                     .failed_checks = checks};
         const struct cli_print_part parts[] = {{"clusters", clusters, NULL},
                                                {"nodes", nodes, NULL},
                                                {"pauses", pauses, NULL},
-                                               {"members", members, NULL}};
+                                               {"members", members, NULL},
+                                               {"failed_checks", checks, NULL}};
         if (cli->format == CLI_TABLE)
             cli_status_print(&s, &cli->style, out);
         else
-            cli_print_parts(parts, 2 + (pauses != NULL) + (members != NULL), cli->format, out);
+            cli_print_parts(parts, 2 + (pauses != NULL) + (members != NULL) + (checks != NULL),
+                            cli->format, out);
         rc = cli_status_exit(&s);
     }
     table_free(clusters);
     table_free(nodes);
     table_free(pauses);
     table_free(members);
+    table_free(checks);
     cli_conn_close(conn);
     return rc;
 }

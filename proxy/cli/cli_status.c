@@ -132,6 +132,19 @@ static void print_members(const struct table *t, const struct cli_style *style, 
     table_free(shown);
 }
 
+static void print_failed_checks(const struct table *t, FILE *out)
+{
+    for (int row = 0; row < table_n_rows(t); row++) {
+        const char *database = table_value(t, row, "database");
+        cli_text_printf(out, "\ncluster %s: check %s%s%s fails since %s\n",
+                        table_value(t, row, "cluster"), table_value(t, row, "check"),
+                        database ? " of database " : "", database ? database : "",
+                        table_value(t, row, "since"));
+        cli_text_printf(out, "  error: %s\n", table_value(t, row, "error"));
+        cli_text_printf(out, "  effect: %s\n", table_value(t, row, "effect"));
+    }
+}
+
 void cli_status_print(const struct cli_status *s, const struct cli_style *style, FILE *out)
 {
     if (s->pauses)
@@ -143,4 +156,6 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
         fputc('\n', out);
         print_members(s->members, style, out);
     }
+    if (s->failed_checks)
+        print_failed_checks(s->failed_checks, out);
 }

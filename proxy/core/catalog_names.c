@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../../replication/base/bug.h"
+#include "raw_name.h"
 
 /* What a call does to the session: nothing, anything, or what the classifier knows exactly (but not within a body). */
 enum { QUIET, LOUD, KNOWN };
@@ -315,7 +316,7 @@ static const char sql_facts[] =
     "pg_catalog." f "inserted(" what ") + pg_catalog." f "updated(" what ") + pg_catalog." f \
     "deleted(" what ")"
 #define MOVED                                                                                 \
-    "SELECT d.datname::text, pg_catalog.concat(" ROWS_OF(                                     \
+    "SELECT " RAW_NAME_SQL("d.datname") ", pg_catalog.concat(" ROWS_OF(                       \
         "pg_stat_get_db_tuples_",                                                             \
         "d.oid") ", '/', " ROWS_OF("pg_stat_get_tuples_", "'pg_catalog.pg_db_role_setting'::" \
                                                           "regclass") ") AS rows FROM "       \

@@ -2,9 +2,11 @@
 
 #include "../../replication/base/bug.h"
 #include "../wire/errresp.h"
+#include "raw_name.h"
 
 /* A row that was changed has another xmin; the moment at which a password expires changes no row, so the database's clock is
  * asked. pg_conf_load_time() stands for pg_hba.conf. A CONNECTION LIMIT above 0 is no matter of logins: it bounds the pool. */
+/* clang-format off */
 #define QUESTION(ROLES)                                                                            \
     "WITH seen AS (SELECT pg_is_in_recovery()::int || ':' || hashtextextended(concat_ws(' ', "     \
     "pg_conf_load_time(),"                                                                         \
@@ -27,8 +29,8 @@
     " CASE WHEN r.rolsuper THEN -1 ELSE coalesce(r.rolconnlimit, -1) END,"                         \
     " CASE WHEN r.rolsuper THEN -1 ELSE coalesce(b.datconnlimit, -1) END"                          \
     " FROM seen LEFT JOIN (unnest($1::text[], $2::text[]) AS p(d, u)"                              \
-    " LEFT JOIN " ROLES " r ON r.rolname = p.u::name"                                              \
-    " LEFT JOIN pg_database b ON b.datname = p.d::name"                                            \
+    " LEFT JOIN " ROLES " r ON " RAW_NAME_SQL("r.rolname") " = p.u"                                              \
+    " LEFT JOIN pg_database b ON " RAW_NAME_SQL("b.datname") " = p.d"                                            \
     " LEFT JOIN pg_db_role_setting s1 ON s1.setdatabase = 0 AND s1.setrole = 0"                    \
     " LEFT JOIN pg_db_role_setting s2 ON s2.setdatabase = b.oid AND s2.setrole = 0"                \
     " LEFT JOIN pg_db_role_setting s3 ON s3.setdatabase = 0 AND s3.setrole = r.oid"                \
@@ -36,6 +38,7 @@
     " CROSS JOIN LATERAL (SELECT has_database_privilege(r.oid, b.oid, 'CONNECT') AS may OFFSET "   \
     "0) m)"                                                                                        \
     " ON true"
+/* clang-format on */
 
 const char identity_sql[] = QUESTION("(SELECT *, xmin::text AS version FROM pg_authid)");
 const char identity_sql_plain[] = QUESTION(
@@ -100,13 +103,7 @@ int identity_parse(const char *const cols[IDENTITY_COLS - IDENTITY_FIRST], struc
 
 void identity_write_name(struct strbuf *b, const char *name)
 {
-    if (b->n > 1)
-        strbuf_addc(b, ',');
-    strbuf_addc(b, '"');
-    for (const char *p = name; *p; p++) {
-        if (*p == '"' || *p == '\\')
-            strbuf_addc(b, '\\');
-        strbuf_addc(b, *p);
-    }
-    strbuf_addc(b, '"');
+    char hex[RAW_NAME_HEX_ROOM];
+    raw_name_encode(name, hex);
+    strbuf_addf(b, "%s\"%s\"", b->n > 1 ? "," : "", hex);
 }

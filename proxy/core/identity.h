@@ -44,7 +44,7 @@ struct identity_names {
 int identity_ends(const struct identity *is, uint32_t role, struct identity_names n,
                   struct strbuf *text) MUST_CHECK;
 
-/* The question. $1 and $2: arrays of database and user names of the same length, which may be empty. Each row of the answer
+/* The question. $1 and $2: arrays of database and user names (raw_name.h) of the same length, which may be empty. Each row of the answer
  * begins with the fingerprint of all catalogs that matter ('1:...' from a replica), and goes on with one pair (NULL if there are none). The second is for
  * who may not read pg_authid: it does not see passwords. */
 extern const char identity_sql[], identity_sql_plain[];

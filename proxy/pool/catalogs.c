@@ -9,6 +9,7 @@
 #include "../../replication/base/log.h"
 #include "../../replication/query.h"
 #include "../core/catalog_watch.h"
+#include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
 #include "../worker.h"
@@ -182,10 +183,20 @@ static struct entry *entry_get(struct catalogs *c, int cluster, const char *dbna
     return e;
 }
 
+/* why is NULL after a success. */
+static enum check_verdict record_check(const struct entry *e, const struct err *why)
+{
+    static const struct err none;
+    const struct background_check check = {
+        .kind = BACKGROUND_CATALOG, .cluster = e->cluster, .database = e->dbname};
+    return failed_checks_record(e->owner->proxy, check, why ? why : &none);
+}
+
 /* There is no such database, or not any more, or nobody has used it for long. Sessions without a catalog ask for one again
  * (catalogs_miss). */
 static void forget(struct entry *e)
 {
+    record_check(e, NULL);
     HASH_DEL(e->owner->all, e);
     catalog_unref(e->current);
     e->current = NULL;
@@ -208,6 +219,11 @@ static void finish(struct entry *e, const struct err *why)
     }
     if (why && why->code != ERR_CANCELED)
         log_warning("catalog.failed", "catalog of database %s: %s", e->dbname, why->text);
+    /* Code may have changed unnoticed. Only a new catalog takes the mark away. */
+    if (record_check(e, why) == CHECK_BROKEN && e->current) {
+        atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
+        e->watch.changed = true;
+    }
     if (why)
         return;
     if (e->watch.awaited)
@@ -365,11 +381,16 @@ static void on_moved(void *arg, const struct query_result *r, const struct err *
     struct look *l = arg;
     struct entry *e, *tmp;
     l->of->looking[l->cluster] = false;
+    failed_checks_record(
+        l->of->proxy,
+        (struct background_check){.kind = BACKGROUND_DATABASES, .cluster = l->cluster}, err);
     HASH_ITER(hh, l->of->all, e, tmp)
     e->watch.moved |= e->cluster == l->cluster && err->code != 0;
     for (int i = 0; !err->code && i < query_n_rows(r); i++) {
         const char *moved = query_text(r, i, 1);
-        e = entry_find(l->of, l->cluster, query_text(r, i, 0));
+        char dbname[RAW_NAME_MAX + 1];
+        e = raw_name_decode(query_text(r, i, 0), dbname) ? entry_find(l->of, l->cluster, dbname)
+                                                         : NULL;
         if (!e || e->busy)
             continue;
         if (!moved || strcmp(moved, e->moved) != 0)

@@ -8,12 +8,16 @@
 #include "../../replication/base/log.h"
 #include "../../replication/base/table.h"
 #include "../../replication/query.h"
+#include "failed_checks.h"
 #include "pool.h"
 #include "roles_private.h"
 #include "../worker.h"
 
 /* PAUSE_FACTOR: a big catalog takes longer to look at, and is looked at less often. */
 enum { PERIOD_MS = 500, PAUSE_FACTOR = 16, QUERY_SEC = 2, SEEN_MAX = 24 };
+
+/* While the query is broken, server connections are replaced this often. */
+enum { DISTRUST_SEC = 5 };
 
 static const char *const pair_columns[] = {"database", "user", "cluster"};
 
@@ -31,6 +35,8 @@ struct watch {
     usec_t fresh_until; /* as in struct roles_look */
     bool goes_on;       /* the question was asked before that */
     uint64_t defaults;  /* proxy->defaults then */
+    /* As in struct roles_look. */
+    usec_t distrusted_at;
 };
 
 struct roles {
@@ -69,11 +75,10 @@ static struct role_news *news_of(const struct watch *k, const struct query_resul
         struct role_row *row = &news->rows[news->n];
         for (int j = 0; j < (int)ARRAY_LEN(cols); j++)
             cols[j] = query_text(r, i, IDENTITY_FIRST + j);
-        const char *database = query_text(r, i, IDENTITY_DATABASE);
-        if (!database || identity_parse(cols, &row->is) < 0)
+        if (!raw_name_decode(query_text(r, i, IDENTITY_DATABASE), row->database) ||
+            !raw_name_decode(query_text(r, i, IDENTITY_USER), row->user) ||
+            identity_parse(cols, &row->is) < 0)
             continue;
-        str_copy(row->database, sizeof(row->database), database);
-        str_copy(row->user, sizeof(row->user), query_text(r, i, IDENTITY_USER));
         news->n++;
     }
     qsort(news->rows, (size_t)news->n, sizeof(struct role_row), role_row_compare);
@@ -82,10 +87,19 @@ static struct role_news *news_of(const struct watch *k, const struct query_resul
 
 static void look(struct watch *k);
 
-static void finish(struct watch *k, const struct query_result *r)
+/* r is NULL if e has an error. */
+static void finish(struct watch *k, const struct query_result *r, const struct err *e)
 {
     struct proxy *p = k->of->proxy;
     const usec_t now = worker_now(), took = now - k->asked_at;
+    const struct background_check check = {.kind = BACKGROUND_ROLES, .cluster = k->cluster};
+    if (failed_checks_record(p, check, e) != CHECK_BROKEN) {
+        k->distrusted_at = 0;
+    } else {
+        k->of->moved(p, k->cluster);
+        if (!k->distrusted_at || now - k->distrusted_at >= DISTRUST_SEC * USEC_PER_SEC)
+            k->distrusted_at = now;
+    }
     /* One slow answer says nothing about the catalogs. */
     const usec_t pause = PAUSE_FACTOR * (took < k->took ? took : k->took);
     const usec_t period = PERIOD_MS * USEC_PER_MS;
@@ -97,6 +111,7 @@ static void finish(struct watch *k, const struct query_result *r)
         news->look = (struct roles_look){.fresh_until = k->fresh_until,
                                          .defaults = r ? k->defaults : 0,
                                          .moved_at = k->moved_at,
+                                         .distrusted_at = k->distrusted_at,
                                          .blind = !r};
         for (int i = 0; i < p->n_workers && !p->stopping; i++)
             roles_tell(p->workers[i], news);
@@ -138,6 +153,7 @@ static void ask(struct watch *k)
 {
     struct proxy *p = k->of->proxy;
     struct err e;
+    err_set(&e, ERR_NOMEM, "out of memory");
     char *databases = array_of(k->asking, 0), *users = array_of(k->asking, 1);
     const struct query_spec spec = {.cluster = k->cluster,
                                     .sql = k->plain ? identity_sql_plain : identity_sql,
@@ -147,7 +163,7 @@ static void ask(struct watch *k)
     k->asked_at = worker_now();
     k->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
     if (!databases || !users || manager_query(p->manager, &spec, on_answer, k, &e) < 0)
-        finish(k, NULL);
+        finish(k, NULL, &e);
     free(databases);
     free(users);
 }
@@ -198,7 +214,11 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
         err->code == 0 && query_n_rows(r) > 0 ? query_text(r, 0, IDENTITY_FINGERPRINT) : NULL;
     /* Without a primary a replica answers, whose roles may be older. */
     if (!now || (now[0] == '1' && k->seen[0] == '0')) {
-        finish(k, NULL);
+        struct err e = *err;
+        if (!e.code)
+            err_set(&e, ERR_STATE,
+                    "the primary cannot be queried, and a replica may have older roles");
+        finish(k, NULL, &e);
         return;
     }
     const bool moved = k->seen[0] && strcmp(k->seen, now) != 0;
@@ -212,7 +232,7 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
         return;
     }
     str_copy(k->seen, sizeof(k->seen), now);
-    finish(k, r);
+    finish(k, r, err);
 }
 
 static void look(struct watch *k)
@@ -247,6 +267,8 @@ usec_t roles_watched(const struct roles *r, int cluster)
 {
     const struct watch *k = &r->watches[cluster];
     const usec_t now = worker_now();
+    if (k->distrusted_at)
+        return 0;
     const bool looks = k->busy && k->goes_on; /* that holds for this moment */
     return looks && k->fresh_until <= now ? now + 1 : k->fresh_until;
 }

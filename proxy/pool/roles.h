@@ -3,7 +3,8 @@
  * connected. Only then it asks for the databases and users that have pools, and tells the workers.
  *
  * A session's role is that of the moment at which it logged in. Server connections that are older than a change of the role or of
- * its defaults are not used again; the next login after any other change is proven by a login to a node. */
+ * its defaults are not used again; the next login after any other change is proven by a login to a node. While the query
+ * is broken (failed_checks.h), every role counts as changed. */
 #ifndef TANIST_POOL_ROLES_H
 #define TANIST_POOL_ROLES_H
 

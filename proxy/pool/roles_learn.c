@@ -85,6 +85,19 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
     return true;
 }
 
+/* Nothing is known of the group's role, so only the server's answer to a login counts. */
+static void distrust(struct pool_group *g, usec_t distrusted_at)
+{
+    const bool replaces = g->role.made < distrusted_at;
+    if (replaces) {
+        renew(g);
+        g->role.made = g->role.since;
+    }
+    /* A login that is being proven must get the time to finish. */
+    if (replaces || g->role.key == ROLE_KEY_GOOD)
+        role_key_doubt(g);
+}
+
 static void on_news(struct worker *w, const struct role_news *news)
 {
     struct pool_group *g, *tmp;
@@ -93,7 +106,13 @@ static void on_news(struct worker *w, const struct role_news *news)
     HASH_ITER(hh, w->groups, g, tmp)
     {
         struct role_row key;
-        if (g->cluster != news->cluster || g->replication || news->n == 0)
+        if (g->cluster != news->cluster || g->replication)
+            continue;
+        if (news->look.distrusted_at) {
+            distrust(g, news->look.distrusted_at);
+            g->role.asked |= !list_empty(&g->welcome_waiters);
+        }
+        if (news->n == 0)
             continue;
         str_copy(key.database, sizeof(key.database), g->dbname);
         str_copy(key.user, sizeof(key.user), g->user);

@@ -14,7 +14,9 @@ struct roles_look {
     usec_t fresh_until; /* later, a login has the manager ask again */
     uint64_t defaults;  /* proxy->defaults that the answer covers */
     usec_t moved_at;    /* before, some role was another; 0: that was never seen */
-    bool blind;         /* no node could be asked: what was known holds */
+    /* Not 0: the query is broken, so any role may have changed at this time. It advances while the query stays broken. */
+    usec_t distrusted_at;
+    bool blind; /* no node could be asked: what was known holds */
 };
 
 struct role_row {

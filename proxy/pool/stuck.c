@@ -6,6 +6,7 @@
 #include "../../replication/base/loop.h"
 #include "../../replication/base/str.h"
 #include "../../replication/query.h"
+#include "failed_checks.h"
 #include "pool.h"
 #include "../worker.h"
 
@@ -21,7 +22,8 @@ static const char stuck_sql[] =
     " AND (state <> 'active' OR wait_event_type = 'Lock'))"
     " AND pg_catalog.bool_or(state = 'active' AND wait_event_type = 'Lock')"
     " FROM pg_catalog.pg_stat_activity"
-    " WHERE backend_type = 'client backend' AND datname = $1 AND usename = $2";
+    " WHERE backend_type = 'client backend' AND " RAW_NAME_SQL("datname") " = $1 AND " RAW_NAME_SQL(
+        "usename") " = $2";
 
 struct question {
     struct loop_msg msg;
@@ -42,6 +44,8 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
     struct question *q = arg;
     const char *stuck = e->code == 0 && query_n_rows(r) == 1 ? query_text(r, 0, 0) : NULL;
     const usec_t now = worker_now();
+    failed_checks_record(
+        q->proxy, (struct background_check){.kind = BACKGROUND_LOCKS, .cluster = q->cluster}, e);
     if (stuck && stuck[0] == 't') {
         if (!stuck_is(q->pool))
             LOG_AT(LOG_INFO, "pool.stuck", LOG_KV({"database", q->dbname}, {"user", q->user}),
@@ -55,14 +59,17 @@ static void on_question(struct loop_msg *m, struct loop *on)
 {
     struct question *q = CONTAINER_OF(m, struct question, msg);
     struct err e = {0};
+    char database[RAW_NAME_HEX_ROOM], user[RAW_NAME_HEX_ROOM];
     (void)on;
+    raw_name_encode(q->dbname, database);
+    raw_name_encode(q->user, user);
     const struct query_spec spec = {.cluster = q->cluster,
                                     .sql = stuck_sql,
-                                    .params = {q->dbname, q->user},
+                                    .params = {database, user},
                                     .n_params = 2,
                                     .timeout = USEC_PER_SEC};
     if (manager_query(q->proxy->manager, &spec, on_answer, q, &e) < 0)
-        free(q);
+        on_answer(q, NULL, &e);
 }
 
 /* One worker asks for all. */

@@ -93,7 +93,7 @@ static void names(void **state)
     identity_write_name(&b, "app");
     identity_write_name(&b, "a\"b\\c,{}");
     identity_write_name(&b, "");
-    assert_string_equal(text, "{\"app\",\"a\\\"b\\\\c,{}\",\"\"");
+    assert_string_equal(text, "{\"617070\",\"6122625c632c7b7d\",\"\"");
 }
 
 int main(void)

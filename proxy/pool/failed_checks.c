@@ -1,0 +1,143 @@
+#include "failed_checks.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "../../replication/base/bug.h"
+#include "../../replication/base/log.h"
+#include "../../replication/base/table.h"
+#include "../../replication/publish.h"
+#include "../proxy.h"
+#include "../worker.h"
+
+/* Checks run only while clients need them. One that has not run for longer than its longest pause is no longer failing. */
+static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;
+
+static const struct {
+    const char *name;
+    /* What CHECK_BROKEN means for clients. */
+    const char *effect;
+} kinds[BACKGROUND_NR] = {
+    [BACKGROUND_ROLES] = {"roles", "each login is verified by a new server connection, and pooled "
+                                   "connections are replaced every 5 s"},
+    [BACKGROUND_PASSWORDS] = {"auth_query", "logins that need it are refused"},
+    [BACKGROUND_CATALOG] = {"catalog", "the session's state is queried after every transaction"},
+    [BACKGROUND_DATABASES] = {"databases",
+                              "the catalog of each database in use is checked separately"},
+    [BACKGROUND_LOCKS] = {"locks",
+                          "a pool whose connections all wait for locks does not use its reserve"},
+};
+
+static const char *effect_of(const struct failed_check *f)
+{
+    return f->verdict == CHECK_BROKEN ? kinds[f->kind].effect : "the last result stays in use";
+}
+
+static bool is_current(const struct failed_check *f, usec_t now)
+{
+    return f->kind != 0 && now - f->last_at < FORGOTTEN_AFTER;
+}
+
+static const char *cluster_name(const struct proxy *p, int cluster)
+{
+    return cluster < p->conf->repl.n_clusters ? p->conf->repl.clusters[cluster].name : "";
+}
+
+static struct failed_check *find_entry(struct failed_checks *all, struct background_check check,
+                                       usec_t now)
+{
+    for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
+        struct failed_check *f = &all->entries[i];
+        if (is_current(f, now) && f->kind == check.kind && f->cluster == check.cluster &&
+            strcmp(f->database, check.database) == 0)
+            return f;
+    }
+    return NULL;
+}
+
+static struct failed_check *add_entry(struct failed_checks *all, struct background_check check,
+                                      usec_t now)
+{
+    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 2),
+                  "a full table has an entry of a catalog");
+    struct failed_check *place = NULL;
+    for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
+        struct failed_check *f = &all->entries[i];
+        if (!is_current(f, now)) {
+            place = f;
+            break;
+        }
+        if (f->kind == BACKGROUND_CATALOG && (!place || f->last_at < place->last_at))
+            place = f;
+    }
+    BUG_ON(!place);
+    *place = (struct failed_check){.kind = check.kind, .cluster = check.cluster};
+    str_copy(place->database, sizeof(place->database), check.database);
+    return place;
+}
+
+static bool primary_is_up(const struct proxy *p, int cluster)
+{
+    const struct topology *t = publish_current(p->publish, cluster);
+    return t && t->writer >= 0 && t->nodes[t->writer].unreadable != READ_DOWN;
+}
+
+static void end_entry(const struct proxy *p, struct failed_check *f)
+{
+    if (f->verdict != CHECK_TOLERATED)
+        LOG_AT(LOG_INFO, "check.recovered",
+               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", kinds[f->kind].name},
+                      {"database", f->database}),
+               "the background check no longer fails");
+    f->kind = 0;
+}
+
+enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
+                                        const struct err *e)
+{
+    BUG_ON(check.kind <= 0 || check.kind >= BACKGROUND_NR);
+    if (p->stopping || e->code == ERR_CANCELED)
+        return CHECK_TOLERATED;
+    const usec_t now = worker_now();
+    check.database = check.database ? check.database : "";
+    struct failed_check *f = find_entry(&p->failed_checks, check, now);
+    if (e->code == 0) {
+        if (f)
+            end_entry(p, f);
+        return CHECK_TOLERATED;
+    }
+    if (!f) {
+        f = add_entry(&p->failed_checks, check, now);
+        f->since = now;
+    }
+    const enum check_verdict before = f->verdict;
+    f->last_at = now;
+    f->error = *e;
+    f->verdict = check_verdict_of(e, primary_is_up(p, check.cluster), now - f->since);
+    if (f->verdict != before && f->verdict != CHECK_TOLERATED)
+        LOG_AT(LOG_WARNING, "check.failed",
+               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", kinds[f->kind].name},
+                      {"database", f->database}),
+               "%s; until the check succeeds, %s", e->text, effect_of(f));
+    return f->verdict;
+}
+
+struct table *failed_checks_table(const struct proxy *p)
+{
+    static const char *const columns[] = {"cluster", "check", "database",
+                                          "since",   "error", "effect"};
+    struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
+    const usec_t now = worker_now();
+    for (int i = 0; t && i < FAILED_CHECKS_MAX; i++) {
+        const struct failed_check *f = &p->failed_checks.entries[i];
+        if (!is_current(f, now) || f->verdict == CHECK_TOLERATED)
+            continue;
+        table_cell(t, cluster_name(p, f->cluster));
+        table_cell(t, kinds[f->kind].name);
+        table_cell(t, f->database[0] ? f->database : NULL);
+        table_cell_time(t, clock_wall() - (now - f->since));
+        table_cell(t, f->error.text);
+        table_cell(t, effect_of(f));
+    }
+    return t;
+}

@@ -1,0 +1,55 @@
+/* The background queries that are failing: for the log, for SHOW FAILED_CHECKS, and for the code that relies on their results.
+ * Manager's thread. */
+#ifndef TANIST_POOL_FAILED_CHECKS_H
+#define TANIST_POOL_FAILED_CHECKS_H
+
+#include "../../replication/base/attrs.h"
+#include "../core/check_verdict.h"
+#include "../core/raw_name.h"
+
+struct proxy;
+struct table;
+
+enum background_kind {
+    BACKGROUND_ROLES = 1, /* roles.c: roles, their rights to log in, and their defaults */
+    BACKGROUND_PASSWORDS, /* auth.c: auth_query */
+    BACKGROUND_CATALOG,   /* catalogs.c: functions and relations of one database */
+    BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
+    BACKGROUND_LOCKS,     /* stuck.c: whether all connections of a pool wait for locks */
+    BACKGROUND_NR
+};
+
+struct background_check {
+    enum background_kind kind;
+    int cluster;
+    /* For BACKGROUND_CATALOG; NULL otherwise. */
+    const char *database;
+};
+
+struct failed_check {
+    /* 0: the entry is free. */
+    enum background_kind kind;
+    int cluster;
+    char database[RAW_NAME_MAX + 1];
+    enum check_verdict verdict;
+    usec_t since, last_at;
+    struct err error;
+};
+
+/* Beyond this many, a failing catalog takes the place of the one that failed longest ago. */
+enum { FAILED_CHECKS_MAX = 128 };
+
+/* Zero is: none. */
+struct failed_checks {
+    struct failed_check entries[FAILED_CHECKS_MAX];
+};
+
+/* Records the end of a query; e->code is 0 if it succeeded. Logs when the verdict changes. The caller must
+ * not rely on earlier results after CHECK_BROKEN. */
+enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
+                                        const struct err *e);
+
+/* The rows of SHOW FAILED_CHECKS. Returns owned, or NULL without memory. */
+struct table *failed_checks_table(const struct proxy *p) MUST_CHECK;
+
+#endif
