@@ -347,18 +347,19 @@ static struct store_call *first_waiting(struct store_http *h)
     return NULL;
 }
 
+/* Ends one call at a time, because its callback may start or cancel others. */
 static void on_name_timer(uv_timer_t *t)
 {
     struct store_http *h = t->data;
+    struct store_call *c = first_waiting(h);
     const uint64_t now = uv_now(h->loop);
-    for (struct store_call *c; h->multi && (c = first_waiting(h)) != NULL;) {
-        if (c->wait_until > now) {
-            uv_timer_start(t, on_name_timer, c->wait_until - now, 0);
-            return;
-        }
-        snprintf(c->why, sizeof(c->why), "cannot resolve the host name: %s", c->name->error);
-        call_end(c, CURLE_COULDNT_RESOLVE_HOST);
-    }
+    if (!c)
+        return;
+    uv_timer_start(t, on_name_timer, c->wait_until > now ? c->wait_until - now : 0, 0);
+    if (c->wait_until > now)
+        return;
+    snprintf(c->why, sizeof(c->why), "cannot resolve the host name: %s", c->name->error);
+    call_end(c, CURLE_COULDNT_RESOLVE_HOST);
 }
 
 static struct store_name *find_name(struct store_http *h, const char *host)
