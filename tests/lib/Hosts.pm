@@ -16,7 +16,7 @@ sub new
     my ($class) = @_;
     my $dir = PostgreSQL::Test::Utils::tempdir_short();
     my $library = "$ENV{TESTDIR}/hosts.so";
-    system_or_bail('cc', '-shared', '-fPIC', '-o', $library, "$top/tests/lib/hosts.c", '-ldl');
+    system_or_bail('cc', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', $library, "$top/tests/lib/hosts.c", '-ldl');
     return bless { dir => $dir, library => $library }, $class;
 }
 

@@ -3,7 +3,6 @@
  * The answer for NAME is the file $TEST_HOSTS/NAME: numeric addresses, "fail" or "silent"; "slow" before them takes a second.
  * Names without a file are looked up as usual.
  * Each lookup appends one byte to NAME.lookups. */
-#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
 #include <stdio.h>

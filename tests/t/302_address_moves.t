@@ -32,8 +32,8 @@ sub node_row { my ($t, $name) = @_; return (grep { $_->{node} eq $name } $t->con
 # Opens a transaction, which keeps its server connection. Returns the client and its server.
 sub begin
 {
-    my ($t, $access) = @_;
-    my $client = $t->wire;
+    my ($t, $access, %login) = @_;
+    my $client = $t->wire('app', %login);
     $client->query("BEGIN $access");
     return ($client, $name{ $client->value('SELECT here()') });
 }
@@ -61,8 +61,7 @@ subtest 'roles that cannot run the plain query' => sub {
     $c->sql('pg1', 'REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time() FROM PUBLIC', 'strict');
     $c->wait_catchup;
     $t->start;
-    my $client = $t->wire('app', user => 'other');
-    eventually_ok(sub { $client->value('BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SELECT here(); COMMIT') != $port{pg1} },
+    eventually_ok(sub { ((begin($t, 'ISOLATION LEVEL READ COMMITTED READ ONLY', user => 'other'))[1] // 'pg1') ne 'pg1' },
         'a role that is serializable by default logs in to replicas');
     is($t->safe_psql('strict', 'SELECT 1'), 1, 'a database that denies the function is served');
     ok($t->find_event('server.unverified', 0, database => 'strict'), 'with a warning');
