@@ -120,7 +120,7 @@ DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-15 libipc-run-perl l
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2
 DEPS_TEST += check-postgres etcd-server etcd-client
-DEPS_TEST += patroni python3-etcd
+DEPS_TEST += patroni python3-etcd postgresql-15-repmgr
 
 # Before the first file is compiled: a clear word instead of a compiler's.
 have-tools:
