@@ -56,19 +56,19 @@ The daemon\.
 	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if \[coordination\] has other members and a check came within the last minute; else 0\.
 
 *max_db_connections* (number, 0 \.\. 100000; default 0)
-	Server connections at most for each node and database, of all its users and all workers together\. Who has idle ones gives them up to whoever waits longest\. 0: no limit\. \[database NAME\] may say otherwise\.
+	Server connections at most for each node and database, of all its users and all workers together\. Idle connections are closed for the client that has waited longest\. 0: no limit\. \[database NAME\] may say otherwise\.
 
 *max_user_connections* (number, 0 \.\. 100000; default 0)
-	The same for each node and user, over all databases\. \[user NAME\] may say otherwise\.
+	Server connections at most for each node and user, over all databases\. 0: no limit\. \[user NAME\] may say otherwise\.
 
 *max_db_client_connections* (number, 0 \.\. 1000000; default 0)
 	Clients at most of each database; further ones are refused with SQLSTATE 53300\. 0: no limit but max\_client\_conn\. \[database NAME\] may say otherwise\.
 
 *max_user_client_connections* (number, 0 \.\. 1000000; default 0)
-	The same for each user\. \[user NAME\] may say otherwise\.
+	Clients at most of each user\. 0: no limit\. \[user NAME\] may say otherwise\.
 
 *node_headroom* (number, 0 \.\. 100000; default 5)
-	Of the connections that a node allows (max\_connections without those reserved for superusers), so many are left to others: tanist never has more server connections there than the rest, whatever the pools ask for\. Its own control connections count among the others\.
+	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\.
 
 ## [listen NAME]
 
@@ -96,7 +96,7 @@ A port for clients; several may be given\. The first one is also the port of the
 	CA certificates in PEM that client certificates must be signed by; for verify-ca and verify-full\.
 
 *proxy_protocol_from* (text)
-	Addresses of proxies such as HAProxy, as a list of addresses and networks (10\.0\.0\.0/8)\. Their connections must begin with a header of the PROXY protocol (version 1 or 2), which tells the client's own address\. Empty: none\.
+	Addresses of proxies such as HAProxy, as a list of addresses and networks (10\.0\.0\.0/8)\. Their connections must begin with a header of the PROXY protocol (version 1 or 2), which carries the client's own address\. Empty: none\.
 
 ## [cluster NAME]
 
@@ -165,7 +165,7 @@ Which databases clients may ask for, by the name they use; \* is any other\. Wit
 	Name of the database on the nodes\. Empty: the name that the client asked for\.
 
 *user* (text)
-	All clients of the database use server connections of this role, once they have proved who they are\. Empty: each client has connections of its own role\.
+	All clients of the database use server connections of this role, after they have authenticated as themselves\. Empty: each client has connections of its own role\.
 
 *password* (text)
 	Password of \`user\`\. Empty: the one in auth\_file\.
@@ -196,13 +196,13 @@ Which databases clients may ask for, by the name they use; \* is any other\. Wit
 
 ## [pool NAME]
 
-Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others); the first of these that exists applies as a whole\. What it leaves out has the default, not the value of another pool section\.
+Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)\. Only the most specific section applies, in this order; nothing is inherited from the others\.
 
 *pool_mode* (session \| transaction \| statement; default transaction)
 	How long a client keeps a server connection: until it disconnects (session), until its transaction ends (transaction), or for one statement (statement), in which case BEGIN is refused\.
 
 *backend_pid* (virtual \| server; default virtual)
-	The process id that a client is told at login\. virtual: a number that no server has\. server: that of a server of the primary, where the session then runs whenever it is free, so that pids mean what they mean without tanist (pg\_blocking\_pids, pg\_terminate\_backend, NOTIFY)\. It costs a server for each session up to pool\_size; further sessions get a number that no server has\.
+	The process id that a client receives at login\. virtual: a number that no server has\. server: that of a server of the primary, where the session then runs whenever it is free, so that pids mean what they mean without tanist (pg\_blocking\_pids, pg\_terminate\_backend, NOTIFY)\. It costs a server for each session up to pool\_size; further sessions get a number that no server has\.
 
 *server_reset_query_always* (on or off; default on)
 	on: every server connection begins with RESET ALL when it serves another session than before\. off: only if one of the two may have to do with settings that tanist does not know; code that was changed past tanist counts as changed after half a minute\.
@@ -211,10 +211,10 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	Server connections at most for each node, database and user, whatever the number of workers\.
 
 *min_pool_size* (number, 0 \.\. 100000; default 0)
-	While a client is connected, so many server connections to each node that it may use are kept open, idle or not\. At most pool\_size counts\.
+	Number of server connections that are kept open to each usable node while a client is connected\. At most pool\_size counts\.
 
 *reserve_pool_size* (number, 0 \.\. 100000, or auto; default auto)
-	So many more than pool\_size once a client has waited for reserve\_pool\_timeout, or at once when all server connections of the pool wait for locks (migration tools of many instances that start together)\. auto: as many as pool\_size, for locks only\.
+	Number of connections above pool\_size that a pool may open once a client has waited for reserve\_pool\_timeout, or at once when all server connections of the pool wait for locks (migration tools of many instances that start together)\. auto: as many as pool\_size, for locks only\.
 
 *reserve_pool_timeout* (duration, at most 1d, or off; default 5s)
 	How long a client waits before the reserve is used\. 0: it never is\.
@@ -223,7 +223,7 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	A client that waited this long for a server connection gets an error\. 0: waits for ever\.
 
 *query_wait_notify* (duration, at most 1d, or off; default 5s)
-	A client that waited this long is told so by a NOTICE, once\. 0: never\.
+	A client that waited this long receives one NOTICE\. 0: never\.
 
 *query_timeout* (duration, at most 365d, or off; default 0)
 	A request that takes longer is cancelled, and its client gets SQLSTATE 57014\. If the node does not react the client is disconnected\. 0: no limit\.
@@ -310,7 +310,7 @@ Where statements go, and which replicas may serve reads\.
 	Send statements that only read to replicas\. off: everything goes to the primary\.
 
 *consistency* (eventual \| session \| bounded \| global \| primary; default session)
-	What a read must not miss; each level promises what those before it do\. eventual: a replica may serve it if it is within the lag limits\. session: it misses nothing that this session has written or seen\. bounded: nor anything acknowledged more than max\_lag before it began\. global: nor anything acknowledged to anybody before it began\. primary: reads go to the primary\.
+	What a read must not miss; each level promises what those before it do\. eventual: a replica may serve it if it is within the lag limits\. session: it misses nothing that this session has written or seen\. bounded: nor anything acknowledged more than max\_lag before it began\. global: nor anything acknowledged to any client before it began\. primary: reads go to the primary\.
 
 *transaction_reads* (primary \| replica; default primary)
 	Where a transaction that is not READ ONLY reads before it does anything else\. replica: as long as it only reads, in READ COMMITTED and at consistency eventual or session, it runs on a replica; with its first other statement it begins again on the primary, which the client does not see\. A statement that shows when the transaction began (now()) is such a statement\. Tables that were read are not locked on the primary meanwhile\. READ ONLY transactions go to a replica anyhow\.
@@ -319,7 +319,7 @@ Where statements go, and which replicas may serve reads\.
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
-	A replica shows a commit that the primary does not show yet, while it waits for a synchronous standby, say\. A read that must run on the primary after its session has read on a replica waits, for so long at most, until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
+	A replica shows a commit that the primary does not show yet, while it waits for a synchronous standby, say\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
 
 *balance* (least\_busy \| round\_robin \| random \| latency; default least\_busy)
 	How a replica is chosen among those of the nearest zone that may serve a read\. least\_busy: by weight, unless another one has clearly fewer statements in flight for its weight\. round\_robin: by weight\. random: by chance and weight\. latency: the faster of two, by what reads have taken lately and what is in flight\.
@@ -334,7 +334,7 @@ Where statements go, and which replicas may serve reads\.
 	Zones of nodes as seen from here, the nearest first, comma-separated; zones that are not listed come last\. Reads go to the nearest zone that has a replica which may serve them\. Empty: all are equally near\.
 
 *zone_spill* (number, 0 \.\. 100000; default 0)
-	When all replicas of the nearer zones have so many statements in flight for each unit of their weight (in one worker), the next zone helps\. 0: it serves only if no nearer one may\.
+	Number of running statements per unit of weight, in one worker\. When every replica of the near zones has reached it, reads also go to the next zone\. 0: only if no nearer replica may serve them\.
 
 *allow_zones* (text)
 	Zones whose nodes may be used at all, comma-separated, for data residency: what no node in them may serve is refused, writes included\. Empty: all\.
@@ -361,10 +361,10 @@ Where statements go, and which replicas may serve reads\.
 	A replica that comes back (from an outage, a drain, an ejection or a lag) begins with a tenth of its share of the reads, which grows to the whole in this time\. off: it has all of it at once\.
 
 *eject_after* (duration, at most 1h, or off; default 400ms)
-	A replica that has not answered a probe for so long while another node has gets no reads (at most half of the replicas at once)\. So does one to which five connections failed within a second\. off: replicas are left out only when they are down\.
+	A replica that has not answered a probe within this time, while another node has, gets no reads (at most half of the replicas at once)\. So does one to which five connections failed within a second\. off: replicas are left out only when they are down\.
 
 *eject_time* (duration, 0 \.\. 1h; default 1s)
-	It gets reads again when it has answered promptly for so long; twice as long each time that it is ejected again soon, up to 30 s\.
+	Time for which an ejected replica must answer promptly before it gets reads again\. It doubles with each ejection that follows soon, up to 30 s\.
 
 ## [failover]
 
@@ -389,7 +389,7 @@ What happens when the primary is down\.
 	How long clients that need the primary wait while there is none, before they get an error\.
 
 *commit_resolution* (off \| transactions \| on; default on)
-	Whether the transaction id of each write is learned before it commits, so that a client whose commit was under way when its server was lost hears how it ended, instead of 08007\. transactions: only in front of COMMIT, which costs next to nothing; on: in front of writes outside of a transaction, too\.
+	Whether tanist reads the transaction id of each write before it commits\. If the server is lost during the commit, the client then receives the outcome instead of 08007\. transactions: only in front of COMMIT, which costs next to nothing; on: in front of writes outside of a transaction, too\.
 
 *transaction_replay* (on or off; default off)
 	Whether a transaction whose server is lost before its COMMIT runs again on the next primary\. Its client goes on as if nothing had been if every result is the same, and gets 40001 if not\. Statements with effects that no rollback undoes (sequences, functions that reach out of the database) have them twice\.
@@ -416,7 +416,7 @@ What happens when the primary is down\.
 	A primary that has WAL to flush and flushes none for this long has failed, although it answers: its storage hangs\. Without the heartbeat this shows only while clients commit\. 0: never\.
 
 *ignore_manager* (on or off; default off)
-	tanist acts as in mode follow when a node shows that somebody else manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, repmgr, Stolon, a cloud provider)\. on: it does not care; two managers may then promote two nodes\.
+	tanist acts as in mode follow when a node shows that another program manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, repmgr, Stolon, a cloud provider)\. on: tanist ignores these signs; two managers may then promote two nodes\.
 
 *receiver_timeout* (duration, 0 \.\. 1h; default 2s)
 	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so that it can say whether the primary lives though tanist does not reach it\. 0: leave it as it is\.
@@ -431,13 +431,13 @@ What happens when the primary is down\.
 	How long fence\_command, pre\_promote\_command and notify\_command may take; then they are killed and count as failed\.
 
 *fence_command* (text)
-	Shell command that fences the old primary of a failover (power, network, the container's supervisor)\. It runs beside the revocation\. In asynchronous mode its failure ends the failover; in quorum mode nothing depends on it\.
+	Shell command that fences the old primary of a failover (power, network, the container's supervisor)\. It runs while the replicas are detached\. In asynchronous mode its failure ends the failover; in quorum mode nothing depends on it\.
 
 *pre_promote_command* (text)
-	Shell command that is asked before a node is promoted; if it fails, the run ends and nothing is promoted\.
+	Shell command that runs before a node is promoted; if it fails, the attempt ends and nothing is promoted\.
 
 *notify_command* (text)
-	Shell command that is told how each failover and switchover ended (TANIST\_RESULT: promoted, kept or gave-up)\. Nothing waits for it\.
+	Shell command that runs at the end of each failover and switchover (TANIST\_RESULT: promoted, kept or gave-up)\. Nothing waits for it\.
 
 *rejoin_command* (text)
 	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: the node stays fenced\.
@@ -453,7 +453,7 @@ What happens when the primary is down\.
 Several tanists in front of one cluster, which agree by etcd\.
 
 *etcd* (text; change needs a restart)
-	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd agree by it who does the failovers, and which node clients write to\. Empty: this tanist is alone\. Needs etcd 3\.4 or later\.
+	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd elect a leader, which runs the failovers, and agree on the primary\. Empty: this tanist is alone\. Needs etcd 3\.4 or later\.
 
 *name* (text; change needs a restart)
 	Name of this tanist among the others\. Empty: the host name, with the port if it is not 6432\.
@@ -480,20 +480,20 @@ Several tanists in front of one cluster, which agree by etcd\.
 	Private key (PEM) of the client certificate\. Empty: it is in cert\_file\.
 
 *decide* (on or off; default on; change needs a restart)
-	Whether this tanist may be the one that does the failovers\. off: it serves clients and follows the others\.
+	Whether this tanist may become the leader, which runs the failovers\. off: it serves clients and follows the others\.
 
 *patience* (duration, 2s \.\. 10min; default 5s; change needs a restart)
-	With asynchronous replication: how long clients go on to write while etcd cannot be reached\. A failover waits as long for a tanist that does not answer\. The same for all tanists of a cluster\. In quorum mode writes go on without limit\.
+	TTL of the write lease\. With asynchronous replication: how long clients can write while etcd cannot be reached\. A failover waits as long for a tanist that does not answer\. The same for all tanists of a cluster\. In quorum mode writes go on without limit\.
 
 ## [auth]
 
-Who clients are\.
+Authentication of clients\.
 
 *auth_file* (text)
 	File with lines of "user" "secret", as pgbouncer has it\. The secret is what pg\_authid\.rolpassword has (SCRAM or md5), or the password itself\. Users in it are not looked up by auth\_query\. A reload reads it again\.
 
 *method* (scram-sha-256 \| md5 \| password \| trust \| trust-listed; default scram-sha-256)
-	How clients prove who they are\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust asks for nothing: only where everybody who reaches the port may be anybody\. trust-listed is the same for the users in auth\_file, and refuses all others\.
+	Authentication method for clients\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust checks nothing: any client that reaches the port can log in as any role\. trust-listed is the same for the users in auth\_file, and refuses all others\.
 
 *auth_query* (text; default SELECT rolname, rolpassword FROM pg\_authid WHERE rolname = $1 AND rolcanlogin)
 	Query over the monitor connection for a role's name and stored password; $1 is the role\. Passwords live in PostgreSQL only\.
@@ -503,13 +503,13 @@ Who clients are\.
 
 ## [admin]
 
-Who may use the console (database tanist)\.
+Access to the console (database tanist)\.
 
 *admin_users* (text; may be repeated)
 	Comma-separated roles that may connect to database tanist and change things\. The user that runs the daemon may always, over the control socket\.
 
 *stats_users* (text; may be repeated)
-	Comma-separated roles that may connect to database tanist and only look\. \* is everybody\.
+	Comma-separated roles that may connect to database tanist and run SHOW commands\. \* is every role\.
 
 ## [http]
 
@@ -525,7 +525,7 @@ Status, health checks, metrics and commands by HTTP\.
 	File whose first line is the token, 16 characters or more, that requests must send to change anything (Authorization: Bearer TOKEN)\. Only its owner may have access to it (mode 0600)\. A reload reads it again\. Empty: nothing can be changed by HTTP\.
 
 *reading* (open \| token; default open)
-	Who may read status, metrics and events\. open: everybody who reaches the port\. token: only requests with the token\. Health checks need no token\.
+	Access to status, metrics and events\. open: any client that reaches the port\. token: only requests with the token\. Health checks need no token\.
 
 *host_names* (text; may be repeated)
 	Comma-separated names by which browsers and other clients may call this server, besides localhost and IP addresses\. Requests for other names are refused, because a web site could have made its own name point here\. Health checks and requests with the token may use any name\.

@@ -27,7 +27,7 @@ static struct freshness explain_floor(const struct explain *x, const struct topo
     if (t)
         freshness_update(&f, t, worker_now());
     row(out, "floor", freshness_token(&f, token),
-        bad            ? "the one that was given is none: SHOW tanist.floor tells a session's"
+        bad            ? "the given value is invalid: use the result of SHOW tanist.floor"
         : !x->floor[0] ? "the session has neither written nor read"
         : f.lost       ? "what is left of the one that was given: the rest is lost by a failover"
                        : "only replicas that have replayed it may serve the session's reads");

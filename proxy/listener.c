@@ -358,7 +358,7 @@ static int open_unix(struct listeners *l, const struct want *w, struct err *e)
         return err_errno(e, errno, "cannot make a Unix socket");
     if (connect(fd, (const struct sockaddr *)&un, sizeof(un)) == 0 || errno == EAGAIN) {
         close(fd);
-        return err_set(e, ERR_STATE, "somebody listens on %s already", w->place);
+        return err_set(e, ERR_STATE, "another process listens on %s", w->place);
     }
     unlink(w->place);
     if (bind(fd, (const struct sockaddr *)&un, sizeof(un)) < 0 || listen(fd, BACKLOG) < 0) {

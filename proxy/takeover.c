@@ -221,7 +221,7 @@ static void on_look(uv_timer_t *h)
     uv_timer_stop(h);
     if (!ready && members_unheard(p->members)) { /* only the other one knows a primary */
         log_error("daemon.failed", "cannot take over: etcd does not answer this process, which "
-                                   "needs to hear from there who the primary is");
+                                   "must read the current primary there");
         proxy_shutdown(p);
         return;
     }

@@ -60,7 +60,7 @@ static bool abandon(struct cluster *c, const struct decision *d)
         return true;
     log_event(LOG_WARNING, "failover.abandoned",
               LOG_KV({"cluster", c->conf.name}, {"node", was.target}), 2,
-              "the promotion of %s was not seen and %s is back: %s stays the writer", was.target,
+              "the promotion of %s was not seen and %s is back: %s stays the primary", was.target,
               was.writer, was.writer);
     if (cluster_journal(c, &c->memory, &e) == 0)
         return cluster_recorded(c, &c->memory);

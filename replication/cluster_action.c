@@ -67,8 +67,7 @@ static void log_action(const struct cluster *c, const struct pending *p, const s
     else if (p->kind == FX_REPOINT)
         log_event(LOG_INFO, "failover.repointed", kv, 4, "%s was pointed at %s", p->node, p->to);
     else if (p->kind == FX_DROP_SLOT)
-        log_event(LOG_NOTICE, "slot.dropped", kv, 4, "a slot of ours that nobody used on %s",
-                  p->node);
+        log_event(LOG_NOTICE, "slot.dropped", kv, 4, "an unused slot of tanist on %s", p->node);
     else if (p->kind == FX_SHUT_OUT)
         log_event(LOG_NOTICE, "fence.replication", kv, 4,
                   "%s is away: its slot, or the right to stream, was removed on the old primary %s",

@@ -45,7 +45,7 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
         strbuf_addf(b, "the old primary would be %s\n",
                     c->failover_policy.step_down         ? "restarted as a replica (demote = sql)"
                     : c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
-                                                         : "fenced until somebody rebuilds it");
+                                                         : "fenced until an operator rebuilds it");
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_slots_plan(c, writer, best, b);
@@ -179,7 +179,7 @@ static void miss_plan(struct cluster *c)
 {
     forget_plan(c);
     log_event(LOG_ERROR, "switchover.missed", LOG_KV(RUN_KV(c)), 1,
-              "the planned switchover is given up: at its time, and for a minute after it, tanist "
+              "the planned switchover is cancelled: at its time, and for a minute after it, tanist "
               "was not running or there was no primary");
 }
 
@@ -254,14 +254,15 @@ static void cancel(struct cluster *c, manager_done_cb done, void *arg)
         forget_plan(c);
     if (planned)
         log_event(LOG_NOTICE, "switchover.canceled", LOG_KV(RUN_KV(c)), 1,
-                  "the planned switchover was given up by command");
+                  "the planned switchover was cancelled by command");
     else if (c->preparing.command.active)
         cluster_prepare_end(c, "canceled");
     else if (!failover_running(&c->failover))
         err_set(&e, ERR_REFUSED, "there is nothing to cancel");
     else if (!cluster_failover_cancel(c))
         err_set(&e, ERR_REFUSED, "a node is being promoted already, which cannot be canceled");
-    const char *text = planned ? "the planned switchover is given up\n" : "the run is given up\n";
+    const char *text =
+        planned ? "the planned switchover is cancelled\n" : "the attempt is cancelled\n";
     done(arg, &e, e.code ? "" : text);
 }
 

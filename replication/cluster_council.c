@@ -170,7 +170,7 @@ static void take_record(struct cluster *c, enum record_from whom)
     BUG_ON(!r);
     if (journal_decode(text, strlen(text), r, &e) != 0) {
         log_event(LOG_ERROR, "council.record", LOG_KV({"cluster", c->conf.name}), 1,
-                  "the decider's record cannot be read: %s", e.text);
+                  "the leader's record cannot be read: %s", e.text);
     } else {
         const uint64_t epoch = c->memory.epoch;
         c->memory = r->memory;

@@ -85,7 +85,7 @@ static void do_announce(struct cluster *c, const struct failover_effect *fx)
                      {"since_held_ms", ms_between(c->run.held_at, c->run.announced_at, held)},
                      {"since_detected_ms",
                       ms_between(c->run.detected_at, c->run.announced_at, detected)}),
-              4, "%s is the writer", cluster_node_name(c, fx->node));
+              4, "%s is the primary", cluster_node_name(c, fx->node));
 }
 
 /* From the newest moment of which it is known that the candidate has all that was flushed before it, to the last sign of life. */
@@ -129,12 +129,12 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
                   bytes, from);
     else if (fx->lost_bytes)
         log_event(LOG_WARNING, "failover.loss", kv, n,
-                  "at least %s bytes of WAL (%s to %s) of the old writer are not on %s: writes in "
+                  "at least %s bytes of WAL (%s to %s) of the old primary are not on %s: writes in "
                   "it are lost",
                   bytes, from, to, cluster_node_name(c, fx->node));
     else if (c->failover.kind == FAILOVER_UNPLANNED)
         log_event(LOG_NOTICE, "failover.loss", kv, n,
-                  "%s has everything that was seen of the old writer; what it wrote in its last "
+                  "%s has everything that was seen of the old primary; what it wrote in its last "
                   "moments is not known",
                   cluster_node_name(c, fx->node));
 }
@@ -154,11 +154,12 @@ static void report_text(const struct cluster *c, enum failover_result result, st
     const struct cluster_run *r = &c->run;
     char from[24], to[24];
     if (result == FAILOVER_PROMOTED)
-        strbuf_addf(b, "%s is the writer of cluster %s now (before: %s), epoch %llu, timeline %u\n",
+        strbuf_addf(b,
+                    "%s is the primary of cluster %s now (before: %s), epoch %llu, timeline %u\n",
                     cluster_node_name(c, r->to), c->conf.name, cluster_node_name(c, r->from),
                     (unsigned long long)c->topo.epoch, c->topo.timeline);
     else
-        strbuf_addf(b, "nothing was promoted; the writer of cluster %s is %s\n", c->conf.name,
+        strbuf_addf(b, "nothing was promoted; the primary of cluster %s is %s\n", c->conf.name,
                     cluster_node_name(c, c->topo.writer));
     if (r->announced_at && r->held_at)
         strbuf_addf(b, "writes were held for %lld ms\n",
@@ -439,7 +440,7 @@ static void check_barrier(struct cluster *c)
         log_event(
             LOG_INFO, "failover.drained",
             LOG_KV(RUN_KV(c), {"since_held_ms", ms_between(c->run.held_at, c->run.drained_at, ms)}),
-            2, "no worker uses the old writer any more");
+            2, "no worker uses the old primary any more");
     }
     c->drain_epoch = 0;
     queue_event(c, &ev);
@@ -482,7 +483,7 @@ void cluster_run_drop(struct cluster *c)
         err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
                 c->council->state.writer, c->conf.name);
     else
-        err_set(&e, ERR_CANCELED, "%s decides for cluster %s by now and goes on with it",
+        err_set(&e, ERR_CANCELED, "%s is now the leader of cluster %s and continues the command",
                 cluster_decider(c), c->conf.name);
     log_event(LOG_WARNING, "failover.dropped", LOG_KV(RUN_KV(c)), 1, "%s", e.text);
     end_command(c, &e, "");
@@ -503,7 +504,7 @@ int cluster_run_start(struct cluster *c, const struct failover_request *r, struc
     const bool planned = r->kind == FAILOVER_SWITCHOVER;
     log_event(LOG_NOTICE, planned ? "switchover.started" : "failover.detected",
               LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, from)}), 2,
-              planned ? "switching over from %s" : "the writer %s is given up",
+              planned ? "switching over from %s" : "primary %s declared down, starting failover",
               cluster_node_name(c, from));
     crash_at(failover_state_name(FAILOVER_HOLDING));
     c->pumping = true;

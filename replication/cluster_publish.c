@@ -138,7 +138,7 @@ int cluster_read_journal(struct cluster *c, struct journal_record *r, struct err
         return rc;
     rc = journal_load(c->state_dir, c->conf.name, r, e);
     if (rc == ERR_IO)
-        return err_wrap(e, "the journal tells which node is the writer, and cannot be read");
+        return err_wrap(e, "the journal tells which node is the primary, and cannot be read");
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
@@ -173,7 +173,7 @@ static void log_epoch(const struct cluster *c, const struct topology *t)
     log_event(LOG_INFO, "epoch.published",
               LOG_KV({"cluster", c->conf.name}, {"epoch", epoch}, {"writer", writer},
                      {"timeline", timeline}, {"holding", t->holding ? "yes" : "no"}),
-              5, "topology with epoch %s, writer %s", epoch, writer);
+              5, "topology with epoch %s, primary %s", epoch, writer);
 }
 
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)

@@ -146,7 +146,7 @@ void cluster_quorum_cleared(struct cluster *c)
     c->memory.quorum = (struct quorum_record){0};
     (void)cluster_journal(c, &c->memory, &e);
     log_event(LOG_NOTICE, "quorum.cleared", LOG_KV({"cluster", c->conf.name}), 1,
-              "commits wait for nobody any more (failover.synchronous)");
+              "commits no longer wait for replicas (failover.synchronous)");
 }
 
 static void say(struct cluster *c)

@@ -7,8 +7,8 @@
 
 static const char *fate(const struct observe_slot *s)
 {
-    return s->physical ? "who streams by it (pg_receivewal, a backup) needs it made there, and "
-                         "begins there"
+    return s->physical ? "its client (pg_receivewal, a backup) needs a new slot there, and starts "
+                         "at that position"
                        : "its subscriber misses changes until it is copied anew (PostgreSQL 17 and "
                          "later keep a slot with failover = true)";
 }

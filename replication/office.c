@@ -64,7 +64,7 @@ static void office_failed(struct office *o, const struct err *e)
 {
     if (!o->complained)
         LOG_AT(LOG_INFO, "office.failed", LOG_KV({"node", o->node}, {"sqlstate", e->sqlstate}),
-               "%s cannot be told yet that this tanist decides: %s", o->node, e->text);
+               "the fencing lock on %s cannot be taken yet: %s", o->node, e->text);
     o->complained = true;
     o->not_before = clock_now(o->clock) + BACK_OFF;
 }

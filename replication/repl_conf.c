@@ -112,10 +112,10 @@ static const struct conf_setting failover_rows[] = {
             "error."},
     {ROW(struct failover_conf, commit_resolution), .type = CONF_ENUM, .def = "on",
      .values = resolution_values, .flags = CONF_RELOAD,
-     .doc = "Whether the transaction id of each write is learned before it commits, so that a "
-            "client whose commit was under way when its server was lost hears how it ended, "
-            "instead of 08007. transactions: only in front of COMMIT, which costs next to "
-            "nothing; on: in front of writes outside of a transaction, too."},
+     .doc = "Whether tanist reads the transaction id of each write before it commits. If the "
+            "server is lost during the commit, the client then receives the outcome instead of "
+            "08007. transactions: only in front of COMMIT, which costs next to nothing; on: in "
+            "front of writes outside of a transaction, too."},
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "
@@ -153,10 +153,9 @@ static const struct conf_setting failover_rows[] = {
             "commit. 0: never."},
     {ROW(struct failover_conf, ignore_manager), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
-     .doc = "tanist acts as in mode follow when a node shows that somebody else manages the "
-            "cluster (Patroni, CloudNativePG, pg_auto_failover, repmgr, Stolon, a cloud "
-            "provider). on: it does "
-            "not care; two managers may then promote two nodes."},
+     .doc = "tanist acts as in mode follow when a node shows that another program manages the "
+            "cluster (Patroni, CloudNativePG, pg_auto_failover, repmgr, Stolon, a cloud provider). "
+            "on: tanist ignores these signs; two managers may then promote two nodes."},
     {ROW(struct failover_conf, receiver_timeout), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "In mode automatic, wal_receiver_timeout of the replicas is lowered to this (ALTER "
@@ -180,15 +179,14 @@ static const struct conf_setting failover_rows[] = {
      .doc = "How long fence_command, pre_promote_command and notify_command may take; then they "
             "are killed and count as failed."},
     {ROW(struct failover_conf, fence_command), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Shell command that fences the old primary of a failover (power, network, the container's "
-         "supervisor). It runs beside the revocation. In asynchronous mode its failure ends the "
-         "failover; in quorum mode nothing depends on it."},
+     .doc = "Shell command that fences the old primary of a failover (power, network, the "
+            "container's supervisor). It runs while the replicas are detached. In asynchronous "
+            "mode its failure ends the failover; in quorum mode nothing depends on it."},
     {ROW(struct failover_conf, pre_promote_command), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Shell command that is asked before a node is promoted; if it fails, the run ends and "
+     .doc = "Shell command that runs before a node is promoted; if it fails, the attempt ends and "
             "nothing is promoted."},
     {ROW(struct failover_conf, notify_command), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Shell command that is told how each failover and switchover ended (TANIST_RESULT: "
+     .doc = "Shell command that runs at the end of each failover and switchover (TANIST_RESULT: "
             "promoted, kept or gave-up). Nothing waits for it."},
     {ROW(struct failover_conf, rejoin_command), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc =
@@ -235,14 +233,13 @@ static const struct conf_setting lag_rows[] = {
     {ROW(struct lag_conf, eject_after), .type = CONF_DURATION, .def = "400ms", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
      .doc =
-         "A replica that has not answered a probe for so long while another node has gets no reads "
-         "(at most half of the replicas at once). So does one to which five connections failed "
-         "within a second. off: replicas are left out only when they are down."},
+         "A replica that has not answered a probe within this time, while another node has, gets "
+         "no reads (at most half of the replicas at once). So does one to which five connections "
+         "failed within a second. off: replicas are left out only when they are down."},
     {ROW(struct lag_conf, eject_time), .type = CONF_DURATION, .def = "1s", .unit = "ms", .min = 0,
      .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc =
-         "It gets reads again when it has answered promptly for so long; twice as long each time "
-         "that it is ejected again soon, up to 30 s."},
+     .doc = "Time for which an ejected replica must answer promptly before it gets reads again. It "
+            "doubles with each ejection that follows soon, up to 30 s."},
 };
 
 /* ---- section instances ---- */

@@ -16,8 +16,8 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(etcd), .type = CONF_STRING,
      .doc = "URLs of the members of an etcd cluster, separated by commas: "
             "http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379. Several tanists with "
-            "the same cluster and the same etcd agree by it who does the failovers, and which "
-            "node clients write to. Empty: this tanist is alone. Needs etcd 3.4 or later."},
+            "the same cluster and the same etcd elect a leader, which runs the failovers, and "
+            "agree on the primary. Empty: this tanist is alone. Needs etcd 3.4 or later."},
     {ROW(name), .type = CONF_STRING,
      .doc = "Name of this tanist among the others. Empty: the host name, with the port if it is "
             "not 6432."},
@@ -42,13 +42,14 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(key_file), .type = CONF_STRING,
      .doc = "Private key (PEM) of the client certificate. Empty: it is in cert_file."},
     {ROW(decide), .type = CONF_BOOL, .def = "on",
-     .doc = "Whether this tanist may be the one that does the failovers. off: it serves clients "
-            "and follows the others."},
+     .doc = "Whether this tanist may become the leader, which runs the failovers. off: it serves "
+            "clients and follows the others."},
     {ROW(patience), .type = CONF_DURATION, .def = "5s", .unit = "s", .min = 2 * USEC_PER_SEC,
      .max = 600 * USEC_PER_SEC,
-     .doc = "With asynchronous replication: how long clients go on to write while etcd cannot be "
-            "reached. A failover waits as long for a tanist that does not answer. The same for "
-            "all tanists of a cluster. In quorum mode writes go on without limit."},
+     .doc =
+         "TTL of the write lease. With asynchronous replication: how long clients can write while "
+         "etcd cannot be reached. A failover waits as long for a tanist that does not answer. The "
+         "same for all tanists of a cluster. In quorum mode writes go on without limit."},
 };
 
 static int check_url(const char *url, struct err *e)

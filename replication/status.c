@@ -65,7 +65,7 @@ static void node_row(struct table *t, const struct cluster *c, int i)
     else if (v->health.verdict != HEALTH_OK)
         table_cell(t, health_reason_text(v->health.reason));
     else
-        table_cell(t, writer ? "is the writer" : topo_unreadable_text(READ_OK));
+        table_cell(t, writer ? "is the primary" : topo_unreadable_text(READ_OK));
     table_cell_i64(t, v->timeline);
     if (v->lag.known) {
         cell_ms(t, v->lag.time);

@@ -428,7 +428,7 @@ void store_close(struct store *s, void (*done)(void *arg), void *arg)
     s->done_arg = arg;
     s->parts = 2;
     LIST_FOR_EACH (at, &s->requests) {
-        request_fail(LIST_ENTRY(at, struct request, node), "the store is being closed");
+        request_fail(LIST_ENTRY(at, struct request, node), "the etcd client is being closed");
     }
     LIST_FOR_EACH (at, &s->bells) {
         free(LIST_ENTRY(at, struct bell, node));

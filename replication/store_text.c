@@ -235,7 +235,7 @@ static bool read_rows(const json_t *range, const char *place, struct register_an
     json_array_foreach(kvs, i, kv)
     {
         if (!read_row(kv, place, &a->rows[a->n_rows++], &to))
-            return fail(f, 0, "the answer has a register that cannot be read");
+            return fail(f, 0, "the answer has a key that cannot be read");
     }
     return true;
 }

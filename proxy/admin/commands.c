@@ -164,11 +164,10 @@ void commands_manager(struct console_call *call)
     }
     if (call->parsed.id == CONSOLE_SWITCHOVER && *call->parsed.literal &&
         !commands_time(call->parsed.literal, &cmd.delay)) {
-        console_answer_error(
-            call, ERRRESP_INVALID_PARAMETER_VALUE,
-            "that is no time to come: use YYYY-MM-DD HH:MM[:SS] (UTC, or with Z or "
-            "+HH:MM) or +10min",
-            NULL);
+        console_answer_error(call, ERRRESP_INVALID_PARAMETER_VALUE,
+                             "the time must be in the future: use YYYY-MM-DD HH:MM[:SS] (UTC, or "
+                             "with Z or +HH:MM) or +10min",
+                             NULL);
         return;
     }
     (void)str_copy(cmd.node, sizeof cmd.node, call->parsed.node);

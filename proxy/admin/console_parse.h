@@ -33,12 +33,11 @@ enum console_args_kind {
 /* X(ID, words, usage after the words, access, arguments, doc) */
 #define CONSOLE_COMMANDS(X)                                                                        \
     X(SHOW_HELP, "SHOW HELP", "", LOOK, NONE, "this list")                                         \
-    X(SHOW_CLUSTERS, "SHOW CLUSTERS", "", LOOK, NONE, "writer, epoch and mode of each cluster")    \
+    X(SHOW_CLUSTERS, "SHOW CLUSTERS", "", LOOK, NONE, "primary, epoch and mode of each cluster")   \
     X(SHOW_TOPOLOGY, "SHOW TOPOLOGY", "", LOOK, NONE, "the same")                                  \
     X(SHOW_NODES, "SHOW NODES", "", LOOK, NONE, "role, state and lag of each node")                \
     X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "may each replica be read from, and why not")          \
-    X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE,                                                \
-      "the tanists of each cluster, and who decides")                                              \
+    X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE, "the members of each cluster, and its leader") \
     X(SHOW_EVENTS, "SHOW EVENTS", "", LOOK, NONE, "the latest events, newest last")                \
     X(SHOW_FAILOVER, "SHOW FAILOVER", "", LOOK, NONE, "where the failover machine stands")         \
     X(SHOW_FAILED_CHECKS, "SHOW FAILED_CHECKS", "", LOOK, NONE, "background queries that fail")    \

@@ -172,7 +172,7 @@ static int cli_conn_missing(const char *dir, int port, struct err *e)
     if (fd >= 0)
         (void)close(fd);
     if (failed == ENOENT || failed == ECONNREFUSED)
-        return err_set(e, ERR_NOTFOUND, "nobody listens at %s", un.sun_path);
+        return err_set(e, ERR_NOTFOUND, "no process listens at %s", un.sun_path);
     return failed == EACCES ? cli_conn_forbidden(dir, e) : e->code;
 }
 

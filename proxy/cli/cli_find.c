@@ -75,7 +75,7 @@ int cli_find_daemon(const struct config *c, int timeout_s, struct cli_conn **out
     }
     if (others.n)
         return err_set(e, ERR_NOTFOUND,
-                       "nobody in state_dir %.120s serves this cluster (port %s: another one)", dir,
-                       ports);
-    return err_set(e, ERR_NOTFOUND, "nobody listens in state_dir %.120s", dir);
+                       "no daemon in state_dir %.120s serves this cluster (port %s: another one)",
+                       dir, ports);
+    return err_set(e, ERR_NOTFOUND, "no daemon listens in state_dir %.120s", dir);
 }

@@ -47,7 +47,7 @@ static void print_head(const struct top_sample *before, const struct top_sample 
     const struct table *c = now->clusters;
     for (int row = 0; row < table_n_rows(c); row++) {
         const char *writer = table_value(c, row, "writer"), *advice = table_value(c, row, "advice");
-        cli_text_printf(out, "%s: writer %s, epoch %s%s%s\n", table_value(c, row, "cluster"),
+        cli_text_printf(out, "%s: primary %s, epoch %s%s%s\n", table_value(c, row, "cluster"),
                         writer ? writer : "none", table_value(c, row, "epoch"), advice ? ". " : "",
                         advice ? advice : "");
     }

@@ -217,7 +217,7 @@ static void tell_lost(struct client *c)
     client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
                                     .severity = ERRRESP_SEV_WARNING,
                                     .message = text,
-                                    .hint = "Look whether recent changes are there."});
+                                    .hint = "Check whether recent changes were applied."});
     f->lost = 0;
     f->lost_xid = 0;
 }

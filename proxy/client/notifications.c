@@ -80,7 +80,7 @@ void client_on_missed(struct session *ss, unsigned ms)
     errresp_write(&w, &(struct errresp){.code = ERRRESP_WARNING,
                                         .message = "notifications may have been missed",
                                         .detail = detail,
-                                        .hint = "Look at what they would have told."});
+                                        .hint = "Read the data that they would have announced."});
     c->notes.n += w.n;
     client_tell_notes(c);
 }

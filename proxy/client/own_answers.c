@@ -125,7 +125,7 @@ void client_say_in_doubt(struct client *c)
     c->group->stats.in_doubt++;
     client_tell(c, ERRRESP_RESOLUTION_UNKNOWN,
                 "the server was lost while it committed; the outcome is not known",
-                "Look whether the change is there before running it again.");
+                "Check whether the change was applied before retrying.");
 }
 
 void client_told(struct client *c)

@@ -178,7 +178,8 @@ static bool asks_again(struct client *c)
 {
     if (c->encryption_asked++ < 2)
         return false;
-    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "encryption was refused before", NULL);
+    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "encryption requested again after it was refused",
+                 NULL);
     return true;
 }
 

@@ -128,24 +128,24 @@ static const struct conf_setting tanist_rows[] = {
     {ROW(struct tanist_conf, max_db_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
      .doc = "Server connections at most for each node and database, of all its users and all "
-            "workers together. Who has idle ones gives them up to whoever waits longest. 0: no "
-            "limit. [database NAME] may say otherwise."},
+            "workers together. Idle connections are closed for the client that has waited longest. "
+            "0: no limit. [database NAME] may say otherwise."},
     {ROW(struct tanist_conf, max_user_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "The same for each node and user, over all databases. [user NAME] may say otherwise."},
+     .doc = "Server connections at most for each node and user, over all databases. 0: no limit. "
+            "[user NAME] may say otherwise."},
     {ROW(struct tanist_conf, max_db_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
      .doc = "Clients at most of each database; further ones are refused with SQLSTATE 53300. 0: no "
             "limit but max_client_conn. [database NAME] may say otherwise."},
     {ROW(struct tanist_conf, max_user_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
-     .doc = "The same for each user. [user NAME] may say otherwise."},
+     .doc = "Clients at most of each user. 0: no limit. [user NAME] may say otherwise."},
     {ROW(struct tanist_conf, node_headroom), .type = CONF_INT, .def = "5", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Of the connections that a node allows (max_connections without those reserved for "
-            "superusers), so many are left to others: tanist never has more server connections "
-            "there than the rest, whatever the pools ask for. Its own control connections count "
-            "among the others."},
+     .doc = "Number of connections on each node that the pools leave free, out of max_connections "
+            "without those reserved for superusers. The control connections of tanist use some of "
+            "them."},
 };
 
 static const struct conf_setting listen_rows[] = {
@@ -172,10 +172,9 @@ static const struct conf_setting listen_rows[] = {
      .doc = "CA certificates in PEM that client certificates must be signed by; for verify-ca and "
             "verify-full."},
     {ROW(struct listen_conf, proxy_protocol_from), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Addresses of proxies such as HAProxy, as a list of addresses and networks "
-         "(10.0.0.0/8). Their connections must begin with a header of the PROXY protocol (version "
-         "1 or 2), which tells the client's own address. Empty: none."},
+     .doc = "Addresses of proxies such as HAProxy, as a list of addresses and networks "
+            "(10.0.0.0/8). Their connections must begin with a header of the PROXY protocol "
+            "(version 1 or 2), which carries the client's own address. Empty: none."},
 };
 
 static const struct conf_setting database_rows[] = {
@@ -184,8 +183,8 @@ static const struct conf_setting database_rows[] = {
     {ROW(struct database_conf, dbname), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Name of the database on the nodes. Empty: the name that the client asked for."},
     {ROW(struct database_conf, user), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "All clients of the database use server connections of this role, once they have "
-            "proved who they are. Empty: each client has connections of its own role."},
+     .doc = "All clients of the database use server connections of this role, after they have "
+            "authenticated as themselves. Empty: each client has connections of its own role."},
     {ROW(struct database_conf, password), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_SECRET,
      .doc = "Password of `user`. Empty: the one in auth_file."},
     READ_ROWS(struct database_conf, "[routing]"),
@@ -218,7 +217,7 @@ static const struct conf_setting pool_rows[] = {
             "BEGIN is refused."},
     {ROW(struct pool_conf, backend_pid), .type = CONF_ENUM, .def = "virtual",
      .values = backend_pids, .flags = CONF_RELOAD,
-     .doc = "The process id that a client is told at login. virtual: a number that no server has. "
+     .doc = "The process id that a client receives at login. virtual: a number that no server has. "
             "server: that of a server of the primary, where the session then runs whenever it is "
             "free, so that pids mean what they mean without tanist (pg_blocking_pids, "
             "pg_terminate_backend, NOTIFY). It costs a server for each session up to pool_size; "
@@ -234,13 +233,14 @@ static const struct conf_setting pool_rows[] = {
             "workers."},
     {ROW(struct pool_conf, min_pool_size), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "While a client is connected, so many server connections to each node that it may use "
-            "are kept open, idle or not. At most pool_size counts."},
+     .doc = "Number of server connections that are kept open to each usable node while a client is "
+            "connected. At most pool_size counts."},
     {ROW(struct pool_conf, reserve_pool_size), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "So many more than pool_size once a client has waited for reserve_pool_timeout, or at "
-            "once when all server connections of the pool wait for locks (migration tools of "
-            "many instances that start together). auto: as many as pool_size, for locks only."},
+     .doc = "Number of connections above pool_size that a pool may open once a client has waited "
+            "for reserve_pool_timeout, or at once when all server connections of the pool wait for "
+            "locks (migration tools of many instances that start together). auto: as many as "
+            "pool_size, for locks only."},
     {ROW(struct pool_conf, reserve_pool_timeout), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
      .doc = "How long a client waits before the reserve is used. 0: it never is."},
@@ -250,7 +250,7 @@ static const struct conf_setting pool_rows[] = {
             "ever."},
     {ROW(struct pool_conf, query_wait_notify), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "A client that waited this long is told so by a NOTICE, once. 0: never."},
+     .doc = "A client that waited this long receives one NOTICE. 0: never."},
     {ROW(struct pool_conf, query_timeout), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
      .doc = "A request that takes longer is cancelled, and its client gets SQLSTATE 57014. If the "
@@ -319,12 +319,10 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, consistency), .type = CONF_ENUM, .def = "session",
      .values = consistencies, .flags = CONF_RELOAD,
      .doc = "What a read must not miss; each level promises what those before it do. eventual: a "
-            "replica may serve it if it is "
-            "within the lag limits. session: it misses nothing that this session has written or "
-            "seen. bounded: nor anything "
-            "acknowledged more than max_lag before it began. global: nor anything acknowledged to "
-            "anybody before it began. "
-            "primary: reads go to the primary."},
+            "replica may serve it if it is within the lag limits. session: it misses nothing that "
+            "this session has written or seen. bounded: nor anything acknowledged more than "
+            "max_lag before it began. global: nor anything acknowledged to any client before it "
+            "began. primary: reads go to the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc =
@@ -341,12 +339,11 @@ static const struct conf_setting routing_rows[] = {
             "for replicas that are further behind than this. off: it goes to the primary at once."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
-     .doc =
-         "A replica shows a commit that the primary does not show yet, while it waits for a "
-         "synchronous standby, say. A read that must run on the primary after its session has "
-         "read on a replica waits, for so long at most, until the primary shows as much; then it "
-         "goes back in time (reason back-in-time in SHOW ROUTES). Usually this takes no time or "
-         "some milliseconds. off: nothing waits."},
+     .doc = "A replica shows a commit that the primary does not show yet, while it waits for a "
+            "synchronous standby, say. A read that must run on the primary after its session has "
+            "read on a replica waits at most this long until the primary shows as much; then it "
+            "goes back in time (reason back-in-time in SHOW ROUTES). Usually this takes no time or "
+            "some milliseconds. off: nothing waits."},
     {ROW(struct routing_conf, balance), .type = CONF_ENUM, .def = "least_busy", .values = balances,
      .flags = CONF_RELOAD,
      .doc = "How a replica is chosen among those of the nearest zone that may serve a read. "
@@ -372,10 +369,9 @@ static const struct conf_setting routing_rows[] = {
          "Empty: all are equally near."},
     {ROW(struct routing_conf, zone_spill), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc =
-         "When all replicas of the nearer zones have so many statements in flight for each unit of "
-         "their weight (in one worker), the next zone helps. 0: it serves only if no nearer one "
-         "may."},
+     .doc = "Number of running statements per unit of weight, in one worker. When every replica of "
+            "the near zones has reached it, reads also go to the next zone. 0: only if no nearer "
+            "replica may serve them."},
     {ROW(struct routing_conf, allow_zones), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Zones whose nodes may be used at all, comma-separated, for data residency: what no "
             "node in "
@@ -404,10 +400,10 @@ static const struct conf_setting auth_rows[] = {
             "looked up by auth_query. A reload reads it again."},
     {ROW(struct auth_conf, method), .type = CONF_ENUM, .def = "scram-sha-256",
      .values = auth_methods, .flags = CONF_RELOAD,
-     .doc = "How clients prove who they are. scram-sha-256 falls back to md5 for a role whose "
-            "stored password is md5. trust "
-            "asks for nothing: only where everybody who reaches the port may be anybody. "
-            "trust-listed is the same for the users in auth_file, and refuses all others."},
+     .doc = "Authentication method for clients. scram-sha-256 falls back to md5 for a role whose "
+            "stored password is md5. trust checks nothing: any client that reaches the port can "
+            "log in as any role. trust-listed is the same for the users in auth_file, and refuses "
+            "all others."},
     {ROW(struct auth_conf, auth_query), .type = CONF_STRING,
      .def = "SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolcanlogin",
      .flags = CONF_RELOAD,
@@ -426,8 +422,8 @@ static const struct conf_setting admin_rows[] = {
             "that runs the daemon may "
             "always, over the control socket."},
     {ROW(struct admin_conf, stats_users), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated roles that may connect to database tanist and only look. * is "
-            "everybody."},
+     .doc = "Comma-separated roles that may connect to database tanist and run SHOW commands. * is "
+            "every role."},
 };
 
 static const struct conf_setting http_rows[] = {
@@ -442,7 +438,7 @@ static const struct conf_setting http_rows[] = {
             "(mode 0600). A reload reads it again. Empty: nothing can be changed by HTTP."},
     {ROW(struct http_conf, reading), .type = CONF_ENUM, .def = "open", .values = http_readings,
      .flags = CONF_RELOAD,
-     .doc = "Who may read status, metrics and events. open: everybody who reaches the port. token: "
+     .doc = "Access to status, metrics and events. open: any client that reaches the port. token: "
             "only requests with the token. Health checks need no token."},
     {ROW(struct http_conf, host_names), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
      .doc = "Comma-separated names by which browsers and other clients may call this server, "
@@ -578,15 +574,13 @@ const struct conf_section proxy_conf_sections[] = {
             "any such section every "
             "database of the only cluster is offered."),
     SECTION(pool, true, "*",
-            "Server connections for DATABASE.USER, DATABASE.*, *.USER or * (all others); the first "
-            "of these that exists "
-            "applies as a whole. What it leaves out has the default, not the value of another pool "
-            "section."),
+            "Server connections for DATABASE.USER, DATABASE.*, *.USER or * (all others). Only the "
+            "most specific section applies, in this order; nothing is inherited from the others."),
     SECTION(user, true, "app", "Limits of one user, over all its databases."),
     SECTION(server_tls, false, NULL, "TLS towards the nodes."),
     SECTION(routing, false, NULL, "Where statements go, and which replicas may serve reads."),
-    SECTION(auth, false, NULL, "Who clients are."),
-    SECTION(admin, false, NULL, "Who may use the console (database tanist)."),
+    SECTION(auth, false, NULL, "Authentication of clients."),
+    SECTION(admin, false, NULL, "Access to the console (database tanist)."),
     SECTION(http, false, NULL, "Status, health checks, metrics and commands by HTTP."),
 };
 const int proxy_conf_n_sections = (int)ARRAY_LEN(proxy_conf_sections);

@@ -22,7 +22,8 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_SPLIT_OFF, "split-off", "read_write_split is off")                                        \
     X(RR_DIRTY, "own-writes", "the session was on the primary, and its position is not known yet") \
     X(RR_FLOOR, "floor", "no replica has replayed what the session wrote or saw yet")              \
-    X(RR_OPEN, "own-reads", "it is not known yet who else has what the session saw on a replica")  \
+    X(RR_OPEN, "own-reads",                                                                        \
+      "no other node is known yet to have what the session saw on a replica")                      \
     X(RR_NEW, "new-connection", "nothing was sampled of the replica since the connection to it")   \
     X(RR_BOUND, "max-lag", "no replica is known to be within max_lag")                             \
     X(RR_SHOWN, "primary-behind",                                                                  \
@@ -35,7 +36,7 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_ZONE, "allow-zones", "no node within allow_zones may serve it")                           \
     X(RR_NO_WRITER, "no-writer", "there is no primary now")                                        \
     X(RR_NO_PERMIT, "no-permit",                                                                   \
-      "this tanist has not reached the coordination store in time, and may not use the primary")   \
+      "this tanist has not reached etcd in time, and may not use the primary")                     \
     X(RR_RETRY, "retry", "it failed on a replica and runs again on the primary")                   \
     X(RR_ONLY_REPLICA, "replica-only", "the listener serves reads only")                           \
     X(RR_GOES_ON, "goes-on", "where its transaction began, or its session is bound")

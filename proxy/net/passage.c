@@ -38,7 +38,7 @@ static int take(int fd, struct err *e)
         (cred.uid == geteuid() || cred.uid == 0))
         return fd;
     close(fd);
-    return err_set(e, ERR_REFUSED, "a process of user %u is there, and not one of ours",
+    return err_set(e, ERR_REFUSED, "the peer is a process of another user (%u)",
                    (unsigned)cred.uid);
 }
 
@@ -142,7 +142,7 @@ int passage_recv(int fd, struct passage_msg *out, struct err *e)
     if (n == 0 || (n < 0 && errno == ECONNRESET))
         return err_set(e, ERR_EOF, "the other process has ended");
     if (n < 0)
-        return err_errno(e, errno, "cannot hear the other process");
+        return err_errno(e, errno, "cannot receive from the other process");
     take_fds(&m, out);
     if (n == (ssize_t)sizeof(h) && !(m.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) &&
         memchr(h.word, 0, sizeof(h.word))) {

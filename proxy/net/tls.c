@@ -119,8 +119,8 @@ static int tls_load_key(SSL_CTX *s, const char *key, struct err *e)
     ERR_clear_error();
     return err_set(
         e, ERR_INVALID,
-        "private key file \"%.100s\" has a passphrase, which nobody can type here: store "
-        "it without one (openssl pkey -in FILE -out NEW), readable only to tanist's user",
+        "private key file \"%.100s\" has a passphrase, which a daemon cannot ask for: store it "
+        "without one (openssl pkey -in FILE -out NEW), readable only to tanist's user",
         key);
 }
 

@@ -32,7 +32,7 @@ void home_server_gone(struct server *s)
 {
     if (!s->home_of)
         return;
-    log_debug("session.home.lost", "server %u is nobody's home any more", s->pid);
+    log_debug("session.home.lost", "server %u is no longer dedicated to a session", s->pid);
     part(s->home_of, s);
 }
 

@@ -101,7 +101,7 @@ static bool make_way(struct pool *p)
     struct server *s = LIST_ENTRY(last, struct server, node);
     if (s->home_of || suits(l, s))
         return false;
-    server_close(s, "it has heard of custom settings, and who waits has none");
+    server_close(s, "holds custom settings that the waiting client must not see");
     return true;
 }
 
@@ -259,8 +259,7 @@ bool pool_checkout(struct pool *p, struct lease *l)
             (l->home == s ? server_current(s) : server_usable(s)) && !pool_close_needed(s);
         if ((usable || role_spares(s)) && s->in.n == 0) {
             if (UNLIKELY(l->home != s && !suits(l, s))) {
-                server_close(s,
-                             "it has heard of custom settings, and a session asks that has none");
+                server_close(s, "holds custom settings that the next session must not see");
                 break;
             }
             server_link(s, l);
@@ -302,7 +301,7 @@ void pool_release(struct pool *p, struct server *s)
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
     if (UNLIKELY(w->handed_on ==
                  HANDED_ON_MAX)) { /* each hands it on within the call of the one before */
-        server_close(s, "nobody in a long queue could use it yet");
+        server_close(s, "no waiting client could use this connection");
         return;
     }
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
@@ -324,14 +323,14 @@ void pool_release(struct pool *p, struct server *s)
     struct lease *l = home_first_waiter(p, s);
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
         worker_now() - l->since > PASSED_OVER) {
-        server_close(s, "it has heard of custom settings, and the first in the queue has none");
+        server_close(s, "holds custom settings that the first waiting client must not see");
         return;
     }
     while (UNLIKELY(l && l->home != s && !suits(l, s))) {
         struct list_node *n = list_next(&p->waiters, &l->node);
         l = n ? LIST_ENTRY(n, struct lease, node) : NULL;
         if (!l && list_empty(&p->login))
-            server_close(s, "it has heard of custom settings, and sessions ask that have none");
+            server_close(s, "holds custom settings that other sessions must not see");
     }
     if (!l)
         return;

@@ -75,7 +75,7 @@ void server_check_row(struct server *s, const uint8_t *body, size_t n)
         snprintf(buf, sizeof(buf), "%.*s", (int)of.n, of.p);
         const struct sqlname *e = sqlname_find(&s->sqlnames, buf);
         if (!e) {
-            log_error("session.label", "nobody knows of the statement %s", buf);
+            log_error("session.label", "statement %s is not tracked", buf);
             s->look->found |= TOUCH_PREPARED;
         }
         if (e && e->id != SQLNAME_DOUBTFUL)

@@ -56,7 +56,7 @@ static void post(struct hub *h, int worker, struct hub_msg *m)
     m->msg.run = listen_on_worker;
     if (loop_post(&h->proxy->workers[worker]->loop, &m->msg))
         return;
-    log_error("listen.dropped", "worker %d is too far behind to hear of channel %s", worker,
+    log_error("listen.dropped", "worker %d is too far behind to receive channel %s", worker,
               m->channel);
     free(m);
 }

@@ -216,10 +216,8 @@ static const struct {
         {"login",
          "$1 runs but does not let tanist log in: check monitor (role, password, database) and "
          "pg_hba.conf there"},
-    [ADVICE_RIGHTS] =
-        {"rights",
-         "$1 runs but tanist may not look: grant pg_monitor to the role of monitor (tanist "
-         "check --live names what it lacks)"},
+    [ADVICE_RIGHTS] = {"rights", "$1 runs but tanist lacks privileges: grant pg_monitor to the "
+                                 "role of monitor (tanist check --live names what it lacks)"},
     [ADVICE_FULL] =
         {"full",
          "$1 runs but has no free connection for tanist: let its role use the reserved ones"},
@@ -268,8 +266,9 @@ static const struct {
     [ADVICE_NOT_LEADER] = {"not-leader",
                            "Patroni does not confirm the primary as its leader: see patronictl "
                            "list, and check that Patroni runs on every node"},
-    [ADVICE_REFILLING] = {"refilling",
-                          "$1 was restarted: clients wait until its quorum has what it has"},
+    [ADVICE_REFILLING] =
+        {"refilling",
+         "$1 was restarted: clients wait until its synchronous replicas have caught up"},
     [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},
     [ADVICE_SUPERSEDED] =
         {"superseded", "$2 is on a newer timeline than $1: wait for the manager of the cluster, or "

@@ -162,7 +162,7 @@ static const struct {
     const char *name, *text;
 } reasons[CANDIDATE_NR] = {
     [CANDIDATE_OK] = {"ok", "may be promoted"},
-    [CANDIDATE_IS_WRITER] = {"is-writer", "is the present or old writer"},
+    [CANDIDATE_IS_WRITER] = {"is-writer", "is the present or old primary"},
     [CANDIDATE_EXCLUDED] = {"excluded", "its promotion failed in this run"},
     [CANDIDATE_UNKNOWN] = {"unknown", "has never been observed"},
     [CANDIDATE_DOWN] = {"down", "does not answer now"},
@@ -174,12 +174,13 @@ static const struct {
     [CANDIDATE_REFILLING] = {"refilling", "changed its timeline just now and has not received "
                                           "again what it had replayed: promoted, it would crash"},
     [CANDIDATE_LAG] = {"lag",
-                       "lacks more than failover_max_lag of the writer's last known position"},
+                       "lacks more than failover_max_lag of the primary's last known position"},
     [CANDIDATE_NOT_PROMOTABLE] = {"not-promotable", "has promotable = off"},
     [CANDIDATE_DELAYED] = {"delayed", "replays late on purpose (recovery_min_apply_delay)"},
     [CANDIDATE_DRAINED] = {"drained", "was drained by the operator"},
     [CANDIDATE_VERSION] = {"version", "runs a PostgreSQL older than 13"},
-    [CANDIDATE_NOT_REVOKED] = {"not-revoked", "was not cut off the old writer in this run"},
+    [CANDIDATE_NOT_REVOKED] = {"not-revoked",
+                               "was not detached from the old primary in this attempt"},
     [CANDIDATE_NOT_NAMED] = {"not-named", "is not the node that the operator named"},
     [CANDIDATE_LIMITS] = {"limits",
                           "has a lower max_connections, max_worker_processes, max_wal_senders, "

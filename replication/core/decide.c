@@ -510,30 +510,31 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
 static const struct {
     const char *name, *text;
 } verdicts[DECIDE_NR] = {
-    [DECIDE_STEADY] = {"steady", "the writer serves"},
-    [DECIDE_SUSPECT] = {"suspect", "the writer does not answer as it should; not yet given up"},
-    [DECIDE_DISCOVERED] = {"discovered", "found the writer"},
-    [DECIDE_SUCCEEDED] = {"succeeded", "another node was promoted and takes over as the writer"},
-    [DECIDE_FAILOVER] = {"failover", "the writer is down and a replica can take over"},
-    [DECIDE_DOWN_VETOED] = {"down-vetoed",
-                            "the writer does not answer us, but a replica still hears it, or it "
-                            "answers clients"},
+    [DECIDE_STEADY] = {"steady", "the primary serves"},
+    [DECIDE_SUSPECT] = {"suspect",
+                        "the primary does not answer as it should; not yet declared down"},
+    [DECIDE_DISCOVERED] = {"discovered", "found the primary"},
+    [DECIDE_SUCCEEDED] = {"succeeded", "another node was promoted and takes over as the primary"},
+    [DECIDE_FAILOVER] = {"failover", "the primary is down and a replica can take over"},
+    [DECIDE_DOWN_VETOED] = {"down-vetoed", "the primary does not answer probes, but a replica "
+                                           "still streams from it, or it answers clients"},
     [DECIDE_DOWN_MANUAL] = {"down-manual",
-                            "the writer is down; waiting for the operator (failover.mode)"},
+                            "the primary is down; waiting for the operator (failover.mode)"},
     [DECIDE_DOWN_PLANNED] = {"down-planned",
-                             "the writer is away for planned work (PAUSE): no failover by itself"},
+                             "the primary is away for planned work (PAUSE): no failover by itself"},
     [DECIDE_DOWN_NO_CANDIDATE] = {"down-no-candidate",
-                                  "the writer is down and no replica may be promoted"},
-    [DECIDE_DEMOTED] = {"demoted", "the writer became a replica and no other node was promoted"},
+                                  "the primary is down and no replica may be promoted"},
+    [DECIDE_DEMOTED] = {"demoted", "the primary became a replica and no other node was promoted"},
     [DECIDE_NOT_LEADER] = {"not-leader", "Patroni does not confirm the primary as its leader"},
-    [DECIDE_DOWN_QUORUM] =
-        {"down-quorum", "the writer is down and too few replicas of its quorum can be revoked: a "
-                        "promotion could lose acknowledged writes"},
+    [DECIDE_DOWN_QUORUM] = {"down-quorum",
+                            "the primary is down and too few replicas of its quorum can be "
+                            "detached: a promotion could lose acknowledged writes"},
     [DECIDE_DOWN_TOO_SOON] =
-        {"down-too-soon", "the writer is down so soon after the last failover that min_interval "
-                          "is waited for"},
+        {"down-too-soon",
+         "the primary is down so soon after the last failover that min_interval is waited for"},
     [DECIDE_REFILLING] =
-        {"refilling", "the writer was restarted; clients wait until its quorum has what it has"},
+        {"refilling",
+         "the primary was restarted; clients wait until its synchronous replicas have caught up"},
     [DECIDE_NONE] = {"none", "no primary has been found yet"},
     [DECIDE_MANY] = {"many", "there are several primaries and no rule says which one is right"},
     [DECIDE_MIXED] = {"mixed", "the nodes belong to different clusters"},

@@ -199,12 +199,12 @@ static int refuse_switchover(const struct failover_request *r, const struct fail
 {
     const struct view_node *w = writer >= 0 ? &in->view->nodes[writer] : NULL;
     if (!w || in->topology->writer != writer)
-        return err_set(e, ERR_REFUSED, "there is no writer to switch over from (use failover)");
+        return err_set(e, ERR_REFUSED, "there is no primary to switch over from (use failover)");
     if (!w->seen || w->health.verdict != HEALTH_OK)
-        return err_set(e, ERR_REFUSED, "the writer %s %s (use failover)", w->name,
+        return err_set(e, ERR_REFUSED, "the primary %s %s (use failover)", w->name,
                        health_reason_text(w->health.reason));
     if (r->named == writer)
-        return err_set(e, ERR_REFUSED, "%s is the writer already", w->name);
+        return err_set(e, ERR_REFUSED, "%s is the primary already", w->name);
     if (w->obs.no_alter_system)
         return err_set(e, ERR_REFUSED,
                        "the primary %s has allow_alter_system = off, so it cannot be fenced",
@@ -233,7 +233,7 @@ static int refuse(const struct failover *f, const struct failover_request *r,
     const struct view_node *w = &in->view->nodes[writer];
     if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY && !r->accept_loss)
         return err_set(e, ERR_REFUSED,
-                       "the writer %s answers (use switchover, or accept data loss)", w->name);
+                       "the primary %s answers (use switchover, or accept data loss)", w->name);
     return 0;
 }
 
@@ -259,10 +259,9 @@ static int refuse_quorum(const struct failover *f, const struct failover_request
     if (!in->policy->quorum.k || r->accept_loss ||
         quorum_revoked(&f->memory.quorum, in->view, view_ready(in->view, f->old_writer)))
         return 0;
-    return err_set(
-        e, ERR_REFUSED,
-        "too few replicas of the writer's quorum answer, or the quorum is being changed: "
-        "acknowledged writes could be lost");
+    return err_set(e, ERR_REFUSED,
+                   "too few replicas of the primary's quorum answer, or the quorum is being "
+                   "changed: acknowledged writes could be lost");
 }
 
 static void begin(struct failover *f, const struct failover_request *r,

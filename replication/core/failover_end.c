@@ -118,7 +118,7 @@ bool failover_end_waiting(const struct failover_ctx *c)
         return true;
     }
     if (failover_run_old_back(c, f->since)) {
-        failover_run_abort(c, "the old writer answers again");
+        failover_run_abort(c, "the old primary answers again");
         return true;
     }
     if (failover_run_strict(c)) {

@@ -82,7 +82,7 @@ static bool catchup_revoked(const struct failover_ctx *c)
     const uint64_t known = failover_run_known(c);
     if (!f->pending && failover_run_proven(c, known) && (known & BIT(f->candidate))) {
         failover_run_move(c, FAILOVER_PROMOTING, c->in->policy->promote_timeout,
-                          "candidate has all of the old writer, a quorum is revoked");
+                          "candidate has all of the old primary, a quorum is detached");
         return true;
     }
     failover_run_ask_again(c, -1);
@@ -94,7 +94,7 @@ static bool follow_up(const struct failover_ctx *c)
 {
     if (!failover_run_strict(c)) {
         failover_run_move(c, FAILOVER_PROMOTING, c->in->policy->promote_timeout,
-                          "candidate has all of the old writer");
+                          "candidate has all of the old primary");
         return true;
     }
     failover_run_stop(c, -1);
@@ -134,8 +134,8 @@ static bool step_down(const struct failover_ctx *c)
         f->failed_at = c->in->now;
     const bool refused = f->failed_at && failover_run_old_back(c, f->failed_at + PROMOTE_LOOK);
     if (refused || failover_run_late(c)) {
-        failover_run_abort(c, refused ? "the old writer could not be stopped"
-                                      : "the old writer did not come back as a replica in time");
+        failover_run_abort(c, refused ? "the old primary could not be stopped"
+                                      : "the old primary did not come back as a replica in time");
         return true;
     }
     failover_run_ask_again(c, -1);
@@ -157,7 +157,7 @@ static bool step_catchup_planned(const struct failover_ctx *c)
         /* It died on the way: from here on this is a failover, and everybody is asked again. */
         f->kind = FAILOVER_UNPLANNED;
         failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
-                          "the old writer went down");
+                          "the old primary went down");
         return true;
     }
     if (f->phase == PLAN_BEGIN) {
@@ -407,6 +407,6 @@ bool failover_promote_announcing(const struct failover_ctx *c)
     failover_run_emit(c, FX_CHECKPOINT, f->candidate);
     /* The workers are not waited for: in quorum mode clients wait until somebody follows. */
     failover_run_move(c, FAILOVER_REPOINTING, c->in->policy->repoint_timeout,
-                      "the new writer is announced");
+                      "the new primary is announced");
     return true;
 }

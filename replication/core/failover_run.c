@@ -191,7 +191,7 @@ static bool step_holding(const struct failover_ctx *c)
     }
     if (f->kind == FAILOVER_UNPLANNED && !f->accept_loss &&
         failover_run_old_back(c, f->since + 1)) {
-        failover_run_abort(c, "the writer answers again");
+        failover_run_abort(c, "the primary answers again");
         return true;
     }
     if (f->phase == 0) {
@@ -269,7 +269,7 @@ static bool revoking_counted(const struct failover_ctx *c)
     }
     if (f->pending && c->in->now - f->since < OTHERS_WAIT)
         return false;
-    failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout, "a quorum is revoked");
+    failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout, "a quorum is detached");
     return true;
 }
 
@@ -307,7 +307,7 @@ static bool step_revoking(const struct failover_ctx *c)
         return false;
     if (f->kind == FAILOVER_SWITCHOVER &&
         (f->fence_failed || (f->fence_pending && failover_run_late(c)))) {
-        failover_run_abort(c, "the old writer could not be fenced");
+        failover_run_abort(c, "the old primary could not be fenced");
         return true;
     }
     if ((f->pending || f->fence_pending) && !failover_run_late(c))

@@ -373,19 +373,19 @@ enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quoru
 static const struct {
     const char *name, *text;
 } reasons[QUORUM_REASON_NR] = {
-    [QUORUM_OK] = {"ok", "every acknowledged write is on enough replicas that can be revoked"},
+    [QUORUM_OK] = {"ok", "every acknowledged write is on enough replicas that can be detached"},
     [QUORUM_OFF] = {"off", "replication is asynchronous (failover.synchronous)"},
-    [QUORUM_NO_WRITER] = {"no-writer", "there is no healthy writer"},
+    [QUORUM_NO_WRITER] = {"no-writer", "there is no healthy primary"},
     [QUORUM_FEW] = {"few", "fewer replicas stream than the quorum needs: writes are not protected"},
     [QUORUM_CHANGING] = {"changing",
                          "the quorum is being changed, or its members have not caught up yet"},
-    [QUORUM_FOREIGN] = {"foreign",
-                        "somebody else changed synchronous_standby_names: setting it again"},
+    [QUORUM_FOREIGN] =
+        {"foreign", "synchronous_standby_names was changed outside of tanist: setting it again"},
     [QUORUM_SHORT] = {"short", "fewer members stream than the quorum needs: commits wait for them"},
     [QUORUM_WEAK] = {"weak", "clients commit with synchronous_commit below on: the quorum may not "
                              "have the last of these commits"},
     [QUORUM_UNREACHED] = {"unreached",
-                          "too few members answer: they could not be revoked for a failover"},
+                          "too few members answer: they could not be detached for a failover"},
     [QUORUM_UNTOLD] = {"untold", "the tanist that decides has not said it yet"},
 };
 

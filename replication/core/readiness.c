@@ -56,7 +56,7 @@ static const struct {
                        "this tanist has not read the primary from etcd since it started",
                        "check etcd and the connection to it"},
     [WRITE_NO_PERMIT] = {"no-permit", EFFECT_REFUSED,
-                         "this tanist cannot renew its write permit in etcd",
+                         "this tanist cannot renew its write lease in etcd",
                          "check etcd and the connection to it"},
     [WRITE_ISOLATED] = {"isolated", EFFECT_REFUSED,
                         "this tanist reaches neither etcd nor a primary",

@@ -157,7 +157,7 @@ void seats_if_lost(const struct council *c, int i, usec_t now, char *out, size_t
     else if (heirs)
         strbuf_addf(&b, " decides within %lld s", seconds(p->vacancy + TAKING));
     else if (lost.decides)
-        strbuf_adds(&b, "nobody starts failovers: no other tanist may decide");
+        strbuf_adds(&b, "no failover can start: no other tanist may become the leader");
     else if (p->counted)
         strbuf_adds(&b, "its clients connect to another tanist");
     else

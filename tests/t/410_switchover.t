@@ -164,7 +164,7 @@ sub switchover
     my $mark = $t->log_offset;
 
     my $report = $command->();
-    like($report, qr/^\Q$to\E is the writer of cluster prod now \(before: \Q$from\E\)/, "$how: the report names the new writer");
+    like($report, qr/^\Q$to\E is the primary of cluster prod now \(before: \Q$from\E\)/, "$how: the report names the new writer");
     like($report, qr/^writes were held for \d+ ms$/m, "$how: and the write pause");
     note $report;
     ok($load->wait_acks(10), "$how: every client goes on");

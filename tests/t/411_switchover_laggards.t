@@ -36,7 +36,7 @@ for my $slots (1, 0) {
 
         my ($rc, $out, $err) = $t->cli('switchover', '--yes');
         is($rc, 0, 'a switchover without a target succeeds') or diag($out, $err);
-        like($out, qr/pg3 is the writer/, 'to the replica that is level');
+        like($out, qr/pg3 is the primary/, 'to the replica that is level');
         is(scalar $t->events('failover.chosen', $mark), 1, 'at the first attempt');
         ok($t->wait_for_event('fence.replication', $mark, node => 'pg1'), 'the stopped replica is shut out of the old primary');
 

@@ -26,7 +26,7 @@ $c->start('pg3');
 eventually_ok(sub { (node_row('pg3')->{state} // '') ne 'down' }, 'pg3 is back, and behind') or diag(explain(node_row('pg3')));
 my ($rc, $out, $err) = $t->cli('failover', '--to', 'pg3', '--yes');
 is($rc, 0, 'it is promoted') or diag("$out$err");
-like($out, qr/^pg3 is the writer/, 'it is the writer');
+like($out, qr/^pg3 is the primary/, 'it is the writer');
 like($out, qr/lacks what another one has/, 'with a detour');
 is($c->sql('pg3', 'SELECT count(*) FROM t', 'app'), '5000', 'it has every row');
 $t->safe_psql('app', 'INSERT INTO t VALUES (0)');

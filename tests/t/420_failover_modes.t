@@ -152,7 +152,7 @@ like($out, qr/would promote: pg[23]/, 'says what it would do');
 is(promoted($mark), 0, 'and does nothing');
 ($rc, $out, $err) = $t->cli('failover', '--yes');
 is($rc, 0, 'failover --yes') or diag("$out$err");
-my ($new) = $out =~ /^(pg[23]) is the writer/ or diag($out);
+my ($new) = $out =~ /^(pg[23]) is the primary/ or diag($out);
 is($w->result->{error}, undef, 'by command: the write is done');
 is(writer(), $new, "the writer is $new");
 no_errors($load, 'manual');

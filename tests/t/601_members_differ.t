@@ -111,7 +111,7 @@ subtest 'quorum mode on one member only' => sub {
     $t->start;
     differs_ok($t, qr/\[failover\] synchronous is off, the cluster has quorum/, 'async');
     eventually_ok(sub { (row($leader, 'async')->{reason} // '') =~ /synchronous is off/ }, 'the leader shows the difference');
-    like(row($leader)->{if_lost}, qr/nobody starts failovers/, 'the leader does not count on it');
+    like(row($leader)->{if_lost}, qr/no failover can start/, 'the leader does not count on it');
     $t->safe_psql('app', 'INSERT INTO t VALUES (1)');
 
     $leader->stop;

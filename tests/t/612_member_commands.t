@@ -54,7 +54,7 @@ is($rc, 0, 'drain by one that does not decide') or diag($err);
 eventually_ok(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 't' } @t }, 'all know it');
 ($rc, $out, $err) = $others[1]->cli('switchover', '--yes', '--to', 'pg1');
 is($rc, 4, 'what the decider refuses');
-like($err, qr/pg1 is the writer already/, 'is refused with its reason') or diag($err);
+like($err, qr/pg1 is the primary already/, 'is refused with its reason') or diag($err);
 is(($others[1]->cli('undrain', 'pg3'))[0], 0, 'undrain by another one');
 eventually_ok(sub { 3 == grep { node_row($_, 'pg3')->{drained} eq 'f' } @t }, 'all know it');
 is(($others[0]->cli('maintenance', 'on'))[0], 0, 'maintenance');

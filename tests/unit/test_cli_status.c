@@ -41,7 +41,7 @@ static struct table *nodes(void)
     static const char *const cells[] = {
         "prod",      "database-east-1",
         "h1",        "primary",
-        "ok",        "is the writer",
+        "ok",        "is the primary",
         "0",         "1234567890",
         "123456789", "t",
         "prod",      "database-west-1",
@@ -191,7 +191,7 @@ static void fits(void **state)
     for (size_t i = 0; i < ARRAY_LEN(said); i++)
         if (!strstr(text, said[i]))
             fail_msg("\"%s\" is not in\n%s", said[i], text);
-    assert_null(strstr(text, "is the writer")); /* nothing to explain */
+    assert_null(strstr(text, "is the primary")); /* nothing to explain */
     free(text);
     table_free(c);
     table_free(k);

@@ -75,7 +75,7 @@ static void rates(void **state)
     (void)state;
     char *text = draw(TOP_NODES, &before, &now);
     assert_string_equal(
-        text, "prod: writer pg1, epoch 7\n"
+        text, "prod: primary pg1, epoch 7\n"
               "1000 statements/s, 50 transactions/s, 0.50 ms a statement\n\n"
               "node  role     state  lag_ms  reads/s  writes/s  in_flight  servers  cluster\n"
               "pg1   primary  ok          0        0         0          1        2  prod\n"

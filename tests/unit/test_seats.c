@@ -120,7 +120,7 @@ static void losses(void **state)
     c->policy.counted = true;
     if_lost(c, 2, "its clients connect to another tanist");
     c->policy.decides = c->members[1].decides = false;
-    if_lost(c, 1, "nobody starts failovers: no other tanist may decide");
+    if_lost(c, 1, "no failover can start: no other tanist may become the leader");
     c->members[1].vanished = true;
     if_lost(c, 2, "");
 }
