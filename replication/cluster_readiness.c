@@ -112,6 +112,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     struct cluster_readiness *s = &c->readiness;
     const int primary = cluster_last_primary(c);
     return (struct readiness_facts){
+        .check_fails = s->check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,
         .mode = c->decide_policy.mode,
         .verdict = c->decision.verdict,

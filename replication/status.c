@@ -299,7 +299,7 @@ static void quorum_cells(struct table *t, const struct cluster *c)
 }
 
 /* What is wrong, and what to do. While a run is under way it is being mended. */
-static void advice_cells(struct table *t, const struct cluster *c, enum write_reason reason)
+static void advice_cells(struct table *t, const struct cluster *c, const char *hint)
 {
     char text[512] = "";
     const struct advice_facts facts = {.view = &c->view,
@@ -313,7 +313,7 @@ static void advice_cells(struct table *t, const struct cluster *c, enum write_re
         advice_text(&c->view, &a, text, sizeof(text));
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
-    table_cell(t, text[0] ? text : write_reason_hint(reason));
+    table_cell(t, text[0] ? text : hint);
 }
 
 static void readiness_cells(struct table *t, const struct readiness *r)
@@ -343,8 +343,14 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     table_cellf(t, "%" PRIu64, c->topo.system_identifier);
     table_cell_i64(t, c->n_nodes);
     quorum_cells(t, c);
-    advice_cells(t, c, r.write);
+    advice_cells(t, c, r.hint);
     readiness_cells(t, &r);
+}
+
+void status_note_failed_checks(struct manager *m, uint64_t clusters)
+{
+    for (int i = 0; i < m->n_clusters; i++)
+        m->clusters[i]->readiness.check_fails = (clusters >> i) & 1;
 }
 
 struct readiness status_readiness(struct manager *m, int cluster, bool stopping)

@@ -45,6 +45,9 @@ bool status_maintenance(const struct manager *m, int cluster);
  * failover_safe, safe_because, weak_commits, verdict, advice, can_write, write_reason, write_because, failover_reason,
  * ready, accepts_logins, healthy. stopping: the daemon has begun a planned stop. */
 struct table *status_clusters(struct manager *m, bool stopping);
+/* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
+ * fails although its primary runs. */
+void status_note_failed_checks(struct manager *m, uint64_t clusters);
 /* The assessment behind these columns, of one configured cluster. */
 struct readiness status_readiness(struct manager *m, int cluster, bool stopping);
 

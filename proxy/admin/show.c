@@ -14,10 +14,21 @@ static const char tag[] = "SHOW";
 
 /* ---- The control plane -------------------------------------------------------------------------------------------- */
 
+struct table *show_cluster_rows(const struct proxy *p)
+{
+    uint64_t failing = 0;
+    for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
+        const struct failed_check *k = &p->failed_checks.entries[i];
+        if (k->kind && k->verdict == CHECK_BROKEN)
+            failing |= UINT64_C(1) << k->cluster;
+    }
+    status_note_failed_checks(p->manager, failing);
+    return status_clusters(p->manager, p->leaves_until != 0);
+}
+
 void show_clusters(struct console_call *call)
 {
-    const struct proxy *p = call->proxy;
-    console_answer_rows(call, status_clusters(p->manager, p->leaves_until != 0), tag);
+    console_answer_rows(call, show_cluster_rows(call->proxy), tag);
 }
 
 void show_members(struct console_call *call)

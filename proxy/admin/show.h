@@ -3,8 +3,12 @@
 #define TANIST_PROXY_ADMIN_SHOW_H
 
 struct console_call;
+struct proxy;
+struct table;
 
 void show_help(struct console_call *call);
+/* Returns the rows of SHOW CLUSTERS, owned; NULL without memory. Manager's thread. */
+struct table *show_cluster_rows(const struct proxy *p);
 void show_clusters(struct console_call *call);
 void show_members(struct console_call *call);
 void show_lag(struct console_call *call);

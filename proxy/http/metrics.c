@@ -4,6 +4,7 @@
 #include "../../replication/base/table.h"
 #include "../../replication/status.h"
 #include "../admin/merge.h"
+#include "../admin/show.h"
 #include "../control.h"
 #include "../proxy.h"
 #include "../stats.h"
@@ -191,7 +192,7 @@ void metrics_show(const struct exchange *x)
     s->r = x->r;
     s->waiting = 1;
     s->tables[FROM_DAEMON] = metrics_daemon(p);
-    s->tables[FROM_CLUSTERS] = status_clusters(p->manager, p->leaves_until != 0);
+    s->tables[FROM_CLUSTERS] = show_cluster_rows(p);
     s->tables[FROM_RUNS] = status_runs(p->manager);
     s->tables[FROM_MEMBERS] = metrics_members(p);
     s->tables[FROM_NODES] = status_nodes(p->manager);

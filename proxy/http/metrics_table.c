@@ -65,7 +65,7 @@ const struct metric metrics[] = {
           .column = "cluster", .is = "",
           .help = "Always 1; the reasons of SHOW CLUSTERS are labels."),
     GAUGE("tanist_cluster_healthy", CLUSTERS, "cluster", .column = "healthy",
-          .help = "1 if clients can write and the primary needs no attention."),
+          .help = "1 if clients can write, and the primary and this tanist need no attention."),
     GAUGE("tanist_cluster_failover_possible", CLUSTERS, "cluster", .column = "failover_possible",
           .help = "1 if a failover would work now."),
     GAUGE("tanist_cluster_failover_safe", CLUSTERS, "cluster", .column = "failover_safe",

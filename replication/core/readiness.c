@@ -177,6 +177,15 @@ static enum failover_reason why_failover(const struct readiness_facts *f)
     return f->n_candidates > 0 ? FAILOVER_WOULD_WORK : FAILOVER_NO_CANDIDATE;
 }
 
+static const char *hint_for(const struct readiness_facts *f, enum write_reason reason)
+{
+    if (reason != WRITE_OK)
+        return writes[reason].hint;
+    if (f->differs)
+        return "the configuration of this member differs from the cluster's: see SHOW MEMBERS";
+    return f->check_fails ? "a background query fails: see SHOW FAILED_CHECKS" : NULL;
+}
+
 struct readiness readiness_assess(const struct readiness_facts *f)
 {
     BUG_ON((unsigned)f->etcd >= ETCD_NR);
@@ -191,7 +200,8 @@ struct readiness readiness_assess(const struct readiness_facts *f)
     r.ready = r.can_write || effect == EFFECT_PAUSED ||
               (effect == EFFECT_HELD && f->unwritable_for < f->client_hold);
     r.accepts_logins = effect != EFFECT_REFUSED;
-    r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs;
+    r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs && !f->check_fails;
+    r.hint = hint_for(f, r.write);
     return r;
 }
 
@@ -205,12 +215,6 @@ const char *write_reason_text(enum write_reason r)
 {
     BUG_ON((unsigned)r >= WRITE_NR);
     return writes[r].text;
-}
-
-const char *write_reason_hint(enum write_reason r)
-{
-    BUG_ON((unsigned)r >= WRITE_NR);
-    return writes[r].hint;
 }
 
 const char *failover_reason_name(enum failover_reason r)

@@ -38,6 +38,8 @@ enum readiness_primary {
 
 struct readiness_facts {
     bool stopping;
+    /* A background query fails although the primary runs (SHOW FAILED_CHECKS). */
+    bool check_fails;
     /* PAUSE holds every database of the cluster. */
     bool paused;
     enum failover_mode mode;
@@ -123,18 +125,19 @@ struct readiness {
     /* False only if the fault may be this daemon's own, so that another member could do better.
      * If the cluster itself is at fault, new clients may still read. */
     bool accepts_logins;
-    /* Clients can write, and the primary needs no attention. */
+    /* Clients can write, and neither the primary nor this daemon needs attention. */
     bool healthy;
+    /* What to do, a constant text; NULL: nothing, or advice.h knows better. */
+    const char *hint;
 };
 
 /* Assesses one cluster. Enums in *f must be in range. */
 struct readiness readiness_assess(const struct readiness_facts *f);
 
-/* A stable token, a sentence, and what to do (NULL: nothing, or advice.h knows better). None of
- * them names a node, so they may go to a client that has not authenticated. */
+/* A stable token, and a sentence. It names no node, so it may go to a client that has not
+ * authenticated. */
 const char *write_reason_name(enum write_reason r);
 const char *write_reason_text(enum write_reason r);
-const char *write_reason_hint(enum write_reason r);
 
 /* A stable token, and a sentence. */
 const char *failover_reason_name(enum failover_reason r);

@@ -29,6 +29,16 @@ subtest 'a pause holds clients' => sub {
     Readiness::says($t, $Readiness::WELL, 'all is well again');
 };
 
+subtest 'a background query fails' => sub {
+    $t->set(auth => auth_query => q('SELECT * FROM missing WHERE $1 = $1'));
+    is(($t->reload)[0], 0, 'auth_query is wrong');
+    eventually_ok(sub { Readiness::login($t, user => 'other'); Readiness::metric($t, 'tanist_cluster_healthy') eq '0' }, 'the cluster is not healthy');
+    like(Readiness::cluster($t)->{advice}, qr/SHOW FAILED_CHECKS/, 'the advice says where to look');
+    $t->set(auth => auth_query => undef);
+    is(($t->reload)[0], 0, 'it is corrected');
+    eventually_ok(sub { Readiness::login($t, user => 'other'); Readiness::metric($t, 'tanist_cluster_healthy') eq '1' }, 'healthy again');
+};
+
 subtest 'the only synchronous replica is stopped' => sub {
     $c->node('pg2')->stop;
     Readiness::says($t, $NO_QUORUM, 'commits wait');
