@@ -22,7 +22,7 @@ local $SIG{IO} = 'IGNORE';
 sub hang_wal
 {
     my ($name) = @_;
-    my $next = $c->sql($name, "SELECT pg_walfile_name(pg_current_wal_insert_lsn() + 16 * 1024 * 1024)");
+    my $next = $c->sql($name, 'SELECT pg_walfile_name(pg_current_wal_insert_lsn())') =~ s/(.{8})$/sprintf '%08X', hex($1) + 1/er;
     my $path = $c->node($name)->data_dir . "/pg_wal/$next";
     open my $segment, '>>', $path or die "$path: $!\n";
     truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
