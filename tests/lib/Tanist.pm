@@ -242,8 +242,8 @@ sub _not_ready
     return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
 }
 
-# Until these nodes could be promoted. After a change of the primary that is later than they stream or serve reads: tanist must have seen
-# them on the new timeline.
+# Only a part of wait_ready: until these nodes could be promoted. After a change of the primary that is later than they stream or serve
+# reads: tanist must have seen them on the new timeline.
 sub wait_candidates
 {
     my ($self, @names) = @_;

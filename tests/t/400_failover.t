@@ -133,6 +133,7 @@ $t->set("node $added", cluster => 'prod', host => '127.0.0.1', port => $c->node(
 my ($rc, $out, $err) = $t->reload;
 is($rc, 0, 'a new node is added, the old one removed') or diag($err);
 eventually_ok(sub { (node_row($added) // { readable => '' })->{readable} eq 't' }, "$added serves reads");
+$t->wait_ready(writer => $new);
 failover('freeze', $new, grep { $_ ne $new } 'pg2', 'pg3', $added);
 
 $t->stop;

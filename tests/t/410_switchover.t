@@ -246,7 +246,7 @@ sub back_as_replica
     ok($c->poll_sql($of, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$name' AND state = 'streaming'"),
         "$name streams from $of");
     eventually_ok(sub { node_row($name)->{readable} eq 't' }, "$name serves reads") or diag(explain(node_row($name)));
-    $t->wait_candidates($name);
+    $t->wait_ready(writer => $of, replicas => [$name]);
 }
 
 is(system($script, 'pg1', $c->node('pg3')->port), 0, 'pg1 is rewound') or diag(PostgreSQL::Test::Utils::slurp_file("$script.log"));

@@ -22,7 +22,7 @@ sub switchover
 {
     my ($from, $to) = @_;
     my $how = "$from to $to";
-    $t->wait_candidates($to);
+    $t->wait_ready(writer => $from);
     my $load = Load->new(tanist => $t, writers => 4, readers => 2, txns => 2);
     ok($load->wait_acks(5), "$how: the load runs");
     my $mark = $t->log_offset;
@@ -55,7 +55,7 @@ switchover('pg1', 'pg3');
 
 # A server that cannot be restarted goes on as the primary.
 my $obstacle = $c->node('pg3')->data_dir . '/standby.signal';
-$t->wait_candidates('pg1');
+$t->wait_ready(writer => 'pg3');
 mkdir $obstacle or die "$obstacle: $!\n";
 eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }, 'safe again');
 my $load = Load->new(tanist => $t, writers => 2, readers => 1);

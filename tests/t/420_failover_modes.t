@@ -171,7 +171,7 @@ sub replace_node
 }
 my $third = replace_node('pg1');
 ok(readable($other), "$other is readable");
-$t->wait_candidates($other, $third);
+$t->wait_ready(replicas => [ $other, $third ]);
 
 # ---- tanist dies in the middle of a failover ----
 
@@ -198,7 +198,7 @@ ok($c->poll_sql($writer, "SELECT count(*) = 1 FROM pg_stat_replication WHERE app
 my $dead = $new;
 $third = replace_node($dead);
 ok(readable($other), "$other is readable");
-$t->wait_candidates($other, $third);
+$t->wait_ready(replicas => [ $other, $third ]);
 
 # ---- Every replica lacks more than failover_max_lag ----
 

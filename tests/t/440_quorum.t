@@ -109,6 +109,7 @@ $t->set("node $added", cluster => 'prod', host => '127.0.0.1', port => $c->node(
 my ($rc, $out, $err) = $t->reload;
 is($rc, 0, 'a new node is added') or diag($err);
 eventually_ok(sub { quorum() =~ /\Q$added\E/ && safe() }, 'it joins the cohort') or diag(explain(cluster()));
+$t->wait_ready(writer => $new);
 $names = $c->sql($new, 'SHOW synchronous_standby_names');
 
 my $third = failover('freeze', $new);

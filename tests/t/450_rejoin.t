@@ -87,6 +87,7 @@ eventually_ok(sub { (cluster()->{quorum} // '') =~ /pg1/ && cluster()->{failover
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'without the fence');
 
 # ---- A replica that has more than the writer's history: it can never follow ----
+$t->wait_ready(writer => $new);
 $mark = $t->log_offset;
 $c->kill9($new);
 $done = $t->wait_for_event('failover.done', $mark);

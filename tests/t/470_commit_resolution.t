@@ -194,6 +194,7 @@ sub back
     my ($row) = $t->console('SHOW CLUSTERS');
     eventually_ok(sub { ($row) = $t->console('SHOW CLUSTERS'); $row->{quorum} =~ /\Q$added\E/ && safe() }, 'and in the quorum')
         or diag(explain($row));
+    $t->wait_ready;
 }
 
 my $new = dies('pg1', 1, sort keys %ways) or BAIL_OUT('no failover');

@@ -40,7 +40,7 @@ is(insert($_), undef, "writes through $_->{name}") for @t;
 # ---- Switchover ----
 
 my @wires = map { $_->wire } @t;
-$decider->wait_candidates('pg2');
+$decider->wait_ready(writer => 'pg1');
 my ($rc, $out, $err) = $decider->cli('switchover', '--yes', '--to', 'pg2');
 is($rc, 0, 'a switchover') or diag($out, $err);
 is($_->query('INSERT INTO t VALUES (2)')->{error}, undef, 'the same sessions write on') for @wires;
@@ -49,7 +49,7 @@ eventually_ok(sub { $c->running('pg1') && $c->in_recovery('pg1') }, 'the old one
 
 # ---- Failover ----
 
-$decider->wait_candidates('pg1', 'pg3');
+$decider->wait_ready(writer => 'pg2', replicas => [qw(pg1 pg3)]);
 my $at = time;
 $c->kill9('pg2');
 ok($c->gone('pg2'), 'the primary dies');

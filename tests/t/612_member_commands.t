@@ -70,7 +70,7 @@ ok($decider->find_event('command.carried', 0), 'which has it in its log');
 eventually_ok(sub { 3 == grep { (cluster_row($_)->{writer} // '') eq 'pg2' } @t }, 'all write to pg2');
 
 # Planned here, cancelled there.
-$decider->wait_candidates('pg1');
+$decider->wait_ready(writer => 'pg2', replicas => ['pg1']);
 is(($others[0]->cli('switchover', '--yes', '--at', '+1h', '--to', 'pg1'))[0], 0, 'a switchover for later');
 is(($others[1]->cli('cancel'))[0], 0, 'is cancelled by another one');
 is(($others[0]->cli('cancel'))[0], 4, 'once');

@@ -24,7 +24,9 @@ $_->start for @t;
 $etcd->freeze('m1');
 system_or_bail('cp', '-a', "$dir/data", "$dir/backup");
 $etcd->thaw('m1');
-eventually_ok(sub { ($t[0]->cli('switchover', '--to', 'pg2', '--yes'))[0] == 0 }, 'pg2 is the primary since the backup');
+$_->wait_ready(writer => 'pg1') for @t;
+my @said = $t[0]->cli('switchover', '--to', 'pg2', '--yes');
+is($said[0], 0, 'pg2 is the primary since the backup') or diag("@said");
 $_->safe_psql('app', 'INSERT INTO t VALUES (1)') for @t;
 
 $etcd->kill9('m1');
