@@ -114,11 +114,11 @@ BEGIN {
     die "$shared must be a folder of this user\n" if -l $shared || !-d _ || !-o _;
     $ENV{PG_TEST_PORT_DIR} ||= "$shared/ports";
 
-    my ($pg_config) = grep { -x } $ENV{PG_CONFIG} // (), '/usr/lib/postgresql/15/bin/pg_config';
-    $pg_config //= 'pg_config';
+    # No fallback from PG_CONFIG: a run on another version must not pass on 15.
+    my ($pg_config) = ($ENV{PG_CONFIG} || (), (grep { -x } '/usr/lib/postgresql/15/bin/pg_config'), 'pg_config');
     chomp(my ($bindir, $pkglibdir) = `$pg_config --bindir --pkglibdir`);
     $bindir = dirname($pg_config) if -x dirname($pg_config) . '/initdb';    # Debian's pg_config of 13 does not notice that it was moved
-    die "pg_config: no server installation; run 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
+    die "$pg_config: no server installation that this user can run; try 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
     $server_bindir   = $bindir;
     $ENV{PATH}       = "$bindir:$ENV{PATH}";
     # Tests use what pgbench has since 15: pipelines, and the count of failed transactions.

@@ -132,8 +132,12 @@ sub home
     $standard //= slurp_file("$dir/tanist.conf");
     write_file("$dir/tanist.conf", $standard);
     serve('tanist serve');
-    could_switch('--to pg1') and run('tanist switchover --to pg1 --yes') if !$c->running('pg1') || $c->in_recovery($c->node('pg1'));
-    ok(all_well(), 'pg1 is the primary, with two replicas') or BAIL_OUT((run('tanist topology'))[1]);
+    if ($c->in_recovery('pg1')) {
+        could_switch('--to pg1');
+        my ($rc, $out) = run('tanist switchover --to pg1 --yes');
+        is($rc, 0, 'a switchover back to pg1') or diag($out);
+    }
+    ok(all_well() && !$c->in_recovery('pg1'), 'pg1 is the primary, with two replicas') or BAIL_OUT((run('tanist topology'))[1]);
     return;
 }
 
