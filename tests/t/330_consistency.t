@@ -82,17 +82,11 @@ sub result
 
 # ---- What goes wrong meanwhile ----
 
-# Behind by at least so many bytes, as a node counts; nothing waits for a clock.
+# Until it has received so many bytes more than it has replayed. One query asks both: between two, a short delay would have passed.
 sub behind
 {
     my ($name, $bytes, $run) = @_;
-    my $primary = $c->primary;
-    poll_until(
-        sub {
-            my $lsn = $primary->safe_psql('postgres', 'SELECT pg_current_wal_flush_lsn()');
-            return !running($run)
-                || $c->sql($name, "SELECT pg_wal_lsn_diff('$lsn', pg_last_wal_replay_lsn()) > $bytes") eq 't';
-        });
+    poll_until(sub { !running($run) || $c->sql($name, "SELECT pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > $bytes") eq 't' });
 }
 
 sub caught_up
