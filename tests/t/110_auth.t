@@ -99,7 +99,7 @@ is_in(try_login('da"ta base'), 'so does a database');
 $w = try_login('app', user => 'expired');
 is_out($w, '28P01', qr/./, 'an expired password, which the node refuses');
 is_in(try_login('app', parameters => { replication => 'false' }), 'replication=false is an ordinary session');
-is_out(try_login('app', parameters => { replication => 'database' }), '42501', qr/replication/, 'a replication connection of a role that may not');
+is_out(try_login('app', parameters => { replication => 'database' }), '42501', qr/to start (?:walsender|WAL sender)/, 'a replication connection of a role that may not');
 
 for my $name (map { "later$_" } 1 .. 3) {
     is_out(try_login('app', user => $name, password => 'x'), '28P01', $denied, 'a role that is not there yet');

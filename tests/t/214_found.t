@@ -162,7 +162,7 @@ $plain->same('a warning of the end of a transaction that failed', Q('PREPARE p A
 $plain->same('DISCARD of something else leaves the sequences', Q('BEGIN'), Q('CREATE TEMP SEQUENCE q'), Q(q(SELECT nextval('q'))), Q('COMMIT'), Q('DISCARD PLANS'), disturb(), Q('SELECT lastval()'),
     Q('DISCARD SEQUENCES'), disturb(), Q('SELECT lastval()'), Q('DISCARD ALL'));
 $plain->same('EXPLAIN of a write, and a write behind a comment', Q('EXPLAIN (costs off) INSERT INTO t VALUES (1)'), Q('/* one */ INSERT INTO t VALUES (1)'),
-    Q('WITH w AS (SELECT 2) INSERT INTO t SELECT * FROM w'), Q('EXPLAIN (analyze, costs off, timing off, summary off) DELETE FROM t'));
+    Q('WITH w AS (SELECT 2) INSERT INTO t SELECT * FROM w'), Q('EXPLAIN (analyze, buffers off, costs off, timing off, summary off) DELETE FROM t'));
 
 # As soon as the catalog is known to have such a rule, a Query that writes is sent as it is. A reading that is under way may lack it:
 # the function tells which one has it.

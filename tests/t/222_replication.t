@@ -68,7 +68,7 @@ is($t->wire('app', parameters => { replication => 'off' })->value('SELECT 1'), '
 
 # ---- Who may ----
 
-for my $case ([ 'app', 'true', 'app-secret', qr/must be superuser or replication role/ ], [ 'replicator', 'true', 'wrong', qr/password authentication failed/ ], [ 'app', 'perhaps', 'app-secret', qr/invalid value for parameter "replication"/ ]) {
+for my $case ([ 'app', 'true', 'app-secret', qr/(?:must be superuser or replication role|permission denied) to start (?:walsender|WAL sender)/ ], [ 'replicator', 'true', 'wrong', qr/password authentication failed/ ], [ 'app', 'perhaps', 'app-secret', qr/invalid value for parameter "replication"/ ]) {
     my ($user, $how, $password, $like) = @$case;
     my $x = $t->wire('app', user => $user, password => $password, parameters => { replication => $how }, fail_ok => 1);
     like($x->{error}{M}, $like, "refused: $user, replication=$how");
