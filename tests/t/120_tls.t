@@ -73,7 +73,7 @@ sub is_tls
     my ($rc, $out, $err) = psql($port, "SELECT 41 + 1;\n\\conninfo\n", %o);
     is($rc, 0, "$what: connects") or diag($err);
     like($out, qr/^42$/m, "$what: works");
-    like($out, qr/SSL connection/, "$what: over TLS");
+    like($out, qr/^SSL connection \(|^SSL Connection\|true$/m, "$what: over TLS");
 }
 
 sub is_refused
