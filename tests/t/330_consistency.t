@@ -82,11 +82,20 @@ sub result
 
 # ---- What goes wrong meanwhile ----
 
-# Until it has received so many bytes more than it has replayed. One query asks both: between two, a short delay would have passed.
+# Until a replica whose replay is paused has received so many bytes more than it has replayed.
 sub behind
 {
     my ($name, $bytes, $run) = @_;
     poll_until(sub { !running($run) || $c->sql($name, "SELECT pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > $bytes") eq 't' });
+}
+
+# Until the primary has written so many more bytes of WAL.
+sub written
+{
+    my ($bytes, $run) = @_;
+    my $primary = $c->primary;
+    my $lsn = $c->sql($primary, 'SELECT pg_current_wal_flush_lsn()');
+    poll_until(sub { !running($run) || $c->sql($primary, "SELECT pg_current_wal_flush_lsn() - '$lsn' > $bytes") eq 't' });
 }
 
 sub caught_up
@@ -115,17 +124,12 @@ sub trouble
         caught_up($name, $run);
         last unless running($run);
         set_delay($name, '40ms');
-        behind($name, 1000, $run);
+        written(20_000, $run);
         set_delay($name, 0);
         caught_up($name, $run);
         last unless running($run);
         $c->freeze($name);
-        my $lsn = $c->primary->safe_psql('postgres', 'SELECT pg_current_wal_flush_lsn()');
-        poll_until(
-            sub {
-                !running($run)
-                    || $c->primary->safe_psql('postgres', "SELECT pg_current_wal_flush_lsn() > '$lsn'::pg_lsn + 2000") eq 't';
-            });
+        written(2000, $run);
         $c->thaw($name);
         caught_up($name, $run);
     }
