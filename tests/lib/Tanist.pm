@@ -196,6 +196,7 @@ sub wait_topology
 
 # The one definition of "ready", for the start and after each change of the primary: the cluster has a writer and no failover runs, the
 # replicas serve reads and could be promoted, and in quorum mode a failover would lose nothing. Dies with what is missing.
+# Of several members, ask the leader: only it can tell the candidates.
 #
 # Options: writer (any node); replicas (all other nodes that run and are configured); catalog (a database whose reads must be known as
 # reads). at_start leaves out what a test may have prevented on purpose: replicas that do not replay the writer's WAL or are drained,

@@ -121,10 +121,10 @@ BEGIN {
     die "$pg_config: no server installation that this user can run; try 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
     $server_bindir   = $bindir;
     $ENV{PATH}       = "$bindir:$ENV{PATH}";
-    # Tests use what pgbench has since 15: pipelines, and the count of failed transactions.
+    # Tests use what clients have since 15: pipelines, the count of failed transactions, all values of target_session_attrs.
     if (`$bindir/pgbench --version` =~ /\) 1[34]\./) {
         mkdir "$shared/bin";
-        symlink '/usr/lib/postgresql/15/bin/pgbench', "$shared/bin/pgbench";
+        symlink "/usr/lib/postgresql/15/bin/$_", "$shared/bin/$_" for qw(pgbench psql);
         $ENV{PATH} = "$shared/bin:$ENV{PATH}";
     }
     # The Perl modules of 15 drive servers of every version: those of 13 and 14 lack functions, and some builds have none.

@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
@@ -24,7 +24,7 @@ $_->start for @t;
 $etcd->freeze('m1');
 system_or_bail('cp', '-a', "$dir/data", "$dir/backup");
 $etcd->thaw('m1');
-$_->wait_ready(writer => 'pg1') for @t;
+poll_until(sub { (grep { $_->decides } @t)[0] })->wait_ready(writer => 'pg1');
 my @said = $t[0]->cli('switchover', '--to', 'pg2', '--yes');
 is($said[0], 0, 'pg2 is the primary since the backup') or diag("@said");
 $_->safe_psql('app', 'INSERT INTO t VALUES (1)') for @t;
