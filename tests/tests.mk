@@ -88,7 +88,7 @@ check-changed:
 check-upgrade: all ## the last release, built from git, is taken over by this one
 	tests/release/check-upgrade
 
-# Goes on after a failure. No release of Debian has 14 or 16: they need micromamba.
+# Goes on after a failure. PostgreSQL 13, 14 and 16 need micromamba.
 check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
 	@failed=; for part in 'e2e TESTS=release E2E_JOBS=2' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17}' TESTS=versions' \

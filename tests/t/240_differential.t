@@ -58,9 +58,8 @@ sub run_diff
 
 # All features (tests/diff/grammar.h), if no list of some is given; tests/diff/README tells what is not asked.
 my @known = $ENV{DIFF_FEATURES} ? ('--only', $ENV{DIFF_FEATURES}) : ();
-# 13 takes any name for a custom setting, and tanist tracks only those that later versions take. Before 13.17, DISCARD ALL also drops a role
-# of the start-up options; tanist keeps it, as later releases do.
-push @known, '--without', 'custom,options' if $c->version < 14;
+# 13 takes any name for a custom setting, and tanist tracks only those that later versions take.
+push @known, '--without', 'custom' if $c->version < 14;
 for my $first (map { $seed + 2 * $_ } 0 .. $runs - 1) {
     run_diff("random sessions, seed $first", '--statements', $statements, '--seed', $first, @known, @more);
     run_diff("the same with seed @{[$first + 1]}, replicas lag", '--statements', $lagging, '--seed', $first + 1, '--lag', 'pause', @known, @more);
