@@ -156,7 +156,7 @@ sub _first
     my ($self, $conf) = @_;
     my $n = $self->node('pg1');
     my @wal = $n->{small} ? ('-X', "$n->{small}/wal") : ();
-    _run(qw(initdb -U postgres -A trust -E UTF8 --locale=C -N --no-instructions --wal-segsize=1), '-D', $n->data_dir, @wal);
+    _run(qw(initdb -U postgres -A trust -E UTF8 --locale=C -N --wal-segsize=1), '-D', $n->data_dir, @wal);
     $self->{conf} = <<"END" . $conf;
 max_connections = 100
 shared_buffers = 32MB

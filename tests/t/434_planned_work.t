@@ -146,7 +146,7 @@ is(($t->cli('pause'))[0], 0, 'pause');
 $c->stop($_) for $replica, $writer;
 my $old = $c->node($writer);
 my $new = PostgreSQL::Test::Cluster->new('upgraded', port => $old->port);
-$new->init(extra => [ '-U', 'postgres', '--no-instructions', '-E', 'UTF8', '--locale=C' ]);
+$new->init(extra => [ '-U', 'postgres', '-E', 'UTF8', '--locale=C' ]);
 $new->append_conf('postgresql.conf', TanistCluster::_conf());
 TanistCluster::_write_hba($new);
 my $dir = PostgreSQL::Test::Utils::tempdir();
