@@ -34,7 +34,7 @@ subtest 'etcd is away' => sub {
 
 subtest 'a switchover waits for a transaction' => sub {
     $leader->wait_candidates('pg2');
-    my $open = $other->wire;
+    my $open = $leader->wire;
     is($open->query('BEGIN; INSERT INTO t VALUES (1)')->{error}, undef, 'which is open');
     my $switchover = IPC::Run::start([ $TestEnv::binary, qw(switchover --to pg2 --yes -c), $leader->conf_file ], '>', \my $out, '2>&1');
     Readiness::says($_, 'changing: status 6, readyz 200, login ok, metric 0', "$_->{name} holds new clients") for $leader, $other;
