@@ -330,6 +330,9 @@ const char *compare_hello(const struct buf *direct, const struct buf *proxied, c
             const char *a = parameter(direct, name), *b = parameter(proxied, name);
             if (both[k]->p[i] == 'S' && a && b && strcmp(a, b) == 0)
                 continue;
+            /* PostgreSQL 13 does not report it; tanist does, for target_session_attrs. */
+            if (!a && b && strcmp(name, "in_hot_standby") == 0 && strcmp(b, "off") == 0)
+                continue;
             snprintf(what, cap, "login: %s is %s directly, %s through the port", name,
                      a ? a : "missing", b ? b : "missing");
             return what;

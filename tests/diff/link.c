@@ -47,6 +47,7 @@ void link_close(struct link *l, bool abrupt)
     buf_free(&l->got);
     buf_free(&l->hello);
     buf_free(&l->notes);
+    reports_free(&l->reports);
     link_init(l);
 }
 
@@ -87,6 +88,10 @@ static void take(struct link *l, const struct frame *f)
         l->n_notes++;
         return;
     }
+    if (reports_hold(&l->reports, m))
+        return;
+    if (f->type == 'Z')
+        l->n_got += reports_flush(&l->reports, &l->got);
     buf_add(&l->got, m, f->total);
     l->n_got++;
     l->since++;
@@ -249,6 +254,7 @@ static int on_login_message(struct link *l, struct scram_client *sc, const struc
         return 1;
     case 'Z':
         l->tx = l->in.p[FRAME_HEADER];
+        reports_start(&l->reports, &l->hello);
         return 0;
     case 'E':
         buf_add(&l->hello, l->in.p, f->total);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "buf.h"
+#include "reports.h"
 
 /* Where a link goes. */
 struct target {
@@ -24,6 +25,7 @@ struct link {
     struct buf got;   /* messages of this step, but notifications */
     struct buf hello; /* messages of the login, but authentication and key */
     struct buf notes;
+    struct reports reports;
     unsigned n_notes;
     unsigned n_got; /* messages in got */
     unsigned ready; /* ReadyForQuery among them */
