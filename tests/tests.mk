@@ -11,7 +11,7 @@ UNIT_SRC := $(wildcard tests/unit/test_*.c)
 UNIT_HELP_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/unit/*.c))
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
 HEADERS := $(wildcard replication/*.h replication/*/*.h proxy/*.h proxy/*/*.h tests/*/*.h)
-C_FILES := $(PURE_SRC) $(SHELL_SRC) $(filter-out tests/bench/%,$(wildcard tests/*/*.c)) $(HEADERS)
+C_FILES := $(PURE_SRC) $(SHELL_SRC) $(filter-out tests/bench/% tests/drivers/%,$(wildcard tests/*/*.c)) $(HEADERS)
 
 PROGRAM_BIN := $(addprefix $(B)/,$(PROGRAMS))
 UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%.t,$(UNIT_SRC))

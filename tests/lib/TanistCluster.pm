@@ -17,7 +17,7 @@ use strict;
 use warnings;
 use TestEnv qw($shared poll_until);
 use Digest::MD5 qw(md5_hex);
-use Fcntl qw(LOCK_EX);
+use Fcntl qw(F_SETLEASE F_WRLCK LOCK_EX);
 use File::Path qw(remove_tree);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
@@ -359,6 +359,20 @@ sub thaw
     my ($self, $name) = @_;
     my $root = $self->node($name)->{_pid} or return;
     kill 'CONT', reverse @{ delete $frozen{$root} // [] };
+}
+
+# Makes every commit of a primary hang, as a hung disk does, until the returned handle is closed: a lease on the next WAL segment
+# blocks the process that opens it. The caller ignores SIGIO meanwhile.
+sub hang_wal
+{
+    my ($self, $name) = @_;
+    my $next = $self->sql($name, 'SELECT pg_walfile_name(pg_current_wal_insert_lsn())') =~ s/(.{8})$/sprintf '%08X', hex($1) + 1/er;
+    my $path = $self->node($name)->data_dir . "/pg_wal/$next";
+    open my $segment, '>>', $path or die "$path: $!\n";
+    truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
+    fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
+    $self->sql($name, 'SELECT pg_switch_wal()');
+    return $segment;
 }
 
 # Promotes by hand, as an operator without tanist would.

@@ -115,13 +115,15 @@ is($w->{status}, 'E', 'which has failed then');
 $w->query('ROLLBACK');
 is($w->query('SELECT pg_sleep(600)')->{error}{C}, '57014', 'a read on a replica, too');
 is($w->query('SELECT pg_sleep(0.05)')->{error}, undef, 'a short one is not hit');
-# A write that may be committing is not cancelled; the client is told when the node counts as down.
+# A query that the node does not end: the client is told, and goes. The node must not count as down before that.
+$t->set('cluster prod', check_timeout => '60s');
+settings(query_timeout => '300ms');
 $c->freeze('pg1');
 send_query($w, 'INSERT INTO t VALUES (99) ');
 $r = $w->result;
 $c->thaw('pg1');
-is("$r->{error}{S} $r->{error}{C}", 'ERROR 08007', 'a write to a frozen node: its outcome is unknown');
-is($r->{status}, 'I', 'the session goes on after a write to a frozen node');
+is("$r->{error}{S} $r->{error}{C}", 'FATAL 57014', 'a query that a frozen node does not cancel ends the session');
+like($r->{error}{M}, qr/did not end after query_timeout/, 'the message says that the cancel had no effect');
 $w->close;
 $c->wait_streaming;
 $c->sql('pg1', 'DELETE FROM t', 'app');

@@ -6,7 +6,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok);
-use Fcntl qw(F_SETLEASE F_WRLCK);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -15,25 +14,11 @@ my $t = Tanist->new(cluster => $c, settings => { failover => { stall_timeout => 
 $t->start;
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 
-# A lease on the next WAL segment blocks the process that opens it, which holds the lock that every commit needs. Returns the
-# handle; closing it ends the hang.
 local $SIG{IO} = 'IGNORE';
-
-sub hang_wal
-{
-    my ($name) = @_;
-    my $next = $c->sql($name, 'SELECT pg_walfile_name(pg_current_wal_insert_lsn())') =~ s/(.{8})$/sprintf '%08X', hex($1) + 1/er;
-    my $path = $c->node($name)->data_dir . "/pg_wal/$next";
-    open my $segment, '>>', $path or die "$path: $!\n";
-    truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
-    fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
-    $c->sql($name, 'SELECT pg_switch_wal()');
-    return $segment;
-}
 
 subtest 'mode manual: the stall is reported, and ends' => sub {
     $t->wait_candidates(qw(pg2 pg3));
-    my $hang = hang_wal('pg1');
+    my $hang = $c->hang_wal('pg1');
     ok($t->wait_for_event('node.down', 0, node => 'pg1', reason => 'stalled'), 'the primary is down');
     is($c->sql('pg1', 'SELECT 1'), '1', 'although it answers');
     eventually_ok(sub { cluster()->{advice} =~ /pg1 runs but cannot commit/ }, 'the advice says why');
@@ -49,7 +34,7 @@ subtest 'mode automatic: a replica takes over' => sub {
     $t->wait_candidates(qw(pg2 pg3));
     $c->wait_catchup;
     my $mark = $t->log_offset;
-    my $hang = hang_wal('pg1');
+    my $hang = $c->hang_wal('pg1');
     my $client = $t->wire;
     $client->send_message('Q', Wire::cstr('INSERT INTO t VALUES (2)'));
     my $done = $t->wait_for_event('failover.done', $mark);

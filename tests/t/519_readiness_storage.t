@@ -3,7 +3,6 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Fcntl qw(F_SETLEASE F_WRLCK);
 use IPC::Run ();
 use Readiness;
 use TanistCluster;
@@ -34,15 +33,9 @@ subtest 'a client raises 53100 by itself' => sub {
     is(Readiness::summary($t), $Readiness::WELL, 'which has room');
 };
 
-# A lease on the next WAL segment blocks the process that opens it.
 subtest 'its storage hangs, and stall_timeout is far off' => sub {
     local $SIG{IO} = 'IGNORE';
-    my $next = $c->sql('pg1', 'SELECT pg_walfile_name(pg_current_wal_insert_lsn())') =~ s/(.{8})$/sprintf '%08X', hex($1) + 1/er;
-    my $path = $node->data_dir . "/pg_wal/$next";
-    open my $segment, '>>', $path or die "$path: $!\n";
-    truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
-    fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
-    $c->sql('pg1', 'SELECT pg_switch_wal()');
+    my $segment = $c->hang_wal('pg1');
     Readiness::says($t, 'stalled: status 6, readyz 503, login ok, metric 0', 'clients cannot write');
     close $segment;
     Readiness::says($t, $Readiness::WELL, 'all is well again');
