@@ -191,7 +191,7 @@ sub _own_conf
 {
     my ($self, $n) = @_;
     open my $out, '>', $n->data_dir . '/postgresql.conf' or die;
-    printf $out "%slisten_addresses = '%s'\nport = %d\nunix_socket_directories = '%s'\ncluster_name = '%s'\n", $self->{conf}, $n->{host}, $n->port,
+    printf $out "%spassword_encryption = scram-sha-256\nlisten_addresses = '%s'\nport = %d\nunix_socket_directories = '%s'\ncluster_name = '%s'\n", $self->{conf}, $n->{host}, $n->port,
         $n->{sock}, $n->{name};
     close $out;
 }

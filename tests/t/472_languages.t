@@ -20,6 +20,7 @@ for my $l (@languages) {
 $ENV{LOCPATH} = $locales;
 
 my $c = TanistCluster->new(replicas => 1);
+plan skip_all => "before 15 the start-up process reads no statistics file, by which this test holds it" if $c->version < 15;
 my $t = Tanist->new(cluster => $c);
 $t->start;
 
