@@ -42,7 +42,11 @@ bool stall_judge(struct view *v, int i, bool answered, usec_t timeout)
     }
     const struct evidence e =
         answered ? (struct evidence){o->flush_lsn, o->sent_at} : evidence_of_replicas(v, i);
-    if (answered ? e.flushed != s->flushed : e.flushed > s->flushed)
+    const bool moved = answered ? e.flushed != s->flushed : e.flushed > s->flushed;
+    /* A primary that is down gets no heartbeat, so it stays stalled while it has WAL that is not flushed. */
+    const bool still_due =
+        o->flush_due || (s->length > timeout && lsn_of_insert(o->insert_lsn) > o->flush_lsn);
+    if (moved || !still_due)
         *s = (struct stall){0};
     if (!s->seen_at && answered && o->flush_due)
         *s = (struct stall){.flushed = o->flush_lsn, .seen_at = o->received_at};

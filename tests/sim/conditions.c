@@ -97,8 +97,8 @@ void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answe
     const struct sim_node *n = &s->nodes[i];
     const struct health *h = &d->m.view.nodes[i].health;
     struct sim_stall *seen = &d->m.stalls[i];
-    if (!answered || !n->disk_hangs || n->recovery || s->now - seen->at > SIM_SEC ||
-        seen->inc != n->incarnation)
+    if (!answered || !n->disk_hangs || n->disk_hung > seen->since || n->recovery ||
+        s->now - seen->at > SIM_SEC || seen->inc != n->incarnation)
         seen->since = s->now;
     seen->at = s->now;
     seen->inc = n->incarnation;

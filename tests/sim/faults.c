@@ -140,7 +140,8 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
         break;
     case FAULT_DISK:
         s->nodes[node].disk_hangs = on && s->nodes[node].up && !s->nodes[node].recovery;
-        s->nodes[node].disk_hung |= s->nodes[node].disk_hangs;
+        if (s->nodes[node].disk_hangs)
+            s->nodes[node].disk_hung = s->now;
         break;
     case FAULT_JOURNAL:
         s->journal_fail_percent = on ? 30 : 0;

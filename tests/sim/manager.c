@@ -136,8 +136,11 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     sim_seat_hear(s, d);
     decide(&m->view, sim_memory(s, d), &p, sim_seat_authority(s, d), &m->topology,
            sim_manager_now(s, d), &found);
-    if (m->view.tilt)
+    if (m->view
+            .tilt) { /* nothing is decided, but a writer that has become a replica is withdrawn */
+        (void)sim_manager_publish(s, d, found.writer, found.holding, 0, 0);
         return;
+    }
     sim_cond_check_decision(s, d, &found);
     if (found.verdict != DECIDE_STEADY || !m->switchover_wanted)
         m->prepare = (struct prepare){0};

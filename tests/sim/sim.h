@@ -91,8 +91,9 @@ struct sim_node {
     uint32_t limit, limit_in_wal;
     /* Its receiver was told to stop, and still runs. */
     bool leaving;
-    /* Now, and at any time of this run. */
-    bool disk_hangs, disk_hung;
+    /* Now, and when that began last; 0: never in this run. */
+    bool disk_hangs;
+    usec_t disk_hung;
 };
 
 enum sim_bug {

@@ -64,10 +64,26 @@ static void a_due_flush_that_does_not_come(void **state)
     assert_int_equal(view.nodes[0].health.verdict, HEALTH_OK);
 }
 
+/* Without heartbeats, which a primary that is down does not get. */
+static void the_stall_lasts_while_wal_is_unflushed(void **state)
+{
+    (void)state;
+    probes(20, OBSERVE_OK, true, 0);
+    view.nodes[0].obs.insert_lsn = view.nodes[0].obs.flush_lsn + 8;
+    probes(5, OBSERVE_OK, false, 0);
+    assert_true(stalled());
+    view.nodes[0].obs.insert_lsn = view.nodes[0].obs.flush_lsn;
+    probe(OBSERVE_OK, false, 0);
+    assert_int_equal(view.nodes[0].health.verdict, HEALTH_OK);
+}
+
 static void no_false_alarm(void **state)
 {
     (void)state;
+    /* A write ended between two columns of one probe, and the primary is idle afterwards. */
+    probe(OBSERVE_OK, true, 0);
     probes(60, OBSERVE_OK, false, 0);
+    assert_false(stalled());
     probes(60, OBSERVE_OK, true, 8);
     assert_false(stalled());
     /* Both machines were paused. */
@@ -120,6 +136,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_due_flush_that_does_not_come, set_up),
+        cmocka_unit_test_setup(the_stall_lasts_while_wal_is_unflushed, set_up),
         cmocka_unit_test_setup(no_false_alarm, set_up),
         cmocka_unit_test_setup(replicas_are_evidence, set_up),
         cmocka_unit_test_setup(nothing_vetoes_the_failover, set_up),
