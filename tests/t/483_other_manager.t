@@ -72,6 +72,8 @@ subtest 'a manager appears during a failover' => sub {
     ok($c->in_recovery('pg2'), 'nothing was promoted');
     $patroni->terminate;
     $c->start('pg1');
+    # A reload ends follow mode, and would start a failover while pg1 still counts as down.
+    $t->wait_for_event('node.up', $mark, node => 'pg1');
     $t->set(failover => pre_promote_command => undef);
     forget_manager();
     $c->wait_streaming(1);
