@@ -146,6 +146,9 @@ void sim_cond_manage(struct sim *s)
         struct sim_node *n = &s->nodes[i];
         if (i == leader)
             continue;
+        /* To end the primary that serves is a fault like any other: the time to recover counts from now. */
+        if (i == s->check.reign.writer)
+            s->heal_at = s->now;
         if (n->recovery && sim_pg_has(&s->nodes[leader], n->branch, n->flush))
             n->upstream = leader;
         else
