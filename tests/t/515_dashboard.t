@@ -137,7 +137,7 @@ ok($b->run('return await page.locator("dialog").isVisible()'), 'another name con
 $b->run('await page.keyboard.press("Control+A")');
 type($to);
 enter();
-shows('#told', "$to is the writer", 'the switchover is done');
+shows('#told', "$to is the primary", 'the switchover is done');
 shows('#nodes tr.writer', $to, 'and the page shows the new primary');
 shows('#timeline .change', "$to took over from pg1", 'with the steps of the change');
 is((grep { $_->{cluster} eq 'prod' } $t->console('SHOW CLUSTERS'))[0]{writer}, $to, 'so does the console');
