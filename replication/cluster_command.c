@@ -19,14 +19,15 @@ static const usec_t PLAN_LATE =
 int cluster_rank(const struct cluster *c, const struct failover_request *r,
                  struct candidate_list *list)
 {
-    const int writer = c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
+    const int writer = cluster_last_primary(c);
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
         .writer_lsn = writer >= 0 ? view_position(&c->view, writer) : c->memory.writer_lsn,
         .writer = writer,
         .named = r->named,
-        .max_lag = c->failover_policy.failover_max_lag,
+        /* The quorum proves what the candidate has, as in the failover itself. */
+        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
         .accept_loss = r->accept_loss,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };

@@ -93,24 +93,11 @@ static bool is_changing(const struct cluster *c)
            (cluster_authority(c) != AUTHORITY_HELD && c->memory.kind != 0 && c->topo.writer < 0);
 }
 
-static int rank_candidates(struct cluster *c, int primary)
-{
-    const struct candidate_rules rules = {
-        .system_identifier = c->memory.system_identifier,
-        .timeline = c->memory.timeline,
-        .writer_lsn = primary >= 0 ? view_position(&c->view, primary) : c->memory.writer_lsn,
-        .writer = primary,
-        .named = -1,
-        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
-    };
-    (void)candidate_rank(&c->view, &rules, &c->readiness.candidates);
-    return c->readiness.candidates.n;
-}
-
 static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
 {
     struct cluster_readiness *s = &c->readiness;
-    const int primary = cluster_last_primary(c);
+    const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
+    const int primary = cluster_rank(c, &unplanned, &s->candidates);
     return (struct readiness_facts){
         .check_fails = s->check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,
@@ -132,7 +119,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .read_only = write_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
         .n_nodes = c->n_nodes,
-        .n_candidates = rank_candidates(c, primary),
+        .n_candidates = s->candidates.n,
         .quorum_unreachable = c->quorum_policy.k && !quorum_revoked(&c->memory.quorum, &c->view,
                                                                     view_ready(&c->view, primary)),
     };

@@ -26,6 +26,14 @@ my $names = $c->sql('pg1', 'SHOW synchronous_standby_names');
 like($names, qr/^ANY 1 \(tanist_[0-9a-f]{12}_[0-9a-f]{8}, tanist_[0-9a-f]{12}_[0-9a-f]{8}\)$/, 'the primary waits for names that nobody can guess');
 is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"), '2', 'and both count');
 
+# ---- failover_max_lag does not apply ----
+my $receiver_pid = $c->sql('pg3', 'SELECT pid FROM pg_stat_wal_receiver');
+kill 'STOP', $receiver_pid;
+$c->sql('pg1', "SELECT pg_logical_emit_message(true, 'filler', repeat('x', 3000000))");
+my $plan = poll_until(sub { my $text = join '', ($t->cli('failover', '--dry-run'))[ 1, 2 ]; return $text =~ /pg3  (?:\d{7} bytes|lacks)/ && $text });
+like($plan, qr/\d\. pg3  \d{7} bytes behind/, 'a dry run lists a member that lags, as the failover would');
+kill 'CONT', $receiver_pid;
+
 # ---- shrinking and growing ----
 my $mark = $t->log_offset;
 $c->stop('pg3');
