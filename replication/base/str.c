@@ -252,6 +252,17 @@ bool str_copy(char *dst, size_t cap, const char *src)
     return take == n;
 }
 
+int str_hex_digit(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    if (c >= 'a' && c <= 'f')
+        return c - 'a' + 10;
+    if (c >= 'A' && c <= 'F')
+        return c - 'A' + 10;
+    return -1;
+}
+
 bool str_to_u64(const char *s, uint64_t *out)
 {
     uint64_t v = 0;

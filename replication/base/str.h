@@ -68,6 +68,9 @@ bool str_copy(char *dst, size_t cap, const char *src);
 bool str_to_u64(const char *s, uint64_t *out);
 bool str_to_i64(const char *s, int64_t *out);
 
+/* Returns the value of a hexadecimal digit of either case, or -1. */
+int str_hex_digit(char c);
+
 /* Edit distance for "did you mean", at most `max`+1; both at most 64 bytes, else max+1. */
 unsigned str_distance(const char *a, const char *b, unsigned max);
 

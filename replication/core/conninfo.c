@@ -69,13 +69,6 @@ static bool read_keywords(struct rewrite *w, const char *p)
     return true;
 }
 
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c ? strchr(digits, c >= 'A' && c <= 'F' ? c - 'A' + 'a' : c) : NULL;
-    return at ? (int)(at - digits) : -1;
-}
-
 static bool percent_decode(const char *p, size_t n, char out[CONNINFO_TEXT_MAX])
 {
     struct strbuf b;
@@ -85,8 +78,8 @@ static bool percent_decode(const char *p, size_t n, char out[CONNINFO_TEXT_MAX])
             strbuf_addc(&b, p[i]);
             continue;
         }
-        const int high = i + 2 < n ? hex_digit(p[i + 1]) : -1;
-        const int low = high < 0 ? -1 : hex_digit(p[i + 2]);
+        const int high = i + 2 < n ? str_hex_digit(p[i + 1]) : -1;
+        const int low = high < 0 ? -1 : str_hex_digit(p[i + 2]);
         if (low < 0 || high + low == 0)
             return false;
         strbuf_addc(&b, (char)(high * 16 + low));

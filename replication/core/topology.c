@@ -189,26 +189,15 @@ const char *lsn_text(lsn_t lsn, char buf[24])
     return buf;
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
 /* One to eight hex digits; returns the first character after them, or NULL. */
 static const char *parse_half(const char *s, uint32_t *out)
 {
     uint32_t v = 0;
     int n = 0;
-    for (; hex_digit(*s) >= 0; s++, n++) {
+    for (; str_hex_digit(*s) >= 0; s++, n++) {
         if (n == 8)
             return NULL;
-        v = (v << 4) | (uint32_t)hex_digit(*s);
+        v = (v << 4) | (uint32_t)str_hex_digit(*s);
     }
     *out = v;
     return n ? s : NULL;
