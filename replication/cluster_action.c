@@ -170,8 +170,9 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
+    /* A run stops the receivers between the two actions, so it always uses our own slots. */
     if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->slotless & BIT(node))))
-        slots_name(c->view.nodes[node].name, a->slot);
+        slots_choose(&c->view, node, repair ? to : -1, a->slot);
     if (kind == FX_END_SENDERS || kind == FX_SHUT_OUT)
         str_copy(a->slot, sizeof(a->slot), c->view.nodes[to].obs.receiver_slot);
     if (kind == FX_DROP_SLOT) {

@@ -41,6 +41,18 @@ void slots_name(const char *node_name, char out[TOPO_NAME_MAX])
     BUG_ON(b.truncated);
 }
 
+void slots_choose(const struct view *v, int node, int primary, char out[TOPO_NAME_MAX])
+{
+    BUG_ON(node < 0 || node >= v->n_nodes);
+    const struct observation *o = &v->nodes[node].obs;
+    const bool foreign =
+        o->receiver_slot[0] && !slice_starts(slice_of(o->receiver_slot), SLOTS_PREFIX);
+    if (foreign && o->streaming && primary >= 0 && view_upstream(v, node) == primary)
+        (void)str_copy(out, TOPO_NAME_MAX, o->receiver_slot);
+    else
+        slots_name(v->nodes[node].name, out);
+}
+
 const struct observe_slot *slots_find(const struct observe_slots *slots, const char *name)
 {
     for (int i = 0; i < slots->n; i++)

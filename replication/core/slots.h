@@ -14,6 +14,10 @@
  * suffix so that two nodes never share a slot. out at least TOPO_NAME_MAX. */
 void slots_name(const char *node_name, char out[TOPO_NAME_MAX]);
 
+/* The slot by which a node shall stream: slots_name(), unless the node already streams from `primary` (-1: none) by a slot of
+ * the operator's. That slot would be left unused, and keep WAL for ever. */
+void slots_choose(const struct view *v, int node, int primary, char out[TOPO_NAME_MAX]);
+
 enum slots_action { SLOTS_NONE = 0, SLOTS_CREATE, SLOTS_DROP };
 
 struct slots_step {

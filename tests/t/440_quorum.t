@@ -25,6 +25,8 @@ is(quorum(), 'any 1 of pg2, pg3', 'both replicas are members');
 my $names = $c->sql('pg1', 'SHOW synchronous_standby_names');
 like($names, qr/^ANY 1 \(tanist_[0-9a-f]{12}_[0-9a-f]{8}, tanist_[0-9a-f]{12}_[0-9a-f]{8}\)$/, 'the primary waits for names that nobody can guess');
 is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"), '2', 'and both count');
+is($c->sql('pg1', q(SELECT string_agg(slot_name || '=' || active, ' ' ORDER BY slot_name) FROM pg_replication_slots)),
+    'pg2=true pg3=true', 'the replicas keep their slots: none is left to fill the disk');
 
 # ---- failover_max_lag does not apply ----
 my $receiver_pid = $c->sql('pg3', 'SELECT pid FROM pg_stat_wal_receiver');
