@@ -23,7 +23,7 @@ The daemon\.
 	Threads that carry client traffic\. auto is one for two cores\. Pool limits hold for all of them together\.
 
 *max_client_conn* (number, 1 \.\. 1000000; default 10000; change needs a restart)
-	Client connections at most; one more is refused with SQLSTATE 53300\. Memory for them is bounded by this\.
+	Maximum number of client connections; further ones are refused with SQLSTATE 53300\. This also bounds their memory\.
 
 *max_prepared_memory* (size, 1MB \.\. 1TB; default 512MB)
 	Memory of each worker thread for the texts of the statements that clients prepare under a name; a text that many sessions have prepared counts once\. One session may take an eighth of it, and when all of it is taken each still gets its even share\. Past that a Parse fails with SQLSTATE 53200\.
@@ -56,16 +56,16 @@ The daemon\.
 	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if \[coordination\] has other members and a check came within the last minute; else 0\.
 
 *max_db_connections* (number, 0 \.\. 100000; default 0)
-	Server connections at most for each node and database, of all its users and all workers together\. Idle connections are closed for the client that has waited longest\. 0: no limit\. \[database NAME\] may say otherwise\.
+	Maximum number of server connections for each node and database, of all its users and all workers together\. Idle connections are closed for the client that has waited longest\. 0: no limit\. \[database NAME\] can override it\.
 
 *max_user_connections* (number, 0 \.\. 100000; default 0)
-	Server connections at most for each node and user, over all databases\. 0: no limit\. \[user NAME\] may say otherwise\.
+	Maximum number of server connections for each node and user, over all databases\. 0: no limit\. \[user NAME\] can override it\.
 
 *max_db_client_connections* (number, 0 \.\. 1000000; default 0)
-	Clients at most of each database; further ones are refused with SQLSTATE 53300\. 0: no limit but max\_client\_conn\. \[database NAME\] may say otherwise\.
+	Maximum number of clients of each database; further ones are refused with SQLSTATE 53300\. 0: no limit but max\_client\_conn\. \[database NAME\] can override it\.
 
 *max_user_client_connections* (number, 0 \.\. 1000000; default 0)
-	Clients at most of each user\. 0: no limit\. \[user NAME\] may say otherwise\.
+	Maximum number of clients of each user\. 0: no limit\. \[user NAME\] can override it\.
 
 *node_headroom* (number, 0 \.\. 100000; default 5)
 	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\.
@@ -137,13 +137,13 @@ One PostgreSQL server\.
 	Share of the reads relative to other replicas\. 0: reads only when no other replica can serve them\.
 
 *zone* (text)
-	Where the node stands; any word\. See zones and allow\_zones of \[routing\]\.
+	Location of the node; any word\. See zones and allow\_zones of \[routing\]\.
 
 *tags* (text)
 	Tags for health checks with Patroni's tag\_ arguments, such as dc=east, tier=1\.
 
 *max_in_flight* (number, 0 \.\. 100000; default 0)
-	Statements and transactions of all clients at most at once on the node\. Reads go to other replicas then, and wait if all are full\. 0: no limit\.
+	Maximum number of concurrent statements and transactions on the node\. Reads go to other replicas then, and wait if all are full\. 0: no limit\.
 
 *promotable* (on or off; default on)
 	Whether the node may become primary\.
@@ -189,10 +189,10 @@ Which databases clients may ask for, by the name they use; \* is any other\. Wit
 	routing\.freshness\_wait for these sessions\. auto: that of \[routing\]\.
 
 *max_db_connections* (number, 0 \.\. 100000, or auto; default auto)
-	Server connections at most for each node and this database\. 0: no limit\. auto: max\_db\_connections of \[tanist\]\.
+	Maximum number of server connections for each node and this database\. 0: no limit\. auto: max\_db\_connections of \[tanist\]\.
 
 *max_db_client_connections* (number, 0 \.\. 1000000, or auto; default auto)
-	Clients of this database at most\. 0: no limit\. auto: max\_db\_client\_connections of \[tanist\]\.
+	Maximum number of clients of this database\. 0: no limit\. auto: max\_db\_client\_connections of \[tanist\]\.
 
 ## [pool NAME]
 
@@ -205,10 +205,10 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	The process id that a client receives at login\. virtual: a number that no server has\. server: that of a server of the primary, where the session then runs whenever it is free, so that pids mean what they mean without tanist (pg\_blocking\_pids, pg\_terminate\_backend, NOTIFY)\. It costs a server for each session up to pool\_size; further sessions get a number that no server has\.
 
 *server_reset_query_always* (on or off; default on)
-	on: every server connection begins with RESET ALL when it serves another session than before\. off: only if one of the two may have to do with settings that tanist does not know; code that was changed past tanist counts as changed after half a minute\.
+	on: every server connection begins with RESET ALL when it serves another session than before\. off: only if one of the two may use settings that tanist does not track; functions changed directly on a node are noticed within half a minute\.
 
 *pool_size* (number, 1 \.\. 100000; default 20)
-	Server connections at most for each node, database and user, whatever the number of workers\.
+	Maximum number of server connections for each node, database and user, whatever the number of workers\.
 
 *min_pool_size* (number, 0 \.\. 100000; default 0)
 	Number of server connections that are kept open to each usable node while a client is connected\. At most pool\_size counts\.
@@ -235,7 +235,7 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	The client of a transaction that was idle for this long is disconnected with SQLSTATE 25P03, and the transaction is rolled back\. 0: no limit\.
 
 *client_idle_timeout* (duration, at most 365d, or off; default 0)
-	A client that asked for nothing for this long, outside of transactions, is disconnected with SQLSTATE 57P05\. 0: no limit\.
+	A client that was idle for this long, outside of transactions, is disconnected with SQLSTATE 57P05\. 0: no limit\.
 
 *server_lifetime* (duration, at most 365d, or off; default 1h)
 	A server connection older than this is closed when it is next unused; each a little earlier, up to a tenth, so that not all end at once\. 0: no limit\.
@@ -281,10 +281,10 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 Limits of one user, over all its databases\.
 
 *max_user_connections* (number, 0 \.\. 100000, or auto; default auto)
-	Server connections at most for each node and this user\. 0: no limit\. auto: max\_user\_connections of \[tanist\]\.
+	Maximum number of server connections for each node and this user\. 0: no limit\. auto: max\_user\_connections of \[tanist\]\.
 
 *max_user_client_connections* (number, 0 \.\. 1000000, or auto; default auto)
-	Clients of this user at most\. 0: no limit\. auto: max\_user\_client\_connections of \[tanist\]\.
+	Maximum number of clients of this user\. 0: no limit\. auto: max\_user\_client\_connections of \[tanist\]\.
 
 ## [server_tls]
 
@@ -297,7 +297,7 @@ TLS towards the nodes\.
 	CA certificates in PEM for verify-ca and verify-full\. Empty: those of the system\.
 
 *cert_file* (text)
-	Client certificate in PEM that we show to the nodes\.
+	Client certificate in PEM that tanist presents to the nodes\.
 
 *key_file* (text)
 	Its private key\. Empty: it is in cert\_file\.
@@ -319,7 +319,7 @@ Where statements go, and which replicas may serve reads\.
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
-	A replica shows a commit that the primary does not show yet, while it waits for a synchronous standby, say\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
+	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
 
 *balance* (least\_busy \| round\_robin \| random \| latency; default least\_busy)
 	How a replica is chosen among those of the nearest zone that may serve a read\. least\_busy: by weight, unless another one has clearly fewer statements in flight for its weight\. round\_robin: by weight\. random: by chance and weight\. latency: the faster of two, by what reads have taken lately and what is in flight\.
@@ -380,7 +380,7 @@ What happens when the primary is down\.
 	With synchronous = quorum: how many replicas must have a commit before it is acknowledged\. A failover needs all but (quorum - 1) of the synchronous replicas to answer; with fewer than \`quorum\` replicas commits wait\.
 
 *weak_commits* (mark \| refuse \| allow; default mark)
-	With synchronous = quorum: what becomes of clients with synchronous\_commit below on\. mark: their commits are counted, and a failover does not count as safe until the quorum has them\. refuse: lowering it, and writes of sessions that begin with less, get an error\. allow: nothing; the promise of quorum mode is not for them\.
+	With synchronous = quorum: how to treat clients with synchronous\_commit below on\. mark: their commits are counted, and a failover does not count as safe until the quorum has them\. refuse: lowering it, and writes of sessions that begin with less, get an error\. allow: nothing; the promise of quorum mode is not for them\.
 
 *failover_max_lag* (size, 0 \.\. 9223372036854775807B; default 1MB)
 	A replica that lacks more than this of the last known position of the primary is not promoted automatically\.
@@ -392,7 +392,7 @@ What happens when the primary is down\.
 	Whether tanist reads the transaction id of each write before it commits\. If the server is lost during the commit, the client then receives the outcome instead of 08007\. transactions: only in front of COMMIT, which costs next to nothing; on: in front of writes outside of a transaction, too\.
 
 *transaction_replay* (on or off; default off)
-	Whether a transaction whose server is lost before its COMMIT runs again on the next primary\. Its client goes on as if nothing had been if every result is the same, and gets 40001 if not\. Statements with effects that no rollback undoes (sequences, functions that reach out of the database) have them twice\.
+	Whether a transaction whose server is lost before its COMMIT runs again on the next primary\. Its client continues without an error if every result is the same, and gets 40001 if not\. Statements with effects that no rollback undoes (sequences, functions that reach out of the database) have them twice\.
 
 *transaction_replay_bytes* (size, 1kB \.\. 64MB; default 1MB)
 	With transaction\_replay: requests of a transaction are kept up to this size; a longer one is not run again\.
@@ -407,7 +407,7 @@ What happens when the primary is down\.
 	How long a promotion may take before another candidate is tried\.
 
 *catchup_timeout* (duration, 1s \.\. 1d; default 30s)
-	How long the chosen replica may take to replay what it has received\. A switchover also waits this long for a replica that keeps up, before it holds any writer\.
+	How long the chosen replica may take to replay what it has received\. A switchover also waits this long for a replica that keeps up, before it holds any write\.
 
 *heartbeat* (on or off; default on)
 	Whether every probe of the primary also writes a tiny WAL record (a logical message, no table needed; about 100 bytes)\. It keeps the replicas of an idle primary informed, shows a primary that answers but cannot write, and makes lag measurable\. Never in follow mode\.
@@ -419,13 +419,13 @@ What happens when the primary is down\.
 	tanist acts as in mode follow when a node shows that another program manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, repmgr, Stolon, a cloud provider)\. on: tanist ignores these signs; two managers may then promote two nodes\.
 
 *receiver_timeout* (duration, 0 \.\. 1h; default 2s)
-	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so that it can say whether the primary lives though tanist does not reach it\. 0: leave it as it is\.
+	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so it can confirm that the primary is alive when tanist cannot reach it\. 0: leave it as it is\.
 
 *profile* (fast \| conservative; default fast)
-	fast: a refused connection needs one more probe, silence check\_misses of them\. conservative: twice as many unanswered probes, and a replica's word for the primary counts for three times as long\. In quorum mode a false alarm costs a pause, never data\.
+	fast: a refused connection needs one more probe, silence check\_misses of them\. conservative: twice as many unanswered probes, and a replica's confirmation that the primary is alive is valid three times as long\. In quorum mode a false alarm costs a pause, never data\.
 
 *min_interval* (duration, 0 \.\. 1d; default 5s)
-	An automatic failover does not start sooner than this after the last one ended, so that a fault that moves along does not chase the primary through the cluster\. Commands are not bound by it\. 0: no pause\.
+	An automatic failover does not start sooner than this after the last one ended, which prevents a series of failovers\. Commands are not bound by it\. 0: no pause\.
 
 *hook_timeout* (duration, 1s \.\. 1h; default 10s)
 	How long fence\_command, pre\_promote\_command and notify\_command may take; then they are killed and count as failed\.
@@ -443,7 +443,7 @@ What happens when the primary is down\.
 	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: the node stays fenced\.
 
 *demote* (off \| sql; default off)
-	What becomes of the old primary in a switchover\. off: it is fenced, and demote\_command or an operator makes it a replica\. sql: before the new one is promoted it is stopped cleanly and started again as a replica, without a rewind, by pg\_ctl, which it runs itself (COPY TO PROGRAM)\. That needs a superuser, and a server that no supervisor (systemd, a container) owns\.
+	How a switchover demotes the old primary\. off: it is fenced, and demote\_command or an operator makes it a replica\. sql: before the new one is promoted it is stopped cleanly and started again as a replica, without a rewind, by pg\_ctl, which it runs itself (COPY TO PROGRAM)\. That needs a superuser, and a server that no supervisor (systemd, a container) owns\.
 
 *demote_command* (text)
 	Shell command that is run after a switchover, to make the old primary a replica: stop it, run pg\_rewind against the new primary, start it with standby\.signal\. It finds TANIST\_CLUSTER, TANIST\_NODE, TANIST\_HOST, TANIST\_PORT, TANIST\_NEW\_NODE, TANIST\_NEW\_HOST and TANIST\_NEW\_PORT in its environment\. Empty: the old primary is fenced, and the operator rebuilds it\.
@@ -499,7 +499,7 @@ Authentication of clients\.
 	Query over the monitor connection for a role's name and stored password; $1 is the role\. Passwords live in PostgreSQL only\.
 
 *auth_cache_ttl* (duration, at most 1d, or off; default 30s)
-	How long the answer of auth\_query is believed, if no role changes meanwhile; longer only while no node can be asked\.
+	How long the result of auth\_query is cached, if no role changes meanwhile; longer only while no node can be queried\.
 
 ## [admin]
 

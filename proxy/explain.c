@@ -68,7 +68,7 @@ static void explain_nodes(struct proxy *p, const struct topology *t, const struc
         const bool eligible = is_eligible(t, f, rules, i);
         snprintf(text, sizeof(text), "%s",
                  n->unreadable != READ_OK ? topo_unreadable_text(n->unreadable)
-                 : !eligible              ? "has not replayed the floor yet"
+                 : !eligible              ? "has not replayed the minimum LSN (floor) yet"
                  : read                   ? "eligible"
                                           : "eligible for reads, which this is not");
         if (n->lag_known)
@@ -159,7 +159,7 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
         row(out, "decided by", token,
             k.n_statements > 1 ? "in the first statement that is no read" : "");
     if (k.touches)
-        row(out, "session", "changes", "the server is asked afterwards what the session has");
+        row(out, "session", "changes", "the session's state is queried afterwards");
     row(out, "catalog", cat ? "loaded" : "not loaded",
         cat ? "function names of the database are known"
             : "calls of functions go to the primary until it is");

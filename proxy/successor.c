@@ -152,7 +152,7 @@ static void fail(struct successor *s, const char *why)
     s->state = SUCCESSOR_FAILED;
     decide_again(s);
     struct err e;
-    err_set(&e, ERR_STATE, "the new process has failed, and this one goes on: the log tells why");
+    err_set(&e, ERR_STATE, "the new process has failed, and this one goes on: see the log");
     answer(s, &e);
 }
 
@@ -199,8 +199,8 @@ static void give_way(struct successor *s, uint32_t form)
     log_notice("takeover.leaving",
                form == CARRIED_VERSION
                    ? "%d clients go on to the new process where their transactions end"
-                   : "%d clients stay with this process until they end: the new one reads sessions "
-                     "of another form",
+                   : "%d clients stay with this process until they end: the new one uses another "
+                     "session format",
                limits_clients(p->limits));
     answer(s, &none);
 }
@@ -256,7 +256,7 @@ static void on_word(struct successor *s, const struct passage_msg *m)
     else if (strcmp(word, "end") == 0)
         proxy_shutdown(s->proxy);
     else
-        fail(s, "it said something out of turn");
+        fail(s, "it sent an unexpected message");
 }
 
 static void on_successor(uv_poll_t *h, int status, int events)
@@ -374,8 +374,7 @@ static void on_exit_status(uv_process_t *h, int64_t status, int signal)
     const struct child *c = CONTAINER_OF(h, struct child, process);
     struct successor *s = c->of;
     struct err e;
-    err_set(&e, ERR_STATE,
-            "the new process has ended (%s %d), and this one goes on: the log tells why",
+    err_set(&e, ERR_STATE, "the new process has ended (%s %d), and this one goes on: see the log",
             signal ? "signal" : "exit code", signal ? signal : (int)status);
     release_child(s);
     answer(s, &e);

@@ -162,7 +162,7 @@ static void on_lap(struct loop_msg *m, struct loop *on)
     take_part(l, w);
     l->hops++;
     if (!loop_post(&p->workers[(w->id + 1) % p->n_workers]->loop, &l->msg))
-        BUG("the queue of a worker is full of questions");
+        BUG("the queue of a worker is full of requests");
 }
 
 /* By a message for its own worker, too: whoever calls may be in the middle of something. */
@@ -175,7 +175,7 @@ static void lap_starts(struct lap *l, enum lap_step step)
     if (step == LAP_CLOSES)
         catalogs_leave(w, l->cluster, l->command.database);
     if (!loop_post(&w->loop, &l->msg))
-        BUG("the queue of a worker is full of questions");
+        BUG("the queue of a worker is full of requests");
 }
 
 static struct vacate *find(struct worker *w, uint64_t id)
@@ -286,7 +286,7 @@ void vacate_begin(struct client *c, struct slice sql)
                          .command = command,
                          .state = VACATE_RUNS};
     list_push_back(&w->vacates, &v->node);
-    log_debug("database.vacated", "a command of %s wants database %s for itself", c->peer,
+    log_debug("database.vacated", "a command of %s needs exclusive use of database %s", c->peer,
               command.database);
     look(w, v, worker_now());
 }

@@ -115,8 +115,8 @@ static void expire_held(struct worker *w, int cluster, usec_t now)
         }
         client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                      c->batch->read ? "no node may serve this read now" : "there is no primary now",
-                     "The statement was not sent anywhere: run it again. SHOW FAILOVER tells what "
-                     "is going on.");
+                     "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on "
+                     "the console.");
     }
 }
 

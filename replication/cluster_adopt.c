@@ -51,7 +51,7 @@ void cluster_adopt(struct cluster *c, const struct manager_cmd *cmd, int node, m
     if (e.code == 0 && !cmd->dry_run && cluster_journal(c, &next, &e) == 0) {
         log_event(LOG_NOTICE, "cluster.adopted",
                   LOG_KV({"cluster", c->conf.name}, {"node", next.writer}), 2,
-                  "by command: %s is the primary of a cluster that was made anew", next.writer);
+                  "by command: %s is the primary of a re-created cluster", next.writer);
         c->memory = next;
         forget(c);
         cluster_mark_dirty(c);

@@ -175,7 +175,7 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
     const struct council *k = c->council;
     if (!k || !council_difference(k))
         return false;
-    strbuf_addf(b, "the configuration differs, so this tanist does not decide%s: %s. ",
+    strbuf_addf(b, "the configuration differs, so this tanist cannot be the leader%s: %s. ",
                 council_writes_barred(k) ? " and takes no writes" : "", council_difference(k));
     const char *dissenter = council_dissenter(k, clock_now(c->clock));
     if (k->agreement.claim == COUNCIL_CLAIM_OTHER)

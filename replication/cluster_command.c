@@ -205,12 +205,12 @@ static void plan(struct cluster *c, const struct manager_cmd *cmd, int named, ma
     const struct failover_request r = {.kind = FAILOVER_SWITCHOVER, .named = named};
     strbuf_init(&b, text, sizeof(text));
     snprintf(seconds, sizeof(seconds), "%lld", (long long)(cmd->delay / USEC_PER_SEC));
-    strbuf_addf(&b, "planned: the switchover begins in %s s (CANCEL gives it up)\n", seconds);
+    strbuf_addf(&b, "planned: the switchover begins in %s s (CANCEL cancels it)\n", seconds);
     candidates_text(c, &r, &b);
     if (c->decide_policy.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
     } else if (c->plan_at) {
-        err_set(&e, ERR_REFUSED, "a switchover is planned already, in %lld s; CANCEL gives it up",
+        err_set(&e, ERR_REFUSED, "a switchover is planned already, in %lld s; run CANCEL first",
                 (long long)((c->plan_at - clock_now(c->clock)) / USEC_PER_SEC));
     } else {
         set_plan(c, cmd->node, cmd->delay);

@@ -247,8 +247,8 @@ static void set_office(struct cluster *c, uint64_t held)
     snprintf(term, sizeof(term), "%llu", (unsigned long long)k->term);
     log_event(has ? LOG_NOTICE : LOG_WARNING, has ? "office.taken" : "office.lost",
               LOG_KV({"cluster", c->conf.name}, {"term", term}), 2,
-              has ? "this tanist decides from now on"
-                  : "another tanist decides, or may do so soon");
+              has ? "this tanist is now the leader"
+                  : "another tanist is the leader, or may be soon");
     if (!has)
         cluster_run_drop(c);
     else if (k->state.reign)

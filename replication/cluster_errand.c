@@ -89,8 +89,7 @@ void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, mana
     write_command(cmd, what);
     const int i = errands_ask(&c->errands->core, what, clock_now(c->clock));
     if (i < 0) {
-        err_set(&e, ERR_LIMIT, "%d commands wait already for the tanist that decides",
-                ERRAND_ASKS_MAX);
+        err_set(&e, ERR_LIMIT, "%d commands are already waiting for the leader", ERRAND_ASKS_MAX);
         done(arg, &e, "");
         return;
     }
@@ -132,7 +131,7 @@ static void start_job(struct cluster *c, const struct errand_job *j)
     if (r->busy)
         err_set(&e, ERR_STATE, "an earlier command has not ended");
     else if (!read_command(j->what, &cmd))
-        err_set(&e, ERR_INVALID, "the tanist that decides does not know this command");
+        err_set(&e, ERR_INVALID, "the leader does not know this command");
     if (e.code) {
         errands_done(&c->errands->core, j, &e, "");
         return;

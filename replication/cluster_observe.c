@@ -88,7 +88,7 @@ static bool excused(struct cluster *c, struct node *node, const struct probe_res
     node->excused++;
     LOG_AT(LOG_NOTICE, "probe.excused",
            LOG_KV({"cluster", c->conf.name}, {"node", node->conf.name}),
-           "%s did not answer in time, but the manager itself stood still meanwhile: asking again",
+           "%s did not answer in time, but the manager itself was stalled meanwhile: probing again",
            node->conf.name);
     return true;
 }

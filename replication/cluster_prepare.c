@@ -39,7 +39,7 @@ void cluster_prepare_end(struct cluster *c, const char *why)
               LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, c->topo.writer)},
                      {"from", c->preparing.writer},
                      {"result", failover_result_name(FAILOVER_KEPT)}),
-              4, "nothing was promoted, and no writer was held: %s", why);
+              4, "nothing was promoted, and no write was held: %s", why);
     err_set(&e, ERR_REFUSED, "aborted: %s", why);
     command.done(command.arg, &e, "");
 }
@@ -73,7 +73,7 @@ static const char *overtaken(const struct cluster *c)
 {
     const struct cluster_preparing *p = &c->preparing;
     if (cluster_authority(c) != AUTHORITY_HELD || c->retired)
-        return "another tanist decides by now";
+        return "another tanist is now the leader";
     if (c->decide_policy.mode == FAILOVER_FOLLOW)
         return "another manager changes this cluster";
     if (failover_running(&c->failover) || c->topo.writer < 0 ||

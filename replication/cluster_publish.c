@@ -138,7 +138,7 @@ int cluster_read_journal(struct cluster *c, struct journal_record *r, struct err
         return rc;
     rc = journal_load(c->state_dir, c->conf.name, r, e);
     if (rc == ERR_IO)
-        return err_wrap(e, "the journal tells which node is the primary, and cannot be read");
+        return err_wrap(e, "the journal, which names the primary, cannot be read");
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 

@@ -20,7 +20,7 @@ int cluster_retire(struct cluster *c, struct err *e)
         close(c->lock);
     c->lock = -1;
     log_event(LOG_NOTICE, "cluster.retired", LOG_KV({"cluster", c->conf.name}), 1,
-              "another process decides from now on");
+              "the new process manages the cluster from now on");
     return 0;
 }
 
@@ -33,7 +33,7 @@ int cluster_unretire(struct cluster *c, struct err *e)
     c->retired = false;
     c->decide_policy.mode = (enum failover_mode)c->failover_conf.mode;
     log_event(LOG_NOTICE, "cluster.decides", LOG_KV({"cluster", c->conf.name}), 1,
-              "the other process has failed: this one decides again");
+              "the new process has failed: this one manages the cluster again");
     (void)cluster_journal(c, &c->memory, e);
     cluster_mark_dirty(c);
     return 0;

@@ -37,7 +37,7 @@ enum office_verdict office_judge(const struct pgresult *r, uint32_t term, struct
 {
     const char *higher = pgresult_text(r, 0, 0), *lower = pgresult_text(r, 0, 1);
     if (higher) {
-        err_set(e, ERR_REFUSED, "another tanist decides by now: its term is %s, ours was %u",
+        err_set(e, ERR_REFUSED, "another tanist is now the leader: its term is %s, ours was %u",
                 higher, (unsigned)term);
         return OFFICE_LOST;
     }

@@ -387,7 +387,7 @@ static struct line *line_find(struct query_service *s, const struct query_spec *
 static struct line *line_new(struct query_service *s, const struct query_spec *spec, struct err *e)
 {
     if (s->lines.count >= LINES_MAX) {
-        err_set(e, ERR_LIMIT, "more than %d databases are asked", LINES_MAX);
+        err_set(e, ERR_LIMIT, "more than %d databases are queried", LINES_MAX);
         return NULL;
     }
     struct line *l = calloc(1, sizeof(*l));
@@ -482,7 +482,7 @@ void manager_query_leave(struct manager *m, int cluster, const char *dbname)
     LIST_FOR_EACH (n, &m->query->lines) {
         struct line *l = LIST_ENTRY(n, struct line, link);
         if (l->cluster == cluster && l->has_dbname && strcmp(l->dbname, dbname) == 0)
-            line_cancel(l, "another session wants the database for itself");
+            line_cancel(l, "another session needs exclusive use of the database");
     }
 }
 

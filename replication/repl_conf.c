@@ -60,14 +60,13 @@ static const struct conf_setting node_rows[] = {
      .doc = "Share of the reads relative to other replicas. 0: reads only when no other replica "
             "can serve them."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Where the node stands; any word. See zones and allow_zones of [routing]."},
+     .doc = "Location of the node; any word. See zones and allow_zones of [routing]."},
     {ROW(struct node_conf, tags), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Tags for health checks with Patroni's tag_ arguments, such as dc=east, tier=1."},
     {ROW(struct node_conf, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Statements and transactions of all clients at most at once on the node. Reads go to "
-            "other "
-            "replicas then, and wait if all are full. 0: no limit."},
+     .doc = "Maximum number of concurrent statements and transactions on the node. Reads go to "
+            "other replicas then, and wait if all are full. 0: no limit."},
     {ROW(struct node_conf, promotable), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Whether the node may become primary."},
     {ROW(struct node_conf, priority), .type = CONF_INT, .def = "0", .min = -1000, .max = 1000,
@@ -98,7 +97,7 @@ static const struct conf_setting failover_rows[] = {
             "answer; with fewer than `quorum` replicas commits wait."},
     {ROW(struct failover_conf, weak_commits), .type = CONF_ENUM, .def = "mark",
      .values = weak_values, .flags = CONF_RELOAD,
-     .doc = "With synchronous = quorum: what becomes of clients with synchronous_commit below on. "
+     .doc = "With synchronous = quorum: how to treat clients with synchronous_commit below on. "
             "mark: their commits are counted, and a failover does not count as safe until the "
             "quorum has them. refuse: lowering it, and writes of sessions that begin with less, "
             "get an error. allow: nothing; the promise of quorum mode is not for them."},
@@ -119,9 +118,9 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "
-            "primary. Its client goes on as if nothing had been if every result is the same, and "
-            "gets 40001 if not. Statements with effects that no rollback undoes (sequences, "
-            "functions that reach out of the database) have them twice."},
+            "primary. Its client continues without an error if every result is the same, and gets "
+            "40001 if not. Statements with effects that no rollback undoes (sequences, functions "
+            "that reach out of the database) have them twice."},
     {ROW(struct failover_conf, transaction_replay_bytes), .type = CONF_BYTES, .def = "1MB",
      .min = 1024, .max = 64 * 1024 * 1024, .flags = CONF_RELOAD,
      .doc = "With transaction_replay: requests of a transaction are kept up to this size; a longer "
@@ -139,7 +138,7 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, catchup_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long the chosen replica may take to replay what it has received. A switchover "
-            "also waits this long for a replica that keeps up, before it holds any writer."},
+            "also waits this long for a replica that keeps up, before it holds any write."},
     {ROW(struct failover_conf, heartbeat), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Whether every probe of the primary also writes a tiny WAL record (a logical message, "
             "no table needed; "
@@ -159,21 +158,19 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, receiver_timeout), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "In mode automatic, wal_receiver_timeout of the replicas is lowered to this (ALTER "
-            "SYSTEM). After half of it without a message a replica asks the primary for one, so "
-            "that it can say whether the primary lives though tanist does not reach it. 0: "
-            "leave it as it is."},
+            "SYSTEM). After half of it without a message a replica asks the primary for one, so it "
+            "can confirm that the primary is alive when tanist cannot reach it. 0: leave it as it "
+            "is."},
     {ROW(struct failover_conf, profile), .type = CONF_ENUM, .def = "fast", .values = profile_values,
      .flags = CONF_RELOAD,
      .doc = "fast: a refused connection needs one more probe, silence check_misses of them. "
-            "conservative: "
-            "twice as many unanswered probes, and a replica's word for the primary counts for "
-            "three times as long. "
-            "In quorum mode a false alarm costs a pause, never data."},
+            "conservative: twice as many unanswered probes, and a replica's confirmation that the "
+            "primary is alive is valid three times as long. In quorum mode a false alarm costs a "
+            "pause, never data."},
     {ROW(struct failover_conf, min_interval), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .min = 0, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "An automatic failover does not start sooner than this after the last one ended, so "
-            "that a fault that moves along does not chase the primary through the cluster. "
-            "Commands are not bound by it. 0: no pause."},
+     .doc = "An automatic failover does not start sooner than this after the last one ended, which "
+            "prevents a series of failovers. Commands are not bound by it. 0: no pause."},
     {ROW(struct failover_conf, hook_timeout), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .min = USEC_PER_SEC, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long fence_command, pre_promote_command and notify_command may take; then they "
@@ -196,12 +193,11 @@ static const struct conf_setting failover_rows[] = {
          "contrib/hooks/rejoin is ready to use. Empty: the node stays fenced."},
     {ROW(struct failover_conf, demote), .type = CONF_ENUM, .def = "off", .values = demote_values,
      .flags = CONF_RELOAD,
-     .doc =
-         "What becomes of the old primary in a switchover. off: it is fenced, and demote_command "
-         "or an operator makes it a replica. sql: before the new one is promoted it is stopped "
-         "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
-         "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
-         "(systemd, a container) owns."},
+     .doc = "How a switchover demotes the old primary. off: it is fenced, and demote_command or an "
+            "operator makes it a replica. sql: before the new one is promoted it is stopped "
+            "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
+            "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
+            "(systemd, a container) owns."},
     {ROW(struct failover_conf, demote_command), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc =
          "Shell command that is run after a switchover, to make the old primary a replica: stop "

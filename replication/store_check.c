@@ -74,8 +74,8 @@ static void warn_of_difference(const struct check *k, const char *cluster)
     strbuf_init(&b, why, sizeof(why));
     if (council_settings_compare(texts, &b) != COUNCIL_EQUAL)
         fprintf(k->out,
-                "warning: cluster %s: this tanist does not decide until every member has the same "
-                "settings: %s\n",
+                "warning: cluster %s: this tanist cannot be the leader until every member has the "
+                "same settings: %s\n",
                 cluster, why);
     free(own);
 }

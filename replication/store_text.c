@@ -228,8 +228,8 @@ static bool read_rows(const json_t *range, const char *place, struct register_an
 {
     const json_t *kvs = json_object_get(range, "kvs");
     if (json_array_size(kvs) > REGISTER_ROWS_MAX)
-        return fail(f, 0, "%zu registers below %s, and %d are the limit", json_array_size(kvs),
-                    place, REGISTER_ROWS_MAX);
+        return fail(f, 0, "%zu keys below %s, and the limit is %d", json_array_size(kvs), place,
+                    REGISTER_ROWS_MAX);
     size_t i;
     const json_t *kv;
     json_array_foreach(kvs, i, kv)

@@ -46,7 +46,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No tanist decides for cluster {{ $labels.cluster }}, so no failover can start
+          summary: Cluster {{ $labels.cluster }} has no leader, so no failover can start
           action: Check etcd, then run `tanist status` on each tanist.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnobodydecides
 
@@ -126,7 +126,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: tanist on {{ $labels.instance }} has {{ $value }} clients, over 90 % of max_client_conn
-          action: Raise max_client_conn and restart tanist, or close connections that nobody needs.
+          action: Raise max_client_conn and restart tanist, or close connections that are not needed.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistmanyclients
 
       - alert: TanistFewFileDescriptors

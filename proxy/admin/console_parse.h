@@ -39,7 +39,7 @@ enum console_args_kind {
     X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "may each replica be read from, and why not")          \
     X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE, "the members of each cluster, and its leader") \
     X(SHOW_EVENTS, "SHOW EVENTS", "", LOOK, NONE, "the latest events, newest last")                \
-    X(SHOW_FAILOVER, "SHOW FAILOVER", "", LOOK, NONE, "where the failover machine stands")         \
+    X(SHOW_FAILOVER, "SHOW FAILOVER", "", LOOK, NONE, "state of the running or last failover")     \
     X(SHOW_FAILED_CHECKS, "SHOW FAILED_CHECKS", "", LOOK, NONE, "background queries that fail")    \
     X(SHOW_POOLS, "SHOW POOLS", "", LOOK, NONE, "clients and servers of each database and user")   \
     X(SHOW_STATS, "SHOW STATS", "", LOOK, NONE, "totals and averages of each database")            \
@@ -77,9 +77,9 @@ enum console_args_kind {
     X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS] [DRY RUN]", CHANGE,       \
       CHANGE, "promote a replica although the primary is gone")                                    \
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
-      "give up a planned switchover, or one that has not promoted yet")                            \
+      "cancel a planned switchover, or one that has not promoted yet")                             \
     X(ADOPT, "ADOPT", "node [CLUSTER name] [DRY RUN]", CHANGE, NODE,                               \
-      "take a cluster that was made anew (pg_upgrade, initdb); node is its primary")               \
+      "accept a re-created cluster (pg_upgrade, initdb); node is its primary")                     \
     X(DRAIN, "DRAIN", "node [CLUSTER name]", CHANGE, NODE, "send no new work to a node")           \
     X(UNDRAIN, "UNDRAIN", "node [CLUSTER name]", CHANGE, NODE, "undo DRAIN")                       \
     X(MAINTENANCE, "MAINTENANCE", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                         \
@@ -101,7 +101,7 @@ enum console_args_kind {
     X(RESTART, "RESTART", "", CHANGE, NONE,                                                        \
       "start a new process that takes over from this one; clients notice nothing")                 \
     X(TAKEOVER, "TAKEOVER", "", CHANGE, NONE,                                                      \
-      "give way to a new process; tanist serve --takeover says it")                                \
+      "hand over to a new process; sent by tanist serve --takeover")                               \
     X(SELECT_VERSION, "SELECT VERSION", "", NOISE, ANY, NULL)                                      \
     X(SELECT_DATABASE, "SELECT CURRENT_DATABASE", "", NOISE, ANY, NULL)                            \
     X(SELECT, "SELECT", "", NOISE, LITERAL, NULL)                                                  \

@@ -50,11 +50,11 @@ static const struct option options[] = {
     {"config", 'c', "FILE", OPT_CONFIG,
      "configuration file; default $TANIST_CONF, else " SYSTEM_CONF_FILE},
     {"set", 's', "SECTION.NAME=VALUE", OPT_SET,
-     "one setting, stronger than the file; may be repeated"},
+     "one setting, overriding the file; may be repeated"},
     {"format", 'f', "table|json|tsv", OPT_FORMAT, "how to print"},
     {"wide", 'w', NULL, OPT_WIDE, "all columns, also those that do not fit the terminal"},
-    {"watch", 0, "[SECONDS]", OPT_WATCH, "again and again, every 2 seconds if nothing is said"},
-    {"follow", 0, NULL, OPT_FOLLOW, "go on with new ones as they come"},
+    {"watch", 0, "[SECONDS]", OPT_WATCH, "repeat, by default every 2 seconds"},
+    {"follow", 0, NULL, OPT_FOLLOW, "keep printing new events"},
     {"to", 't', "NODE", OPT_TO, "the node to promote; default: the best candidate"},
     {"output", 'o', "FILE", OPT_OUTPUT, "write to this new file, not to standard output"},
     {"at", 0, "TIME", OPT_AT, "begin then: YYYY-MM-DD HH:MM[:SS] (UTC, or with a zone), or +10min"},
@@ -62,13 +62,13 @@ static const struct option options[] = {
     {"database", 'd', "NAME", OPT_DATABASE, "database that the statement is for; default postgres"},
     {"user", 'U', "NAME", OPT_USER, "user that the statement is from"},
     {"timeout", 0, "SECONDS", OPT_TIMEOUT, "how long to wait for the answer"},
-    {"dry-run", 'n', NULL, OPT_DRY_RUN, "only say what would be done"},
+    {"dry-run", 'n', NULL, OPT_DRY_RUN, "only print what would be done"},
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
     {"yes", 'y', NULL, OPT_YES, "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, "take over from the daemon that runs, without a pause"},
     {"live", 0, NULL, OPT_LIVE, "also connect to every node, and to etcd"},
     {"crash-at", 0, "TOKEN", OPT_CRASH_AT,
-     "for tests: end without a word where a failover enters this state, or before this step"},
+     "for tests: exit at once when a failover enters this state, or before this step"},
 };
 
 struct command {
@@ -102,11 +102,11 @@ static const struct command commands[] = {
     {"switchover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_AT | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
      cli_switchover, "make another node the primary, planned, without losing anything"},
     {"cancel", "", 0, 0, OPT_DAEMON | OPT_CLUSTER, cli_cancel,
-     "give up a planned switchover, or one that has not promoted yet"},
+     "cancel a planned switchover, or one that has not promoted yet"},
     {"failover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
      cli_failover, "promote a replica although the primary is gone"},
     {"adopt", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES, cli_adopt,
-     "take a cluster that was made anew (pg_upgrade, initdb); NODE is its primary"},
+     "accept a re-created cluster (pg_upgrade, initdb); NODE is its primary"},
     {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new work to a node"},
     {"undrain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_undrain, "undo drain"},
     {"pause", "[DATABASE]", 0, 1, OPT_DAEMON, cli_pause,
@@ -116,11 +116,11 @@ static const struct command commands[] = {
      "while on, nothing is promoted by itself"},
     {"reload", "", 0, 0, OPT_DAEMON, cli_reload, "let the daemon read its configuration again"},
     {"restart", "", 0, 0, OPT_DAEMON, cli_restart,
-     "start a new process, of a new version say, that takes over from the daemon; clients notice "
+     "start a new process, such as a new version, that takes over from the daemon; clients notice "
      "nothing"},
     {"stop", "", 0, 0, OPT_DAEMON | OPT_YES, cli_stop, "stop the daemon and wait until it is gone"},
     {"import", "PROGRAM FILE", 2, 2, OPT_OUTPUT, cli_import,
-     "make a configuration of that of another program: pgbouncer, pgpool or haproxy. Comments say "
+     "convert the configuration of another program: pgbouncer, pgpool or haproxy. Comments say "
      "which lines it does not cover, and what to do instead"},
     {"config dump", "", 0, 0, OPT_CONFIG | OPT_SET, cli_config_dump,
      "the configuration in force, from all sources"},
@@ -338,7 +338,7 @@ static bool apply_option(struct cli *cli, enum option_id id, const char *value)
         crash_at_set(value);
         return true;
     default:
-        BUG("an option that nobody applies");
+        BUG("an option without a handler");
     }
 }
 

@@ -161,7 +161,8 @@ static int gave_up(struct cli_conn *conn, int signo, int rc, const char *resume,
         rc = 0;
     table_free(t);
     if (rc != 0) {
-        cli_ask_complain(e, "It may still be paused: tanist status tells, tanist resume ends it.");
+        cli_ask_complain(
+            e, "It may still be paused: check with tanist status, end it with tanist resume.");
         return CLI_NO_ANSWER;
     }
     fprintf(stderr, "tanist: %s: nothing is paused, clients go on as before\n",

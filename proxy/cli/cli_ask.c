@@ -75,7 +75,7 @@ int cli_ask(const struct cli *cli, struct cli_conn *conn, const char *sql, int d
     /* A change that was sent may still happen: the time is over, not the answer refused. */
     const bool open = rc == ERR_TIMEOUT && default_timeout_s == CLI_CHANGE_TIMEOUT_S;
     const int code =
-        cli_ask_complain(&e, open ? "It may still happen: tanist status and tanist events tell."
+        cli_ask_complain(&e, open ? "It may still happen: check tanist status and tanist events."
                                   : cli_conn_hint(conn));
     return open ? CLI_TIMED_OUT : code;
 }

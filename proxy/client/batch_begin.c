@@ -152,12 +152,12 @@ bool client_batch_begin(struct client *c, size_t *answered)
         if (r.reason == RR_ZONE)
             client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                          "no node within allow_zones may serve this statement",
-                         "The settings forbid all others, the primary included. SHOW NODES tells "
+                         "The settings forbid all others, the primary included. SHOW NODES lists "
                          "zones and states.");
         else
             client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                          "no replica may serve this read now (when_no_replica = error)",
-                         "SHOW LAG tells why each replica is not eligible.");
+                         "SHOW LAG shows why each replica is not eligible.");
         return false;
     }
     if (r.kind == ROUTE_HOLD) {

@@ -168,7 +168,7 @@ void client_console_process(struct client *c)
             return;
         }
         if (f.type == 'X') {
-            client_close(c, "client said goodbye");
+            client_close(c, "client sent Terminate");
             return;
         }
         if (on_message(c, &f, c->in.p + used + FRAME_HEADER) < 0) {

@@ -443,7 +443,7 @@ enum scan client_scan(struct client *c, size_t *end, bool *flush)
         if (r == FRAME_MORE)
             break;
         if (f.type == 'X') { /* what it did not end with a Sync would be undone */
-            client_close(c, "client said goodbye");
+            client_close(c, "client sent Terminate");
             return SCAN_FAILED;
         }
         if (f.total > left) {

@@ -207,7 +207,7 @@ void relay_begin(struct client *c)
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
                      c->route_mode == ROUTE_REPLICA ? "there is no replica to connect to now"
                                                     : "there is no primary now",
-                     "SHOW NODES tells what is known.");
+                     "Check SHOW NODES.");
         return;
     }
     c->session.lease.ops = &ops;

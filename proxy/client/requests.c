@@ -351,7 +351,7 @@ static size_t step(struct client *c)
         return 0;
     if (f.type == 'X') {
         if (c->batch->phase != BATCH_WHOLE || client_copies_in(c))
-            client_close(c, "client said goodbye");
+            client_close(c, "client sent Terminate");
         return 0;
     }
     if (c->tx_end != TX_KEPT || c->skip != SKIP_NOTHING)

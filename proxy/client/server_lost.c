@@ -34,8 +34,8 @@ static void lose_session(struct client *c, enum loss_verdict a, const char *why)
     snprintf(text, sizeof(text), "the server of this session is gone: %s", why);
     c->group->stats.in_doubt += doubt;
     client_fatal(c, doubt ? ERRRESP_RESOLUTION_UNKNOWN : ERRRESP_CONNECTION_FAILURE, text,
-                 "The session was bound to one server (SHOW CLIENTS tells why), so it cannot "
-                 "move: connect again.");
+                 "The session was bound to one server (SHOW CLIENTS shows why), so it cannot move: "
+                 "connect again.");
 }
 
 /* plain: it did nothing else to the session. wrote: in the transaction before. */

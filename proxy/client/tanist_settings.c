@@ -119,7 +119,7 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
         else /* what is known would promise less than it says */
             fail(a, ERRRESP_CANNOT_CONNECT_NOW,
                  "the position of what this session did last is not known yet",
-                 "Run SHOW tanist.floor again. SHOW NODES on the console tells whether the primary "
+                 "Run SHOW tanist.floor again. SHOW NODES on the console shows whether the primary "
                  "answers.");
         return;
     case SETTINGS_NODE:

@@ -68,8 +68,9 @@ static void count(struct client *c)
     struct pool_group *g = c->group;
     const usec_t now = worker_now();
     if (g->stats.weak++ == 0)
-        log_event(LOG_WARNING, "commit.weak", LOG_KV({"database", g->database}, {"user", g->user}),
-                  2, "the first commit with synchronous_commit below on: a failover may lose such");
+        log_event(
+            LOG_WARNING, "commit.weak", LOG_KV({"database", g->database}, {"user", g->user}), 2,
+            "the first commit with synchronous_commit below on: a failover may lose such commits");
     publish_weak(c->w->proxy->publish, c->w->id, g->cluster, now);
 }
 

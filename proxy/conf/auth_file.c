@@ -50,7 +50,7 @@ static struct auth_file *read_text(const char *path, struct conf_diags *diags)
         f->n = fread(f->text, 1, (size_t)st.st_size, in);
     if (f && (st.st_mode & S_IROTH))
         conf_diag_add(diags, true, section, setting,
-                      "\"%.150s\" can be read by everybody: run chmod o-r", path);
+                      "\"%.150s\" is readable by all users: run chmod o-r", path);
     if (in)
         (void)fclose(in);
     return f;

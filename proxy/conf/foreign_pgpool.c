@@ -85,8 +85,9 @@ const struct foreign_name foreign_pgpool[] = {
     SPARED("failback_command", BY_ITSELF),
     NONE("failover_command", BY_ITSELF),
     SPARED("failover_if_affected_tuples_mismatch", NO_REPLICATION),
-    SPARED("failover_on_backend_*",
-           "An error of one connection makes tanist probe the node; it is no verdict."),
+    SPARED(
+        "failover_on_backend_*",
+        "An error of one connection makes tanist probe the node; it does not mark the node down."),
     SPARED("failover_require_consensus", ONE_DAEMON),
     SPARED("failover_when_quorum_exists", ONE_DAEMON),
     NONE("follow_master_command", BY_ITSELF),

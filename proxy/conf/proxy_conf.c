@@ -85,8 +85,8 @@ static const struct conf_setting tanist_rows[] = {
             "all of them together."},
     {ROW(struct tanist_conf, max_client_conn), .type = CONF_INT, .def = "10000", .min = 1,
      .max = 1000000,
-     .doc = "Client connections at most; one more is refused with SQLSTATE 53300. Memory for them "
-            "is bounded by this."},
+     .doc = "Maximum number of client connections; further ones are refused with SQLSTATE 53300. "
+            "This also bounds their memory."},
     {ROW(struct tanist_conf, max_prepared_memory), .type = CONF_BYTES, .def = "512MB",
      .min = 1024 * 1024, .max = INT64_C(1) << 40, .flags = CONF_RELOAD,
      .doc = "Memory of each worker thread for the texts of the statements that clients prepare "
@@ -127,20 +127,20 @@ static const struct conf_setting tanist_rows[] = {
             "members and a check came within the last minute; else 0."},
     {ROW(struct tanist_conf, max_db_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "Server connections at most for each node and database, of all its users and all "
-            "workers together. Idle connections are closed for the client that has waited longest. "
-            "0: no limit. [database NAME] may say otherwise."},
+     .doc = "Maximum number of server connections for each node and database, of all its users and "
+            "all workers together. Idle connections are closed for the client that has waited "
+            "longest. 0: no limit. [database NAME] can override it."},
     {ROW(struct tanist_conf, max_user_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "Server connections at most for each node and user, over all databases. 0: no limit. "
-            "[user NAME] may say otherwise."},
+     .doc = "Maximum number of server connections for each node and user, over all databases. 0: "
+            "no limit. [user NAME] can override it."},
     {ROW(struct tanist_conf, max_db_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
-     .doc = "Clients at most of each database; further ones are refused with SQLSTATE 53300. 0: no "
-            "limit but max_client_conn. [database NAME] may say otherwise."},
+     .doc = "Maximum number of clients of each database; further ones are refused with SQLSTATE "
+            "53300. 0: no limit but max_client_conn. [database NAME] can override it."},
     {ROW(struct tanist_conf, max_user_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
-     .doc = "Clients at most of each user. 0: no limit. [user NAME] may say otherwise."},
+     .doc = "Maximum number of clients of each user. 0: no limit. [user NAME] can override it."},
     {ROW(struct tanist_conf, node_headroom), .type = CONF_INT, .def = "5", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Number of connections on each node that the pools leave free, out of max_connections "
@@ -190,23 +190,23 @@ static const struct conf_setting database_rows[] = {
     READ_ROWS(struct database_conf, "[routing]"),
     {ROW(struct database_conf, max_db_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Server connections at most for each node and this database. 0: no limit. auto: "
-            "max_db_connections of [tanist]."},
+     .doc = "Maximum number of server connections for each node and this database. 0: no limit. "
+            "auto: max_db_connections of [tanist]."},
     {ROW(struct database_conf, max_db_client_connections), .type = CONF_INT, .def = "auto",
      .min = 0, .max = 1000000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Clients of this database at most. 0: no limit. auto: max_db_client_connections of "
-            "[tanist]."},
+     .doc = "Maximum number of clients of this database. 0: no limit. auto: "
+            "max_db_client_connections of [tanist]."},
 };
 
 static const struct conf_setting user_rows[] = {
     {ROW(struct user_conf, max_user_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Server connections at most for each node and this user. 0: no limit. auto: "
+     .doc = "Maximum number of server connections for each node and this user. 0: no limit. auto: "
             "max_user_connections of [tanist]."},
     {ROW(struct user_conf, max_user_client_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Clients of this user at most. 0: no limit. auto: max_user_client_connections of "
-            "[tanist]."},
+     .doc = "Maximum number of clients of this user. 0: no limit. auto: "
+            "max_user_client_connections of [tanist]."},
 };
 
 static const struct conf_setting pool_rows[] = {
@@ -225,12 +225,12 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, server_reset_query_always), .type = CONF_BOOL, .def = "on",
      .flags = CONF_RELOAD,
      .doc = "on: every server connection begins with RESET ALL when it serves another session than "
-            "before. off: only if one of the two may have to do with settings that tanist does not "
-            "know; code that was changed past tanist counts as changed after half a minute."},
+            "before. off: only if one of the two may use settings that tanist does not track; "
+            "functions changed directly on a node are noticed within half a minute."},
     {ROW(struct pool_conf, pool_size), .type = CONF_INT, .def = "20", .min = 1, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Server connections at most for each node, database and user, whatever the number of "
-            "workers."},
+     .doc = "Maximum number of server connections for each node, database and user, whatever the "
+            "number of workers."},
     {ROW(struct pool_conf, min_pool_size), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Number of server connections that are kept open to each usable node while a client is "
@@ -265,8 +265,8 @@ static const struct conf_setting pool_rows[] = {
             "25P03, and the transaction is rolled back. 0: no limit."},
     {ROW(struct pool_conf, client_idle_timeout), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "A client that asked for nothing for this long, outside of transactions, is "
-            "disconnected with SQLSTATE 57P05. 0: no limit."},
+     .doc = "A client that was idle for this long, outside of transactions, is disconnected with "
+            "SQLSTATE 57P05. 0: no limit."},
     {ROW(struct pool_conf, server_lifetime), .type = CONF_DURATION, .def = "1h", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
      .doc = "A server connection older than this is closed when it is next unused; each a little "
@@ -307,7 +307,7 @@ static const struct conf_setting server_tls_rows[] = {
     {ROW(struct server_tls_conf, ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "CA certificates in PEM for verify-ca and verify-full. Empty: those of the system."},
     {ROW(struct server_tls_conf, cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Client certificate in PEM that we show to the nodes."},
+     .doc = "Client certificate in PEM that tanist presents to the nodes."},
     {ROW(struct server_tls_conf, key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Its private key. Empty: it is in cert_file."},
 };
@@ -339,11 +339,11 @@ static const struct conf_setting routing_rows[] = {
             "for replicas that are further behind than this. off: it goes to the primary at once."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
-     .doc = "A replica shows a commit that the primary does not show yet, while it waits for a "
-            "synchronous standby, say. A read that must run on the primary after its session has "
-            "read on a replica waits at most this long until the primary shows as much; then it "
-            "goes back in time (reason back-in-time in SHOW ROUTES). Usually this takes no time or "
-            "some milliseconds. off: nothing waits."},
+     .doc = "A replica shows a commit that the primary does not show yet, for example while it "
+            "waits for a synchronous standby. A read that must run on the primary after its "
+            "session has read on a replica waits at most this long until the primary shows as "
+            "much; then it goes back in time (reason back-in-time in SHOW ROUTES). Usually this "
+            "takes no time or some milliseconds. off: nothing waits."},
     {ROW(struct routing_conf, balance), .type = CONF_ENUM, .def = "least_busy", .values = balances,
      .flags = CONF_RELOAD,
      .doc = "How a replica is chosen among those of the nearest zone that may serve a read. "
@@ -412,8 +412,8 @@ static const struct conf_setting auth_rows[] = {
             "PostgreSQL only."},
     {ROW(struct auth_conf, auth_cache_ttl), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "How long the answer of auth_query is believed, if no role changes meanwhile; longer "
-            "only while no node can be asked."},
+     .doc = "How long the result of auth_query is cached, if no role changes meanwhile; longer "
+            "only while no node can be queried."},
 };
 
 static const struct conf_setting admin_rows[] = {

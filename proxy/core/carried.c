@@ -231,23 +231,23 @@ int carried_check(const void *p, size_t n, struct err *e)
     if (n > CARRIED_MAX)
         return err_set(e, ERR_PROTO, "a session of more than %d bytes", CARRIED_MAX);
     if (n >= 8 && be32(p) == MAGIC && be32((const uint8_t *)p + 4) != CARRIED_VERSION)
-        return err_set(e, ERR_PROTO, "a session in form %u, and this version reads form %d",
+        return err_set(e, ERR_PROTO, "a session in format %u, and this version reads format %d",
                        be32((const uint8_t *)p + 4), CARRIED_VERSION);
     carried_read(&r, &c);
     const char *wrong = r.bad ? "its form" : wrong_with(&c);
     if (wrong)
-        return err_set(e, ERR_PROTO, "a session that cannot be read: %s is wrong", wrong);
+        return err_set(e, ERR_PROTO, "invalid session state: %s is wrong", wrong);
     const uint32_t all = c.n_named + c.n_made + c.n_unnamed;
     for (uint32_t i = 0; i < all; i++) {
         struct carried_statement s;
         carried_read_statement(&r, &s);
         if (r.bad || !is_statement(&s, i < c.n_named + c.n_made))
-            return err_set(e, ERR_PROTO, "a session that cannot be read: statement %u is wrong", i);
+            return err_set(e, ERR_PROTO, "invalid session state: statement %u is wrong", i);
     }
     for (uint32_t i = 0; i < c.n_channels; i++)
         if (!is_text(carried_read_channel(&r), 1, CHANNEL_MAX))
-            return err_set(e, ERR_PROTO, "a session that cannot be read: channel %u is wrong", i);
+            return err_set(e, ERR_PROTO, "invalid session state: channel %u is wrong", i);
     return reader_done(&r)
                ? 0
-               : err_set(e, ERR_PROTO, "a session that cannot be read: it is cut, or too long");
+               : err_set(e, ERR_PROTO, "invalid session state: it is truncated or too long");
 }

@@ -81,7 +81,7 @@ const struct metric metrics[] = {
     COUNT("tanist_writes_held_seconds_total", RUNS, "cluster,kind,result", .column = "held_us",
           .scale = US, .help = "Time for which failovers and switchovers held writes."),
     GAUGE("tanist_cluster_decides", MEMBERS, "cluster", .column = "decides",
-          .help = "1 if this tanist decides for the cluster. Only with [coordination]."),
+          .help = "1 if this tanist is the leader of the cluster. Only with [coordination]."),
     GAUGE("tanist_cluster_write_permit", MEMBERS, "cluster", .column = "may_write",
           .help = "1 if this tanist may send writes to the primary. Only with [coordination]."),
 
@@ -89,7 +89,7 @@ const struct metric metrics[] = {
     GAUGE("tanist_node_up", NODES, "cluster,node", .column = "state", .is = "ok",
           .help = "1 if the node answers probes."),
     GAUGE("tanist_node_primary", NODES, "cluster,node", .column = "role", .is = "primary",
-          .help = "1 if the node says that it is a primary."),
+          .help = "1 if the node reports that it is a primary."),
     GAUGE("tanist_node_readable", NODES, "cluster,node", .column = "readable",
           .help = "1 if reads may go there now."),
     GAUGE("tanist_node_lag_seconds", NODES, "cluster,node", .column = "lag_ms", .scale = MS,

@@ -434,7 +434,7 @@ void draft_print(const struct draft *d, const char *file, FILE *out)
             file);
     print_trial_command(d, out);
     if (count_notes(d, false) > 0)
-        fputs("#\n# Not taken over, or not certain. Look at each of these:\n", out);
+        fputs("#\n# Not taken over, or not certain. Check each of these:\n", out);
     print_notes(d, false, "# ", out);
     for (int i = 0; i < n; i++)
         for (int k = 0; k < d->n; k++) {

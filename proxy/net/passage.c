@@ -153,7 +153,7 @@ int passage_recv(int fd, struct passage_msg *out, struct err *e)
     for (int i = 0; i < out->n_fds; i++)
         close(out->fds[i]);
     out->n_fds = 0;
-    return err_set(e, ERR_PROTO, "the other process speaks another language");
+    return err_set(e, ERR_PROTO, "the other process uses another takeover protocol");
 }
 
 int passage_await(int fd, int timeout_ms, struct passage_msg *out, struct err *e)

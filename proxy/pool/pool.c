@@ -141,7 +141,7 @@ bool pool_group_forget(struct pool_group *g)
 {
     const bool unused = group_unused(g);
     if (unused)
-        group_free(g, "nobody uses it");
+        group_free(g, "its pool is unused");
     return unused;
 }
 

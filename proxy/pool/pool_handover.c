@@ -249,7 +249,7 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
     struct worker *next =
         done || v->hops >= x->n_workers ? v->from : x->workers[(w->id + 1) % x->n_workers];
     if (!loop_post(&next->loop, &v->msg))
-        BUG("the queue of a worker is full of questions");
+        BUG("the queue of a worker is full of requests");
 }
 
 void pool_make_room(struct pool *p)

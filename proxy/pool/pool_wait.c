@@ -309,7 +309,7 @@ void pool_release(struct pool *p, struct server *s)
         return;
     }
     if (UNLIKELY(limits_claimed(p->limit)) && pool_yields(p, s) && !role_spares(s)) {
-        server_close(s, "its place goes to another pool");
+        server_close(s, "another pool needs its connection slot");
         return;
     }
     if (UNLIKELY(atomic_load_explicit(&p->limit->wanted, memory_order_relaxed) != 0) &&

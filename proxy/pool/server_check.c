@@ -124,8 +124,8 @@ void server_check_end(struct server *s)
     log_error("session.label", "server of %s to node %s: found %x, %u names of %u",
               s->pool->group->key, s->pool->name, seen->found, s->names_checked, s->sqlnames.n);
     while (params_next(p, &at, &n, &v))
-        log_error("session.label", "the label says %s = '%s'", n, v);
+        log_error("session.label", "tanist tracks %s = '%s'", n, v);
     for (at = 0; params_next(&seen->settings, &at, &n, &v);)
         log_error("session.label", "the server has %s = '%s'", n, v);
-    BUG("a server's session is not what its label says");
+    BUG("a server connection differs from its tracked state");
 }

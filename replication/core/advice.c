@@ -221,8 +221,7 @@ static const struct {
     [ADVICE_FULL] =
         {"full",
          "$1 runs but has no free connection for tanist: let its role use the reserved ones"},
-    [ADVICE_STARTING] = {"starting",
-                         "$1 is starting up or shutting down: wait, or look into its log"},
+    [ADVICE_STARTING] = {"starting", "$1 is starting up or shutting down: wait, or check its log"},
     [ADVICE_BROKEN] =
         {"broken",
          "$1 answers, but not as PostgreSQL should: check its host and port, and tanist events"},
@@ -249,7 +248,7 @@ static const struct {
     [ADVICE_OLD] = {"old",
                     "$1 is a primary, but another node was promoted after it: start that one"},
     [ADVICE_CUT_OFF] = {"cut-off",
-                        "$1 serves but does not answer tanist: mend the network between them"},
+                        "$1 serves but does not answer tanist: repair the network between them"},
     [ADVICE_PAUSED] = {"paused",
                        "$1 is away while everything is paused: start it, then run tanist resume"},
     [ADVICE_RESUMED] = {"resumed",

@@ -163,14 +163,13 @@ static const struct {
 } reasons[CANDIDATE_NR] = {
     [CANDIDATE_OK] = {"ok", "may be promoted"},
     [CANDIDATE_IS_WRITER] = {"is-writer", "is the present or old primary"},
-    [CANDIDATE_EXCLUDED] = {"excluded", "its promotion failed in this run"},
+    [CANDIDATE_EXCLUDED] = {"excluded", "its promotion failed in this attempt"},
     [CANDIDATE_UNKNOWN] = {"unknown", "has never been observed"},
     [CANDIDATE_DOWN] = {"down", "does not answer now"},
     [CANDIDATE_NOT_REPLICA] = {"not-replica", "is not a replica"},
     [CANDIDATE_FOREIGN] = {"foreign", "belongs to another cluster (system identifier differs)"},
     [CANDIDATE_TIMELINE] =
-        {"timeline",
-         "is not on the newest timeline: promoted, it would give its own a number that is taken"},
+        {"timeline", "is not on the newest timeline: its promotion would reuse a timeline ID"},
     [CANDIDATE_REFILLING] = {"refilling", "changed its timeline just now and has not received "
                                           "again what it had replayed: promoted, it would crash"},
     [CANDIDATE_LAG] = {"lag",

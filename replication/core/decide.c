@@ -536,14 +536,14 @@ static const struct {
         {"refilling",
          "the primary was restarted; clients wait until its synchronous replicas have caught up"},
     [DECIDE_NONE] = {"none", "no primary has been found yet"},
-    [DECIDE_MANY] = {"many", "there are several primaries and no rule says which one is right"},
+    [DECIDE_MANY] = {"many", "there are several primaries and no rule shows which one is right"},
     [DECIDE_MIXED] = {"mixed", "the nodes belong to different clusters"},
     [DECIDE_FENCED] = {"fenced",
                        "the only primary is not on the newest known timeline and may not serve"},
     [DECIDE_SUPERSEDED] = {"superseded",
                            "another node was promoted: the old primary takes no writes any more"},
     [DECIDE_TILT] = {"tilt", "time jumped: observing only"},
-    [DECIDE_NO_AUTHORITY] = {"no-authority", "not entitled to decide for this cluster"},
+    [DECIDE_NO_AUTHORITY] = {"no-authority", "this tanist is not the leader of the cluster"},
 };
 
 const char *decide_verdict_name(enum decide_verdict v)

@@ -130,9 +130,9 @@ static bool want(struct errands *e, const struct council *c, int slot, usec_t no
         if (s->now.taker == c->self.boot)
             return s->finished;
         n->code = ERR_STATE;
-        (void)str_copy(n->error, sizeof(n->error),
-                       "another tanist decides since the command began: check with tanist status "
-                       "what became of it");
+        (void)str_copy(
+            n->error, sizeof(n->error),
+            "the leader changed while the command ran: check its result with tanist status");
         return decides;
     case ERRAND_ANSWERED:
         *n = (struct errand){.state = ERRAND_FREE};
@@ -195,7 +195,7 @@ static bool ended(const struct errands *e, const struct council *c, const struct
     if (shown && there->state == ERRAND_ANSWERED)
         *out = *there;
     else if (there && !shown)
-        fail_ask(out, ERR_REFUSED, "no tanist decides now: nothing was done");
+        fail_ask(out, ERR_REFUSED, "there is no leader now: nothing was done");
     else if (now - heard >= SILENT || (!there && now - a->asked_at >= SILENT))
         fail_ask(out, ERR_TIMEOUT,
                  "etcd does not answer: check with tanist status whether the command was run");

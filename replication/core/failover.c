@@ -219,17 +219,16 @@ static int refuse(const struct failover *f, const struct failover_request *r,
         return err_set(e, ERR_REFUSED, "a %s is under way (%s)",
                        f->kind == FAILOVER_SWITCHOVER ? "switchover" : "failover", sm_name(&f->sm));
     if (in->authority != AUTHORITY_HELD)
-        return err_set(e, ERR_REFUSED, "not entitled to decide for this cluster");
+        return err_set(e, ERR_REFUSED, "this tanist is not the leader of the cluster");
     if (in->view->tilt)
         return err_set(e, ERR_REFUSED, "time jumped; observing only, try again in some seconds");
     if (r->kind == FAILOVER_SWITCHOVER)
         return refuse_switchover(r, in, writer, e);
     if (writer < 0)
-        return err_set(
-            e, ERR_REFUSED,
-            "no primary was ever known here, so nothing says which replica has its "
-            "commits: start the primary. If it is lost for good, run pg_promote() on the "
-            "replica you choose, and it is adopted");
+        return err_set(e, ERR_REFUSED,
+                       "no primary was ever known here, so it is unknown which replica has its "
+                       "commits: start the primary. If it is lost for good, run pg_promote() on "
+                       "the replica you choose, and it is adopted");
     const struct view_node *w = &in->view->nodes[writer];
     if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY && !r->accept_loss)
         return err_set(e, ERR_REFUSED,

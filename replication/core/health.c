@@ -217,17 +217,17 @@ const char *health_verdict_name(enum health_verdict v)
 static const struct {
     const char *name, *text;
 } reasons[HEALTH_REASON_NR] = {
-    [HEALTH_NOT_ASKED] = {"not-asked", "has not been asked yet"},
+    [HEALTH_NOT_ASKED] = {"not-asked", "has not been probed yet"},
     [HEALTH_ANSWERS] = {"answers", "answers"},
     [HEALTH_TOO_MANY] = {"too-many-clients", "is alive but has no free connection for the probe"},
     [HEALTH_AUTH] = {"authentication", "is alive but refuses the monitoring role"},
     [HEALTH_STARTING] = {"starting", "is starting up or shutting down"},
     [HEALTH_STARTING_LONG] = {"starting-long", "has been starting up for too long"},
-    [HEALTH_REFUSED_ONCE] = {"refused-once", "refused a connection; asking again"},
+    [HEALTH_REFUSED_ONCE] = {"refused-once", "refused a connection; probing again"},
     [HEALTH_REFUSED] = {"refused", "refuses connections"},
-    [HEALTH_SILENT_ONCE] = {"silent-once", "did not answer in time; asking again"},
+    [HEALTH_SILENT_ONCE] = {"silent-once", "did not answer in time; probing again"},
     [HEALTH_SILENT] = {"silent", "does not answer"},
-    [HEALTH_CLOSED] = {"closed", "ended the monitoring connection; asking again"},
+    [HEALTH_CLOSED] = {"closed", "ended the monitoring connection; probing again"},
     [HEALTH_BROKEN] = {"broken", "answers, but not as PostgreSQL should"},
     [HEALTH_STALLED] = {"stalled", "cannot commit: its WAL does not reach the disk"},
 };

@@ -115,7 +115,7 @@ const char *patroni_verdict_text(enum patroni_verdict v)
     static const char *const texts[PATRONI_VERDICT_NR] = {
         [PATRONI_ALLOWS] = "may take writes",
         [PATRONI_WAIT] = "waits for the first answer of Patroni",
-        [PATRONI_DENIES] = "is not the leader, says its Patroni",
+        [PATRONI_DENIES] = "is not the leader, according to its Patroni",
         [PATRONI_LEASE_ENDING] = "has no running Patroni, and its leader lease expires soon",
         [PATRONI_LEASE_ENDED] = "has no running Patroni, and its leader lease may have expired",
         [PATRONI_NO_LEADER] = "is not the leader: Patroni on the other nodes knows of no leader",

@@ -386,7 +386,7 @@ static const struct {
                              "have the last of these commits"},
     [QUORUM_UNREACHED] = {"unreached",
                           "too few members answer: they could not be detached for a failover"},
-    [QUORUM_UNTOLD] = {"untold", "the tanist that decides has not said it yet"},
+    [QUORUM_UNTOLD] = {"untold", "the leader has not reported it yet"},
 };
 
 const char *quorum_reason_name(enum quorum_reason r)

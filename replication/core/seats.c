@@ -155,7 +155,7 @@ void seats_if_lost(const struct council *c, int i, usec_t now, char *out, size_t
     if (!others)
         strbuf_adds(&b, "clients have no other tanist to connect to");
     else if (heirs)
-        strbuf_addf(&b, " decides within %lld s", seconds(p->vacancy + TAKING));
+        strbuf_addf(&b, " becomes the leader within %lld s", seconds(p->vacancy + TAKING));
     else if (lost.decides)
         strbuf_adds(&b, "no failover can start: no other tanist may become the leader");
     else if (p->counted)

@@ -26,14 +26,15 @@ int topology_check(const struct topology *t, struct err *e)
     if (t->n_nodes > TOPO_NODES_MAX)
         return err_set(e, ERR_INVALID, "%d nodes are too many", t->n_nodes);
     if (t->writer < TOPO_NO_WRITER || t->writer >= (int)t->n_nodes)
-        return err_set(e, ERR_INVALID, "writer %d does not exist", t->writer);
+        return err_set(e, ERR_INVALID, "primary %d does not exist", t->writer);
     for (int i = 0; i < t->n_nodes; i++)
         if (check_node(t, i, e))
             return ERR_INVALID;
     if (t->writer != TOPO_NO_WRITER && t->nodes[t->writer].role != ROLE_PRIMARY)
-        return err_set(e, ERR_INVALID, "writer %s is not a primary", t->nodes[t->writer].name);
+        return err_set(e, ERR_INVALID, "node %s gets the writes but is not a primary",
+                       t->nodes[t->writer].name);
     if (t->writer != TOPO_NO_WRITER && t->holding)
-        return err_set(e, ERR_INVALID, "clients are held although there is a writer");
+        return err_set(e, ERR_INVALID, "clients are held although there is a primary");
     return 0;
 }
 
@@ -154,9 +155,9 @@ static const struct {
     [READ_OK] = {"ok", "may serve reads"},
     [READ_DOWN] = {"down", "does not answer"},
     [READ_UNKNOWN] = {"unknown", "has not been observed yet"},
-    [READ_NOT_REPLICA] = {"not-replica", "is neither a replica nor the writer"},
+    [READ_NOT_REPLICA] = {"not-replica", "is neither a replica nor the current primary"},
     [READ_FOREIGN] = {"foreign", "belongs to another cluster (system identifier differs; if it was "
-                                 "made anew: tanist adopt)"},
+                                 "re-created: tanist adopt)"},
     [READ_TIMELINE] = {"timeline", "is not on the current timeline"},
     [READ_NOT_STREAMING] = {"not-streaming",
                             "has no connection to the primary and is not caught up"},

@@ -58,7 +58,7 @@ tests:
           - exp_labels: {severity: warning, job: tanist, instance: a}
             exp_annotations:
               summary: tanist on a has 950 clients, over 90 % of max_client_conn
-              action: Raise max_client_conn and restart tanist, or close connections that nobody needs.
+              action: Raise max_client_conn and restart tanist, or close connections that are not needed.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistmanyclients
   # Commits of prod wait for a quorum. Cluster other is paused, and Patroni manages it.
   - interval: 15s

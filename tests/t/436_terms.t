@@ -45,7 +45,7 @@ for my $node (qw(pg1 pg2)) {
 
     ($rc, $err) = act($node, 1, 'act', 12000);
     is($rc, 4, "$node: another act of term 1 is refused");
-    like($err, qr/another tanist decides by now: its term is 2, ours was 1/, "$node: with the reason");
+    like($err, qr/another tanist is now the leader: its term is 2, ours was 1/, "$node: with the reason");
     is(set_to($node), '11000', "$node: and not done");
 
     $c->sql($node, q(SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2));

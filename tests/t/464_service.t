@@ -55,7 +55,7 @@ $t->set('listen main' => tls => 'require', tls_cert_file => '/nowhere', tls_key_
 $t->write_conf;
 my ($rc, undef, $err) = $t->cli('restart');
 isnt($rc, 0, 'a restart that fails');
-like($err, qr/this one goes on: the log tells why/, 'is told');
+like($err, qr/this one goes on: see the log/, 'is told');
 is($t->safe_psql('app', 'SELECT 3'), 3, 'and harms nobody');
 $t->set('listen main' => tls => undef, tls_cert_file => undef, tls_key_file => undef);
 $t->stop;

@@ -73,7 +73,7 @@ subtest 'a primary that is not the leader' => sub {
     is(scalar $t->events('epoch.published', 0, writer => 'pg1'), 0, 'it has not been the writer for a moment');
     my ($rc, $out) = $t->cli('status');
     isnt($rc, 0, 'status fails');
-    like($out, qr/^pg1 .*\n\s+is not the leader, says its Patroni/m, 'status says why');
+    like($out, qr/^pg1 .*\n\s+is not the leader, according to its Patroni/m, 'status says why');
     answer('pg1', 200, body());
     is(($t->psql('app', insert('first')))[0], 0, 'it takes writes when it is the leader');
 };

@@ -40,10 +40,10 @@ my $row = members($others[0])->{$name};
 is($row->{address}, '127.0.0.1:' . $decider->port, 'where it is');
 like($row->{since}, qr/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/, 'since when it decides');
 cmp_ok($row->{permit_ms}, '<', 5000, 'its permit is fresh');
-like($row->{if_lost}, qr/^t\d or t\d decides within 4 s$/, 'who comes next');
+like($row->{if_lost}, qr/^t\d or t\d becomes the leader within 4 s$/, 'who comes next');
 my ($rc, $out, $err) = $others[0]->cli('status');
 is($rc, 0, 'status');
-like($out, qr/^$name\s+yes\s+following\s+pg1.*\n  decides since: .*\n  if it is lost: t\d or t\d decides/m, 'names who decides');
+like($out, qr/^$name\s+yes\s+following\s+pg1.*\n  decides since: .*\n  if it is lost: t\d or t\d becomes the leader/m, 'names who decides');
 my $json = decode_json(($others[0]->cli('status', '--format', 'json'))[1]);
 is(scalar(grep { $_->{decides} } @{ $json->{members} }), 1, 'in JSON, too');
 

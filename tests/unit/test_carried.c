@@ -136,7 +136,7 @@ static void anything_else_is_refused(void **state)
     assert_int_equal(carried_check(out, n + 1, &e), ERR_PROTO);
     out[7]++;
     assert_int_equal(carried_check(out, n, &e), ERR_PROTO);
-    assert_non_null(strstr(e.text, "in form 2, and this version reads form 1"));
+    assert_non_null(strstr(e.text, "in format 2, and this version reads format 1"));
     c.user = (struct slice){"", 0};
     refused(&c, "a name");
     c = sample();

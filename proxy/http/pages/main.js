@@ -66,7 +66,7 @@ function away() {
     h(
       'p',
       { key: 'how', class: 'advice' },
-      'On its host, run “tanist status”, and look into its log. This page tries again by itself',
+      'On its host, run “tanist status”, and check its log. This page tries again by itself',
       state.sample ? '; below is what was known then.' : '.',
     ),
   ];
