@@ -54,7 +54,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	says its role, and what the monitor's role lacks.
 
 *status*, *topology*, *events*, *pools*
-	Ask the running daemon, through the control socket in _state_dir_. *events --follow* goes on with new ones as they come, one
+	Ask the running daemon, through the control socket in _state_dir_. *events --follow* keeps printing new events, one
 	in each line, also when the daemon is started again.
 
 *top*
@@ -65,7 +65,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Says where the statement would go now, and why. It is not run.
 
 *cancel*
-	Gives up a switchover that is planned for later, or a run that has told no node to promote yet.
+	Cancels a scheduled switchover, or an attempt that has not sent a promotion yet.
 
 *switchover* [*--to* _node_] [*--at* _time_]
 	Planned change of the primary: transactions may end within _drain_timeout_, nothing is lost.
@@ -74,7 +74,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Promotes a replica because the primary is down.
 
 *adopt* _node_
-	Accepts a cluster that was made anew, by pg_upgrade or initdb, and so has another system identifier. _node_ is its
+	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
 	primary.
 
 *drain* _node_, *undrain* _node_
@@ -97,7 +97,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Ends the daemon.
 
 *import* pgbouncer|pgpool|haproxy _file_ [*-o* _file_]
-	Prints a configuration made of that of another program. Comments at its top, and standard error, name each line that has
+	Converts the configuration of another program. Comments at its top, and standard error, name each line that has
 	no place in it or is uncertain. *-o* writes a new file, and refuses to overwrite one. The exit code is 1 if no correct file
 	can be made, or if *check* refuses the result.
 
@@ -117,22 +117,22 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	always all. Colours, too, are only for terminals; with _NO_COLOR_ set there are none.
 
 *--watch*[=_seconds_]
-	Asks again and again, every 2 seconds if nothing else is said.
+	Repeats, by default every 2 seconds.
 
 *--format* table|json|tsv
-	The form of what is printed. Data goes to stdout, talk to stderr.
+	The output format. Data goes to stdout, messages to stderr.
 
 *--to* _node_
 	The node to promote. Without it the best candidate is chosen.
 
 *--dry-run*
-	Only says what would be done.
+	Only prints what would be done.
 
 *--cluster* _name_
 	Which cluster, if there are several.
 
 *--database* _name_, *--user* _name_
-	For whom *explain* looks; default: database postgres.
+	The session that *explain* assumes; default: database postgres.
 
 *--timeout* _seconds_
 	How long to wait for the daemon's answer.
@@ -160,8 +160,8 @@ SIGHUP reloads. SIGTERM fails health checks for _stop_delay_, lets transactions 
 
 # RESTART
 
-*tanist restart* starts a new process, of a new version say, that takes over from the one that runs; *tanist serve --takeover* is one. Both accept clients for a
-moment, so nobody is refused. Clients that are connected go on to the new process, with their sessions, as soon as they are between two
+*tanist restart* starts a new process, such as a new version, that takes over from the one that runs; *tanist serve --takeover* is one. Both accept clients for a
+moment, so no client is refused. Clients that are connected go on to the new process, with their sessions, as soon as they are between two
 transactions, and notice nothing. Those with TLS, those that are bound to a server and replication connections stay with the old process until they
 end, or until _stop_timeout_ is over. If the new process fails before it can serve, the old one goes on. If it dies later, the old one ends
 with code 1.
