@@ -87,6 +87,17 @@ cmp_ok($ended, '>=', 2, "but more than once ($ended times)");
 is($w->value('SELECT 1'), '1', 'the session goes on');
 lives('a lost read');
 
+# The limit of three retries is for each read, not for the session. These reads wait for a lock, and are ended once each.
+my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
+for my $n (1 .. 4) {
+    $locker->value('BEGIN; LOCK w');
+    $w->send_message('Q', Wire::cstr('/* tanist: primary */ SELECT count(*) FROM w'));
+    $c->poll_sql('pg1', q(SELECT count(pg_terminate_backend(pid)) > 0 FROM pg_stat_activity WHERE usename = 'app' AND wait_event_type = 'Lock'));
+    $locker->value('ROLLBACK');
+    is($w->result->{error}, undef, "lost read $n of the session is run again");
+}
+$locker->terminate;
+
 # ---- Who does not read ----
 
 # Writes until the other side takes no more, or so many bytes; returns how many it took.

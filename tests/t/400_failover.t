@@ -40,6 +40,8 @@ sub failover
     my $commit = $t->wire;
     $commit->query('BEGIN');
     is($commit->query("INSERT INTO load.rows VALUES ('commit.$how', 1)")->{error}, undef, "$how: and another one");
+    my $driver = $t->wire;
+    is($driver->query("BEGIN; INSERT INTO load.rows VALUES ('driver.$how', 1)")->{error}, undef, "$how: and one that will use the extended protocol");
     my $idle = $t->wire;
     is($idle->value('SELECT 7'), '7', "$how: and there is an idle client");
 
@@ -73,6 +75,8 @@ sub failover
     is($r->{error}{C}, '40001', "$how: a COMMIT of a lost block is an error, not a ROLLBACK that looks well");
     is($r->{status}, 'I', "$how: and ends the block");
     is($commit->value('SELECT 8'), '8', "$how: and that session goes on");
+    $r = $driver->extended('COMMIT');
+    is_deeply([ $r->{error}{C}, $r->{tags}, $r->{status} ], [ '40001', [], 'I' ], "$how: the same for a COMMIT in the extended protocol");
     is($idle->value('SELECT 9'), '9', "$how: the idle client noticed nothing");
     my $lost = $how eq 'freeze' ? $long->result : $long->query('COMMIT');
     like($lost->{error}{C}, qr/^(?:40001|08007)$/, "$how: the third block is lost, too");
