@@ -281,6 +281,10 @@ is(row($bare[1], 'INSERT INTO marked DEFAULT VALUES RETURNING by'), 'NULL', 'of 
 is(row($bare[0], 'DISCARD ALL'), '', 'DISCARD ALL');
 is(row($bare[0], 'SHOW un.heard'), '', 'leaves the name, as in PostgreSQL');
 is(row($bare[1], 'SHOW un.heard'), '42704', 'in that session');
+my $vanishes = $t->wire;
+$vanishes->value($_) for 'BEGIN', q(SET un.finished = '7');
+$vanishes->close;
+is(row($bare[1], 'SHOW un.finished'), '42704', 'a session that ends within a transaction leaves no name behind');
 $_->terminate for @bare;
 
 # Nor is it lost, or found by others, when its name stands in no statement that sets it.

@@ -170,6 +170,8 @@ is(pins(), '', 'and nobody was pinned');
 # ---- The connection that listens is lost ----
 
 my $ear = $t->wire;
+my $elsewhere = $t->wire('postgres');
+$elsewhere->value('LISTEN a');
 $ear->query('LISTEN a');
 my $mark = $t->log_offset;
 is($c->sql('pg1', q(SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'app' AND query ~ '^(LISTEN|UNLISTEN|SELECT$)')), 1, 'one server listens for all');
@@ -177,6 +179,8 @@ my @m = $ear->read_until('N');
 is(Wire::fields($m[-1][1])->{M}, 'notifications may have been missed', 'who listened is told');
 ok($t->wait_for_event('listen.gap', $mark), 'and the log');
 is(@{ $ear->query('NOTIFY a')->{notifications} }, 1, 'it still listens');
+is($elsewhere->query('NOTIFY a')->{types} =~ tr/AN//cdr, 'A', 'a session that listens in another database gets no warning');
+$elsewhere->terminate;
 
 $mark = $t->log_offset;
 $c->kill9('pg1');

@@ -89,6 +89,19 @@ same('an error that names the statement', P('a', 'SELECT 7') . P('b', 'SELECT 7'
     P('b', 'SELECT FROM WHERE') . S());
 same('one text in a long batch', join('', map { P("n$_", 'SELECT $1::int') . B('', "n$_", $_) . E('') } 1 .. 30) . S(), map { B('', "n$_", $_) . E('') . S() } 1 .. 30);
 
+# Another session ends with a temporary table, so the only connection to the primary is reset by DISCARD ALL.
+sub reset_server
+{
+    return sub {
+        my (undef, $side) = @_;
+        return if $side eq 'direct';
+        my $other = $t->wire;
+        $other->value('CREATE TEMP TABLE leftover (a int)');
+        $other->terminate;
+    };
+}
+same('a statement outlasts the reset of its server', P('i', 'INSERT INTO w VALUES ($1)') . B('', 'i', 1) . E('') . S(), reset_server(), B('', 'i', 2) . E('') . S());
+
 # ---- The schema changes ----
 
 same('the result changes', P('s', 'SELECT * FROM d') . S(), B('', 's') . E('') . S(), ddl('ALTER TABLE d ADD z int'), B('', 's') . E('') . S(), D('S', 's') . S(),
@@ -99,6 +112,8 @@ same('the same within a transaction', Q('BEGIN'), P('s', 'SELECT * FROM d') . S(
     B('', 's') . E('') . P('z', 'SELECT 1') . S(), Q('SELECT 1'), Q('ROLLBACK'), B('', 's') . S());
 same('a parameter gets another type', P('s', 'SELECT y FROM d WHERE x = $1') . D('S', 's') . S(), ddl('ALTER TABLE d ALTER x TYPE text'), P('r', 'SELECT y FROM d WHERE x = $1') . D('S', 'r') . S(),
     B('', 'r', 'none') . E('') . S(), B('', 'r', 1) . E('') . S());
+same('a statement keeps the types of its parameters on another server', P('s', 'SELECT y FROM d WHERE x = $1') . S(), ddl('ALTER TABLE d ALTER x TYPE bigint'), other_servers(),
+    Wire::message('B', "\0s\0" . pack('nn nNN n', 1, 1, 1, 4, 2, 0)) . E('') . S(), D('S', 's') . S());
 same('a table that was dropped and made again is the same', P('s', 'SELECT * FROM d WHERE x = $1') . S(), B('', 's', 1) . E('') . S(),
     ddl('DROP TABLE d; CREATE TABLE d (x int, y text); INSERT INTO d VALUES (1, \'new\'); GRANT ALL ON d TO app'), B('', 's', 1) . E('') . S(), other_servers(), B('', 's', 1) . E('') . S());
 same('a table that is gone', P('s', 'SELECT * FROM d') . S(), ddl('DROP TABLE d'), B('', 's') . E('') . S(), other_servers(), B('', 's') . E('') . S(), P('s2', 'SELECT * FROM d') . S(),

@@ -15,7 +15,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $http = PostgreSQL::Test::Cluster::get_free_port();
-my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http }, routing => { max_lag => 'off' } });
 
 is(($t->cli('serve', '--takeover'))[0], 3, 'there is nobody to take over from');
 $t->start;
@@ -49,9 +49,18 @@ $s->send_raw(Wire::parse('named', 'SELECT $1::int + 1') . Wire::parse('', 'SELEC
 $s->result;
 $s->query('PREPARE made AS SELECT 43');
 $s->query('LISTEN jobs');
+$c->wait_catchup;
+$c->pause_replay('pg2');
+my $wrote = $t->wire;
+$wrote->value('INSERT INTO t VALUES (5)');
 my $before = $s->{backend_pid};
 $old = $t->takeover;
 is($t->ended($old), 0, 'a process with an idle session ends soon');
+my $count = 'SELECT count(*) FROM t WHERE a = 5';
+poll_until(sub { $t->safe_psql('app', $count) eq '0' });
+is($wrote->value($count), '1', 'a session reads its own write, while new sessions read from a replica that lacks it');
+$wrote->terminate;
+$c->resume_replay('pg2');
 my $r = $s->query('SHOW search_path');
 like($r->{types}, qr/^N/, 'who listens is told that something may have been missed');
 is($r->{rows}[0][0], q(pg_catalog, "Odd ""One"), 'settings');
