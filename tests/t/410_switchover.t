@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use Load;
 use TestEnv qw(eventually_ok);
+use Wire;
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
@@ -197,11 +198,15 @@ my ($bound, $numbers) = ($t->wire, $t->wire('app', user => 'other'));
 $bound->query('CREATE TEMP TABLE mine (a int)');
 $numbers->query($_) for "SELECT nextval('numbers')", "SELECT currval('numbers')", "SELECT nextval('numbers')";
 isnt((grep { $_->{user} eq 'other' } $t->console('SHOW CLIENTS'))[0]{pin}, '', 'a session keeps its server for currval()');
+# A transaction that began before the fence stays writable, so the fence must end it, whatever its role.
+my $superuser = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
+$superuser->value(q(BEGIN; INSERT INTO load.rows VALUES ('direct', 1)));
 switchover('command line', 'pg1', 'pg3', sub {
     my ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg3', '--yes');
     is($rc, 0, 'command line: exit code 0') or diag("$out$err");
     return $out;
 });
+ok($superuser->query('COMMIT')->{closed}, 'a superuser who is connected directly cannot commit on the old primary');
 is($bound->result->{error}{C}, '08006', 'a session with a temporary table is lost with its server');
 is($numbers->value("SELECT nextval('numbers') > 2"), 't', 'one that only kept its server for currval() goes on');
 $numbers->terminate;

@@ -36,10 +36,14 @@ subtest 'a switchover waits for a transaction' => sub {
     $leader->wait_candidates('pg2');
     my $open = $leader->wire;
     is($open->query('BEGIN; INSERT INTO t VALUES (1)')->{error}, undef, 'which is open');
+    my $remote = $other->wire;
+    is($remote->query('BEGIN; INSERT INTO t VALUES (2)')->{error}, undef, 'and for one on the other member');
     my $switchover = IPC::Run::start([ $TestEnv::binary, qw(switchover --to pg2 --yes -c), $leader->conf_file ], '>', \my $out, '2>&1');
     Readiness::says($_, 'changing: status 6, readyz 200, login ok, metric 0', "$_->{name} holds new clients") for $leader, $other;
     $open->terminate;
+    is($remote->query('SELECT pg_sleep(1); COMMIT')->{error}, undef, 'which commits after the leader has drained');
     ok($switchover->finish, 'the switchover ends') or diag($out);
+    is($c->sql('pg2', 'SELECT a FROM t', 'app'), '2', 'the new primary has that commit');
     Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well again") for $leader, $other;
 };
 
