@@ -391,9 +391,9 @@ sub events
     my @lines = split /\n/, substr($text, 0, rindex($text, "\n") + 1);
     my @found;
     for my $line (@lines) {
-        next unless $line =~ /\bevent=/;
+        my ($token) = $line =~ /\bevent=(\S+)/ or next;
+        next if defined $event && !(ref $event ? $token =~ $event : $token eq $event);
         my $e = parse_line($line);
-        next if defined $event && !(ref $event ? $e->{event} =~ $event : $e->{event} eq $event);
         next if grep { ($e->{$_} // '') ne $kv{$_} } keys %kv;
         push @found, $e;
     }

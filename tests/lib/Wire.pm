@@ -23,6 +23,9 @@ use constant { PROTOCOL_30 => 196608, PROTOCOL_32 => 196610, SSL_REQUEST => 8087
 
 our $timeout = $TestEnv::timeout // 60;
 
+# Each takes thousands of hashes to compute.
+my %salted_passwords;
+
 sub cstr { return $_[0] . "\0" }
 
 # ---- Bytes ----
@@ -308,13 +311,15 @@ sub authenticate
 sub pbkdf2
 {
     my ($password, $salt, $iterations) = @_;
+    my $known = \$salted_passwords{"$password\0$salt\0$iterations"};
+    return $$known if defined $$known;
     my $u = hmac_sha256($salt . pack('N', 1), $password);
     my $out = $u;
     for (2 .. $iterations) {
         $u = hmac_sha256($u, $password);
         $out ^= $u;
     }
-    return $out;
+    return $$known = $out;
 }
 
 # Sends a cancel request for this session over a new connection; true when the other side has closed it.
