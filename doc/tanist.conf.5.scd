@@ -170,7 +170,7 @@ Which databases clients may ask for, by the name they use; \* is any other\. Wit
 *password* (text)
 	Password of \`user\`\. Empty: the one in auth\_file\.
 
-*consistency* (auto \| eventual \| session \| bounded \| global \| primary; default auto)
+*consistency* (auto \| eventual \| session \| bounded \| global \| primary \| acknowledged; default auto)
 	routing\.consistency for these sessions\. auto: that of \[routing\]\.
 
 *transaction_reads* (auto \| primary \| replica; default auto)
@@ -258,7 +258,7 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 *log_values* (on or off; default off)
 	Log these statements as they came, with their values and parameters\. off: without\.
 
-*consistency* (auto \| eventual \| session \| bounded \| global \| primary; default auto)
+*consistency* (auto \| eventual \| session \| bounded \| global \| primary \| acknowledged; default auto)
 	routing\.consistency for these sessions\. auto: that of \[database\]\.
 
 *transaction_reads* (auto \| primary \| replica; default auto)
@@ -309,14 +309,17 @@ Where statements go, and which replicas may serve reads\.
 *read_write_split* (on or off; default on)
 	Send statements that only read to replicas\. off: everything goes to the primary\.
 
-*consistency* (eventual \| session \| bounded \| global \| primary; default session)
-	What a read must not miss; each level promises what those before it do\. eventual: a replica may serve it if it is within the lag limits\. session: it misses nothing that this session has written or seen\. bounded: nor anything acknowledged more than max\_lag before it began\. global: nor anything acknowledged to any client before it began\. primary: reads go to the primary\.
+*consistency* (eventual \| session \| bounded \| global \| primary \| acknowledged; default acknowledged)
+	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that this tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
 *transaction_reads* (primary \| replica; default primary)
 	Where a transaction that is not READ ONLY reads before it does anything else\. replica: as long as it only reads, in READ COMMITTED and at consistency eventual or session, it runs on a replica; with its first other statement it begins again on the primary, which the client does not see\. A statement that shows when the transaction began (now()) is such a statement\. Tables that were read are not locked on the primary meanwhile\. READ ONLY transactions go to a replica anyhow\.
 
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
+
+*catch_up_wait* (duration, at most 1min, or off; default 500ms)
+	A session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
 	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.

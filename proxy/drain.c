@@ -7,7 +7,7 @@
 #include "../replication/base/log.h"
 #include "client/client.h"
 #include "client/server_lease.h"
-#include "client/choose_node.h"
+#include "client/route_wait.h"
 #include "pool/pool.h"
 #include "pool/server.h"
 #include "worker.h"

@@ -17,6 +17,7 @@
 #include "http/http.h"
 #include "net/inherited.h"
 #include "session/listen.h"
+#include "pool/last_writes.h"
 #include "pool/limits.h"
 #include "listener.h"
 #include "members.h"
@@ -234,14 +235,16 @@ static int proxy_init(struct proxy *p, struct err *e)
     stop_init(&p->stop, &p->loop);
     p->publish = publish_new(&p->loop);
     p->limits = limits_new();
+    p->last_writes = last_writes_registry_new(worker_now());
     p->control = control_new(p);
     p->successor = successor_new(p);
     p->auth = auth_new(p);
     p->catalogs = catalogs_new(p);
     p->console = console_new(p);
     p->members = members_new(&p->loop, members_rows, p);
-    if (!p->publish || !p->limits || !p->control || !p->successor || !p->auth || !p->catalogs ||
-        !p->console || !p->members || crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
+    if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
+        !p->catalogs || !p->console || !p->members ||
+        crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
         return err_set(e, ERR_NOMEM, "no memory to start");
     if (p->takeover && (rc = takeover_decide(p->takeover, e)) < 0)
         return rc;
@@ -298,6 +301,7 @@ static void proxy_fini(struct proxy *p)
     hub_free(p->hub);
     auth_free(p->auth);
     limits_free(p->limits);
+    last_writes_registry_free(p->last_writes);
     loop_fini(&p->loop);
     http_free(p->http);
     config_unref(p->conf);

@@ -20,6 +20,7 @@ struct console;
 struct control;
 struct http;
 struct inherited;
+struct last_writes_registry;
 struct limits;
 struct listeners;
 struct manager;
@@ -50,6 +51,7 @@ struct proxy {
     struct hub *hub; /* listen.c */
     struct http *http;
     struct limits *limits;
+    struct last_writes_registry *last_writes;
     struct control *control;
     struct listeners *listeners;
     struct inherited *inherited; /* sockets that we were given, until they are used */

@@ -15,7 +15,7 @@
 #include "client/moves_on.h"
 #include "client/role_changed.h"
 #include "client/weak_commits.h"
-#include "client/choose_node.h"
+#include "client/route_wait.h"
 #include "drain.h"
 #include "permit.h"
 #include "pool/pool.h"

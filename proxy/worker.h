@@ -71,7 +71,7 @@ struct worker {
     uv_timer_t room_timer;
     struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
     struct list
-        fresh[REPL_CLUSTERS_MAX]; /* clients that wait for a fresh enough replica (choose_node.c) */
+        fresh[REPL_CLUSTERS_MAX]; /* clients that wait for a fresh enough replica (route_wait.c) */
     uv_timer_t fresh_timer;       /* for the first of them to give up; fresh_due 0: not armed */
     usec_t fresh_due;
     struct prng prng;

@@ -111,6 +111,7 @@ static void keep_history(struct view *to, const struct view *from)
     if (writer < 0)
         return;
     to->history = from->history;
+    to->inserted = from->inserted;
     to->sample = from->sample;
     to->visible = from->visible;
     to->history_of = writer;

@@ -15,6 +15,7 @@
 #include "inspect.h"
 #include "kept_request.h"
 #include "own_answers.h"
+#include "route_wait.h"
 #include "server_lease.h"
 #include "weak_commits.h"
 

@@ -58,6 +58,9 @@ static void settle_batch(struct client *c, uint8_t status)
                                                  .node = s->pool->node});
     if (c->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))
         c->session.tx_wrote = true;
+    /* A batch that only prepares has seen the catalog. */
+    c->tx_saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
+                      (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
     if (UNLIKELY(w->weak))
         client_weak_settle(c, status);
     if (status == 'E') /* what would have reset the role has failed, or is undone */

@@ -12,13 +12,10 @@
 #include "../worker.h"
 #include "async_commits.h"
 #include "client.h"
-#include "commit_in_doubt.h"
 #include "own_answers.h"
+#include "route_wait.h"
 #include "server_lease.h"
-
-/* A session that reads without a pause stays on its replica. When others are behind in their shares it waits for a sample, to choose
- * anew: for so long at most, which is a twentieth of its time (core/turns.h). */
-static const usec_t TURN_WAIT = TURNS_GAP / 20;
+#include "track_writes.h"
 
 /* A session that was on the primary so lately will go there again: it is likely to need a fresh sample next. */
 static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
@@ -39,15 +36,14 @@ static usec_t bound_of(const struct client *c)
 {
     if (c->own.has_max_lag)
         return c->own.max_lag;
-    return client_route_level(c) >= CONSISTENCY_BOUNDED ? c->group->rules.max_lag : 0;
+    return consistency_bounds_age(client_route_level(c)) ? c->group->rules.max_lag : 0;
 }
 
 static bool can_wait(const struct client *c, usec_t now)
 {
     if (c->wait.until)
         return now < c->wait.until && c->wait.kind != AWAITS_SHOWN;
-    return c->group->rules.freshness_wait > 0 &&
-           c->w->fresh[c->group->cluster].count < CLIENT_FRESH_WAITERS_MAX;
+    return c->reads.wait > 0 && c->w->fresh[c->group->cluster].count < ROUTE_WAITERS_MAX;
 }
 
 /* For the primary, when no replica will do. */
@@ -56,7 +52,7 @@ static bool can_wait_shown(const struct client *c, usec_t now)
     if (c->wait.kind == AWAITS_SHOWN)
         return now < c->wait.until;
     return now < c->reads.began + c->w->conf->routing.monotonic_wait &&
-           c->w->fresh[c->group->cluster].count < CLIENT_FRESH_WAITERS_MAX;
+           c->w->fresh[c->group->cluster].count < ROUTE_WAITERS_MAX;
 }
 
 /* Within max_lag of the level and of a hint; 0: no limit. */
@@ -100,42 +96,12 @@ static void turned(struct client *c, const struct route_in *in, const struct rou
         c->wait.kind = out->turns ? AWAITS_TURN : AWAITS_FRESH;
 }
 
-/* The next reads may go there without a look at all nodes, as long as nothing new comes (stays). */
-static void keep(struct client *c, const struct route_in *in, const struct route_out *out)
+/* Counts the reads that had no choice of replica. */
+static void count_bound_read(struct client *c, const struct route_in *in,
+                             const struct route_out *out)
 {
-    const struct spread *s = &c->w->spread[c->group->cluster];
-    const bool plain = out->kind == ROUTE_TO_NODE && out->reason == RR_READ &&
-                       in->level == CONSISTENCY_SESSION && !in->max_lag && !in->only &&
-                       !in->primary_weight && !s->limited &&
-                       in->topo->nodes[out->node].weight > 0 &&
-                       c->w->conf->routing.balance_by != BALANCE_BY_SESSION;
-    c->reads.kept_news = plain ? s->news : 0;
-    c->reads.kept_node = (int16_t)out->node;
-}
-
-/* A read that follows another one: no snapshot has come since that could free the session from its replica, nor is it its turn to
- * look for a better one. */
-static bool stays(const struct client *c, usec_t now)
-{
-    const struct spread *s = &c->w->spread[c->group->cluster];
-    const struct batch *b = c->batch;
-    return c->reads.kept_news == s->news && b->read && !(b->facts & BATCH_PRIMARY) && !b->retry &&
-           !b->to_node && !b->max_lag && !c->wait.until &&
-           freshness_binds(&c->session.floor, c->reads.kept_node) &&
-           !turns_may(&s->turns, c->reads.turned_at, now) &&
-           client_route_level(c) == CONSISTENCY_SESSION && !c->own.has_max_lag &&
-           client_route_mode(c) != ROUTE_PRIMARY && !c->group->avoid;
-}
-
-static struct route_out stay_there(struct client *c, const struct topology *t, usec_t now)
-{
-    const int node = c->reads.kept_node;
-    const struct topo_node *n = &t->nodes[node];
-    c->reads.began = now;
-    c->reads.kept++;
-    balance_charge(&c->w->balance[c->group->cluster], node,
-                   n->weight * topo_share(n, c->w->conf->repl.lag.slow_start, now));
-    return (struct route_out){.kind = ROUTE_TO_NODE, .reason = RR_READ, .node = node};
+    if (out->kind == ROUTE_TO_NODE && out->reason == RR_READ && !out->chose && !in->turn)
+        c->reads.kept++;
 }
 
 /* A transaction that may write begins on the primary, but its first statements may read. */
@@ -145,7 +111,7 @@ static bool looks(const struct client *c)
     return c->batch->read || (c->batch->bits & ~reads) == 0;
 }
 
-static NOINLINE struct route_in input(struct client *c, usec_t now)
+static struct route_in input(struct client *c, usec_t now)
 {
     struct worker *w = c->w;
     const int cluster = c->group->cluster;
@@ -174,7 +140,8 @@ static NOINLINE struct route_in input(struct client *c, usec_t now)
         .may_wait = can_wait(c, now),
         .may_wait_shown = !freshness_shown(&c->session.floor) && can_wait_shown(c, now),
         .given_up = atomic_load_explicit(&w->proxy->given_up[cluster], memory_order_relaxed),
-        .wait = c->group->rules.freshness_wait,
+        .wait = c->reads.wait,
+        .need = c->reads.need,
         .turn = turns_may(&w->spread[cluster].turns, c->reads.turned_at, now),
         .turning = c->wait.kind == AWAITS_TURN,
         .reads = c->reads.kept,
@@ -232,17 +199,44 @@ static void give_up(struct client *c)
     freshness_give_up(&c->session.floor);
 }
 
+/* Fixes what the batch must see, and how long it may wait for that. */
+static void begin_routing(struct client *c, usec_t now)
+{
+    const enum consistency level = client_route_level(c);
+    const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
+                                      .catch_up = c->w->conf->routing.catch_up_wait};
+    /* A read that is held until a replica has a write must not chase later writes. */
+    const usec_t asked_at = c->wait.reason == RR_RECENT ? c->session.lease.asked_at : 0;
+    c->reads.began = now;
+    c->reads.need = (struct route_need){0};
+    c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);
+    if (c->batch->read && level == CONSISTENCY_ACKNOWLEDGED)
+        c->reads.need = track_writes_need(c, asked_at ? asked_at : now);
+    else if (c->batch->read && level == CONSISTENCY_GLOBAL)
+        freshness_primary(&c->session.floor, client_async_anywhere(c), now);
+}
+
+bool client_route_waits(struct client *c, usec_t now)
+{
+    const struct route_in in = input(c, now);
+    return in.topo && route_waits(&in);
+}
+
+bool client_route_still_fresh(const struct client *c)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    const int node = c->session.server->pool->node;
+    BUG_ON(!c->on_replica);
+    if (client_route_level(c) != CONSISTENCY_ACKNOWLEDGED)
+        return true;
+    return t && node < t->n_nodes && route_has(&t->nodes[node], track_writes_need(c, worker_now()));
+}
+
 struct route_out client_route(struct client *c)
 {
     const usec_t now = worker_now();
-    const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (t && stays(c, now))
-        return stay_there(c, t, now);
-    if (!c->wait.until) { /* else it waits since, for the same thing */
-        c->reads.began = now;
-        if (c->batch->read && client_route_level(c) == CONSISTENCY_GLOBAL)
-            freshness_primary(&c->session.floor, client_async_anywhere(c), now);
-    }
+    if (!c->wait.until)
+        begin_routing(c, now);
     const struct route_in in = input(c, now);
     if (!in.topo)
         return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
@@ -260,7 +254,8 @@ struct route_out client_route(struct client *c)
     else if (out.want_sample) /* it goes on without */
         manager_use_sample(c->w->proxy->manager, c->group->cluster);
     turned(c, &in, &out);
-    keep(c, &in, &out);
+    count_bound_read(c, &in, &out);
+    route_note_behind(&out, &c->reads.behind_since, now);
     if (UNLIKELY(c->w->conf->routing.balance_by == BALANCE_BY_SESSION))
         stay(c, &out);
     else
@@ -290,135 +285,6 @@ void client_route_note(const struct client *c, const struct route_out *r)
            "%s: %s", route_reason_text(r->reason), classify_reason_text(c->batch->reason));
 }
 
-/* -- waiting ------------------------------------------------------------------------------------------------------ */
-
-static void on_due(uv_timer_t *t);
-
-/* One timer for all who wait: it is armed for the first of them. */
-static void arm(struct worker *w, usec_t at)
-{
-    if (w->fresh_due && w->fresh_due <= at)
-        return;
-    const usec_t now = worker_now();
-    w->fresh_due = at;
-    uv_update_time(&w->loop.uv);
-    uv_timer_start(&w->fresh_timer, on_due,
-                   at > now ? (uint64_t)((at - now + USEC_PER_MS - 1) / USEC_PER_MS) : 0, 0);
-}
-
-void client_route_wait(struct client *c, enum route_reason why)
-{
-    usec_t wait = c->group->rules.freshness_wait;
-    if (c->wait.kind == AWAITS_TURN && wait > TURN_WAIT)
-        wait = TURN_WAIT;
-    if (why == RR_SHOWN && c->wait.kind != AWAITS_SHOWN) {
-        c->wait.kind = AWAITS_SHOWN;
-        c->wait.until = 0;
-        wait = c->w->conf->routing.monotonic_wait;
-    }
-    const usec_t until = c->wait.until ? c->wait.until : c->reads.began + wait;
-    c->wait.reason = (uint8_t)why;
-    client_wait_in(c, &c->w->fresh[c->group->cluster]);
-    c->wait.until = until;
-    arm(c->w, until);
-}
-
-void client_route_settling(struct client *c, usec_t until)
-{
-    c->wait.reason = RR_DIRTY;
-    client_route_pause(c, until);
-    c->wait.kind = AWAITS_FLOOR;
-}
-
-void client_route_pause(struct client *c, usec_t until)
-{
-    manager_want_sample(c->w->proxy->manager, c->group->cluster);
-    client_wait_in(c, &c->w->fresh[c->group->cluster]);
-    c->wait.until = until;
-    arm(c->w, until);
-}
-
-static bool still_waits(struct client *c, usec_t now)
-{
-    if (UNLIKELY(c->doubt != NULL))
-        return !client_doubt_ready(c);
-    const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (c->wait.kind == AWAITS_FLOOR) {
-        if (t)
-            freshness_update(&c->session.floor, t, now);
-        return !freshness_settled(&c->session.floor);
-    }
-    const struct route_in in = input(c, now);
-    return in.topo && route_waits(&in);
-}
-
-/* Those who need wait no more; processing one may change every list, so they are taken out first. */
-static void look_again(struct worker *w, int cluster)
-{
-    struct list *l = &w->fresh[cluster];
-    struct list ready;
-    const usec_t now = worker_now();
-    usec_t next = 0;
-    bool behind = false, turning = true;
-    list_init(&ready);
-    for (struct list_node *n = list_first(l), *after; n; n = after) {
-        struct client *c = LIST_ENTRY(n, struct client, session.lease.node);
-        after = list_next(l, n);
-        if (now < c->wait.until && still_waits(c, now)) {
-            next = next && next < c->wait.until ? next : c->wait.until;
-            behind |= c->wait.kind == AWAITS_SHOWN;
-            turning &= c->wait.kind == AWAITS_TURN;
-            continue;
-        }
-        list_remove(l, n);
-        list_push_back(&ready, n);
-        c->session.lease.in = &ready;
-    }
-    if (behind)
-        manager_want_shown(w->proxy->manager, cluster);
-    else if (next && turning)
-        manager_want_turn(w->proxy->manager, cluster);
-    else if (next)
-        manager_want_sample(w->proxy->manager, cluster);
-    if (next)
-        arm(w, next);
-    while (!list_empty(&ready)) {
-        struct client *c = LIST_ENTRY(list_first(&ready), struct client, session.lease.node);
-        const usec_t until = c->wait.until;
-        const enum client_awaits awaited = c->wait.kind;
-        client_wait_end(c);
-        c->wait.until = c->doubt ? 0 : until; /* that pause is no wait of its next read */
-        c->wait.kind = awaited == AWAITS_SHOWN ? awaited : AWAITS_FRESH;
-        client_process(c);
-    }
-}
-
-void client_route_wake(struct worker *w, int cluster)
-{
-    client_async_look(w, cluster);
-    if (!list_empty(&w->fresh[cluster]))
-        look_again(w, cluster);
-}
-
-static void on_due(uv_timer_t *t)
-{
-    struct worker *w = t->data;
-    w->fresh_due = 0;
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        client_route_wake(w, i);
-}
-
-void client_route_init(struct worker *w)
-{
-    uv_timer_init(&w->loop.uv, &w->fresh_timer);
-    w->fresh_timer.data = w;
-}
-
-void client_route_fini(struct worker *w)
-{
-    uv_close((uv_handle_t *)&w->fresh_timer, NULL);
-}
-
 /* -- before and after ----------------------------------------------------------------------------------------------- */
 
 bool client_route_linked(struct client *c)
@@ -436,7 +302,7 @@ bool client_route_linked(struct client *c)
     const bool known = freshness_knows(&t->nodes[node], s->ready_at);
     if (known)
         c->reads.incarnation = t->nodes[node].incarnation;
-    const bool asks = client_route_level(c) >= CONSISTENCY_BOUNDED ||
+    const bool asks = client_route_level(c) > CONSISTENCY_SESSION ||
                       (client_route_level(c) == CONSISTENCY_SESSION &&
                        (c->session.floor.lsn || c->session.floor.open));
     if (known || !asks) {
@@ -469,7 +335,7 @@ static bool needs_sample(const struct client *c, usec_t now)
     const enum consistency level = client_route_level(c);
     if (!f->read_at || level < CONSISTENCY_SESSION)
         return false;
-    return level > CONSISTENCY_SESSION || c->own.has_max_lag || (f->open && !f->incarnation) ||
+    return consistency_bounds_age(level) || c->own.has_max_lag || (f->open && !f->incarnation) ||
            (f->dirty_since && now - f->dirty_since < GOES_BACK);
 }
 
@@ -480,8 +346,9 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
     if (same && c->on_replica && node != t->writer)
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
-    else
+    else if (c->tx_saw_data)
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
+    c->tx_saw_data = false;
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
     c->own.node = (int16_t)(node + 1);

@@ -221,6 +221,7 @@ void client_close(struct client *c, const char *why)
     spread_give(c->w, &c->session.lease);
     if (gather_to(&w->gather, &c->st))
         gather_drop(&w->gather);
+    track_writes_finish(c, 'I');
     home_client_gone(c);
     if (c->state == CLIENT_CONSOLE)
         client_console_withdraw(c, false);

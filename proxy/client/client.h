@@ -22,6 +22,7 @@
 #include "deferred_begin.h"
 #include "home_server.h"
 #include "tanist_settings.h"
+#include "track_writes.h"
 
 struct batch;
 struct doubt;
@@ -97,11 +98,14 @@ struct reads {
     usec_t began;        /* the batch came to be routed */
     usec_t turned_at;    /* it last looked for a better replica */
     int64_t incarnation; /* of the replica that it is on; 0: not known */
-    uint32_t kept_news;  /* of spread.news: it was sent to kept_node by these; 0: by none */
-    uint32_t kept;       /* reads on kept_node since turned_at */
+    uint32_t kept;       /* reads on its replica since turned_at */
     uint32_t generation; /* balance_by = session: of spread.generation, for home */
     int16_t home;        /* one more than the node that they stay on; 0: none */
-    int16_t kept_node;
+    /* What a replica must have for the batch, and how long the batch waits for one. */
+    struct route_need need;
+    usec_t wait;
+    /* See route_note_behind. */
+    usec_t behind_since;
 };
 
 /* Tens of thousands of them may be idle: what is needed only during a request belongs in kept_request.h. */
@@ -132,12 +136,15 @@ struct client {
     /* Its transaction. */
     /* It has no BEGIN, so the next Sync commits it: PostgreSQL 18 reports a Query within a pipeline that way. */
     bool tx_implicit;
+    /* A statement of it may have shown or made a commit. */
+    bool tx_saw_data;
     bool on_replica;
     bool tx_session;   /* it may have changed settings */
     uint8_t tx_commit; /* enum classify_commit; only while worker->weak */
     uint8_t tx_end;    /* enum client_tx_end */
     uint8_t parsed;    /* enum client_parsed */
     struct begin begin;
+    struct tracked_writes writes;
     struct doubt *doubt;   /* commit_in_doubt.h; NULL: none */
     struct replay *replay; /* transaction_replay.h; NULL: none */
     struct inbuf notes;    /* notifications that wait for its end */

@@ -20,6 +20,7 @@
 #include "client.h"
 #include "kept_request.h"
 #include "own_answers.h"
+#include "route_wait.h"
 #include "server_lease.h"
 
 /* Between two questions while the transaction is still in progress, or nobody can be asked. */

@@ -122,6 +122,11 @@ static void batch_add(struct client *c, const struct classification *text)
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
     b->n_statements += k->n_statements;
+    footprint_merge(&b->footprint, &k->footprint);
+    /* The catalog lacks a function, or a replica has refused what looks like a read. */
+    if (UNLIKELY(k->bits & CLASS_UNKNOWN) &&
+        (k->reason == REASON_NONE || k->reason == REASON_UNKNOWN_FUNCTION))
+        footprint_add_all(&b->footprint);
     /* In a transaction that has failed nothing is run before its end. */
     const bool runs = c->session.tx != 'E' || (b->first & CLASS_TX_EXIT) || text == &anything;
     if (UNLIKELY(k->touches | k->releases) && runs)
@@ -167,7 +172,8 @@ static struct classify_opts opts_of(const struct client *c)
     return (struct classify_opts){.backslash = params_backslash(c->session.told),
                                   .path =
                                       slice_of(c->session.params ? c->session.params->path : NULL),
-                                  .override = config_functions(c->w->conf)};
+                                  .override = config_functions(c->w->conf),
+                                  .tables = c->group->catalog ? c->group->catalog->tables : NULL};
 }
 
 static void inspect_sql(struct client *c, struct slice sql)
@@ -292,6 +298,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
         return ERR_NOMEM;
     classify_stmt(c, st);
     c->batch->parsed_bits |= st->cls.bits;
+    slotset_merge(&c->batch->footprint.reads, &st->cls.footprint.reads);
     if (((st->cls.touches | st->cls.releases) & TOUCH_LISTEN) ||
         (c->session.subs.count > 0 && (st->cls.bits & CLASS_TX_SAVEPOINT)))
         c->batch->facts |= BATCH_PARSES_LISTEN;

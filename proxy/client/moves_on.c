@@ -10,6 +10,7 @@
 #include "../core/carried.h"
 #include "../net/passage.h"
 #include "../pool/limits.h"
+#include "../pool/last_writes.h"
 #include "../pool/pool.h"
 #include "../pool/roles.h"
 #include "../session/carry.h"
@@ -181,6 +182,8 @@ bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n)
     }
     if (c->session.floor.async_commit)
         client_async_begin(c);
+    /* The old process has acknowledged its commits, until a moment ago. */
+    last_writes_touch_all(c->group->last_writes, worker_now(), c->session.floor.async_commit);
     c->state = CLIENT_ARRIVING;
     client_login_welcome(c);
     return true;

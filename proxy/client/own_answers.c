@@ -90,6 +90,7 @@ void client_breaks_protocol(struct client *c, const char *what)
 /* Drops the client's messages up to and including the Sync (or the Query) that it waits for. */
 static void answer_and_skip(struct client *c)
 {
+    track_writes_finish(c, 'I');
     if (c->batch->phase == BATCH_WHOLE) {
         client_send_ready(c);
         client_batch_reset(c, false);
@@ -103,6 +104,7 @@ static void answer_and_skip(struct client *c)
 void client_skip_request(struct client *c)
 {
     const uint8_t *next = c->view_n > 0 ? c->view : c->in.n > 0 ? c->in.p : NULL;
+    track_writes_finish(c, c->session.tx);
     if (next && (*next == MSG_F_QUERY || *next == MSG_F_FUNCTION_CALL))
         c->skip = SKIP_QUERY;
     else
@@ -137,6 +139,7 @@ void client_told(struct client *c)
 
 void client_lose_transaction(struct client *c, enum client_tx_end end)
 {
+    track_writes_finish(c, 'I');
     client_begin_forget(c);
     client_replay_free(c);
     c->tx_end = (uint8_t)end;

@@ -13,6 +13,7 @@
 #include "../worker.h"
 #include "await_setup.h"
 #include "batch_begin.h"
+#include "choose_node.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
@@ -145,16 +146,20 @@ static size_t without_server(struct client *c, const struct frame *f)
 
 /* A write, or transaction control, after reads of the same batch, which a replica has answered already because of a Flush (and which did `before`).
  * They stay what they are; the rest goes to the primary. Portals that were bound on the replica do not come along. */
-static bool must_leave(const struct client *c, unsigned before)
+static bool must_leave(const struct client *c, uint8_t type, unsigned before)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     if (!batch_opened(c->batch))
         return false;
     if (c->session.tx != 'I' || (before & CLASS_TX))
         return client_begin_must_leave(c, before);
-    if (!c->batch->read || client_batch_reads(c) || c->route_mode == ROUTE_REPLICA || !t ||
+    if (!c->batch->read || c->route_mode == ROUTE_REPLICA || !t ||
         c->session.server->pool->node == t->writer || c->session.server->pl.skipping)
         return false;
+    if (client_batch_reads(c))
+        return type == MSG_F_BIND && (c->batch->facts & BATCH_FLUSH) &&
+               !(before & BEGIN_BEFORE_PORTALS) && client_route_mode(c) != ROUTE_REPLICA &&
+               !client_route_still_fresh(c);
     /* An isolation that comes too late is refused by a replica as well. */
     return (c->batch->bits & CLASS_TX) != CLASS_TX_BEGIN ||
            c->batch->tx.isolation == ISOLATION_UNSPECIFIED;
@@ -307,10 +312,12 @@ static size_t step_linked(struct client *c, const struct frame *f)
         return 0;
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return 0;
-    if (UNLIKELY(c->on_replica) && must_leave(c, before)) {
+    if (UNLIKELY(c->on_replica) && must_leave(c, f->type, before)) {
         c->session.touches = touched; /* it is looked at again there, if it is not skipped */
         return leave(c, before);
     }
+    if (!c->on_replica)
+        track_writes_send(c);
     client_aim(c);
     return batch_opened(c->batch) || open_batch(c, f) ? forward_inspected(c, f) : 0;
 }

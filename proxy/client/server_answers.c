@@ -116,6 +116,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         k->cleaned = true;
         return;
     }
+    track_writes_finish(k->c, status);
     if (UNLIKELY(k->c->batch->commit == BATCH_UNSYNCED) && !reply_moves(k)) {
         k->unsynced = true;
         return;

@@ -15,6 +15,7 @@
 #include "choose_node.h"
 #include "client.h"
 #include "own_answers.h"
+#include "route_wait.h"
 
 static const usec_t FLOOR_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
 
@@ -67,7 +68,9 @@ static void apply(struct client *c, const struct settings_command *k, struct ans
             c->own.level = (enum consistency)0;
         else if (!consistency_parse(k->value, &c->own.level))
             fail(a, ERRRESP_INVALID_PARAMETER_VALUE,
-                 "tanist.consistency takes eventual, session, bounded, global or primary", NULL);
+                 "tanist.consistency takes eventual, session, acknowledged, bounded, global or "
+                 "primary",
+                 NULL);
         return;
     case SETTINGS_MAX_LAG:
         set_max_lag(c, k, a);
@@ -77,7 +80,6 @@ static void apply(struct client *c, const struct settings_command *k, struct ans
         return;
     case SETTINGS_FLOOR:
         /* A floor is only ever raised: a session cannot forget what it has seen. */
-        c->reads.kept_news = 0;
         if (!k->is_default && freshness_take_token(&c->session.floor, k->value) != 0)
             fail(a, ERRRESP_INVALID_PARAMETER_VALUE,
                  "tanist.floor takes what SHOW tanist.floor gives, such as 1/0/3000148", NULL);

@@ -21,10 +21,10 @@ static const char *const tls_modes[] = {"off",       "allow",       "prefer", "r
 static const char *const route_modes[] = {"auto", "primary", "replica", NULL};
 static const char *const pool_modes[] = {"session", "transaction", "statement", NULL};
 static const char *const backend_pids[] = {"virtual", "server", NULL};
-static const char *const consistencies[] = {"eventual", "session", "bounded",
-                                            "global",   "primary", NULL};
-static const char *const own_consistencies[] = {"auto",   "eventual", "session", "bounded",
-                                                "global", "primary",  NULL};
+static const char *const consistencies[] = {"eventual", "session",      "bounded", "global",
+                                            "primary",  "acknowledged", NULL};
+static const char *const own_consistencies[] = {"auto",   "eventual", "session",      "bounded",
+                                                "global", "primary",  "acknowledged", NULL};
 static const char *const balances[] = {"least_busy", "round_robin", "random", "latency", NULL};
 static const char *const balance_bys[] = {"statement", "session", NULL};
 static const char *const transaction_reads[] = {"primary", "replica", NULL};
@@ -316,13 +316,14 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, read_write_split), .type = CONF_BOOL, .def = "on",
      .flags = CONF_RELOAD,
      .doc = "Send statements that only read to replicas. off: everything goes to the primary."},
-    {ROW(struct routing_conf, consistency), .type = CONF_ENUM, .def = "session",
+    {ROW(struct routing_conf, consistency), .type = CONF_ENUM, .def = "acknowledged",
      .values = consistencies, .flags = CONF_RELOAD,
-     .doc = "What a read must not miss; each level promises what those before it do. eventual: a "
-            "replica may serve it if it is within the lag limits. session: it misses nothing that "
-            "this session has written or seen. bounded: nor anything acknowledged more than "
-            "max_lag before it began. global: nor anything acknowledged to any client before it "
-            "began. primary: reads go to the primary."},
+     .doc =
+         "What a read must not miss. eventual: any replica within the lag limits may serve it. "
+         "session: nothing that this session has written or seen. acknowledged: as session, and "
+         "no commit that this tanist has acknowledged to any client. bounded: as session, and no "
+         "commit that is older than max_lag. global: no commit from before the read, whichever "
+         "way it reached the primary. primary: reads go to the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc =
@@ -337,6 +338,13 @@ static const struct conf_setting routing_rows[] = {
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "
             "the primary. It does not wait "
             "for replicas that are further behind than this. off: it goes to the primary at once."},
+    {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
+     .doc =
+         "A session that has read on the primary needs a replica that is as far. While others "
+         "write and replicas lag by more than freshness_wait, a busy session finds none. When it "
+         "has only read there for five times this long, one read waits up to this long, which "
+         "takes the session back to the replicas. off: the session stays on the primary."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "A replica shows a commit that the primary does not show yet, for example while it "

@@ -86,6 +86,7 @@ struct batch {
     unsigned n_statements;
     enum classify_reason reason; /* why it is not a read */
     struct classify_tx tx;
+    struct footprint footprint;
     uint8_t commit_text;         /* enum classify_commit: what its texts do to synchronous_commit */
     int8_t to_node;              /* one more than the node that a hint names; 0: none */
     usec_t max_lag;              /* of a hint; 0: none */

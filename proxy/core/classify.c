@@ -268,6 +268,7 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
         BUG_ON(!scan_at_end(&sc));
         merge(out, &sc);
     }
+    footprint_of(sql, opts ? opts->tables : NULL, opts && opts->backslash, &out->footprint);
     out->hint = sc.lx.hint;
     struct slice nothing = {NULL, 0};
     out->empty = out->n_statements == 0 && sc.cur->lex.kind == LEX_END;

@@ -12,6 +12,7 @@
 
 #include "../../replication/base/str.h"
 #include "catalog.h"
+#include "table_map.h"
 
 /* Bits, over all statements of the text. CLASS_READ is set only if every statement is a read, and then alone; so
  * `bits == CLASS_READ` is the test for a replica. */
@@ -149,6 +150,8 @@ struct classify_opts {
     struct slice path; /* the session's search_path, as the server spells it; empty: not known */
     const struct catalog *
         override; /* read_functions and write_functions of the settings; asked first; may be NULL */
+    /* For the footprint; may be NULL. */
+    const struct table_map *tables;
 };
 
 struct classification {
@@ -166,6 +169,7 @@ struct classification {
     enum classify_reason reason;
     struct slice token; /* what decided it, borrowed from the text; may be empty */
     struct classify_tx tx;
+    struct footprint footprint;
     bool empty; /* no statement at all: comments, white space, semicolons */
     /* PREPARE, EXECUTE and DEALLOCATE: the name, as it is written; of the last such statement. */
     struct slice prepared;

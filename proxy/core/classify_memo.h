@@ -39,7 +39,8 @@ uint64_t memo_shape_hash(struct slice sql);
 /* Of the names by which texts are judged. */
 static inline uint64_t memo_key(const struct catalog *cat, const struct classify_opts *opts)
 {
-    return catalog_id(cat) ^ (opts ? catalog_id(opts->override) * 3 : 0);
+    return catalog_id(cat) ^ (opts ? catalog_id(opts->override) * 3 : 0) ^
+           (opts && opts->tables ? opts->tables->id : 0);
 }
 
 /* As classify_sql. What it returns is *fresh, or lent until the next call. */

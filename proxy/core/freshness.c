@@ -9,7 +9,7 @@
 static const char *const names[CONSISTENCY_NR] = {
     [CONSISTENCY_EVENTUAL] = "eventual", [CONSISTENCY_SESSION] = "session",
     [CONSISTENCY_BOUNDED] = "bounded",   [CONSISTENCY_GLOBAL] = "global",
-    [CONSISTENCY_PRIMARY] = "primary",
+    [CONSISTENCY_PRIMARY] = "primary",   [CONSISTENCY_ACKNOWLEDGED] = "acknowledged",
 };
 
 const char *consistency_name(enum consistency c)
@@ -131,12 +131,24 @@ static bool knows_read(const struct freshness *f, const struct topology *t)
            n->replay_at > f->read_at && n->timeline == t->timeline;
 }
 
+/* Under steady writes a replica that lags never has the primary's position. As the session's floor, that position would send it
+ * to the primary, so the replica's own next sample is awaited for this long. */
+static const usec_t OWN_SAMPLE_WAIT = 500 * USEC_PER_MS;
+
+static bool awaits_own_sample(const struct freshness *f, const struct topology *t)
+{
+    const struct topo_node *n = f->node < t->n_nodes ? &t->nodes[f->node] : NULL;
+    return n && f->incarnation != 0 && n->incarnation == f->incarnation &&
+           n->unreadable == READ_OK && n->replay_lsn < t->sample.flush_lsn &&
+           t->sample.sent_at - f->read_at < OWN_SAMPLE_WAIT;
+}
+
 /* The replica's replay is never ahead of what the primary has flushed, so the primary's later position will do as well. */
 static void close_read(struct freshness *f, const struct topology *t)
 {
     if (knows_read(f, t))
         raise_to(f, t, t->nodes[f->node].replay_lsn);
-    else if (t->sample.sent_at > f->read_at)
+    else if (t->sample.sent_at > f->read_at && !awaits_own_sample(f, t))
         raise_to(f, t, t->sample.flush_lsn);
     else
         return;

@@ -25,15 +25,23 @@
 #include "../../replication/base/clock.h"
 #include "../../replication/core/topology.h"
 
-/* Each level promises what those before it do. */
+/* Each level promises what those before it do, but for ACKNOWLEDGED, which only adds to SESSION. A takeover passes these numbers. */
 enum consistency {
     CONSISTENCY_EVENTUAL = 1, /* the lag limits, nothing else */
     CONSISTENCY_SESSION,      /* own writes, and never back in time */
     CONSISTENCY_BOUNDED,      /* and nothing older than max_lag before the read began */
     CONSISTENCY_GLOBAL, /* and every commit that was acknowledged to anybody before the read began */
     CONSISTENCY_PRIMARY, /* reads go to the primary */
+    /* Every commit that this process has acknowledged to any client. */
+    CONSISTENCY_ACKNOWLEDGED,
     CONSISTENCY_NR
 };
+
+/* Does the level promise that no read is older than max_lag? */
+static inline bool consistency_bounds_age(enum consistency c)
+{
+    return c >= CONSISTENCY_BOUNDED && c != CONSISTENCY_ACKNOWLEDGED;
+}
 
 struct freshness {
     lsn_t lsn; /* the floor; 0: none */
@@ -102,14 +110,6 @@ bool freshness_flushed(struct unflushed *u, const struct topo_sample *s);
 static inline bool freshness_knows(const struct topo_node *n, usec_t connected_at)
 {
     return n->replay_at > connected_at;
-}
-
-/* Reads on the replica of its last one that is still open need no look at others: without news of the cluster no other one is
- * certainly as fresh. */
-static inline bool freshness_binds(const struct freshness *f, int node)
-{
-    return f->open && f->node == node && f->incarnation != 0 && !f->dirty &&
-           (f->lost | (lsn_t)f->lost_xid) == 0;
 }
 
 /* The floor as a token that another session may take over: "timeline/lsn", "2/0/3000148". "0" is no floor. */

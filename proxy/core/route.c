@@ -58,7 +58,8 @@ static bool is_fresh(const struct route_in *in, int i)
     const struct topo_node *n = &in->topo->nodes[i];
     if (in->max_lag > 0 && (n->fresh_at == 0 || n->fresh_at < in->began - in->max_lag))
         return false;
-    return in->level < CONSISTENCY_SESSION || freshness_has(in->fresh, in->topo, i);
+    return route_has(n, in->need) &&
+           (in->level < CONSISTENCY_SESSION || freshness_has(in->fresh, in->topo, i));
 }
 
 static struct field survey(const struct route_in *in)
@@ -229,16 +230,26 @@ static bool turns(const struct route_in *in, const struct field *f)
     return leaves(in, all) && !leaves(in, all & (f->fresh | at));
 }
 
+static bool any_has_writes(const struct route_in *in, const struct field *f)
+{
+    for (int i = 0; i < in->topo->n_nodes; i++)
+        if ((f->readable >> i & 1) && route_has(&in->topo->nodes[i], in->need))
+            return true;
+    return false;
+}
+
 static enum route_reason why_not(const struct route_in *in, const struct field *f)
 {
     if ((f->readable & ~in->avoid) == 0)
         return RR_NO_REPLICA;
+    if (!any_has_writes(in, f))
+        return RR_RECENT;
     if (in->level >= CONSISTENCY_SESSION && in->fresh->dirty)
         return RR_DIRTY;
     for (int i = 0; i < in->topo->n_nodes; i++)
         if ((f->readable >> i & 1) && in->level >= CONSISTENCY_SESSION &&
             freshness_has(in->fresh, in->topo, i))
-            return RR_BOUND;
+            return route_has(&in->topo->nodes[i], in->need) ? RR_BOUND : RR_RECENT;
     return in->level >= CONSISTENCY_SESSION && in->fresh->open ? RR_OPEN : RR_FLOOR;
 }
 
@@ -307,4 +318,25 @@ struct route_out route_decide(const struct route_in *in)
 {
     const enum route_reason why = needs_primary(in);
     return why != RR_NONE ? read_on_primary(in, why) : read_decide(in);
+}
+
+void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now)
+{
+    if (out->kind != ROUTE_TO_NODE)
+        return;
+    if (out->reason != RR_DIRTY && out->reason != RR_FLOOR)
+        *behind_since = 0;
+    else if (*behind_since == 0)
+        *behind_since = now;
+}
+
+usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now)
+{
+    /* Waits that fail cost the session at most a fifth of its time. */
+    enum { PAUSE_FACTOR = 5 };
+    if (waits.usual == 0 || waits.catch_up <= waits.usual || *behind_since == 0 ||
+        now - *behind_since < PAUSE_FACTOR * waits.catch_up)
+        return waits.usual;
+    *behind_since = now;
+    return waits.catch_up;
 }

@@ -39,7 +39,8 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
       "this tanist has not reached etcd in time, and may not use the primary")                     \
     X(RR_RETRY, "retry", "it failed on a replica and runs again on the primary")                   \
     X(RR_ONLY_REPLICA, "replica-only", "the listener serves reads only")                           \
-    X(RR_GOES_ON, "goes-on", "where its transaction began, or its session is bound")
+    X(RR_GOES_ON, "goes-on", "where its transaction began, or its session is bound")               \
+    X(RR_RECENT, "recent-write", "no replica has replayed the last write to a table that it reads")
 
 enum route_reason {
     RR_NONE = 0,
@@ -61,6 +62,18 @@ struct route_lag {
     uint64_t over; /* bit i: node i was over a limit and is not back below its share yet */
 };
 
+/* Level acknowledged: a replica must have all WAL that the primary had flushed, and all that it had inserted, at these moments.
+ * 0: no demand. */
+struct route_need {
+    usec_t flushed_at, inserted_at;
+};
+
+static inline bool route_has(const struct topo_node *n, struct route_need need)
+{
+    return (!need.flushed_at || n->fresh_at > need.flushed_at) &&
+           (!need.inserted_at || n->complete_at > need.inserted_at);
+}
+
 struct route_in {
     const struct topology *topo;
     struct freshness *fresh; /* brought up to date */
@@ -73,6 +86,7 @@ struct route_in {
     bool retry;              /* failed on a replica: the primary now */
     bool split;              /* read_write_split */
     enum consistency level;
+    struct route_need need;
     usec_t now;
     usec_t began;        /* moment at which the read arrived */
     usec_t max_lag;      /* of level bounded, or of a hint: a promise; 0: none */
@@ -113,5 +127,17 @@ struct route_out route_decide(const struct route_in *in);
 
 /* Would route_decide give ROUTE_WAIT again? For reads that wait already; leaves no trace in the balance. */
 bool route_waits(const struct route_in *in);
+
+/* Each read on the primary raises the session's floor. While others write, a busy session would never find a lagging replica that
+ * has it. So a session that has been on the primary for this reason alone, for some time, waits longer once.
+ *
+ * route_note_behind keeps *behind_since, the beginning of that time or 0, up to date with a decision. route_wait_for returns how
+ * long the next read may wait. */
+struct route_waits {
+    /* freshness_wait and catch_up_wait */
+    usec_t usual, catch_up;
+};
+void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now);
+usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now);
 
 #endif

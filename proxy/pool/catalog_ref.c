@@ -5,6 +5,7 @@
 
 #include "../../replication/base/err.h"
 #include "../../replication/query.h"
+#include "table_map_build.h"
 
 struct catalog_names {
     _Atomic uint32_t refs;
@@ -28,6 +29,7 @@ void catalog_unref(struct catalog_ref *r)
 {
     if (r && atomic_fetch_sub_explicit(&r->refs, 1, memory_order_acq_rel) == 1) {
         names_unref(r->names);
+        free(r->tables);
         free(r);
     }
 }
@@ -45,6 +47,30 @@ bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other)
 
 /* -- from rows -------------------------------------------------------------------------------------------------------- */
 
+/* The fourth column is NULL in the rows of the catalog, and only there. */
+void catalog_ref_write_sql(struct strbuf *b)
+{
+    strbuf_adds(b, "SELECT *, NULL FROM (");
+    catalog_write_sql(b);
+    strbuf_adds(b, ") c UNION ALL SELECT kind, name, NULL, other FROM (");
+    strbuf_adds(b, table_map_sql);
+    strbuf_adds(b, ") t(kind, name, other)");
+}
+
+static struct table_map *read_table_map(const struct query_result *r)
+{
+    struct table_row *rows = calloc((size_t)query_n_rows(r) + 1, sizeof(*rows));
+    size_t n = 0;
+    for (int i = 0; rows && i < query_n_rows(r); i++)
+        if (query_text(r, i, 0) && query_text(r, i, 3))
+            rows[n++] =
+                (struct table_row){(enum table_row_kind)query_text(r, i, 0)[0],
+                                   slice_of(query_text(r, i, 1)), slice_of(query_text(r, i, 3))};
+    struct table_map *map = rows ? table_map_build(rows, n) : NULL;
+    free(rows);
+    return map;
+}
+
 struct row {
     const char *kind, *name;
     int64_t bits;
@@ -60,21 +86,24 @@ static int compare(const void *a, const void *b)
 }
 
 /* In an order that does not depend on the server's plan: what has the same rows is the same, byte for byte. */
-static struct row *sorted_rows(const struct query_result *r, size_t *bytes)
+static struct row *sorted_rows(const struct query_result *r, int *n, size_t *bytes)
 {
-    const int n = query_n_rows(r);
-    struct row *rows = calloc((size_t)n + 1, sizeof(*rows));
+    struct row *rows = calloc((size_t)query_n_rows(r) + 1, sizeof(*rows));
+    *n = 0;
     *bytes = 0;
-    for (int i = 0; rows && i < n; i++) {
+    for (int i = 0; rows && i < query_n_rows(r); i++) {
         const char *kind = query_text(r, i, 0), *name = query_text(r, i, 1),
                    *bits = query_text(r, i, 2);
-        rows[i] = (struct row){kind ? kind : "", name ? name : "", -1};
-        if (bits && !str_to_i64(bits, &rows[i].bits))
-            rows[i].bits = -1;
-        *bytes += strlen(rows[i].name) + 1;
+        if (query_text(r, i, 3))
+            continue;
+        struct row *row = &rows[(*n)++];
+        *row = (struct row){kind ? kind : "", name ? name : "", -1};
+        if (bits && !str_to_i64(bits, &row->bits))
+            row->bits = -1;
+        *bytes += strlen(row->name) + 1;
     }
     if (rows)
-        qsort(rows, (size_t)n, sizeof(*rows), compare);
+        qsort(rows, (size_t)*n, sizeof(*rows), compare);
     return rows;
 }
 
@@ -94,13 +123,15 @@ static int add_rows(struct catalog *cat, const struct row *rows, int n)
 struct catalog_ref *catalog_ref_new(const struct query_result *r)
 {
     size_t bytes;
-    const int n = query_n_rows(r);
-    struct row *rows = sorted_rows(r, &bytes);
+    int n;
+    struct row *rows = sorted_rows(r, &n, &bytes);
+    struct table_map *tables = read_table_map(r);
     const size_t cap = catalog_size((size_t)n, bytes);
     struct catalog_ref *ref = calloc(1, sizeof(*ref));
     struct catalog_names *names = malloc(sizeof(*names) + cap);
-    if (!rows || !ref || !names || catalog_init(&ref->cat, names->data, cap) < 0 ||
+    if (!rows || !tables || !ref || !names || catalog_init(&ref->cat, names->data, cap) < 0 ||
         add_rows(&ref->cat, rows, n) < 0) {
+        free(tables);
         free(names);
         free(ref);
         free(rows);
@@ -111,5 +142,6 @@ struct catalog_ref *catalog_ref_new(const struct query_result *r)
     atomic_init(&names->refs, 1);
     atomic_init(&ref->refs, 1);
     ref->names = names;
+    ref->tables = tables;
     return ref;
 }

@@ -7,7 +7,9 @@
 #include <stdint.h>
 
 #include "../../replication/base/attrs.h"
+#include "../../replication/base/clock.h"
 #include "../core/catalog.h"
+#include "../core/table_map.h"
 
 struct catalog_names;
 struct query_result;
@@ -18,9 +20,16 @@ struct catalog_ref {
     _Atomic int64_t used_at; /* relaxed; a worker had clients then that use it */
     struct catalog cat;
     struct catalog_names *names; /* what cat points into */
+    /* Owned. */
+    struct table_map *tables;
+    /* It shows all DDL that was committed before this moment. */
+    usec_t as_of;
 };
 
-/* Of the answer to catalog_write_sql. Returns owned; NULL: it does not fit into memory. */
+/* Writes the query for the catalog and the table map. It needs at most CATALOG_REF_SQL_MAX bytes. */
+enum { CATALOG_REF_SQL_MAX = CATALOG_SQL_MAX + 8 * 1024 };
+void catalog_ref_write_sql(struct strbuf *b);
+/* Of the answer to that query. Returns owned; NULL: it does not fit into memory. */
 struct catalog_ref *catalog_ref_new(const struct query_result *r) MUST_CHECK;
 struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */

@@ -35,6 +35,8 @@ struct entry {
     bool gone;        /* it is forgotten as soon as it is not busy */
     unsigned changed; /* what commands have defined since: enum classify_defines */
     usec_t asked_at;
+    /* When the version was last requested, and when a worker last reported DDL. */
+    usec_t version_asked_at, changed_at;
     struct catalog_ref *current;
 };
 
@@ -255,11 +257,11 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
 
 static void ask_names(struct entry *e, lsn_t replica_at)
 {
-    char sql[CATALOG_SQL_MAX];
+    char sql[CATALOG_REF_SQL_MAX];
     struct strbuf b;
     struct err err = {0};
     strbuf_init(&b, sql, sizeof(sql));
-    catalog_write_sql(&b);
+    catalog_ref_write_sql(&b);
     BUG_ON(b.truncated);
     e->on_replica = replica_at != 0;
     if (ask(e, sql, replica_at, on_names, &err) < 0)
@@ -288,6 +290,7 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
     if (other->current && catalog_share(ref, other->current))
         break;
     atomic_init(&ref->outdated, (e->changed & DEFINES_CODE) != 0);
+    ref->as_of = e->version_asked_at;
     catalog_unref(e->current);
     e->current = ref;
     str_copy(e->version, sizeof(e->version), e->loading_version);
@@ -322,8 +325,9 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         finish_and_go_on(e, NULL);
     } else {
         lsn_t lsn = 0;
-        e->changed = 0;
-        w->changed = false;
+        /* A replica that has the position of this answer may lack DDL that came since the request. */
+        w->changed = e->changed_at >= e->version_asked_at;
+        e->changed = w->changed ? e->changed : 0;
         e->asked_at = worker_now();
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         /* It takes a while on a big catalog, and a snapshot on the primary would keep VACUUM from cleaning meanwhile. */
@@ -352,6 +356,7 @@ static void ask_next(struct catalogs *c)
     while (c->n_asked < ASKED_MAX && (e = next_due(c)) != NULL) {
         struct err err = {0};
         e->busy = true;
+        e->version_asked_at = worker_now();
         c->n_asked++;
         if (ask(e, catalog_sql_version, 0, on_version, &err) < 0)
             finish(e, &err);
@@ -449,6 +454,7 @@ static void on_want(struct loop_msg *m, struct loop *on)
     struct catalog_watch *w = &e->watch;
     w->used_at = worker_now();
     e->changed |= n->changed;
+    e->changed_at = n->changed ? w->used_at : e->changed_at;
     w->changed |= n->changed != 0;
     w->missed |= n->missed;
     if (e->current && (n->changed & DEFINES_CODE))

@@ -9,6 +9,7 @@
 #include "../../replication/base/bug.h"
 #include "../../replication/base/log.h"
 #include "catalogs.h"
+#include "last_writes.h"
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
@@ -125,6 +126,7 @@ static void group_free(struct pool_group *g, const char *why)
         params_unref(LIST_ENTRY(list_pop_front(&g->params), struct params_ref, node));
     params_unref(g->welcome);
     catalog_unref(g->catalog);
+    last_writes_put(g->last_writes);
     crypto_wipe(&g->creds, sizeof(g->creds));
     free(g);
 }
@@ -173,8 +175,12 @@ struct pool_group *pool_group_get(struct worker *w, const struct database_conf *
     if (g || (HASH_COUNT(w->groups) >= GROUPS_MAX && !forget_one(w)))
         return g;
     g = calloc(1, sizeof(*g));
-    if (!g)
+    if (g)
+        g->last_writes = last_writes_get(w->proxy->last_writes, cluster, dbname);
+    if (!g || !g->last_writes) {
+        free(g);
         return NULL;
+    }
     str_copy(g->key, sizeof(g->key), key);
     g->id = slice_hash(slice_of(key));
     str_copy(g->database, sizeof(g->database), database);

@@ -20,6 +20,7 @@
 #include "../wire/scram.h"
 
 struct catalog_ref;
+struct last_writes;
 struct lease;
 struct pool_group;
 struct server;
@@ -119,6 +120,7 @@ struct pool_group {
     bool key_given; /* creds come from the settings, not from clients */
     struct group_role role;
     struct catalog_ref *catalog; /* NULL until loaded */
+    struct last_writes *last_writes;
     usec_t made_at;
     struct params_ref *welcome;  /* reports.h: of a session without start-up parameters */
     struct list welcome_waiters; /* clients that logged in and wait for the first server */

@@ -28,16 +28,9 @@ static uint8_t tier_of(const char *zones, const char *zone)
     return at;
 }
 
-static void tell_news(struct worker *w, int cluster)
-{
-    if (++w->spread[cluster].news == 0)
-        w->spread[cluster].news = 1;
-}
-
 void spread_group(struct pool_group *g)
 {
     const struct topology *t = worker_topo(g->w, g->cluster);
-    tell_news(g->w, g->cluster);
     g->forbidden = 0;
     for (int i = 0; t && i < t->n_nodes; i++)
         if (!config_allows_zone(&g->rules, t->nodes[i].zone))
@@ -71,7 +64,6 @@ static void look_at(struct worker *w, int cluster)
     struct spread *s = &w->spread[cluster];
     struct pool_group *g, *tmp;
     s->limited = 0;
-    tell_news(w, cluster);
     for (int i = 0; t && i < t->n_nodes; i++) {
         s->tier[i] = tier_of(w->conf->routing.zones, t->nodes[i].zone);
         set_limit(w, cluster, i, t->nodes[i].name);
@@ -91,7 +83,6 @@ void spread_adopt(struct worker *w, int cluster, const struct topology *old)
 {
     const struct topology *t = worker_topo(w, cluster);
     bool moved = !old || old->n_nodes != t->n_nodes, same = !moved;
-    tell_news(w, cluster);
     for (int i = 0; !moved && i < t->n_nodes; i++) {
         moved |= strcmp(old->nodes[i].name, t->nodes[i].name) != 0;
         same &= strcmp(old->nodes[i].zone, t->nodes[i].zone) == 0;

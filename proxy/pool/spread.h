@@ -30,7 +30,6 @@ struct spread { /* of a cluster */
     struct list room; /* clients that wait for a place */
     struct turns turns;
     uint32_t generation; /* moves when nodes change their indexes */
-    uint32_t news;       /* moves with each snapshot, and when the rules change; never 0 */
 };
 
 void spread_init(struct worker *w);  /* the lists */

@@ -117,6 +117,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->timeline = n->timeline;
     t->replay_at = n->seen ? n->obs.position_at : 0;
     t->fresh_at = n->fresh_at;
+    t->complete_at = n->complete_at;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;
     t->connections_max = n->obs.max_connections > 0 ? (uint32_t)n->obs.max_connections : 0;
     if (n->seen)

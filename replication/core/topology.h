@@ -77,6 +77,8 @@ struct topo_node {
     usec_t replay_at;   /* moment just before the question for replay_lsn was sent */
     usec_t
         fresh_at; /* a replica: it has everything that was flushed on the writer before; 0: not known */
+    /* The same for all that was inserted there, flushed or not. */
+    usec_t complete_at;
     int64_t incarnation; /* another one after each restart of the server; 0: not known */
     uint32_t timeline;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */

@@ -214,6 +214,7 @@ static void take_sample(struct view *v, int writer)
 {
     if (v->history_of != writer) {
         lag_history_reset(&v->history);
+        lag_history_reset(&v->inserted);
         memset(&v->sample, 0, sizeof(v->sample));
         visible_reset(&v->visible, v->nodes[writer].timeline);
         v->history_of = writer;
@@ -224,6 +225,7 @@ static void take_sample(struct view *v, int writer)
     if (v->visible.timeline != w->timeline) {
         /* The node has moved to a promoted server, whose WAL may end before the old one's. */
         lag_history_reset(&v->history);
+        lag_history_reset(&v->inserted);
         visible_reset(&v->visible, w->timeline);
     }
     if (w->obs.lineage.timeline != 0)
@@ -231,6 +233,10 @@ static void take_sample(struct view *v, int writer)
     /* What was acknowledged: without the wait for the flush, all that was written. */
     lag_history_add(&v->history, w->obs.position_at,
                     w->obs.commit_flushes ? w->obs.flush_lsn : lsn_of_insert(w->obs.insert_lsn));
+    /* A crash cuts off what was not flushed. */
+    if (lsn_of_insert(w->obs.insert_lsn) < lag_history_newest(&v->inserted))
+        lag_history_reset(&v->inserted);
+    lag_history_add(&v->inserted, w->obs.position_at, lsn_of_insert(w->obs.insert_lsn));
     v->sample = (struct topo_sample){
         .sent_at = w->obs.position_at,
         .flush_lsn = w->obs.flush_lsn,
@@ -251,12 +257,13 @@ void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t
         if (!n->seen || n->obs.role != ROLE_REPLICA) {
             n->lag = (struct lag){.known = i == writer};
             n->lag_class = READ_OK;
-            n->fresh_at = 0;
+            n->fresh_at = n->complete_at = 0;
             continue;
         }
         n->outgrown = view_limits_below(v, i, writer) || (n->outgrown && n->obs.replay_paused);
         n->lag = lag_measure(&v->history, &n->obs, now);
         n->fresh_at = lag_fresh_at(&v->history, n->obs.replay_lsn);
+        n->complete_at = lag_fresh_at(&v->inserted, n->obs.replay_lsn);
         n->lag_class = lag_judge(p, &n->lag, n->lag_class);
     }
 }

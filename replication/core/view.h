@@ -39,6 +39,8 @@ struct view_node {
     uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
     struct lag lag;
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
+    /* The same by view.inserted. */
+    usec_t complete_at;
     struct outlier outlier;
     struct stall stall;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
@@ -62,9 +64,11 @@ struct view {
         drained; /* set by the manager before decide: every worker has drained the newest published epoch */
     usec_t heard_at;            /* set likewise: the writer answered a client of ours; 0 never */
     struct lag_history history; /* of the present writer */
-    int history_of;             /* node whose positions history holds; -1 none */
-    struct topo_sample sample;  /* newest of the present writer */
-    struct visible visible;     /* of the present writer */
+    /* Its insert positions, for commits that do not wait for the flush. */
+    struct lag_history inserted;
+    int history_of;            /* node whose positions history holds; -1 none */
+    struct topo_sample sample; /* newest of the present writer */
+    struct visible visible;    /* of the present writer */
     struct timeline_history
         lineage;  /* of the present writer, or of the last one; timeline 0: not known */
     int peers_of; /* node that peers belong to; -1 none */

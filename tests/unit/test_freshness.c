@@ -139,8 +139,14 @@ static void open_reads(void **state)
         int64_t incarnation; /* at the snapshot; 101 served the read */
         lsn_t floor;         /* 0: still open */
     } rows[] = {
-        {100, 0, 101, 0},   {101, 0, 101, 70},   {101, 101, 101, 70}, {100, 101, 101, 90},
-        {101, 100, 102, 0}, {101, 101, 102, 90}, {0, 100, 101, 0},
+        {100, 0, 101, 0},
+        {101, 0, 101, 70},
+        {101, 101, 101, 70},
+        {100, 101, 101, 0},
+        {100, USEC_PER_SEC, 101, 90},
+        {101, 100, 102, 0},
+        {101, 101, 102, 90},
+        {0, 100, 101, 0},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct topology t = cluster();

@@ -183,7 +183,7 @@ static void test_defaults(void **state)
     assert_int_equal(c->tanist.log_level, LOG_INFO);
     assert_int_equal(c->tanist.log_format, LOG_LOGFMT);
     assert_int_equal(c->tanist.client_login_timeout, 60 * USEC_PER_SEC);
-    assert_int_equal(c->routing.consistency, CONSISTENCY_SESSION);
+    assert_int_equal(c->routing.consistency, CONSISTENCY_ACKNOWLEDGED);
     assert_int_equal(c->routing.balance, BALANCE_LEAST_BUSY);
     assert_int_equal(c->routing.when_no_replica, NO_REPLICA_PRIMARY);
     assert_true(c->routing.read_write_split);

@@ -516,6 +516,7 @@ static void test_waits(void **state)
         usec_t lag;      /* of both replicas; -1: not known */
         usec_t fresh_at; /* of both */
         usec_t max_lag;
+        struct route_need need;
         lsn_t floor;
         enum route_kind kind;
         enum route_reason reason;
@@ -545,6 +546,14 @@ static void test_waits(void **state)
          .reason = RR_BOUND},
         {CONSISTENCY_BOUNDED, .max_lag = 100, .fresh_at = 0, .kind = ROUTE_TO_NODE,
          .reason = RR_BOUND},
+        {CONSISTENCY_ACKNOWLEDGED, .need = {899, 0}, .fresh_at = 900, .kind = ROUTE_TO_NODE,
+         .reason = RR_READ},
+        {CONSISTENCY_ACKNOWLEDGED, .need = {900, 0}, .fresh_at = 900, .kind = ROUTE_TO_NODE,
+         .reason = RR_RECENT},
+        {CONSISTENCY_ACKNOWLEDGED, .need = {899, 899}, .fresh_at = 900, .may_wait = true,
+         .kind = ROUTE_WAIT, .reason = RR_RECENT},
+        {CONSISTENCY_ACKNOWLEDGED, .need = {899, 0}, .fresh_at = 900, .dirty = true,
+         .kind = ROUTE_TO_NODE, .reason = RR_DIRTY},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct balance_state st = {0};
@@ -573,6 +582,7 @@ static void test_waits(void **state)
                                     .now = 1010,
                                     .began = 1000,
                                     .max_lag = rows[i].max_lag,
+                                    .need = rows[i].need,
                                     .may_wait = rows[i].may_wait,
                                     .wait = 50,
                                     .when_no_replica = 1,
@@ -708,6 +718,25 @@ static void test_shown(void **state)
     }
 }
 
+static void test_catch_up(void **state)
+{
+    (void)state;
+    const struct route_waits waits = {.usual = 20, .catch_up = 500};
+    const struct route_out behind = {.kind = ROUTE_TO_NODE, .reason = RR_FLOOR},
+                           wrote = {.kind = ROUTE_TO_NODE, .reason = RR_WRITE};
+    usec_t since = 0;
+    assert_int_equal(route_wait_for(waits, &since, 9000), 20);
+    route_note_behind(&behind, &since, 1000);
+    route_note_behind(&behind, &since, 2000);
+    assert_int_equal(route_wait_for(waits, &since, 3499), 20);
+    assert_int_equal(route_wait_for((struct route_waits){0, 500}, &since, 3500), 0);
+    assert_int_equal(route_wait_for((struct route_waits){20, 0}, &since, 3500), 20);
+    assert_int_equal(route_wait_for(waits, &since, 3500), 500);
+    assert_int_equal(route_wait_for(waits, &since, 4000), 20);
+    route_note_behind(&wrote, &since, 4000);
+    assert_int_equal(route_wait_for(waits, &since, 9000), 20);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -719,6 +748,7 @@ int main(void)
         cmocka_unit_test(test_rules),
         cmocka_unit_test(test_turns),
         cmocka_unit_test(test_waits),
+        cmocka_unit_test(test_catch_up),
         cmocka_unit_test(test_own_lag),
         cmocka_unit_test(test_silent_writer),
         cmocka_unit_test(test_shown),

@@ -1,0 +1,107 @@
+#include "track_writes.h"
+
+#include "../pool/catalogs.h"
+#include "../pool/last_writes.h"
+#include "../pool/pool.h"
+#include "../worker.h"
+#include "client.h"
+
+/* Returns 0 without a map. */
+static usec_t map_as_of(const struct client *c)
+{
+    return c->group->catalog ? c->group->catalog->as_of : 0;
+}
+
+static bool is_outdated(const struct client *c, usec_t as_of)
+{
+    return as_of <= last_writes_defined_at(c->group->last_writes);
+}
+
+static bool may_commit(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    if (b->facts & (BATCH_COMMITS | BATCH_PARTIAL))
+        return true;
+    /* What follows a ROLLBACK commits by itself. */
+    if ((b->each & CLASS_TX_ROLLBACK) && b->each != CLASS_TX_ROLLBACK)
+        return true;
+    return c->session.tx == 'I' && !(b->first & CLASS_TX_BEGIN);
+}
+
+static void add_slots(struct client *c, struct slotset slots)
+{
+    struct tracked_writes *t = &c->writes;
+    if (t->state == TRACKED_NOTHING)
+        *t = (struct tracked_writes){.state = TRACKED_WRITING, .map_as_of = map_as_of(c)};
+    slotset_add(&slots, SLOT_ANY_WRITE);
+    const struct slotset added = slotset_without(slots, &t->slots);
+    if (slotset_merge(&t->slots, &added) && t->state == TRACKED_COMMITTING)
+        last_writes_announce(c->group->last_writes, &added);
+}
+
+/* DDL of another session may have added a trigger since the transaction's statements were looked up. */
+static void widen_if_outdated(struct client *c)
+{
+    struct slotset any = {0};
+    slotset_add(&any, SLOT_ANY_TABLE);
+    if (is_outdated(c, c->writes.map_as_of))
+        add_slots(c, any);
+}
+
+void track_writes_send(struct client *c)
+{
+    const struct batch *b = c->batch;
+    struct tracked_writes *t = &c->writes;
+    if (b->bits & ~(unsigned)CLASS_READ) {
+        struct slotset slots = b->footprint.writes;
+        /* A session that has temporary tables is taken to write one of them. */
+        if ((b->footprint.facts & FOOTPRINT_NEW_TARGET) && !(c->session.pinned & TOUCH_TEMP)) {
+            slotset_add(&slots, SLOT_ANY_TABLE);
+            catalogs_miss(c->w, c->group);
+        }
+        /* A function that writes nothing today may have been replaced. */
+        if (!slotset_empty(&slots) ||
+            ((b->footprint.facts & FOOTPRINT_SEES_DATA) &&
+             !(b->footprint.facts & FOOTPRINT_MAINTENANCE) && is_outdated(c, map_as_of(c))))
+            add_slots(c, slots);
+    }
+    if (t->state != TRACKED_WRITING || !may_commit(c))
+        return;
+    widen_if_outdated(c);
+    t->state = TRACKED_COMMITTING;
+    last_writes_announce(c->group->last_writes, &t->slots);
+}
+
+void track_writes_finish(struct client *c, uint8_t status)
+{
+    struct tracked_writes *t = &c->writes;
+    const bool maintenance = c->batch->footprint.facts & FOOTPRINT_MAINTENANCE;
+    if (LIKELY(t->state == TRACKED_NOTHING && !maintenance))
+        return;
+    struct last_writes *db = c->group->last_writes;
+    /* These were not announced: for an hour every read would have waited for the primary's newest position. */
+    if (maintenance)
+        last_writes_touch_all(db, worker_now(), c->session.floor.async_commit);
+    if (t->state == TRACKED_COMMITTING) {
+        const usec_t now = worker_now();
+        widen_if_outdated(c);
+        if (c->session.defines & (DEFINES_NAMES | DEFINES_CODE)) {
+            last_writes_define(db, now);
+            catalogs_changed(c->w, c->group, DEFINES_NAMES);
+        }
+        last_writes_finish(db, &t->slots, now, c->session.floor.async_commit);
+        t->state = TRACKED_WRITING;
+    }
+    if (status == 'I')
+        t->state = TRACKED_NOTHING;
+}
+
+struct route_need track_writes_need(const struct client *c, usec_t began)
+{
+    const bool begins = c->session.deferred || (c->batch->each & CLASS_TX_BEGIN);
+    struct slotset reads = c->batch->footprint.reads;
+    /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
+    if ((begins && c->begin.isolation >= ISOLATION_REPEATABLE_READ) || is_outdated(c, map_as_of(c)))
+        slotset_add(&reads, SLOT_ANY_WRITE);
+    return last_writes_need(c->group->last_writes, &reads, began);
+}

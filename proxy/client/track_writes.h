@@ -1,0 +1,36 @@
+/* Level `acknowledged` for one client: its transaction's writes go into the database's slots (pool/last_writes.h), and its reads
+ * look them up. Writes are tracked at every level, since any other session may ask for this one. Worker's thread. */
+#ifndef TANIST_CLIENT_TRACK_WRITES_H
+#define TANIST_CLIENT_TRACK_WRITES_H
+
+#include <stdint.h>
+
+#include "../core/route.h"
+#include "../core/slotset.h"
+
+struct client;
+
+enum tracked_state {
+    /* The transaction has sent no write. */
+    TRACKED_NOTHING = 0,
+    /* It has; a later batch commits. */
+    TRACKED_WRITING,
+    /* The running batch may commit, and the slots are announced. */
+    TRACKED_COMMITTING
+};
+
+struct tracked_writes {
+    struct slotset slots;
+    /* The table map that the first write was looked up in was loaded then. */
+    usec_t map_as_of;
+    enum tracked_state state;
+};
+
+/* Call before each message of a batch goes to the primary. */
+void track_writes_send(struct client *c);
+/* The batch is over, and its client has not been told yet. status: that of ReadyForQuery. */
+void track_writes_finish(struct client *c, uint8_t status);
+/* Returns what a replica must have for the present batch, which arrived at `began`. */
+struct route_need track_writes_need(const struct client *c, usec_t began);
+
+#endif

@@ -1,0 +1,205 @@
+#include "mentions.h"
+
+#include "../../replication/base/attrs.h"
+#include "../../replication/base/bug.h"
+#include "sqllex.h"
+#include "sqlwords.h"
+
+struct scanner {
+    struct lexer lexer;
+    struct lex_token token, next;
+    /* The key words of the token and the one before it. A word behind a dot is a name. */
+    enum word_id word, previous;
+    bool behind_dot;
+    /* The next name, with its schema left out, is a target. */
+    bool expects_target;
+    char buffer[LEX_NAME_MAX + 1];
+    struct slice name;
+    enum mentions_language language;
+    struct mentions_sink sink;
+    unsigned facts;
+};
+
+/* One step of FNV-1a. */
+static uint64_t add_byte(uint64_t key, char c)
+{
+    return (uint8_t)c > 127 ? key : (key ^ (uint8_t)c) * UINT64_C(0x100000001b3);
+}
+
+uint64_t mentions_key(struct slice name)
+{
+    uint64_t key = UINT64_C(0xcbf29ce484222325);
+    for (size_t i = 0; i < name.n; i++)
+        key = add_byte(key, name.p[i]);
+    return key;
+}
+
+static bool is_name(const struct lex_token *t)
+{
+    return t->kind == LEX_IDENT || t->kind == LEX_QIDENT || t->kind == LEX_UIDENT;
+}
+
+static void advance(struct scanner *s)
+{
+    s->behind_dot = lex_is_punct(&s->token, '.');
+    s->previous = s->word;
+    s->word = WORD_NONE;
+    s->name.n = 0;
+    s->token = s->next;
+    lex_next_to(&s->lexer, &s->next);
+    if (!is_name(&s->token))
+        return;
+    if (!lex_name(&s->token, s->buffer, &s->name))
+        s->facts |= MENTIONS_OPAQUE;
+    else if (s->token.kind == LEX_IDENT && !s->behind_dot)
+        s->word = word_find(s->name).id;
+}
+
+/* Is the token the last word in front of a target? */
+static bool precedes_target(const struct scanner *s, bool first)
+{
+    switch ((unsigned)s->word) {
+    case WORD_INTO:
+        return s->previous == WORD_INSERT || s->previous == WORD_MERGE;
+    case WORD_FROM:
+        return s->previous == WORD_DELETE;
+    case WORD_COPY:
+        return first && is_name(&s->next);
+    case WORD_UPDATE:
+        /* Not FOR [NO KEY] UPDATE, nor the UPDATE SET of ON CONFLICT and MERGE. */
+        return s->previous != WORD_FOR && s->previous != WORD_KEY && !lex_is(&s->next, "set");
+    default:
+        return false;
+    }
+}
+
+/* REFRESH MATERIALIZED VIEW [CONCURRENTLY] */
+static void skip_to_view(struct scanner *s)
+{
+    advance(s);
+    advance(s);
+    if (lex_is(&s->next, "concurrently"))
+        advance(s);
+    s->expects_target = true;
+}
+
+static void report_name(struct scanner *s, bool first)
+{
+    const uint64_t key = mentions_key(s->name);
+    s->sink.on_name(s->sink.arg, key, MENTION_USE);
+    if (s->expects_target) {
+        s->expects_target = s->word == WORD_ONLY || lex_is_punct(&s->next, '.');
+        if (!s->expects_target)
+            s->sink.on_name(s->sink.arg, key, MENTION_TARGET);
+        return;
+    }
+    if (lex_is_punct(&s->next, '('))
+        s->sink.on_name(s->sink.arg, add_byte(key, '('), MENTION_USE);
+    s->expects_target = precedes_target(s, first);
+    const bool select_into =
+        s->word == WORD_INTO && !s->expects_target && s->language == MENTIONS_SQL;
+    if (s->word == WORD_EXECUTE || s->word == WORD_CREATE || select_into)
+        s->facts |= MENTIONS_OPAQUE;
+    if (first && s->word == WORD_REFRESH)
+        skip_to_view(s);
+}
+
+/* The token is the first of an SQL statement. Commands that are not listed are opaque. */
+static unsigned facts_of_command(const struct scanner *s)
+{
+    static const char *const blind[] = {
+        "select", "set",      "reset", "show",      "discard", "begin", "start",    "commit",
+        "end",    "rollback", "abort", "savepoint", "release", "close", "unlisten", "deallocate"};
+    static const char *const plain[] = {
+        "with", "values",  "table", "insert", "update", "delete", "merge", "copy",    "explain",
+        "call", "declare", "fetch", "move",   "listen", "notify", "lock",  "prepare", "refresh"};
+    static const char *const maintenance[] = {"vacuum",  "analyze", "analyse",
+                                              "reindex", "cluster", "checkpoint"};
+    static const char *const grants[] = {"grant", "revoke", "reassign", "do"};
+    static const char *const shared[] = {"role", "user", "group", "database", "tablespace"};
+    const struct lex_token *t = &s->token, *what = &s->next;
+    const unsigned opaque = MENTIONS_OPAQUE | MENTIONS_SEES_DATA;
+    if (s->word == WORD_COMMIT && lex_is(what, "prepared"))
+        return opaque;
+    if (lex_is_any(t, blind, ARRAY_LEN(blind)))
+        return 0;
+    if (lex_is_any(t, plain, ARRAY_LEN(plain)) || lex_is_punct(t, '('))
+        return MENTIONS_SEES_DATA;
+    if (lex_is_any(t, maintenance, ARRAY_LEN(maintenance)) ||
+        (s->word == WORD_CREATE && (lex_is(what, "index") || lex_is(what, "unique"))))
+        return MENTIONS_MAINTENANCE | MENTIONS_SEES_DATA;
+    if (lex_is_any(t, grants, ARRAY_LEN(grants)) || lex_is_any(what, shared, ARRAY_LEN(shared)))
+        return opaque | MENTIONS_SHARED;
+    return opaque;
+}
+
+/* The token is part of a SELECT. Drivers and pools send `SELECT 1` and set_config() at each checkout. */
+static bool may_see_data(const struct scanner *s)
+{
+    static const char *const local[] = {
+        "select",         "set_config", "current_setting",       "version",
+        "pg_backend_pid", "now",        "pg_advisory_unlock_all"};
+    if (s->token.kind == LEX_OP)
+        return !slice_eq(s->token.text, "::");
+    if (s->word == WORD_FROM || s->word == WORD_TABLE || slice_starts(s->name, "reg"))
+        return true;
+    return is_name(&s->token) && lex_is_punct(&s->next, '(') &&
+           !lex_is_any(&s->token, local, ARRAY_LEN(local));
+}
+
+static bool at_end(const struct scanner *s)
+{
+    return s->token.kind == LEX_END || s->token.kind == LEX_ERROR;
+}
+
+static void scan_statement(struct scanner *s)
+{
+    const unsigned facts = facts_of_command(s);
+    const bool selects = s->word == WORD_SELECT, names = selects || facts == MENTIONS_SEES_DATA;
+    s->facts |= facts;
+    s->expects_target = false;
+    for (bool first = true; !at_end(s) && s->token.kind != LEX_SEMI; first = false, advance(s)) {
+        if (selects && !(s->facts & MENTIONS_SEES_DATA) && may_see_data(s))
+            s->facts |= MENTIONS_SEES_DATA;
+        if (names && is_name(&s->token))
+            report_name(s, first);
+    }
+}
+
+/* A statement of PL/pgSQL can begin with any name, so here the opaque commands are listed. */
+static void scan_body(struct scanner *s)
+{
+    static const char *const opaque[] = {"alter",   "drop",   "truncate", "grant",   "revoke",
+                                         "comment", "import", "reassign", "security"};
+    static const char *const openers[] = {"begin", "then", "else", "loop"};
+    for (bool first = true; !at_end(s); advance(s)) {
+        if (first && is_name(&s->next) && lex_is_any(&s->token, opaque, ARRAY_LEN(opaque)))
+            s->facts |= MENTIONS_OPAQUE;
+        if (first && s->word == WORD_DO)
+            s->facts |= MENTIONS_OPAQUE;
+        if (is_name(&s->token))
+            report_name(s, first);
+        first = s->token.kind == LEX_SEMI || lex_is_any(&s->token, openers, ARRAY_LEN(openers));
+    }
+}
+
+unsigned mentions_scan(struct slice text, enum mentions_language language, bool backslash,
+                       struct mentions_sink sink)
+{
+    BUG_ON(!sink.on_name);
+    struct scanner s = {.language = language, .sink = sink};
+    lex_init(&s.lexer, text, backslash);
+    s.next = lex_next(&s.lexer);
+    advance(&s);
+    if (language == MENTIONS_PLPGSQL)
+        scan_body(&s);
+    while (!at_end(&s)) {
+        if (s.token.kind == LEX_SEMI)
+            advance(&s);
+        else
+            scan_statement(&s);
+    }
+    if (s.token.kind == LEX_ERROR)
+        s.facts |= MENTIONS_OPAQUE;
+    return s.facts & MENTIONS_OPAQUE ? s.facts | MENTIONS_SEES_DATA : s.facts;
+}

@@ -1,0 +1,161 @@
+#include "table_map.h"
+
+#include <stdlib.h>
+
+#include "../../replication/base/bug.h"
+#include "mentions.h"
+
+enum {
+    SLOT_BITS = 9,
+    EFFECT_BITS = 2,
+    /* A name with more slots than this concerns nearly every statement anyway. */
+    SLOTS_OF_NAME_MAX = 128
+};
+_Static_assert(SLOTS_NR == 1 << SLOT_BITS, "an entry holds a slot");
+
+/* FNV leaves the high bits of short names poorly mixed. */
+static uint64_t spread_bits(uint64_t key)
+{
+    key = (key ^ key >> 32) * UINT64_C(0xff51afd7ed558ccd);
+    return key ^ key >> 29;
+}
+
+static uint64_t filter_bits(uint64_t hash)
+{
+    return UINT64_C(1) << (hash >> 10 & 63) | UINT64_C(1) << (hash >> 16 & 63) |
+           UINT64_C(1) << (hash >> 22 & 63);
+}
+
+static void filter_add(uint64_t filter[TABLE_MAP_FILTER_WORDS], uint64_t hash)
+{
+    filter[hash % TABLE_MAP_FILTER_WORDS] |= filter_bits(hash);
+}
+
+static bool filter_has(const uint64_t filter[TABLE_MAP_FILTER_WORDS], uint64_t hash)
+{
+    return (filter[hash % TABLE_MAP_FILTER_WORDS] & filter_bits(hash)) == filter_bits(hash);
+}
+
+/* The entry for slot 0. */
+static uint32_t first_entry(uint64_t hash, enum table_effect effect)
+{
+    return (uint32_t)(hash >> (32 + EFFECT_BITS + SLOT_BITS) << EFFECT_BITS | effect) << SLOT_BITS;
+}
+
+static unsigned count_slots(const struct slotset *s)
+{
+    unsigned n = 0;
+    for (int i = 0; i < SLOTSET_WORDS; i++)
+        n += (unsigned)__builtin_popcountll(s->words[i]);
+    return n;
+}
+
+void table_map_add(struct table_map *m, uint64_t key, const struct slotset effects[TABLE_EFFECT_NR])
+{
+    BUG_ON(m->id != 0);
+    const uint64_t hash = spread_bits(key);
+    filter_add(m->known, hash);
+    for (int effect = 0; effect < TABLE_EFFECT_NR; effect++) {
+        struct slotset slots = effects[effect];
+        if (count_slots(&slots) > SLOTS_OF_NAME_MAX) {
+            slots = (struct slotset){0};
+            slotset_add(&slots, effect == EFFECT_OF_USE_READS ? SLOT_ANY_WRITE : SLOT_ANY_TABLE);
+        }
+        SLOTSET_FOR_EACH (slot, &slots) {
+            if (slot == slot_of_key(key) && effect != EFFECT_OF_USE_WRITES)
+                continue;
+            if (m->n_entries == TABLE_MAP_ENTRIES_MAX)
+                filter_add(m->overflowed, hash);
+            else
+                m->entries[m->n_entries++] = first_entry(hash, (enum table_effect)effect) | slot;
+        }
+    }
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+    return (x > y) - (x < y);
+}
+
+void table_map_seal(struct table_map *m)
+{
+    BUG_ON(m->id != 0);
+    qsort(m->entries, m->n_entries, sizeof(*m->entries), compare_entries);
+    m->id = slice_hash((struct slice){(const char *)m, sizeof(*m)}) | 1;
+}
+
+static void add_entries(const struct table_map *m, uint32_t first, struct slotset *to)
+{
+    uint32_t low = 0, high = m->n_entries;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (m->entries[middle] < first)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < m->n_entries && m->entries[low] - first < SLOTS_NR; low++)
+        slotset_add(to, m->entries[low] - first);
+}
+
+struct lookup {
+    const struct table_map *map;
+    struct footprint *out;
+};
+
+static void on_name(void *arg, uint64_t key, enum mention how)
+{
+    const struct table_map *m = ((struct lookup *)arg)->map;
+    struct footprint *f = ((struct lookup *)arg)->out;
+    const uint64_t hash = spread_bits(key);
+    if (!m || !filter_has(m->known, hash)) {
+        f->facts |= how == MENTION_TARGET ? FOOTPRINT_NEW_TARGET : 0U;
+    } else if (filter_has(m->overflowed, hash)) {
+        footprint_add_all(f);
+    } else if (how == MENTION_TARGET) {
+        slotset_add(&f->writes, slot_of_key(key));
+        add_entries(m, first_entry(hash, EFFECT_OF_TARGET), &f->writes);
+    } else {
+        slotset_add(&f->reads, slot_of_key(key));
+        add_entries(m, first_entry(hash, EFFECT_OF_USE_READS), &f->reads);
+        add_entries(m, first_entry(hash, EFFECT_OF_USE_WRITES), &f->writes);
+    }
+}
+
+void footprint_add_all(struct footprint *f)
+{
+    slotset_add(&f->reads, SLOT_ANY_WRITE);
+    slotset_add(&f->writes, SLOT_ANY_TABLE);
+    f->facts |= FOOTPRINT_KNOWN | FOOTPRINT_SEES_DATA;
+}
+
+void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+                  struct footprint *out)
+{
+    BUG_ON(m && m->id == 0);
+    struct lookup lookup = {m, out};
+    *out = (struct footprint){.facts = FOOTPRINT_KNOWN};
+    const unsigned facts =
+        mentions_scan(sql, MENTIONS_SQL, backslash, (struct mentions_sink){on_name, &lookup});
+    if (!(facts & MENTIONS_SEES_DATA))
+        return;
+    out->facts |= FOOTPRINT_SEES_DATA | (facts & MENTIONS_MAINTENANCE ? FOOTPRINT_MAINTENANCE : 0U);
+    if (facts & MENTIONS_SHARED)
+        slotset_add(&out->writes, SLOT_SHARED);
+    if (!m || (facts & MENTIONS_OPAQUE)) {
+        footprint_add_all(out);
+        return;
+    }
+    slotset_merge(&out->reads, &m->hidden_reads);
+    slotset_merge(&out->writes, &m->hidden_writes);
+}
+
+void footprint_merge(struct footprint *f, const struct footprint *more)
+{
+    if (!(more->facts & FOOTPRINT_KNOWN))
+        footprint_add_all(f);
+    slotset_merge(&f->reads, &more->reads);
+    slotset_merge(&f->writes, &more->writes);
+    f->facts |= more->facts;
+}
