@@ -43,7 +43,8 @@ $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 	$(link-test)
 
 # The daemon with the switches of proxy/test_switches.h. It is never installed.
-$(B)/tanist-test: $(call obj,proxy/main.c tests/switches/test_switches.c) $(LIB) $(B)/tanist
+$(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=table_map_build,--wrap=last_writes_announce,--wrap=last_writes_finish
+$(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
 	$(link-test)
 
 $(foreach p,$(PROGRAMS),$(eval $(B)/$(p): $(call obj,$(wildcard tests/$(p)/*.c))))
@@ -116,8 +117,8 @@ check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versi
 diff: all $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
 	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
 
-check-consistency: all $(B)/consistency ## the consistency checker with a million reads for each level (READS=...)
-	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/330_consistency.t
+check-consistency: all $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads for each level (READS=...)
+	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/330_consistency.t tests/t/331_acknowledged_history.t
 
 soak: all $(B)/soak ## many clients on twenty servers (SOAK_SECONDS=600 SOAK_CLIENTS=1000)
 	prove -I tests/lib --timer -v tests/soak/run :: $(or $(SOAK_SECONDS),600) $(or $(SOAK_CLIENTS),1000) $(SOAK_SEED)

@@ -4,7 +4,10 @@
  *   consistency --conninfo C --clients N --reads TOTAL --writes PERCENT --allow-ms N [--session SQL] [--seconds MAX]
  *
  * Expects table reg (k int, v bigint) with an index on (k, v), functions bump(int, bigint), here() and procedure
- * bump_proc(int, bigint). It ends when TOTAL reads are done, with --held 1 not before SIGUSR1. A client whose connection ends connects again as a new session. Prints key=value lines. */
+ * bump_proc(int, bigint). It ends when TOTAL reads are done, with --held 1 not before SIGUSR1. A client whose connection ends connects again as a new session. Prints key=value lines.
+ *
+ * With --registers FILE there is a client for each line of the file, which reads only the registers of the others. A line has,
+ * between tabs: how many of a thousand statements write; the write, with @ or $1 for the value; and the read. */
 #include <errno.h>
 #include <libpq-fe.h>
 #include <pthread.h>
@@ -43,6 +46,13 @@ struct client {
 };
 
 static struct options opt = {.clients = 16, .writes = 5, .reads = 100000, .seconds = 600};
+struct own_register {
+    unsigned writes_permille;
+    char write[SQL_MAX], read[SQL_MAX];
+};
+
+static struct own_register registers[CLIENTS_MAX];
+static unsigned n_registers;
 static struct client clients[CLIENTS_MAX];
 static _Atomic unsigned long long n_reads; /* relaxed: all clients together */
 static _Atomic bool stop;
@@ -64,6 +74,16 @@ static bool run(struct client *c, const char *sql)
     return s == PGRES_COMMAND_OK || s == PGRES_TUPLES_OK;
 }
 
+static const char SHARED_READ[] = "SELECT coalesce(max(v), 0), here() FROM reg WHERE k = $1";
+
+static bool prepare_read(struct client *c)
+{
+    PGresult *r = PQprepare(c->conn, "r", SHARED_READ, 1, (const Oid[]){23});
+    const bool ok = PQresultStatus(r) == PGRES_COMMAND_OK;
+    PQclear(r);
+    return ok;
+}
+
 static bool connect_client(struct client *c)
 {
     while (!atomic_load(&stop) && now_ns() < deadline) {
@@ -75,15 +95,9 @@ static bool connect_client(struct client *c)
         c->conn = PQconnectdb(opt.conninfo);
         c->sessions++;
         c->connects++;
-        if (PQstatus(c->conn) == CONNECTION_OK && (!opt.session || run(c, opt.session))) {
-            PGresult *r =
-                PQprepare(c->conn, "r", "SELECT coalesce(max(v), 0), here() FROM reg WHERE k = $1",
-                          1, (const Oid[]){23});
-            const bool ok = PQresultStatus(r) == PGRES_COMMAND_OK;
-            PQclear(r);
-            if (ok)
-                return true;
-        }
+        if (PQstatus(c->conn) == CONNECTION_OK && (!opt.session || run(c, opt.session)) &&
+            (n_registers || prepare_read(c)))
+            return true;
         usleep(20000);
     }
     return false;
@@ -102,19 +116,29 @@ static bool lost(struct client *c)
     return PQstatus(c->conn) != CONNECTION_OK;
 }
 
-static void read_one(struct client *c)
+static PGresult *read_shared_table(struct client *c, struct op *op)
 {
     char k[16];
-    struct op op = {.kind = OP_READ, .session = c->sessions};
-    op.reg = prng_below(&c->prng, 4) == 0 ? c->id : prng_below(&c->prng, opt.clients);
-    snprintf(k, sizeof(k), "%u", op.reg);
+    op->reg = prng_below(&c->prng, 4) == 0 ? c->id : prng_below(&c->prng, opt.clients);
+    snprintf(k, sizeof(k), "%u", op->reg);
     const char *values[] = {k};
-    op.from = now_ns();
-    PGresult *r =
-        prng_below(&c->prng, 8)
-            ? PQexecPrepared(c->conn, "r", 1, values, NULL, NULL, 0)
-            : PQexecParams(c->conn, "SELECT coalesce(max(v), 0), here() FROM reg WHERE k = $1", 1,
-                           (const Oid[]){23}, values, NULL, NULL, 0);
+    return prng_below(&c->prng, 8)
+               ? PQexecPrepared(c->conn, "r", 1, values, NULL, NULL, 0)
+               : PQexecParams(c->conn, SHARED_READ, 1, (const Oid[]){23}, values, NULL, NULL, 0);
+}
+
+static PGresult *read_other_register(struct client *c, struct op *op)
+{
+    op->reg = (c->id + 1 + prng_below(&c->prng, n_registers - 1)) % n_registers;
+    const char *sql = registers[op->reg].read;
+    return prng_below(&c->prng, 2) ? PQexec(c->conn, sql)
+                                   : PQexecParams(c->conn, sql, 0, NULL, NULL, NULL, NULL, 0);
+}
+
+static void read_one(struct client *c)
+{
+    struct op op = {.kind = OP_READ, .session = c->sessions, .from = now_ns()};
+    PGresult *r = n_registers ? read_other_register(c, &op) : read_shared_table(c, &op);
     op.to = now_ns();
     if (PQresultStatus(r) == PGRES_TUPLES_OK && PQntuples(r) == 1) {
         op.outcome = OP_OK;
@@ -151,6 +175,25 @@ static void write_sql(struct client *c, unsigned way, char *sql)
 #pragma GCC diagnostic pop
 }
 
+static void write_own_register(const struct client *c, char *sql)
+{
+    const char *form = registers[c->id].write, *at = strchr(form, '@');
+    if (at)
+        snprintf(sql, SQL_MAX, "%.*s%llu%s", (int)(at - form), form, (unsigned long long)c->value,
+                 at + 1);
+    else
+        snprintf(sql, SQL_MAX, "%s", form);
+}
+
+static bool send_write(struct client *c, const char *sql)
+{
+    char value[24];
+    snprintf(value, sizeof(value), "%llu", (unsigned long long)c->value);
+    if (strstr(sql, "$1"))
+        return PQsendQueryParams(c->conn, sql, 1, NULL, (const char *[]){value}, NULL, NULL, 0);
+    return PQsendQuery(c->conn, sql);
+}
+
 static bool copy_row(struct client *c)
 {
     char row[64];
@@ -163,7 +206,7 @@ static uint8_t outcome_of(struct client *c, const char *sql)
 {
     uint8_t outcome = OP_OK;
     PGresult *r;
-    if (!PQsendQuery(c->conn, sql))
+    if (!send_write(c, sql))
         return OP_UNKNOWN;
     while ((r = PQgetResult(c->conn)) != NULL) {
         const ExecStatusType s = PQresultStatus(r);
@@ -187,7 +230,10 @@ static void write_one(struct client *c)
 {
     char sql[SQL_MAX];
     struct op op = {.kind = OP_WRITE, .session = c->sessions, .reg = c->id, .value = ++c->value};
-    write_sql(c, prng_below(&c->prng, WAYS), sql);
+    if (n_registers)
+        write_own_register(c, sql);
+    else
+        write_sql(c, prng_below(&c->prng, WAYS), sql);
     op.from = now_ns();
     op.outcome = outcome_of(c, sql);
     op.to = now_ns();
@@ -204,7 +250,8 @@ static void *client_main(void *arg)
     if (!connect_client(c))
         return NULL;
     while (!atomic_load_explicit(&stop, memory_order_relaxed) && now_ns() < deadline) {
-        if (prng_below(&c->prng, 100) < opt.writes)
+        if (prng_below(&c->prng, 1000) <
+            (n_registers ? registers[c->id].writes_permille : 10 * opt.writes))
             write_one(c);
         else
             read_one(c);
@@ -294,9 +341,26 @@ static void report(int64_t started)
                 v.examples[i].port, (double)(v.examples[i].from - started) / 1e9);
 }
 
+static bool load_registers(const char *path)
+{
+    char permille[8];
+    FILE *in = fopen(path, "r");
+    if (!in)
+        return false;
+    for (struct own_register *r = registers;
+         n_registers < CLIENTS_MAX &&
+         fscanf(in, " %7[0-9]\t%511[^\t]\t%511[^\n]", permille, r->write, r->read) == 3;
+         r++, n_registers++)
+        r->writes_permille = (unsigned)strtoul(permille, NULL, 10);
+    opt.clients = n_registers;
+    return fclose(in) == 0 && n_registers >= 2;
+}
+
 static bool set_option(const char *name, const char *value)
 {
     const unsigned long long n = strtoull(value, NULL, 10);
+    if (!strcmp(name, "--registers"))
+        return load_registers(value);
     if (!strcmp(name, "--conninfo"))
         opt.conninfo = value;
     else if (!strcmp(name, "--session"))
