@@ -129,7 +129,7 @@ void client_on_looked(struct session *ss)
     if (UNLIKELY(ss->defines) && ss->server->tx == 'I')
         client_tell_defined(c);
     struct writer w = writer_of(out, sizeof(out));
-    if (UNLIKELY(c->notes.n > 0))
+    if (UNLIKELY(c->notes.n > 0) && ss->server->tx == 'I')
         client_send_notes(c);
     if (ss->told != ss->server->reports)
         client_tell_reports(c, &w);

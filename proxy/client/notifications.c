@@ -18,11 +18,20 @@
 
 enum { NOTES_MAX = 1024 * 1024 };
 
-/* Between two batches and outside of a transaction, as from a server. */
+/* Between two batches and outside of a transaction, as from a server. A batch that waits may have
+ * its replica already, so a notification must not get ahead of its answer. */
 static bool may_hear(const struct client *c)
 {
-    return c->state == CLIENT_READY && c->session.tx == 'I' && !batch_opened(c->batch) &&
-           c->session.asking != ASKING_STATE;
+    const struct session *ss = &c->session;
+    return c->state == CLIENT_READY && ss->tx == 'I' && c->batch->phase == BATCH_RESTS &&
+           !c->batch->started && !ss->lease.in && !ss->then;
+}
+
+/* A notification tells the client of a commit, which its later reads must see. The sender is not
+ * known and may have committed without a flush. */
+static void raise_floor(struct client *c)
+{
+    freshness_primary(&c->session.floor, true, worker_now());
 }
 
 static uint8_t *note_room(struct client *c, size_t n)
@@ -88,6 +97,7 @@ void client_on_missed(struct session *ss, unsigned ms)
 void client_send_notes(struct client *c)
 {
     struct inbuf *b = &c->notes;
+    raise_floor(c);
     stream_send(&c->st, b->p, b->n);
     inbuf_free(b);
 }
@@ -98,7 +108,7 @@ void client_tell_notes(struct client *c)
         client_send_notes(c);
 }
 
-bool client_hears(const struct client *c, struct slice channel, uint32_t *pid)
+bool client_hears(struct client *c, struct slice channel, uint32_t *pid)
 {
     const struct session *ss = &c->session;
     if (ss->told_listening ? listen_hears(ss, channel) : listen_has(ss, channel))
@@ -106,6 +116,7 @@ bool client_hears(const struct client *c, struct slice channel, uint32_t *pid)
     const bool own = *pid == c->session.server->pid, bound = (ss->pinned & TOUCH_LISTEN) != 0;
     if (own)
         *pid = c->key_pid;
+    raise_floor(c);
     /* Its LISTEN has not been answered yet: what others send counts from then on, its own from the commit. */
     return own || bound || ss->told_listening || c->group->conf.pool_mode == POOL_SESSION ||
            c->session.lease.home == c->session.server;

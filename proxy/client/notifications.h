@@ -16,11 +16,12 @@ struct writer;
 void client_on_notified(struct session *ss, const char *channel, const char *payload, int pid);
 void client_on_missed(struct session *ss, unsigned ms);
 
-/* The client hears what came in the meantime, if it may; or now, in front of its ReadyForQuery. */
+/* Sends the waiting notifications and raises the session's floor: client_tell_notes if the client
+ * is idle, client_send_notes at once, in front of a ReadyForQuery outside of a transaction. */
 void client_tell_notes(struct client *c);
 void client_send_notes(struct client *c);
 /* Is a notification of the linked server for the client? Not one that comes from the hub, too. *pid: as the client knows it. */
-bool client_hears(const struct client *c, struct slice channel, uint32_t *pid) MUST_CHECK;
+bool client_hears(struct client *c, struct slice channel, uint32_t *pid) MUST_CHECK;
 
 /* What its server says of settings and the client does not know yet, in front of ReadyForQuery: in w, REPORTS_ROOM at most. */
 void client_tell_reports(struct client *c, struct writer *w);
