@@ -1,6 +1,7 @@
 #include "channels.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/bug.h"
 #include "base/list.h"
@@ -14,6 +15,39 @@ enum { RETRY_MS = 100, DBNAME_MAX = 64, BATCH_MAX = 50, BUCKETS = 512 };
 /* SYNC_MAX: the longest that anybody waits for a connection that does not answer. */
 static const usec_t CONNECT_MAX = 5 * USEC_PER_SEC, COMMAND_MAX = 10 * USEC_PER_SEC,
                     SYNC_MAX = 5 * USEC_PER_SEC;
+
+/* The longest that a change of the primary waits for the old and for the new connection. */
+static const usec_t FLUSH_MAX = USEC_PER_SEC, MOVE_MAX = 2 * USEC_PER_SEC;
+
+/* Has a transaction committed that the snapshot $1 does not see? Each NOTIFY takes a transaction
+ * id. A server that lacks ids of the snapshot may have used them again, which counts as yes. */
+static const char COMMITS_SINCE_SQL[] =
+    "SELECT b OPERATOR(pg_catalog.<) a OR EXISTS(SELECT FROM ("
+    "SELECT pg_catalog.txid_snapshot_xip($1) UNION ALL "
+    "SELECT pg_catalog.generate_series(a, b OPERATOR(pg_catalog.-) 1)) x(id) "
+    "WHERE coalesce(pg_catalog.txid_status(id) OPERATOR(pg_catalog.=) 'committed', true)) "
+    "FROM pg_catalog.txid_snapshot_xmax($1) a, "
+    "pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) b";
+
+/* The part of a connection in a change of the primary, in this order. */
+enum ear_phase {
+    EAR_STEADY = 0,
+    /* There is no primary; workers still have transactions on the old one. */
+    EAR_DRAINING,
+    /* One more round trip receives the notifications of those. */
+    EAR_FLUSHING,
+    /* It waits for a primary, and stays on the old one in case the change is aborted. */
+    EAR_FLUSHED,
+    /* It connects to the new primary and listens there. */
+    EAR_MOVING,
+    EAR_PHASE_NR
+};
+
+static const enum publish_delay phase_delays[EAR_PHASE_NR] = {
+    [EAR_DRAINING] = PUBLISH_DELAY_DRAIN,
+    [EAR_FLUSHING] = PUBLISH_DELAY_DRAIN,
+    [EAR_MOVING] = PUBLISH_DELAY_PRIMARY,
+};
 
 struct channel {
     struct list_node link, of_bucket;
@@ -36,6 +70,12 @@ struct ear {
     usec_t sync_since;  /* manager_channels_sync waits; 0: it does not */
     bool syncing, late; /* its query is under way; the last one has waited too long */
     usec_t lost_at;     /* what was sent since is lost; 0: nothing */
+    enum ear_phase phase;
+    /* Of EAR_FLUSHING and EAR_MOVING. */
+    usec_t deadline;
+    /* The notifications of all commits that this snapshot sees were received. Owned; NULL: none. */
+    char *snapshot;
+    bool wants_snapshot;
 };
 
 struct channels {
@@ -71,6 +111,37 @@ static void synced(struct ear *r)
     s->ops->synced(s->arg, r->cluster, r->dbname);
 }
 
+/* The cluster is held up for as long as one of its connections needs it. */
+static void ear_enter(struct ear *r, enum ear_phase phase)
+{
+    const struct channels *s = r->service;
+    enum publish_delay delay = PUBLISH_DELAY_NONE;
+    if (r->phase == phase)
+        return;
+    r->phase = phase;
+    r->deadline = now_of(r) + (phase == EAR_MOVING ? MOVE_MAX : FLUSH_MAX);
+    r->wants_snapshot = phase == EAR_FLUSHING;
+    LIST_FOR_EACH (n, &s->ears) {
+        const struct ear *other = LIST_ENTRY(n, struct ear, link);
+        if (other->cluster == r->cluster && phase_delays[other->phase] > delay)
+            delay = phase_delays[other->phase];
+    }
+    publish_delay(s->m->publish, r->cluster, delay);
+}
+
+/* The connection has done what the change of the primary waits for, or cannot do it. */
+static void ear_release(struct ear *r)
+{
+    if (r->phase != EAR_STEADY)
+        ear_enter(r, r->phase == EAR_MOVING ? EAR_STEADY : EAR_FLUSHED);
+}
+
+static void forget_snapshot(struct ear *r)
+{
+    free(r->snapshot);
+    r->snapshot = NULL;
+}
+
 static struct list *bucket_of(struct ear *r, const char *name)
 {
     return &r->by_name[slice_hash(slice_of(name)) % BUCKETS];
@@ -101,8 +172,16 @@ static void ear_disconnect(struct ear *r)
     }
 }
 
+static void ear_fail(struct ear *r)
+{
+    ear_disconnect(r);
+    ear_release(r);
+}
+
 static void ear_free(struct ear *r)
 {
+    ear_release(r);
+    forget_snapshot(r);
     LIST_FOR_EACH (n, &r->channels)
         LIST_ENTRY(n, struct channel, link)->wanted = false;
     ear_disconnect(r);
@@ -118,7 +197,7 @@ static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
     (void)fail;
     log_info("channels.lost", "connection that listens in database %s was lost: %s", r->dbname,
              e->text);
-    ear_disconnect(r);
+    ear_fail(r);
 }
 
 static void on_notify(void *arg, const char *channel, const char *payload, int pid)
@@ -136,7 +215,7 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
     }
     const struct err err = *e;
     cluster_connect_failed(r->service->m->clusters[r->cluster], r->node, e);
-    ear_disconnect(r);
+    ear_fail(r);
     LIST_FOR_EACH (n, &r->channels)
         tell(r, LIST_ENTRY(n, struct channel, link), &err);
     synced(r);
@@ -184,7 +263,7 @@ static void on_answer(void *arg, const struct pgresult *res, const struct err *e
     if (ok)
         ear_step(r);
     else
-        ear_disconnect(r);
+        ear_fail(r);
 }
 
 /* Until here it has heard everything that was sent before the question. */
@@ -194,12 +273,45 @@ static void on_sync_answer(void *arg, const struct pgresult *res, const struct e
     struct ear *r = arg;
     (void)res;
     r->syncing = r->late = false;
-    if (fail != PGCONN_OK || !pgconn_usable(r->conn)) {
-        log_info("channels.lost", "connection that listens in database %s was lost: %s", r->dbname,
-                 e->text);
-        ear_disconnect(r);
-    }
+    if (fail != PGCONN_OK || !pgconn_usable(r->conn))
+        on_lost(r, e, fail);
     synced(r);
+    ear_step(r);
+}
+
+/* Returns the only value of a result, or NULL. */
+static const char *value_of(const struct pgresult *res)
+{
+    return res && pgresult_rows(res) == 1 ? pgresult_text(res, 0, 0) : NULL;
+}
+
+static void on_snapshot(void *arg, const struct pgresult *res, const struct err *e,
+                        enum pgconn_fail fail)
+{
+    struct ear *r = arg;
+    const char *snapshot = value_of(res);
+    if (snapshot) {
+        forget_snapshot(r);
+        r->snapshot = strdup(snapshot);
+    }
+    if (!pgconn_usable(r->conn))
+        on_lost(r, e, fail);
+    else if (r->phase == EAR_FLUSHING)
+        ear_release(r);
+    ear_step(r);
+}
+
+/* Unless the answer is a clear no, the next step reports the gap. */
+static void on_commits_since(void *arg, const struct pgresult *res, const struct err *e,
+                             enum pgconn_fail fail)
+{
+    struct ear *r = arg;
+    const char *any = value_of(res);
+    if (any && strcmp(any, "f") == 0)
+        r->lost_at = 0;
+    forget_snapshot(r);
+    if (!pgconn_usable(r->conn))
+        on_lost(r, e, fail);
     ear_step(r);
 }
 
@@ -234,15 +346,60 @@ static void ear_ask(struct ear *r)
         pgconn_query(r->conn, &q, on_answer, r);
         return;
     }
+    if (r->lost_at && r->snapshot) {
+        const char *const params[] = {r->snapshot};
+        const struct pgconn_query q = {
+            .sql = COMMITS_SINCE_SQL, .params = params, .n_params = 1, .timeout = COMMAND_MAX};
+        pgconn_query(r->conn, &q, on_commits_since, r);
+        return;
+    }
     if (r->lost_at) {
         const usec_t gap = now_of(r) - r->lost_at;
         r->lost_at = 0;
         s->ops->resumed(s->arg, r->cluster, r->dbname, gap);
     }
-    if (r->sync_since) {
+    if (r->phase == EAR_MOVING) {
+        forget_snapshot(r);
+        ear_release(r);
+    }
+    if (r->wants_snapshot) {
+        const struct pgconn_query q = {.sql = "SELECT pg_catalog.txid_current_snapshot()",
+                                       .timeout = COMMAND_MAX};
+        r->wants_snapshot = false;
+        pgconn_query(r->conn, &q, on_snapshot, r);
+    } else if (r->sync_since) {
         const struct pgconn_query q = {.sql = "SELECT", .timeout = COMMAND_MAX};
         r->syncing = true;
         pgconn_query(r->conn, &q, on_sync_answer, r);
+    }
+}
+
+/* Is the connection to the primary or, while there is none, to an old one that may still commit? */
+static bool ear_is_current(const struct ear *r, const struct cluster *c)
+{
+    const struct topology *t = &c->topo;
+    const int i = t->writer >= 0 ? t->writer : topology_find(t, r->node);
+    if (i < 0 || i >= c->n_nodes || !node_owns(c->nodes[i], r->node, r->conn))
+        return false;
+    return i == t->writer || (t->nodes[i].unreadable != READ_DOWN && !t->nodes[i].deposed);
+}
+
+static void ear_follow_primary(struct ear *r, const struct topology *t)
+{
+    const bool steady = r->phase == EAR_STEADY || r->phase == EAR_MOVING;
+    if (t->writer >= 0 && !steady)
+        ear_enter(r, EAR_MOVING);
+    else if (t->writer < 0 && steady)
+        ear_enter(r, EAR_DRAINING);
+    if (r->phase == EAR_DRAINING &&
+        publish_workers_drained(r->service->m->publish, r->cluster, t->epoch))
+        ear_enter(r, EAR_FLUSHING);
+    if ((r->phase == EAR_FLUSHING || r->phase == EAR_MOVING) && now_of(r) >= r->deadline) {
+        log_warning("channels.late",
+                    "the connection that listens in database %s does not answer; the change of "
+                    "the primary continues without it",
+                    r->dbname);
+        ear_release(r);
     }
 }
 
@@ -250,9 +407,11 @@ static void ear_step(struct ear *r)
 {
     const struct cluster *c = r->service->m->clusters[r->cluster];
     const int writer = c->topo.writer;
-    if (r->conn && (writer < 0 || !node_owns(c->nodes[writer], r->node, r->conn)))
+    if (r->conn && !ear_is_current(r, c))
         ear_disconnect(r);
-    if (writer < 0 || list_empty(&r->channels)) {
+    ear_follow_primary(r, &c->topo);
+    if ((writer < 0 && !r->conn) || list_empty(&r->channels)) {
+        ear_release(r);
         synced(r);
         return;
     }
@@ -263,7 +422,24 @@ static void ear_step(struct ear *r)
         return;
     }
     ear_disconnect(r);
-    ear_connect(r, writer);
+    if (writer >= 0)
+        ear_connect(r, writer);
+}
+
+static void on_change(void *arg, int cluster)
+{
+    const struct channels *s = arg;
+    /* All connections enter their phase first, or the first one could release the cluster. */
+    LIST_FOR_EACH (n, &s->ears) {
+        struct ear *r = LIST_ENTRY(n, struct ear, link);
+        if (r->cluster == cluster)
+            ear_follow_primary(r, &s->m->clusters[cluster]->topo);
+    }
+    LIST_FOR_EACH (n, &s->ears) {
+        struct ear *r = LIST_ENTRY(n, struct ear, link);
+        if (r->cluster == cluster)
+            ear_step(r);
+    }
 }
 
 /* Whoever waits for it has waited long enough; and so has everybody until it answers again. */
@@ -282,6 +458,8 @@ static void on_timer(uv_timer_t *t)
     struct channels *s = t->data;
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
+        /* Other members and direct clients may commit on the old primary until it is fenced. */
+        r->wants_snapshot |= r->phase == EAR_FLUSHED;
         ear_step(r);
         give_up_sync(r);
         if (list_empty(&r->channels) && !pgconn_busy(r->conn))
@@ -404,6 +582,7 @@ struct channels *channels_new(struct manager *m)
     list_init(&s->ears);
     BUG_ON(uv_timer_init(&m->loop->uv, &s->timer) != 0);
     s->timer.data = s;
+    publish_on_change(m->publish, on_change, s);
     return s;
 }
 
@@ -420,6 +599,7 @@ void channels_close(struct channels *s, void (*done)(void *arg), void *arg)
 {
     s->done = done;
     s->done_arg = arg;
+    publish_on_change(s->m->publish, NULL, NULL);
     while (!list_empty(&s->ears))
         ear_free(LIST_ENTRY(list_first(&s->ears), struct ear, link));
     uv_close((uv_handle_t *)&s->timer, on_timer_closed);

@@ -1,6 +1,10 @@
 /* Notification channels for the rest of the program: one connection for each (cluster, database), to the writer, listens
- * for everybody. When the writer changes, it listens there again; what was sent in between is lost, as it is for a client
- * that connects again.
+ * for everybody.
+ *
+ * A change of the primary waits for these connections (publish_delay), each time within a bound:
+ * the drain, until they have received what the old primary sent; the workers, until they listen on
+ * the new one. Other programs can commit in between, so the new primary is then asked whether any
+ * transaction did. Only if none did is there no gap.
  *
  * Manager thread, callbacks included. At most CHANNELS_MAX channels in all. */
 #ifndef TANIST_CHANNELS_H
@@ -21,7 +25,7 @@ struct channels_ops {
     /* pid: the backend that notified. */
     void (*notified)(void *arg, int cluster, const char *dbname, const char *channel,
                      const char *payload, int pid);
-    /* The connection was lost, and all of its channels are heard again: what was sent in the gap is lost. */
+    /* A new connection listens to all channels again, and notifications may have been missed. */
     void (*resumed)(void *arg, int cluster, const char *dbname, usec_t gap);
     /* The answer to manager_channels_sync. */
     void (*synced)(void *arg, int cluster, const char *dbname);

@@ -35,6 +35,14 @@ struct publish {
     _Atomic(const char *) refusals[REPL_CLUSTERS_MAX][2];
     void (*on_ack)(void *arg);
     void *on_ack_arg;
+    void (*on_change)(void *arg, int cluster);
+    void *on_change_arg;
+    enum publish_delay delays[REPL_CLUSTERS_MAX];
+    /* The last snapshot that the workers got: its version, and whether it has a primary. */
+    struct {
+        uint64_t version;
+        bool has_primary;
+    } delivered[REPL_CLUSTERS_MAX];
     void (*elder_end)(void *arg); /* NULL: there is no elder process */
     void *elder_arg;
     bool elder_ending;
@@ -58,9 +66,14 @@ static void wake_run(struct loop_msg *m, struct loop *on)
     struct publish *p = w->owner;
     (void)on;
     atomic_store_explicit(&w->posted, false, memory_order_release);
-    if (p->freed)
+    if (p->freed) {
         free(p);
-    else if (p->on_ack)
+        return;
+    }
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        if (p->on_change && p->delays[i] == PUBLISH_DELAY_DRAIN)
+            p->on_change(p->on_change_arg, i);
+    if (p->on_ack)
         p->on_ack(p->on_ack_arg);
 }
 
@@ -98,6 +111,23 @@ int publish_add_worker(struct publish *p, struct loop *worker)
     return p->n_workers++;
 }
 
+static void deliver_snapshot(struct publish *p, int cluster)
+{
+    struct topo_snapshot *s = p->current[cluster];
+    if (!s || s->topo.version == p->delivered[cluster].version)
+        return;
+    const bool has_primary = s->topo.writer >= 0;
+    if (p->delays[cluster] == PUBLISH_DELAY_PRIMARY && has_primary &&
+        !p->delivered[cluster].has_primary)
+        return;
+    p->delivered[cluster].version = s->topo.version;
+    p->delivered[cluster].has_primary = has_primary;
+    for (int i = 0; i < p->n_workers; i++) {
+        topo_snapshot_ref(s);
+        topo_snapshot_unref(loop_mail(p->workers[i].loop, PUBLISH_SLOT(cluster), s));
+    }
+}
+
 void publish_topology(struct publish *p, int cluster, const struct topology *t)
 {
     BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
@@ -109,15 +139,17 @@ void publish_topology(struct publish *p, int cluster, const struct topology *t)
     if (was && was->writer >= 0 &&
         (t->writer < 0 || strcmp(was->nodes[was->writer].name, t->nodes[t->writer].name) != 0))
         publish_elder_ends(p);
+    const bool changed = was && (was->epoch != t->epoch || was->writer != t->writer);
     struct topo_snapshot *s = malloc(sizeof(*s));
     if (!s)
         return; /* the workers keep the last snapshot; the next publish carries everything */
-    atomic_init(&s->refs, (uint32_t)p->n_workers + 1);
+    atomic_init(&s->refs, 1);
     topology_copy(&s->topo, t);
     topo_snapshot_unref(p->current[cluster]);
     p->current[cluster] = s;
-    for (int i = 0; i < p->n_workers; i++)
-        topo_snapshot_unref(loop_mail(p->workers[i].loop, PUBLISH_SLOT(cluster), s));
+    if (changed && p->on_change)
+        p->on_change(p->on_change_arg, cluster);
+    deliver_snapshot(p, cluster);
 }
 
 void publish_permit(struct publish *p, int cluster, usec_t until)
@@ -159,6 +191,11 @@ bool publish_all_adopted(const struct publish *p, int cluster, uint64_t epoch)
 }
 
 bool publish_all_drained(const struct publish *p, int cluster, uint64_t epoch)
+{
+    return p->delays[cluster] != PUBLISH_DELAY_DRAIN && publish_workers_drained(p, cluster, epoch);
+}
+
+bool publish_workers_drained(const struct publish *p, int cluster, uint64_t epoch)
 {
     if (p->elder_ending)
         return false;
@@ -231,6 +268,21 @@ void publish_on_ack(struct publish *p, void (*cb)(void *arg), void *arg)
 {
     p->on_ack = cb;
     p->on_ack_arg = arg;
+}
+
+void publish_delay(struct publish *p, int cluster, enum publish_delay delay)
+{
+    BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
+    if (p->delays[cluster] == PUBLISH_DELAY_DRAIN && delay != PUBLISH_DELAY_DRAIN)
+        wake_manager(p);
+    p->delays[cluster] = delay;
+    deliver_snapshot(p, cluster);
+}
+
+void publish_on_change(struct publish *p, void (*cb)(void *arg, int cluster), void *arg)
+{
+    p->on_change = cb;
+    p->on_change_arg = arg;
 }
 
 void publish_elder(struct publish *p, void (*end)(void *arg), void *arg)

@@ -76,6 +76,24 @@ struct publish_refusals {
 void publish_refusals(struct publish *p, int cluster, struct publish_refusals r);
 /* Any thread, cheap: the one that applies at `now`. */
 const char *publish_refusal(const struct publish *p, int cluster, usec_t now);
+
+/* What the LISTEN connections of a cluster (channels.h) hold up during a change of its primary.
+ * Their owner bounds the time. */
+enum publish_delay {
+    PUBLISH_DELAY_NONE = 0,
+    /* publish_all_drained is false. */
+    PUBLISH_DELAY_DRAIN,
+    /* Workers that have no primary get no snapshot that has one. */
+    PUBLISH_DELAY_PRIMARY
+};
+/* Manager thread. Delivers the newest snapshot if it is no longer held up. */
+void publish_delay(struct publish *p, int cluster, enum publish_delay delay);
+/* Manager thread: cb is called before workers get a snapshot with another epoch or primary, and
+ * after their acknowledgements during PUBLISH_DELAY_DRAIN. It may call publish_delay. NULL ends it. */
+void publish_on_change(struct publish *p, void (*cb)(void *arg, int cluster), void *arg);
+/* Manager thread: publish_all_drained without regard to a delay. */
+bool publish_workers_drained(const struct publish *p, int cluster, uint64_t epoch);
+
 /* Manager thread: another process, from which this one has taken over, still serves clients. Before the writer changes it must end, and
  * nothing counts as drained until it has. end: tells it to; NULL: it has ended. */
 void publish_elder(struct publish *p, void (*end)(void *arg), void *arg);

@@ -15,6 +15,7 @@ static const char *const mode_values[] = {"automatic", "manual", "follow", NULL}
 static const char *const profile_values[] = {"fast", "conservative", NULL};
 static const char *const demote_values[] = {"off", "sql", NULL};
 static const char *const sync_values[] = {"off", "quorum", NULL};
+static const char *const missed_values[] = {"warn", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
 
 static const char *const weak_values[] = {"mark", "refuse", "allow", NULL};
@@ -128,6 +129,11 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, transaction_replay_time), .type = CONF_DURATION, .def = "30s",
      .unit = "s", .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "With transaction_replay: a transaction that is older than this is not run again."},
+    {ROW(struct failover_conf, missed_notifications), .type = CONF_ENUM, .def = "warn",
+     .values = missed_values, .flags = CONF_RELOAD,
+     .doc = "What a listening session gets when it may have missed notifications. warn: a "
+            "WARNING. disconnect: FATAL 08006 after its transaction, which makes job queues "
+            "reconnect and poll."},
     {ROW(struct failover_conf, drain_timeout), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc =

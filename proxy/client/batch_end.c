@@ -167,7 +167,7 @@ void client_on_ready(struct client *c, uint8_t status)
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->ready_at))
         client_lend(&c->session.lease);
-    if (UNLIKELY(c->notes.n > 0))
+    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
         client_tell_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
         return;

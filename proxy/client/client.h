@@ -132,6 +132,8 @@ struct client {
     bool continues_pipeline;
     /* client_check has reported it. */
     bool inconsistent;
+    /* It may have missed notifications, and is disconnected when it is next idle. */
+    bool missed_notifications;
 
     /* Its transaction. */
     /* It has no BEGIN, so the next Sync commits it: PostgreSQL 18 reports a Query within a pipeline that way. */

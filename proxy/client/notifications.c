@@ -75,6 +75,11 @@ void client_on_missed(struct session *ss, unsigned ms)
 {
     struct client *c = client_with(ss);
     char detail[120];
+    if (c->w->conf->repl.failover.missed_notifications == MISSED_DISCONNECT) {
+        c->missed_notifications = true;
+        client_tell_notes(c);
+        return;
+    }
     uint8_t *to = c->state == CLIENT_READY ? note_room(c, ERRRESP_SIZE_MAX) : NULL;
     if (!to)
         return;
@@ -104,8 +109,14 @@ void client_send_notes(struct client *c)
 
 void client_tell_notes(struct client *c)
 {
-    if (c->notes.n > 0 && may_hear(c))
+    if (!may_hear(c))
+        return;
+    if (c->notes.n > 0)
         client_send_notes(c);
+    if (c->missed_notifications)
+        client_fatal(c, ERRRESP_CONNECTION_FAILURE,
+                     "terminating connection because notifications may have been missed",
+                     "Connect again, LISTEN, and read the data that they would have announced.");
 }
 
 bool client_hears(struct client *c, struct slice channel, uint32_t *pid)

@@ -22,6 +22,7 @@
 #include "extended_protocol.h"
 #include "inspect.h"
 #include "kept_request.h"
+#include "notifications.h"
 #include "own_answers.h"
 #include "phase.h"
 #include "transaction_replay.h"
@@ -455,6 +456,8 @@ static void run(struct client *c)
         stream_resume(&c->st);
     client_request_rest(c);
     client_check(c);
+    if (UNLIKELY(c->missed_notifications))
+        client_tell_notes(c);
 }
 
 void client_process(struct client *c)

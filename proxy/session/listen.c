@@ -28,6 +28,9 @@ struct sub {
     struct session *session;
     bool live; /* the client hears it; before, its LISTEN has not been answered */
     bool put;  /* listen_put */
+    /* The list of on_gap, while its session is still to be told; else NULL. */
+    struct list *gap;
+    struct list_node of_gap;
 };
 
 static bool ask_hub(struct worker *w, struct hub_msg *m)
@@ -83,6 +86,8 @@ static void sub_free(struct sub *s)
 {
     struct topic *t = s->topic;
     struct worker *w = s->session->w;
+    if (s->gap)
+        list_remove(s->gap, &s->of_gap);
     HASH_DEL(t->by_session, s);
     list_remove(&t->subs, &s->of_topic);
     list_remove(&s->session->subs, &s->of_session);
@@ -308,19 +313,29 @@ static void on_note(struct worker *w, const struct hub_msg *m)
     }
 }
 
-/* A session is told once, at the first of its channels. */
+/* A session is told once, at the first of its channels, unless its first LISTEN is still running.
+ * Telling it may close any client, so the sessions are collected first. */
 static void on_gap(const struct worker *w, const struct hub_msg *m)
 {
     const struct topic *t, *next;
+    struct list due;
+    list_init(&due);
     HASH_ITER(hh, w->topics, t, next)
     {
         if (t->cluster != m->cluster || strcmp(t->dbname, m->dbname) != 0)
             continue;
         LIST_FOR_EACH (n, &t->subs) {
-            const struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
-            if (list_first(&s->session->subs) == &s->of_session)
-                s->session->ops->missed(s->session, (unsigned)m->number);
+            struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
+            if (!s->live || list_first(&s->session->subs) != &s->of_session)
+                continue;
+            s->gap = &due;
+            list_push_back(&due, &s->of_gap);
         }
+    }
+    while (!list_empty(&due)) {
+        struct sub *s = LIST_ENTRY(list_pop_front(&due), struct sub, of_gap);
+        s->gap = NULL;
+        s->session->ops->missed(s->session, (unsigned)m->number);
     }
 }
 

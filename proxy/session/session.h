@@ -69,7 +69,7 @@ struct session_ops {
     void (*matched)(struct session *ss, const struct err *refused);
     /* At the end of a batch all is known of the session that had to be: it may hear ReadyForQuery. */
     void (*looked)(struct session *ss);
-    /* Somebody notifies a channel that it listens to; and for so long (which closes nothing) some may have been missed. 0: while it moved here. */
+    /* Somebody notifies a channel that it listens to; and for so long some may have been missed. 0: while it moved here. */
     void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
     void (*missed)(struct session *ss, unsigned ms);
 };
