@@ -27,13 +27,6 @@ static bool may_hear(const struct client *c)
            !c->batch->started && !ss->lease.in && !ss->then;
 }
 
-/* A notification tells the client of a commit, which its later reads must see. The sender is not
- * known and may have committed without a flush. */
-static void raise_floor(struct client *c)
-{
-    freshness_primary(&c->session.floor, true, worker_now());
-}
-
 static uint8_t *note_room(struct client *c, size_t n)
 {
     struct inbuf *b = &c->notes;
@@ -102,7 +95,7 @@ void client_on_missed(struct session *ss, unsigned ms)
 void client_send_notes(struct client *c)
 {
     struct inbuf *b = &c->notes;
-    raise_floor(c);
+    freshness_notified(&c->session.floor, worker_now());
     stream_send(&c->st, b->p, b->n);
     inbuf_free(b);
 }
@@ -127,7 +120,7 @@ bool client_hears(struct client *c, struct slice channel, uint32_t *pid)
     const bool own = *pid == c->session.server->pid, bound = (ss->pinned & TOUCH_LISTEN) != 0;
     if (own)
         *pid = c->key_pid;
-    raise_floor(c);
+    freshness_notified(&c->session.floor, worker_now());
     /* Its LISTEN has not been answered yet: what others send counts from then on, its own from the commit. */
     return own || bound || ss->told_listening || c->group->conf.pool_mode == POOL_SESSION ||
            c->session.lease.home == c->session.server;

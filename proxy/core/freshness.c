@@ -35,6 +35,12 @@ void freshness_primary(struct freshness *f, bool async, usec_t now)
     f->open = false; /* the primary has all that replicas have */
 }
 
+void freshness_notified(struct freshness *f, usec_t now)
+{
+    freshness_primary(f, false, now);
+    f->notified = true;
+}
+
 /* Forgets the last write; if it is lost, not without a word. */
 static void forget_write(struct freshness *f, const struct topology *t)
 {
@@ -90,6 +96,18 @@ static void raise_to(struct freshness *f, const struct topology *t, lsn_t lsn)
         f->lsn = lsn;
         f->timeline = t->timeline;
     }
+    if (f->margin > f->lsn - lsn)
+        f->margin = f->lsn - lsn;
+}
+
+/* After raise_to: up to the primary's insert position. */
+static void add_margin(struct freshness *f, const struct topology *t)
+{
+    const lsn_t end = freshness_position(&t->sample, true);
+    if (end <= f->lsn)
+        return;
+    f->margin += end - f->lsn;
+    f->lsn = end;
 }
 
 static const struct topo_fork *fork_of(const struct topology *t, uint32_t timeline)
@@ -113,11 +131,13 @@ static void translate(struct freshness *f, const struct topology *t, usec_t now)
         f->seen = 0;
         return;
     }
-    if (f->lsn > fork->end) {
-        f->lost = f->lsn;
+    if (f->lsn - f->margin > fork->end) {
+        f->lost = f->lsn - f->margin;
         f->lost_timeline = f->timeline;
-        f->lsn = fork->end;
     }
+    if (f->lsn > fork->end)
+        f->lsn = fork->end;
+    f->margin = 0;
     f->timeline = t->timeline;
     f->seen_upto = 0;
     f->seen = 0; /* a node that is promoted shows all that it has replayed */
@@ -177,7 +197,9 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
     if (f->dirty && t->sample.sent_at > f->dirty_since) {
         forget_write(f, t);
         raise_to(f, t, freshness_position(&t->sample, f->dirty_async));
-        f->dirty = f->dirty_async = false;
+        if (f->notified)
+            add_margin(f, t);
+        f->dirty = f->dirty_async = f->notified = false;
     }
     if (f->open)
         close_read(f, t);
@@ -228,6 +250,7 @@ int freshness_take_token(struct freshness *f, const char *text)
     /* Of two timelines the newer one wins: a position of the older one above the fork is lost anyway, one below is lower. */
     if (f->lsn == 0 || tli > f->timeline || (tli == f->timeline && lsn > f->lsn)) {
         f->timeline = (uint32_t)tli;
+        f->margin = 0;
         f->lsn = f->seen = lsn; /* the other session may have seen it on a replica */
     }
     return 0;

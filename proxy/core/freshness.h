@@ -50,6 +50,8 @@ struct freshness {
     bool async_commit;      /* may commit without waiting for its flush */
     bool dirty;
     bool dirty_async; /* dirty: the flush position does not bound it */
+    /* dirty: by a notification, whose sender may have committed without a flush. */
+    bool notified;
     bool open;
     int16_t node;        /* open: of the read */
     int64_t incarnation; /* open: of the server that it ran on; 0: not known */
@@ -62,6 +64,9 @@ struct freshness {
     uint64_t xid;      /* of the last write that no position bounds yet; 0: none, or not known */
     usec_t xid_at;     /* it had been assigned then */
     uint64_t lost_xid; /* one that is lost, until the session was told; 0: none */
+    /* So many bytes of lsn are there only in case a notification's commit was not flushed. A
+     * failover that drops no more than these is not reported as a loss. */
+    lsn_t margin;
     uint64_t system_identifier; /* all of it is of that cluster; 0: not known yet */
 };
 
@@ -70,6 +75,8 @@ struct freshness {
 void freshness_primary(struct freshness *f, bool async, usec_t now);
 /* The same answer told that a transaction of the session had committed. */
 void freshness_wrote(struct freshness *f, const struct topology *t, uint64_t xid, usec_t learned);
+/* The session receives a notification now, and so knows of the commit that sent it. */
+void freshness_notified(struct freshness *f, usec_t now);
 /* The primary did not show in time what the session has seen: it goes on with what it shows now. */
 void freshness_give_up(struct freshness *f);
 

@@ -52,6 +52,7 @@ static void carry_floor(const struct session *ss, struct carried *c)
 {
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
     c->floor = ss->floor;
+    c->floor.dirty_async |= ss->floor.notified;
     if (ss->floor.open && t && ss->floor.node < t->n_nodes)
         c->floor_node = slice_of(t->nodes[ss->floor.node].name);
 }

@@ -16,7 +16,6 @@ my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'po
 $t->start;
 $t->wait_ready(catalog => 'app');
 
-my $replica = $c->node('pg2')->port;
 my $sender = Wire->connect(port => $c->node('pg1')->port, user => 'app', database => 'app', password => 'app-secret');
 my $row = 0;
 
@@ -39,7 +38,7 @@ sub listener
     $w->value('LISTEN news');
     $w->value('INSERT INTO t VALUES (0)');
     $c->wait_catchup;
-    poll_until(sub { $w->value('SELECT inet_server_port()') == $replica or !Time::HiRes::sleep(0.05) });
+    poll_until(sub { $w->value('SELECT count(*) FROM t') && $w->value('SHOW tanist.node') eq 'pg2' });
     $c->pause_replay('pg2') unless $o{replays};
     return $w;
 }
@@ -66,8 +65,9 @@ subtest 'a commit without a flush' => sub {
 subtest 'a transaction on the replica' => sub {
     my $w = listener();
     $w->value('BEGIN READ ONLY');
-    is($w->value('SELECT inet_server_port()'), $replica, 'the transaction runs on the replica');
+    $w->value('SELECT count(*) FROM t');
     announce();
+    is(found($w), 0, 'the transaction runs on the replica');
     is(@{ $w->query('COMMIT')->{notifications} }, 1, 'the notification comes at its end');
     is(found($w), 1, 'the listener finds the row');
 };
@@ -78,7 +78,7 @@ subtest 'a read that waits for a connection to the replica' => sub {
     $witness->value('LISTEN news');
     my $holder = $t->wire;
     $holder->value('BEGIN READ ONLY');
-    is($holder->value('SELECT inet_server_port()'), $replica, 'another session has the only connection');
+    $holder->value('SELECT count(*) FROM t');
     $w->send_message('Q', Wire::cstr('SELECT count(*) FROM t WHERE a = ' . ($row + 1)));
     poll_until(sub { grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') });
     announce();
@@ -89,7 +89,7 @@ subtest 'a read that waits for a connection to the replica' => sub {
 };
 
 subtest 'a RESET within a transaction' => sub {
-    my $w = $t->wire('app', params => { work_mem => '5MB' });
+    my $w = $t->wire('app', parameters => { work_mem => '5MB' });
     my $witness = $t->wire;
     $_->value('LISTEN news') for $w, $witness;
     $w->value('BEGIN');

@@ -36,6 +36,26 @@ static void set_replay(struct topology *t, int i, usec_t at, lsn_t lsn)
 
 /* -- dirty ---------------------------------------------------------------------------------------------------------- */
 
+/* The floor covers an unflushed commit of the sender; only flushed WAL can be reported as lost. */
+static void notification(void **state)
+{
+    (void)state;
+    for (lsn_t fork = 40; fork <= 80; fork += 10) {
+        struct topology t = cluster();
+        struct freshness f = {0};
+        freshness_notified(&f, 100);
+        assert_false(freshness_has(&f, &t, 1));
+        set_sample(&t, 101, 50, 70);
+        freshness_update(&f, &t, 102);
+        assert_int_equal(f.lsn, 70);
+        t.timeline = 2;
+        t.forks[t.n_forks++] = (struct topo_fork){.timeline = 1, .end = fork};
+        freshness_update(&f, &t, 103);
+        assert_int_equal(f.lsn, fork < 70 ? fork : 70);
+        assert_int_equal(f.lost, fork < 50 ? 50 : 0);
+    }
+}
+
 /* After pg_upgrade timelines and positions begin anew: a floor of before would never be reached. */
 static void another_cluster(void **state)
 {
@@ -555,6 +575,7 @@ static void nobody_goes_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(notification),
         cmocka_unit_test(another_cluster),
         cmocka_unit_test(only_later_samples_bound),
         cmocka_unit_test(flush_or_insert),
