@@ -1,5 +1,6 @@
 #include "channels.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,13 +21,14 @@ static const usec_t CONNECT_MAX = 5 * USEC_PER_SEC, COMMAND_MAX = 10 * USEC_PER_
 static const usec_t FLUSH_MAX = USEC_PER_SEC, MOVE_MAX = 2 * USEC_PER_SEC;
 
 /* Has a transaction committed that the snapshot $1 does not see? Each NOTIFY takes a transaction
- * id. A server that lacks ids of the snapshot may have used them again, which counts as yes. */
+ * id. Even a switchover drops unflushed transactions that only notified, so ids from $2 on may have
+ * been assigned again. A server that lacks other ids of the snapshot counts as yes. */
 static const char COMMITS_SINCE_SQL[] =
     "SELECT b OPERATOR(pg_catalog.<) a OR EXISTS(SELECT FROM ("
     "SELECT pg_catalog.txid_snapshot_xip($1) UNION ALL "
     "SELECT pg_catalog.generate_series(a, b OPERATOR(pg_catalog.-) 1)) x(id) "
     "WHERE coalesce(pg_catalog.txid_status(id) OPERATOR(pg_catalog.=) 'committed', true)) "
-    "FROM pg_catalog.txid_snapshot_xmax($1) a, "
+    "FROM least(pg_catalog.txid_snapshot_xmax($1), $2) a, "
     "pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) b";
 
 /* The part of a connection in a change of the primary, in this order. */
@@ -75,6 +77,7 @@ struct ear {
     usec_t deadline;
     /* The notifications of all commits that this snapshot sees were received. Owned; NULL: none. */
     char *snapshot;
+    usec_t snapshot_at;
     bool wants_snapshot;
 };
 
@@ -293,6 +296,7 @@ static void on_snapshot(void *arg, const struct pgresult *res, const struct err 
     if (snapshot) {
         forget_snapshot(r);
         r->snapshot = strdup(snapshot);
+        r->snapshot_at = now_of(r);
     }
     if (!pgconn_usable(r->conn))
         on_lost(r, e, fail);
@@ -313,6 +317,23 @@ static void on_commits_since(void *arg, const struct pgresult *res, const struct
     if (!pgconn_usable(r->conn))
         on_lost(r, e, fail);
     ear_step(r);
+}
+
+static void query_commits_since(struct ear *r)
+{
+    const struct topology *t = &r->service->m->clusters[r->cluster]->topo;
+    uint64_t first_reused = INT64_MAX;
+    char text[24];
+    for (int i = 0; i < t->n_terms; i++) {
+        const struct topo_term *term = &t->terms[i];
+        if (term->by > r->snapshot_at && term->frontier && term->frontier < first_reused)
+            first_reused = term->frontier;
+    }
+    snprintf(text, sizeof(text), "%llu", (unsigned long long)first_reused);
+    const char *const params[] = {r->snapshot, text};
+    const struct pgconn_query q = {
+        .sql = COMMITS_SINCE_SQL, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
+    pgconn_query(r->conn, &q, on_commits_since, r);
 }
 
 /* LISTEN and UNLISTEN for some of the channels that need it; 0: none does. */
@@ -347,10 +368,7 @@ static void ear_ask(struct ear *r)
         return;
     }
     if (r->lost_at && r->snapshot) {
-        const char *const params[] = {r->snapshot};
-        const struct pgconn_query q = {
-            .sql = COMMITS_SINCE_SQL, .params = params, .n_params = 1, .timeout = COMMAND_MAX};
-        pgconn_query(r->conn, &q, on_commits_since, r);
+        query_commits_since(r);
         return;
     }
     if (r->lost_at) {
@@ -459,7 +477,7 @@ static void on_timer(uv_timer_t *t)
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
         /* Other members and direct clients may commit on the old primary until it is fenced. */
-        r->wants_snapshot |= r->phase == EAR_FLUSHED;
+        r->wants_snapshot |= r->phase == EAR_FLUSHED && !pgconn_busy(r->conn);
         ear_step(r);
         give_up_sync(r);
         if (list_empty(&r->channels) && !pgconn_busy(r->conn))
