@@ -41,7 +41,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
                               !k->c->batch->delivered && !k->g->sent;
     const bool server_goes = error_meaning_of(m) & MEANS_SERVER_GOES;
     const bool bound =
-        k->c->session.pin != PIN_NONE || s->pool->group->conf.pool_mode == POOL_SESSION;
+        session_is_bound(&k->c->session) || s->pool->group->conf.pool_mode == POOL_SESSION;
     if (bound || !server_goes) {
         /* It is about this session (a time-out, a wrong setting), or the session cannot go on elsewhere: the client
          * hears what it would hear directly. */

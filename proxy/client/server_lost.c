@@ -6,6 +6,7 @@
 #include "../core/loss.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
+#include "../session/listen.h"
 #include "../wire/errresp.h"
 #include "../worker.h"
 #include "client.h"
@@ -17,14 +18,16 @@
 
 static enum loss_verdict judge(const struct client *c, bool aborted)
 {
-    return loss_judge(&(struct loss){.batch = c->batch,
-                                     .tx = c->session.tx,
-                                     .runs = c->lost_runs,
-                                     .deferred = c->session.deferred,
-                                     .retained = client_request(c)->retained.n > 0,
-                                     .on_replica = c->on_replica,
-                                     .answered = c->session.sync_in != NULL,
-                                     .aborted = aborted});
+    return loss_judge(
+        &(struct loss){.batch = c->batch,
+                       .tx = c->session.tx,
+                       .runs = c->lost_runs,
+                       .deferred = c->session.deferred,
+                       .retained = client_request(c)->retained.n > 0,
+                       .on_replica = c->on_replica,
+                       .answered = c->session.asking == ASKING_STATE || c->session.sync_in,
+                       .changes = session_unread_changes(&c->session),
+                       .aborted = aborted});
 }
 
 static void lose_session(struct client *c, enum loss_verdict a, const char *why)
@@ -73,7 +76,11 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         c->session.tx = 'I';
         client_say_in_doubt(c);
         break;
+    case LOSS_SESSION:
+        BUG("a lost session cannot continue");
     }
+    if (c->session.tx == 'I')
+        c->tx_since = 0;
     client_told(c);
 }
 
@@ -83,11 +90,15 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     client_begin_again(c); /* what has only read so far */
     const enum loss_verdict a = judge(c, aborted);
-    const bool pinned = session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
-    const bool wrote = c->session.tx_wrote, plain = c->session.touches == 0;
+    /* A channel that the shared connection lacks was only on the server. */
+    const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
+                        !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
+    const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
         c->lost_runs++;
+    if (UNLIKELY(c->session.defines) && c->session.asking == ASKING_STATE)
+        client_tell_defined(c);
     session_settle_unnamed(&c->session);
     session_forget(&c->session);
     c->session.tx_wrote = c->tx_implicit = false;
@@ -107,6 +118,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         lose_session(c, a, why);
         return;
     }
+    listen_live(&c->session);
     LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->peer}), "%s", why);
     freshness_primary(&c->session.floor, false,
                       worker_now()); /* whatever became of it, later reads must not be older */

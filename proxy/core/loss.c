@@ -21,6 +21,26 @@ bool loss_batch_done(const struct batch *b, uint8_t tx)
            (b->form != BATCH_EXTENDED && only(b, CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
 }
 
+/* The transaction has ended, and what it changed in the session is lost. Success would promise a
+ * lock or setting that the session lacks. An error in front of ReadyForQuery withdraws the last
+ * statement and what a rollback undoes, but nothing else that the client was told. */
+static enum loss_verdict judge_lost_changes(const struct loss *l)
+{
+    const unsigned survive_rollback =
+        TOUCH_LOCKS | TOUCH_PREPARED | TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION;
+    const struct batch *b = l->batch;
+    const bool failed = b->error != BATCH_FINE;
+    const bool several = b->completed + failed > 1;
+    if ((l->changes & survive_rollback) && (l->tx != 'I' || several || (b->facts & BATCH_FLUSH)))
+        return LOSS_SESSION;
+    if (failed)
+        return several && (b->facts & BATCH_COMMITS) ? LOSS_SESSION : LOSS_DONE;
+    if (b->bits == CLASS_TX_ROLLBACK || (b->bits == CLASS_TX_COMMIT && l->tx == 'E'))
+        return LOSS_DONE;
+    const bool wrote_nothing = l->tx == 'I' && only(b, CLASS_READ | CLASS_SESSION);
+    return wrote_nothing || l->on_replica ? LOSS_ABORTED : LOSS_IN_DOUBT;
+}
+
 enum loss_verdict loss_judge(const struct loss *l)
 {
     const struct batch *b = l->batch;
@@ -28,7 +48,7 @@ enum loss_verdict loss_judge(const struct loss *l)
     const bool unseen = l->retained && !b->delivered, patient = l->runs < LOSS_RUNS_MAX;
 
     if (batch_opened(b) && l->answered)
-        return LOSS_DONE;
+        return l->changes ? judge_lost_changes(l) : LOSS_DONE;
     if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
         return LOSS_IN_DOUBT;
     if (!batch_opened(b))
@@ -36,7 +56,7 @@ enum loss_verdict loss_judge(const struct loss *l)
     if (l->deferred && unseen && (!commits || l->on_replica))
         return patient ? LOSS_AGAIN : LOSS_TRANSACTION;
     if (loss_batch_done(b, l->tx))
-        return LOSS_DONE;
+        return l->changes ? judge_lost_changes(l) : LOSS_DONE;
     if ((in_tx || (b->bits & CLASS_TX_BEGIN)) && !commits)
         return LOSS_TRANSACTION;
 

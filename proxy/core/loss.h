@@ -17,8 +17,12 @@ struct loss {
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */
     bool on_replica;
-    bool answered; /* the server had answered everything; only notifications were awaited */
-    bool aborted;  /* the server said FATAL before it completed anything */
+    /* The server had answered everything; only ReadyForQuery was kept back. */
+    bool answered;
+    bool aborted; /* the server said FATAL before it completed anything */
+    /* enum classify_touch: what the transaction may have changed in the session, if the server was
+     * not asked about that yet. Those changes are gone with the server. */
+    unsigned changes;
 };
 
 enum loss_verdict {
@@ -27,7 +31,9 @@ enum loss_verdict {
     LOSS_AGAIN,       /* the batch runs again, unseen */
     LOSS_ABORTED,     /* certainly not committed; the client is in no transaction now */
     LOSS_TRANSACTION, /* the same, but it stays in a failed one */
-    LOSS_IN_DOUBT     /* it may be committed (doubt.h) */
+    LOSS_IN_DOUBT,    /* it may be committed (doubt.h) */
+    /* The client may rely on session state that is gone, and must be disconnected. */
+    LOSS_SESSION
 };
 
 enum loss_verdict loss_judge(const struct loss *l);

@@ -118,10 +118,10 @@ static void finish(struct session *ss)
         session_over(ss);
 }
 
-static bool has_nothing_to_look_at(const struct session *ss)
+unsigned session_unread_changes(const struct session *ss)
 {
     const unsigned ends = ss->pinned | (listen_any(ss) ? TOUCH_LISTEN : 0);
-    return !ss->touches && !(ss->releases & ends);
+    return ss->touches | (ss->releases & ends);
 }
 
 /* RESET leads to the start-up parameters, which are settings like others for the server. What was not set by the session is set
@@ -137,7 +137,6 @@ static void refill(struct session *ss)
     char sql[GATHER_SCRATCH / 4];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
-    ss->asking = ASKING_STATE;
     if (params_refill_sql(&ss->base->p, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
         session_ask(ss, sql, on_restored))
         return;
@@ -162,7 +161,7 @@ void session_look(struct session *ss)
         refill(ss);
         return;
     }
-    if (has_nothing_to_look_at(ss)) {
+    if (!session_unread_changes(ss)) {
         finish(ss);
         return;
     }

@@ -199,7 +199,7 @@ void session_noticed_nothing(struct session *ss)
 
 bool session_is_bound(const struct session *ss)
 {
-    return ss->asking == ASKING_STATE || (ss->pinned & ~(unsigned)TOUCH_SEQUENCE) != 0;
+    return (ss->pinned & ~(unsigned)TOUCH_SEQUENCE) != 0;
 }
 
 void session_forget(struct session *ss)
@@ -208,6 +208,7 @@ void session_forget(struct session *ss)
     ss->pinned &= ~(unsigned)TOUCH_SEQUENCE;
     ss->pin = look_pin(ss->pinned);
     ss->asking = ASKING_NOTHING;
+    ss->unlisten = ss->told_listening = false;
     listen_sync_end(ss);
 }
 

@@ -167,6 +167,9 @@ void session_forget(struct session *ss);
 /* Would it be lost with its server? (What currval() says is given up.) */
 bool session_is_bound(const struct session *ss);
 
+/* Returns what its transaction may have changed and the server has not reported yet: bits of enum
+ * classify_touch. */
+unsigned session_unread_changes(const struct session *ss);
 /* At the end of a batch: must the server be asked before the client is told? */
 bool session_must_look(const struct session *ss, uint8_t status);
 /* Asks, or ends the batch at once if there is nothing to ask. The client's ReadyForQuery has been kept back. */

@@ -24,7 +24,13 @@ enum {
     XID_ASKED = 1 << 11,
     OFTEN = 1 << 12,
     ANSWERED = 1 << 13,
-    CASES = 1 << 14
+    CASES = 1 << 14,
+    /* What the server was not asked about yet, and how the batch went. */
+    LOCKS = 1 << 14,
+    SETS = 1 << 15,
+    FAILED = 1 << 16,
+    SECOND = 1 << 17,
+    FLUSHED = 1 << 18
 };
 
 enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
@@ -33,11 +39,13 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
 {
     const struct batch b = {
         .bits = bits,
-        .facts = (bits & COMMIT ? BATCH_COMMITS : 0U) | (how & PARTIAL ? BATCH_PARTIAL : 0U),
+        .facts = (bits & COMMIT ? BATCH_COMMITS : 0U) | (how & PARTIAL ? BATCH_PARTIAL : 0U) |
+                 (how & FLUSHED ? BATCH_FLUSH : 0U),
+        .error = how & FAILED ? BATCH_FAILED : BATCH_FINE,
         .phase = how & UNSENT ? BATCH_RESTS : BATCH_WHOLE,
         .form = how & EXTENDED ? BATCH_EXTENDED : BATCH_SIMPLE,
-        .asked = 1,
-        .completed = (how & COMPLETE) != 0,
+        .asked = how & SECOND ? 2 : 1,
+        .completed = (how & COMPLETE ? 1U : 0U) + (how & SECOND ? 1U : 0U),
         .delivered = how & ROWS_TOLD,
         .commit = how & UNSYNCED ? BATCH_UNSYNCED : BATCH_UNCERTAIN,
         .learned = (how & XID_ASKED) != 0,
@@ -51,6 +59,7 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
         .on_replica = how & REPLICA,
         .answered = how & ANSWERED,
         .aborted = how & FATAL,
+        .changes = (how & LOCKS ? TOUCH_LOCKS : 0U) | (how & SETS ? TOUCH_SETTINGS : 0U),
     });
 }
 
@@ -90,6 +99,21 @@ static void test_cases(void **state)
         {COMMIT, IN_TX | COMPLETE, LOSS_DONE},
         {COMMIT, IN_TX | COMPLETE | UNSYNCED, LOSS_IN_DOUBT},
         {COMMIT, DEFERRED | REPLICA, LOSS_AGAIN},
+
+        {WRITE, LOCKS | COMPLETE, LOSS_IN_DOUBT},
+        {WRITE, LOCKS | COMPLETE | ANSWERED, LOSS_IN_DOUBT},
+        {WRITE, LOCKS | FAILED | ANSWERED, LOSS_DONE},
+        {WRITE, LOCKS | COMPLETE | ANSWERED | FLUSHED, LOSS_SESSION},
+        {WRITE, LOCKS | COMPLETE | ANSWERED | SECOND, LOSS_SESSION},
+        {WRITE, LOCKS | FAILED | ANSWERED | SECOND, LOSS_SESSION},
+        {COMMIT, LOCKS | IN_TX | COMPLETE, LOSS_SESSION},
+        {CLASS_TX_ROLLBACK, LOCKS | IN_TX | COMPLETE | ANSWERED, LOSS_SESSION},
+        {READ, SETS | COMPLETE, LOSS_ABORTED},
+        {CLASS_SESSION, SETS | COMPLETE | ANSWERED | SECOND, LOSS_ABORTED},
+        {COMMIT, SETS | IN_TX | COMPLETE | ANSWERED, LOSS_IN_DOUBT},
+        {COMMIT, SETS | IN_TX | COMPLETE | ANSWERED | REPLICA, LOSS_ABORTED},
+        {COMMIT | WRITE, SETS | IN_TX | FAILED | ANSWERED | SECOND, LOSS_SESSION},
+        {CLASS_TX_ROLLBACK, SETS | IN_TX | COMPLETE | ANSWERED, LOSS_DONE},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
