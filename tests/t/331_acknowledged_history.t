@@ -109,7 +109,7 @@ sub read_a_third
     my @lagging = @_;
     my $count = sub { sum0 map { $_->{reads} } $t->console('SHOW NODES') };
     my $goal = $count->() + $reads / 3;
-    set_delay('10ms', @lagging);
+    set_delay('4ms', @lagging);
     poll_until(sub { $count->() >= $goal }, $TestEnv::test_max / 4);
     set_delay(0, @lagging);
 }
