@@ -17,6 +17,7 @@
 #include "own_answers.h"
 #include "role_changed.h"
 #include "server_lease.h"
+#include "setting_values.h"
 #include "statement_costs.h"
 #include "transaction_replay.h"
 #include "weak_commits.h"
@@ -91,7 +92,7 @@ static void settle_batch(struct client *c, uint8_t status)
         if (c->batch->read)
             spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
         if (discards(c, status))
-            c->own = (struct own_settings){.node = c->own.node};
+            setting_values_discard(c);
         /* A transaction that ran on a replica wrote nothing, whatever its statements were called; one that failed may have
          * taken numbers of sequences. */
         if (c->session.tx_wrote && !c->on_replica)

@@ -26,6 +26,7 @@
 #include "own_answers.h"
 #include "replication_relay.h"
 #include "server_lease.h"
+#include "setting_values.h"
 
 enum { OUT_MAX = 12 * 1024, NAME_MAX_PLAIN = 63 };
 
@@ -282,6 +283,8 @@ void client_login_welcome(struct client *c)
     uint8_t out[REPORTS_ROOM + 256];
     struct writer w = writer_of(out, sizeof(out));
     encode_auth(&w, AUTH_OK, (struct slice){0});
+    if (!setting_values_login(c, &w))
+        return;
     reports_write(&w, &c->session.told->p);
     encode_parameter_status(&w, "in_hot_standby",
                             client_route_mode(c) == ROUTE_REPLICA ? "on" : "off");

@@ -24,6 +24,7 @@
 #include "login.h"
 #include "own_answers.h"
 #include "server_lease.h"
+#include "setting_values.h"
 
 enum { ROOM = 16 * 1024 }; /* for most sessions */
 
@@ -184,6 +185,7 @@ bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n)
         client_async_begin(c);
     /* The old process has acknowledged its commits, until a moment ago. */
     last_writes_touch_all(c->group->last_writes, worker_now(), c->session.floor.async_commit);
+    setting_values_arrive(c);
     c->state = CLIENT_ARRIVING;
     client_login_welcome(c);
     return true;

@@ -11,6 +11,7 @@
 #include "commit_in_doubt.h"
 #include "notifications.h"
 #include "server_answers.h"
+#include "setting_values.h"
 
 /* It has the session's own currval(), or its settings, or was the session's before. */
 static int suits(const struct lease *l, const struct server *s)
@@ -114,6 +115,7 @@ const struct lease_ops client_lease_ops = {.suits = suits,
 
 const struct session_ops client_session_ops = {.matched = client_on_matched,
                                                .looked = client_on_looked,
+                                               .review_settings = setting_values_review,
                                                .notified = client_on_notified,
                                                .missed = client_on_missed};
 

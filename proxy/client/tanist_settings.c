@@ -6,6 +6,7 @@
 #include "../../replication/manager.h"
 #include "../core/settings.h"
 #include "../pool/pool.h"
+#include "../session/prepare.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../wire/msgtype.h"
@@ -16,10 +17,9 @@
 #include "client.h"
 #include "own_answers.h"
 #include "route_wait.h"
+#include "setting_values.h"
 
 static const usec_t FLOOR_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
-
-static const char *const routes[] = {"auto", "primary", "replica"}; /* enum route_mode - 1 */
 
 struct answer {
     enum errresp_code code; /* ERRRESP_NONE: it went well */
@@ -33,65 +33,18 @@ static void fail(struct answer *a, enum errresp_code code, const char *text, con
 
 /* -- what they mean --------------------------------------------------------------------------------------------------- */
 
-static void set_route(struct client *c, const struct settings_command *k, struct answer *a)
-{
-    const struct slice v = {k->value, strlen(k->value)};
-    if (k->is_default) {
-        c->own.route = 0;
-        return;
-    }
-    for (int i = 0; i < 3; i++)
-        if (slice_ieq(v, routes[i])) {
-            c->own.route = i + 1;
-            return;
-        }
-    fail(a, ERRRESP_INVALID_PARAMETER_VALUE, "tanist.route takes auto, primary or replica", NULL);
-}
-
-static void set_max_lag(struct client *c, const struct settings_command *k, struct answer *a)
-{
-    usec_t d = 0;
-    if (!k->is_default && !settings_duration(slice_of(k->value), &d)) {
-        fail(a, ERRRESP_INVALID_PARAMETER_VALUE, "tanist.max_lag takes a time such as 500ms or 2s",
-             NULL);
-        return;
-    }
-    c->own.has_max_lag = !k->is_default;
-    c->own.max_lag = d;
-}
-
 static void apply(struct client *c, const struct settings_command *k, struct answer *a)
 {
-    switch (k->name) {
-    case SETTINGS_CONSISTENCY:
-        if (k->is_default)
-            c->own.level = (enum consistency)0;
-        else if (!consistency_parse(k->value, &c->own.level))
-            fail(a, ERRRESP_INVALID_PARAMETER_VALUE,
-                 "tanist.consistency takes eventual, session, acknowledged, bounded, global or "
-                 "primary",
-                 NULL);
+    if (k->name == SETTINGS_UNKNOWN || (int)k->name > SETTINGS_LAST_WRITABLE) {
+        fail(a, ERRRESP_UNDEFINED_OBJECT, "there is no such setting that can be changed",
+             setting_values_hint);
         return;
-    case SETTINGS_MAX_LAG:
-        set_max_lag(c, k, a);
-        return;
-    case SETTINGS_ROUTE:
-        set_route(c, k, a);
-        return;
-    case SETTINGS_FLOOR:
-        /* A floor is only ever raised: a session cannot forget what it has seen. */
-        if (!k->is_default && freshness_take_token(&c->session.floor, k->value) != 0)
-            fail(a, ERRRESP_INVALID_PARAMETER_VALUE,
-                 "tanist.floor takes what SHOW tanist.floor gives, such as 1/0/3000148", NULL);
-        return;
-    case SETTINGS_NODE:
-    case SETTINGS_PIN:
-    case SETTINGS_UNKNOWN:
-    case SETTINGS_NR:
-        break;
     }
-    fail(a, ERRRESP_UNDEFINED_OBJECT, "there is no such setting that can be changed",
-         "SET takes tanist.consistency, max_lag, route and floor.");
+    const char *wrong = k->is_default ? NULL : setting_values_check(k->name, k->value);
+    if (wrong)
+        fail(a, ERRRESP_INVALID_PARAMETER_VALUE, wrong, NULL);
+    else if (!setting_values_set(c, k->name, k->is_default ? NULL : k->value))
+        fail(a, ERRRESP_OUT_OF_MEMORY, "no memory for the session's settings", NULL);
 }
 
 static void show_max_lag(const struct client *c, char *out, size_t cap)
@@ -113,7 +66,7 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
         show_max_lag(c, out, cap);
         return;
     case SETTINGS_ROUTE:
-        str_copy(out, cap, routes[(c->own.route ? c->own.route : c->route_mode) - 1]);
+        str_copy(out, cap, setting_values_route_name(c->own.route ? c->own.route : c->route_mode));
         return;
     case SETTINGS_FLOOR:
         if (freshness_settled(&c->session.floor))
@@ -156,9 +109,6 @@ static bool run(struct client *c, const struct settings_command *k, enum part pa
         fail(&a, ERRRESP_IN_FAILED_TRANSACTION,
              "current transaction is aborted, commands ignored until end of transaction block",
              NULL);
-    else if (k->bad)
-        fail(&a, ERRRESP_SYNTAX_ERROR, "a setting of tanist is written SET tanist.name = 'value'",
-             NULL);
     else if (k->local)
         fail(&a, ERRRESP_FEATURE_NOT_SUPPORTED, "SET LOCAL is not supported for tanist.*",
              "Use SET, or a comment hint in the statement.");
@@ -186,47 +136,122 @@ static bool run(struct client *c, const struct settings_command *k, enum part pa
 
 enum { BATCH_MAX = 16384 };
 
-/* The whole batch up to its Sync must be about this one statement. *used is 0 if more must come. False: leave it to the
- * server, which takes it for a setting that it does not know. */
-static bool extended(struct client *c, const struct settings_command *k, size_t *used)
+/* A batch of the extended protocol whose first message is about one of these statements. */
+struct request {
+    struct settings_command command;
+    struct slice name;
+    /* The first message, if it is a Parse. */
+    struct msg_parse parse;
+    /* A Bind has made this portal, and no Execute has run it yet. */
+    bool bound;
+    struct slice portal;
+};
+
+static bool same_name(struct slice a, struct slice b)
 {
-    size_t end = 0;
-    struct frame f = {0};
-    *used = 0;
-    do { /* is it all there? */
-        if (frame_next(c->view + end, c->view_n - end, FRAME_FRONTEND, &f) != FRAME_OK ||
-            f.total > c->view_n - end)
-            return c->view_n < BATCH_MAX;
-        if (f.type == 'H')
+    return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
+}
+
+/* Returns true if a message other than Parse is about the request's statement or its portal. */
+static bool belongs_to(struct request *r, const struct frame *f, const uint8_t *body)
+{
+    struct msg_bind bind;
+    struct msg_target target;
+    struct msg_execute execute;
+    switch (f->type) {
+    case MSG_F_BIND:
+        if (r->bound || decode_bind(body, f->body_len, f->body_len, &bind) < 0)
             return false;
-        end += f.total;
-    } while (f.type != 'S' && f.type != 'Q');
+        r->bound = true;
+        r->portal = bind.portal;
+        return same_name(bind.statement, r->name);
+    case MSG_F_EXECUTE:
+        if (!r->bound || decode_execute(body, f->body_len, &execute) < 0)
+            return false;
+        r->bound = false;
+        return same_name(execute.portal, r->portal);
+    case MSG_F_DESCRIBE:
+    case MSG_F_CLOSE:
+        if (decode_target(body, f->body_len, &target) < 0)
+            return false;
+        if (body[0] == 'P')
+            return r->portal.p && same_name(target.name, r->portal);
+        return same_name(target.name, r->name) && (f->type == MSG_F_DESCRIBE || r->name.n == 0);
+    default:
+        return false;
+    }
+}
+
+/* Returns false if a server has to run the batch. Else *end is its length, or 0 if more must come. */
+static bool is_alone(const struct client *c, struct request *r, size_t *end)
+{
+    struct frame f = {0};
+    *end = 0;
+    for (size_t at = 0;; at += f.total) {
+        if (frame_next(c->view + at, c->view_n - at, FRAME_FRONTEND, &f) != FRAME_OK ||
+            f.total > c->view_n - at)
+            return c->view_n < BATCH_MAX;
+        if (f.type == MSG_F_SYNC || f.type == MSG_F_FLUSH || f.type == MSG_F_QUERY) {
+            *end = f.type == MSG_F_QUERY ? at : at + f.total;
+            return !r->bound;
+        }
+        if ((at > 0 || f.type != MSG_F_PARSE) && !belongs_to(r, &f, c->view + at + FRAME_HEADER))
+            return false;
+    }
+}
+
+/* Gives the session the statement. A server prepares it when a batch with other statements uses it. */
+static bool prepare(struct client *c, const struct msg_parse *m)
+{
+    struct session *ss = &c->session;
+    struct pstmt *p =
+        pstmt_get(&c->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->told));
+    struct named *n = p && m->name.n > 0 ? named_add(&ss->named, m->name, p) : NULL;
+    if (n) {
+        const struct classification sets = {.touches = TOUCH_SETTINGS};
+        n->own = true;
+        n->sid = session_fresh_sid(c->w);
+        session_parsed(ss, &sets);
+    } else if (p && m->name.n == 0) {
+        session_set_unnamed(ss, p);
+    }
+    const bool done = n || (p && m->name.n == 0);
+    pstmt_unref(p);
+    c->own.has_prepared = true;
+    if (done)
+        client_say_empty(c, MSG_B_PARSE_COMPLETE);
+    else
+        client_tell(c, ERRRESP_OUT_OF_MEMORY, "no memory for the prepared statement", NULL);
+    return done;
+}
+
+/* Answers the first `end` bytes of the view, which is_alone has accepted. */
+static void answer_batch(struct client *c, const struct request *r, size_t end)
+{
+    struct frame f = {0};
     bool failed = false;
-    size_t at = 0;
-    for (; at < end; at += f.total) {
+    for (size_t at = 0; at < end; at += f.total) {
         (void)frame_next(c->view + at, c->view_n - at, FRAME_FRONTEND, &f);
-        if (f.type == 'Q') /* without a Sync before it: the next one's business */
-            break;
-        if (failed && f.type != 'S')
+        if (f.type == MSG_F_SYNC) {
+            client_send_ready(c);
+            return;
+        }
+        if (failed)
             continue;
-        if (f.type == 'P' && at > 0) {
-            client_tell(c, ERRRESP_FEATURE_NOT_SUPPORTED,
-                        "a setting of tanist must be alone in its batch", NULL);
-            failed = true;
-        } else if (f.type == 'D') {
+        if (f.type == MSG_F_PARSE) {
+            failed = !prepare(c, &r->parse);
+        } else if (f.type == MSG_F_DESCRIBE) {
             if (c->view[at + FRAME_HEADER] == 'S')
                 client_say_no_parameters(c);
-            failed = !run(c, k, PART_DESCRIBE);
-        } else if (f.type == 'E') {
-            failed = !run(c, k, PART_RUN);
-        } else if (f.type == 'P' || f.type == 'B' || f.type == 'C') {
-            client_say_empty(c, f.type == 'P' ? '1' : f.type == 'B' ? '2' : '3');
-        } else if (f.type == 'S') {
-            client_send_ready(c);
+            failed = !run(c, &r->command, PART_DESCRIBE);
+        } else if (f.type == MSG_F_EXECUTE) {
+            failed = !run(c, &r->command, PART_RUN);
+        } else if (f.type != MSG_F_FLUSH) {
+            client_say_empty(c, f.type == MSG_F_BIND ? MSG_B_BIND_COMPLETE : MSG_B_CLOSE_COMPLETE);
         }
     }
-    *used = at;
-    return true;
+    if (failed)
+        c->skip = SKIP_TO_SYNC;
 }
 
 /* SHOW tanist.floor waits until what the session did has a position. */
@@ -249,32 +274,86 @@ static bool must_settle(struct client *c, const struct settings_command *k)
     return true;
 }
 
-static bool is_setting(struct client *c, const struct frame *f, struct settings_command *k)
+static bool is_setting(const struct pstmt *p, struct settings_command *k)
+{
+    return p && settings_parse((struct slice){p->sql, p->sql_len}, p->backslash, k);
+}
+
+bool client_settings_prepared(const struct client *c)
+{
+    struct settings_command k;
+    for (const struct named *n = c->session.named.all; n; n = n->hh.next)
+        if (is_setting(n->stmt, &k))
+            return true;
+    return false;
+}
+
+/* Returns false where the Parse of a name may fail. The usual path reports that. */
+static bool may_prepare(const struct client *c, const struct msg_parse *m)
+{
+    const struct session *ss = &c->session;
+    const int64_t clients = atomic_load_explicit(&c->w->n_clients, memory_order_relaxed);
+    return m->name.n == 0 ||
+           (m->n_types == 0 && ss->tx != 'E' && !c->replay && !(ss->touches & TOUCH_PREPARED) &&
+            !named_find(&ss->named, m->name) && !named_find(&ss->made, m->name) &&
+            pstmt_has_room(&c->w->pstmts, &ss->named, m->sql.n,
+                           c->w->conf->tanist.max_prepared_memory, (size_t)clients));
+}
+
+/* Returns true if the message is a Bind or Describe of one of these statements. */
+static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f, struct request *r)
 {
     const uint8_t *body = c->view + FRAME_HEADER;
-    struct msg_parse m;
+    struct msg_bind bind;
+    struct msg_target target;
+    if (f->type == MSG_F_BIND && decode_bind(body, f->body_len, f->body_len, &bind) == 0)
+        r->name = bind.statement;
+    else if (f->type == MSG_F_DESCRIBE && decode_target(body, f->body_len, &target) == 0 &&
+             body[0] == 'S')
+        r->name = target.name;
+    else
+        return false;
+    const struct named *n = r->name.n > 0 ? named_find(&c->session.named, r->name) : NULL;
+    return is_setting(n ? n->stmt : r->name.n == 0 ? c->session.unnamed : NULL, &r->command);
+}
+
+static bool read_request(const struct client *c, const struct frame *f, struct request *r)
+{
+    const uint8_t *body = c->view + FRAME_HEADER;
+    const bool backslash = params_backslash(c->session.told);
     struct slice sql;
-    if (f->type == 'Q')
+    if (f->type == MSG_F_QUERY)
         return f->body_len > 0 &&
-               settings_parse((struct slice){(const char *)body, f->body_len - 1},
-                              params_backslash(c->session.told), k) &&
+               settings_parse((struct slice){(const char *)body, f->body_len - 1}, backslash,
+                              &r->command) &&
                decode_string(body, f->body_len, &sql) == 0;
-    return decode_parse(body, f->body_len, &m) == 0 && m.name.n == 0 &&
-           settings_parse(m.sql, params_backslash(c->session.told), k);
+    if (f->type != MSG_F_PARSE)
+        return UNLIKELY(c->own.has_prepared) && uses_prepared(c, f, r);
+    if (decode_parse(body, f->body_len, &r->parse) < 0)
+        return false;
+    r->name = r->parse.name;
+    return settings_parse(r->parse.sql, backslash, &r->command) && may_prepare(c, &r->parse);
 }
 
 bool client_settings(struct client *c, const struct frame *f, size_t *used)
 {
-    struct settings_command k;
-    if ((f->type != 'Q' && f->type != 'P') || f->total > c->view_n || !is_setting(c, f, &k))
+    struct request r;
+    size_t end = f->total;
+    if (f->total > c->view_n || LIKELY(!read_request(c, f, &r)))
+        return false;
+    r.bound = false;
+    r.portal = (struct slice){0};
+    if (f->type != MSG_F_QUERY && !is_alone(c, &r, &end))
         return false;
     *used = 0;
-    if (must_settle(c, &k))
+    if (end == 0 || must_settle(c, &r.command))
         return true;
-    if (f->type == 'P')
-        return extended(c, &k, used);
-    (void)run(c, &k, PART_ALL);
-    client_send_ready(c);
-    *used = f->total;
+    if (f->type == MSG_F_QUERY) {
+        (void)run(c, &r.command, PART_ALL);
+        client_send_ready(c);
+    } else {
+        answer_batch(c, &r, end);
+    }
+    *used = end;
     return true;
 }

@@ -1,4 +1,5 @@
-/* SET, SHOW and RESET of tanist.* in an ordinary session: answered here, the servers never see them. Worker's thread. */
+/* A SET, SHOW or RESET of tanist.* that is alone in its batch is answered here, without a server.
+ * setting_values.h has the other ways to set them. Worker's thread. */
 #ifndef TANIST_CLIENT_TANIST_SETTINGS_H
 #define TANIST_CLIENT_TANIST_SETTINGS_H
 
@@ -18,11 +19,17 @@ struct own_settings {
     int route;      /* enum route_mode */
     usec_t max_lag; /* a promise, as in level bounded; 0: none */
     bool has_max_lag;
+    /* Bit 1 << enum settings_name: the value comes from a SET that was answered here. */
+    uint8_t answered;
+    /* The session has prepared such a statement, so a batch that begins with Bind may be one. */
+    bool has_prepared;
     int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
 };
 
 /* The first message of a batch, at the head of the view. True: it was one of these; *used bytes of it are answered, 0 if more
  * must come or a position is awaited. */
 bool client_settings(struct client *c, const struct frame *f, size_t *used);
+/* Returns true if one of the session's named statements is one of these. */
+bool client_settings_prepared(const struct client *c);
 
 #endif

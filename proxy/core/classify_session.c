@@ -197,7 +197,12 @@ bool scan_session_command(struct scan *sc, struct classification *out)
         scan_touch(sc, TOUCH_SETTINGS);
         sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS;
         sc->v.facts |= is_role(&sc->next->lex) ? FACT_RESETS_ROLE : 0U;
-        scan_command(sc, CLASS_SESSION, REASON_SESSION);
+        scan_deny(sc, CLASS_SESSION, REASON_SESSION, sc->cur->lex.text);
+        if (lex_is(&sc->next->lex, "tanist")) { /* RESET ALL means less for these: settings.h */
+            scan_advance(sc);
+            set_named(sc, false);
+        }
+        scan_rest(sc);
         return true;
     case WORD_SHOW: /* may differ between the nodes: transaction_read_only, in_hot_standby */
         if (is_qualified(sc))

@@ -5,6 +5,7 @@
 #include "../../replication/base/bug.h"
 #include "../wire/decode.h"
 #include "classify.h"
+#include "settings.h"
 #include "sqllex.h"
 
 static const char *const pins[PIN_NR] = {
@@ -262,7 +263,7 @@ bool look_sql(const struct look_ask *ask, struct strbuf *out)
                     "SELECT name,pg_catalog.current_setting(name) FROM pg_catalog.pg_settings "
                     "WHERE source OPERATOR(pg_catalog.=) 'session' AND name "
                     "OPERATOR(pg_catalog.<>) ALL('{transaction_isolation,transaction_read_only,"
-                    "transaction_deferrable,seed}')");
+                    "transaction_deferrable,seed}') UNION ALL " SETTINGS_SQL);
     if (ask->all && ask->custom && ask->custom->len)
         add_custom(out, ask->custom);
     if (ask->all || (ask->names && ask->names->len))

@@ -4,16 +4,52 @@
 #include <string.h>
 
 #include "../../replication/base/attrs.h"
+#include "../../replication/base/bug.h"
 #include "sqllex.h"
 
 static const char *const names[SETTINGS_NR] = {
-    [SETTINGS_CONSISTENCY] = "consistency",
-    [SETTINGS_MAX_LAG] = "max_lag",
-    [SETTINGS_ROUTE] = "route",
-    [SETTINGS_FLOOR] = "floor",
-    [SETTINGS_NODE] = "node",
-    [SETTINGS_PIN] = "pin",
+    [SETTINGS_CONSISTENCY] = "tanist.consistency",
+    [SETTINGS_MAX_LAG] = "tanist.max_lag",
+    [SETTINGS_ROUTE] = "tanist.route",
+    [SETTINGS_FLOOR] = "tanist.floor",
+    [SETTINGS_NODE] = "tanist.node",
+    [SETTINGS_PIN] = "tanist.pin",
 };
+
+const char *settings_full_name(enum settings_name name)
+{
+    BUG_ON(name <= SETTINGS_UNKNOWN || name >= SETTINGS_NR);
+    return names[name];
+}
+
+enum settings_name settings_find(const char *full_name)
+{
+    for (int i = SETTINGS_UNKNOWN + 1; i < SETTINGS_NR; i++)
+        if (strcmp(full_name, names[i]) == 0)
+            return (enum settings_name)i;
+    return SETTINGS_UNKNOWN;
+}
+
+static const char *value_or(const char *value, const char *otherwise)
+{
+    return value && *value ? value : otherwise;
+}
+
+enum settings_outcome settings_outcome(const struct settings_change *change)
+{
+    const char *initial = value_or(change->initial, "");
+    const char *before = value_or(change->before, initial);
+    const char *after = value_or(change->after, initial);
+    /* A custom setting has no source in pg_settings, so only its value shows a RESET. */
+    const bool is_reset = strcmp(after, initial) == 0 && (change->resets || !*after);
+    if (is_reset && change->resets && change->named)
+        return SETTINGS_WAS_RESET;
+    if (strcmp(before, after) == 0)
+        return SETTINGS_UNCHANGED;
+    if (!is_reset)
+        return SETTINGS_WAS_SET;
+    return change->survives_reset_all && !change->named ? SETTINGS_UNCHANGED : SETTINGS_WAS_RESET;
+}
 
 /* Most statements end here: they do not begin with S-E-T, S-H-O-W or R-E-S-E-T. */
 static bool may_begin(struct slice sql)
@@ -72,9 +108,7 @@ static void read_name(const struct lex_token *t, struct settings_command *out)
         return;
     snprintf(out->column, sizeof(out->column), "tanist.%.*s", (int)(name.n > 20 ? 20 : name.n),
              name.p);
-    for (int i = SETTINGS_UNKNOWN + 1; i < SETTINGS_NR; i++)
-        if (slice_eq(name, names[i]))
-            out->name = (enum settings_name)i;
+    out->name = settings_find(out->column);
 }
 
 bool settings_parse(struct slice sql, bool backslash, struct settings_command *out)
@@ -103,15 +137,14 @@ bool settings_parse(struct slice sql, bool backslash, struct settings_command *o
     t = lex_next(&lx);
     if (out->verb == SETTINGS_SET) {
         const bool to = lex_is(&t, "to") || (t.kind == LEX_OP && slice_eq(t.text, "="));
-        if (to)
-            t = lex_next(&lx);
-        out->bad = !to || !read_value(&lx, &t, out);
+        t = lex_next(&lx);
+        if (!to || !read_value(&lx, &t, out))
+            return false;
     }
     out->is_default |= out->verb == SETTINGS_RESET;
     if (t.kind == LEX_SEMI)
         t = lex_next(&lx);
-    out->bad |= t.kind != LEX_END;
-    return true;
+    return t.kind == LEX_END;
 }
 
 bool settings_duration(struct slice text, usec_t *out)

@@ -1,4 +1,5 @@
-/* The settings of a session that are ours and not the server's: SET, SHOW and RESET of tanist.NAME. Pure. */
+/* The session settings tanist.*: the statements that tanist answers itself, and what a transaction
+ * on a server has done to them. To a server they are custom settings like any other. Pure. */
 #ifndef TANIST_CORE_SETTINGS_H
 #define TANIST_CORE_SETTINGS_H
 
@@ -18,6 +19,28 @@ enum settings_name {
     SETTINGS_NR
 };
 
+/* The names up to this one can be set. */
+enum { SETTINGS_LAST_WRITABLE = SETTINGS_FLOOR };
+
+/* A query for the settings that can be set: rows of name and value, NULL if it is not set. */
+#define SETTINGS_SQL                                                                    \
+    "SELECT n,CASE WHEN pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.<>) '' " \
+    "THEN pg_catalog.current_setting(n) END FROM (VALUES ('tanist.consistency'),"       \
+    "('tanist.max_lag'),('tanist.route'),('tanist.floor')) s(n)"
+
+/* Returns true if the name begins with "tanist.", in any case. */
+static inline bool settings_has_prefix(struct slice name)
+{
+    static const char prefix[] = "tanist.";
+    const size_t n = sizeof(prefix) - 1;
+    return name.n > n && slice_ieq((struct slice){name.p, n}, prefix);
+}
+
+/* Returns the name with its prefix. name is not SETTINGS_UNKNOWN. */
+const char *settings_full_name(enum settings_name name);
+/* Takes a name with its prefix, in lower case. */
+enum settings_name settings_find(const char *full_name);
+
 enum settings_verb { SETTINGS_NONE = 0, SETTINGS_SET, SETTINGS_SHOW, SETTINGS_RESET };
 
 enum { SETTINGS_VALUE_MAX = 64 };
@@ -26,14 +49,33 @@ struct settings_command {
     enum settings_verb verb;
     enum settings_name name;
     bool local;      /* SET LOCAL */
-    bool bad;        /* it is about tanist.*, but not in a form that is understood */
     bool is_default; /* SET ... TO DEFAULT, or RESET */
     char column[32]; /* "tanist.floor" */
     char value[SETTINGS_VALUE_MAX];
 };
 
-/* Is the text one of these, and nothing else? Cheap for all other texts. */
+/* Returns true if the text is one SET, SHOW or RESET of tanist.* in a plain form, and nothing else.
+ * Cheap for all other texts, which a server runs. */
 bool settings_parse(struct slice sql, bool backslash, struct settings_command *out);
+
+/* One setting at the end of a transaction. NULL and "" both mean: not set. */
+struct settings_change {
+    /* The values on the server connection. */
+    const char *before, *after;
+    /* The server's default (ALTER ROLE, ALTER DATABASE, postgresql.conf), which RESET leads to there. */
+    const char *initial;
+    /* The transaction had a RESET of any setting. */
+    bool resets;
+    /* Its SQL named this setting. */
+    bool named;
+    /* The session's value comes from a SET that tanist answered. RESET ALL does not undo that. */
+    bool survives_reset_all;
+};
+
+enum settings_outcome { SETTINGS_UNCHANGED = 1, SETTINGS_WAS_SET, SETTINGS_WAS_RESET };
+
+/* Decides what the transaction did to the session's value. */
+enum settings_outcome settings_outcome(const struct settings_change *change);
 
 /* "2s", "500ms", "1min"; a bare number is milliseconds. */
 bool settings_duration(struct slice text, usec_t *out);

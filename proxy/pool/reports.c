@@ -1,22 +1,18 @@
 #include "reports.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "pool.h"
 #include "server.h"
+#include "../core/settings.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 
-void reports_hear(struct server *s, const uint8_t *body, size_t n)
+static void add_report(struct server *s, const char *name, const char *value)
 {
-    struct msg_parameter m;
     struct err e;
-    if (decode_parameter_status(body, n, &m) < 0)
-        return;
-    /* It is of the node, not of the one database that clients see. */
-    if (slice_eq(m.name, "in_hot_standby") && !s->pool->group->replication)
-        return;
     if (!s->news) {
         s->news = malloc(sizeof(*s->news));
         if (!s->news)
@@ -25,8 +21,31 @@ void reports_hear(struct server *s, const uint8_t *body, size_t n)
         if (s->reports)
             params_copy(s->news, &s->reports->p);
     }
-    if (params_set(s->news, m.name.p, m.value.p, &e) < 0)
+    if (params_set(s->news, name, value, &e) < 0)
         return; /* no room: more than any server has to say */
+}
+
+void reports_hear(struct server *s, const uint8_t *body, size_t n)
+{
+    struct msg_parameter m;
+    if (decode_parameter_status(body, n, &m) < 0)
+        return;
+    /* It is of the node, not of the one database that clients see. */
+    if (slice_eq(m.name, "in_hot_standby") && !s->pool->group->replication)
+        return;
+    add_report(s, m.name.p, m.value.p);
+}
+
+void reports_add_default(struct server *s, struct reader *row)
+{
+    struct slice name, value;
+    char n[SETTINGS_VALUE_MAX], v[SETTINGS_VALUE_MAX];
+    if (!decode_value_next(row, &name) || !decode_value_next(row, &value) || !value.p ||
+        !settings_has_prefix(name))
+        return;
+    snprintf(n, sizeof(n), "%.*s", (int)name.n, name.p);
+    snprintf(v, sizeof(v), "%.*s", (int)value.n, value.p);
+    add_report(s, n, v);
 }
 
 void reports_settle(struct server *s)
@@ -61,7 +80,8 @@ void reports_write(struct writer *w, const struct params *p)
     uint32_t at = 0;
     const char *n, *v;
     while (params_next(p, &at, &n, &v))
-        encode_parameter_status(w, spelled(n), v);
+        if (!settings_has_prefix(slice_of(n)))
+            encode_parameter_status(w, spelled(n), v);
 }
 
 void reports_tell(struct writer *w, const struct params *now, const struct params *told)
@@ -73,7 +93,8 @@ void reports_tell(struct writer *w, const struct params *now, const struct param
     while (params_next(now, &at, &n, &v)) {
         const char *before = params_get(told, n);
         /* Nodes may differ in their version; a session does not change it. */
-        if ((!before || strcmp(before, v) != 0) && strcmp(n, "server_version") != 0)
+        if ((!before || strcmp(before, v) != 0) && strcmp(n, "server_version") != 0 &&
+            !settings_has_prefix(slice_of(n)))
             encode_parameter_status(w, spelled(n), v);
     }
 }

@@ -11,6 +11,7 @@
 
 #include "../core/params.h"
 
+struct reader;
 struct server;
 struct writer;
 
@@ -18,6 +19,8 @@ enum { REPORTS_ROOM = PARAMS_BYTES_MAX + 8 * PARAMS_MAX };
 
 /* The server sent a ParameterStatus message; this is its body. */
 void reports_hear(struct server *s, const uint8_t *body, size_t n);
+/* Takes a row of SETTINGS_SQL at the server's login: a default of tanist.*. It is kept with the reports, but not sent to clients. */
+void reports_add_default(struct server *s, struct reader *row);
 /* It sent ReadyForQuery. */
 void reports_settle(struct server *s);
 

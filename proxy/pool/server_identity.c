@@ -8,15 +8,17 @@
 #include "../../replication/base/bug.h"
 #include "../../replication/base/log.h"
 #include "../../replication/base/str.h"
+#include "../core/settings.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../worker.h"
 #include "pool.h"
+#include "reports.h"
 #include "server.h"
 
-/* The role's default isolation level may be one that a replica refuses. */
+/* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip. */
 static const char IDENTITY_SQL[] =
-    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT " TOPO_SERVER_SQL;
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL "; SELECT " TOPO_SERVER_SQL;
 
 /* A physical replication connection runs no SQL. */
 static bool is_physical(const struct server *s)
@@ -61,8 +63,10 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
     BUG_ON(s->identity == IDENTITY_NOT_ASKED);
     if (decode_data_row(body, n, &row) < 0)
         return;
-    if (is_physical(s) ? is_same_history(s, &row.values)
-                       : next_value_is(&row.values, (uint64_t)s->server))
+    if (!is_physical(s) && row.n_columns == 2)
+        reports_add_default(s, &row.values);
+    else if (is_physical(s) ? is_same_history(s, &row.values)
+                            : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;
 }
 

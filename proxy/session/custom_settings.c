@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "../core/batch.h"
+#include "../core/settings.h"
 #include "../core/sqllex.h"
 #include "../pool/catalogs.h"
 #include "../pool/pool.h"
@@ -49,9 +50,15 @@ void session_forgets(struct server *s, const struct session *ss)
     s->unsure = false;
 }
 
+/* No program tells '' from NULL in tanist.*, so these names are no reason to replace a connection. */
+static bool is_noticeable(const char *name)
+{
+    return strchr(name, '.') && !settings_has_prefix(slice_of(name));
+}
+
 static void stray(struct server *s, const char *name)
 {
-    if (!strchr(name, '.'))
+    if (!is_noticeable(name))
         return;
     if (!s->strays)
         s->strays = calloc(1, sizeof(*s->strays));
@@ -81,7 +88,7 @@ void session_leaves_all(struct server *s, const struct session *ss)
 void session_learn_named(struct pool_group *g, const struct classification *k)
 {
     for (unsigned i = 0; i < k->n_settings; i++)
-        if (look_name_is_custom(k->settings[i]))
+        if (look_name_is_custom(k->settings[i]) && !settings_has_prefix(k->settings[i]))
             look_name_add(&g->custom, k->settings[i]);
 }
 
@@ -108,7 +115,7 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
         if (!params_get(own, n))
             return true;
     while (params_next(params_said(s->params), &kv, &n, &v))
-        if (strchr(n, '.') && !params_get(own, n))
+        if (is_noticeable(n) && !params_get(own, n))
             return true;
     return false;
 }

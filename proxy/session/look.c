@@ -213,6 +213,7 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     struct pool_group *g = ss->group;
     struct server *s = ss->server;
     struct params_ref *label = pool_params(g, &seen->settings);
+    ss->ops->review_settings(ss, &seen->settings);
     look_restore_base(seen, &ss->base->p);
     struct params_ref *want = label ? pool_params(g, &seen->settings) : NULL;
     if (!want) {

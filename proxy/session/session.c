@@ -5,6 +5,7 @@
 
 #include "../core/batch.h"
 #include "../core/raw_name.h"
+#include "../core/settings.h"
 #include "../core/setup_retry.h"
 #include "../core/sqllex.h"
 #include "../pool/pool.h"
@@ -42,8 +43,10 @@ bool session_begin(struct session *ss)
     const char *name, *value;
     params_become(&ss->told, base->p.n > 0 ? base->told : ss->group->welcome);
     params_copy(&p, &base->p);
+    /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h). */
     while (params_next(&ss->told->p, &at, &name, &value))
-        if (params_get(&p, name) && params_set(&p, name, value, &e) < 0)
+        if (params_get(&p, name) && !settings_has_prefix(slice_of(name)) &&
+            params_set(&p, name, value, &e) < 0)
             return false;
     own = pool_params(ss->group, &p);
     if (!own)
@@ -107,6 +110,14 @@ static bool leaves_name(const struct session *ss, const struct classification *k
     return k->facts & FACT_ALL_SETTINGS;
 }
 
+static bool names_tanist_setting(const struct classification *k)
+{
+    for (unsigned i = 0; i < k->n_settings; i++)
+        if (settings_has_prefix(k->settings[i]))
+            return true;
+    return false;
+}
+
 void session_parsed(struct session *ss, const struct classification *k)
 {
     struct session_prepared *p = &ss->prepared;
@@ -154,10 +165,11 @@ void session_note(struct session *ss, const struct classification *k)
         return;
     if ((k->facts & FACT_RESETS) && ss->base->p.n > 0)
         ss->refill |= t & TOUCH_SETTINGS ? REFILL_SESSION : REFILL_LOCAL;
-    ss->facts |= k->facts & FACT_RESETS_ROLE;
+    ss->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE);
     if (t & TOUCH_PREPARED)
         ss->prepared.touches |= t & ~(unsigned)(TOUCH_PREPARED | TOUCH_EXECUTE);
-    if ((t & TOUCH_LOCAL) && (leaves_name(ss, k) || all))
+    ss->local_tanist_setting |= (t & TOUCH_LOCAL) && names_tanist_setting(k);
+    if ((t & TOUCH_LOCAL) && (leaves_name(ss, k) || all || ss->local_tanist_setting))
         t |= TOUCH_SETTINGS;
     session_learn_named(ss->group, k);
     ss->asks |= t & (TOUCH_CUSTOM | TOUCH_SETTINGS | TOUCH_LOCAL) ? TOUCH_SETTINGS : 0U;
@@ -190,7 +202,7 @@ void session_noticed_nothing(struct session *ss)
     ss->refill = REFILL_NOTHING;
     ss->replayed = REPLAYED_NOT;
     ss->undo = UNDO_NOT;
-    ss->unlistens = false;
+    ss->unlistens = ss->local_tanist_setting = false;
     if (UNLIKELY(ss->names != NULL)) {
         free(ss->names);
         ss->names = NULL;

@@ -69,6 +69,8 @@ struct session_ops {
     void (*matched)(struct session *ss, const struct err *refused);
     /* At the end of a batch all is known of the session that had to be: it may hear ReadyForQuery. */
     void (*looked)(struct session *ss);
+    /* These settings of its server become the session's next. The callee may correct them, and closes nothing. */
+    void (*review_settings)(struct session *ss, struct params *seen);
     /* Somebody notifies a channel that it listens to; and for so long some may have been missed. 0: while it moved here. */
     void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
     void (*missed)(struct session *ss, unsigned ms);
@@ -131,6 +133,8 @@ struct session {
     enum pin pin;    /* the same, as it is told */
     uint8_t defines; /* enum classify_defines */
     uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
+    /* A statement may have set tanist.* for the transaction only. */
+    bool local_tanist_setting;
 
     /* Its channels (channels.c). */
     bool unlistens;       /* the transaction may do more with them than add some */

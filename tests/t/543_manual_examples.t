@@ -47,6 +47,6 @@ eventually_ok(sub { sql("SELECT /* tanist: replica */ random();\nSHOW tanist.nod
 my $eventual = q{SET tanist.consistency = 'eventual';};
 is(sql("BEGIN; $eventual ROLLBACK; RESET ALL; SHOW tanist.consistency"), 'eventual', 'ROLLBACK and RESET ALL do not undo a setting');
 is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'global',   'DISCARD ALL does');
-is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'global', 'options have no effect, as the page warns');
+is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'eventual', 'options come before the pool section');
 $t->stop;
 done_testing();

@@ -89,7 +89,8 @@ static void test_sql(void **state)
     assert_true(look_sql(&ask, &b));
     assert_non_null(strstr(sql, "pg_settings"));
     assert_non_null(strstr(sql, "ARRAY['x.y','role','session_authorization']"));
-    assert_null(strstr(sql, "<>) ''"));
+    assert_non_null(strstr(sql, "'tanist.consistency'"));
+    assert_null(strstr(sql, "ALL(ARRAY(SELECT name"));
     strbuf_reset(&b);
     names.len = 0;
     look_name_add(&names, slice_of("of.another"));
