@@ -140,5 +140,12 @@ subtest 'a LISTEN connection that hangs' => sub {
     is(received($app), 'new0', 'a listener in another database stays connected and misses nothing');
 };
 
+subtest 'a restart of tanist' => sub {
+    $_->terminate for $console, $second, @writers;
+    my $old = $t->takeover;
+    is($app->result->{error}{C}, '08006', 'the listener is disconnected');
+    is($t->ended($old), 0, 'the old process ends');
+};
+
 $t->stop;
 done_testing();
