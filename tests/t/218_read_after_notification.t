@@ -51,6 +51,14 @@ subtest 'an idle listener' => sub {
     is(found($t->wire), 0, 'a session that was not notified reads on the replica');
 };
 
+subtest 'an idle listener at level acknowledged' => sub {
+    my $w = listener();
+    $w->value(q(SET tanist.consistency = 'acknowledged'));
+    announce();
+    $w->read_until('A');
+    is(found($w), 1, 'the listener finds the row');
+};
+
 subtest 'a commit without a flush' => sub {
     my $w = listener(replays => 1);
     $sender->value('SET synchronous_commit = off');

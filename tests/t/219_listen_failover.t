@@ -96,6 +96,7 @@ subtest 'a switchover' => sub {
 subtest 'a crash' => sub {
     unlink $waits, $go;
     $t->wait_candidates('pg3', 'pg4');
+    my $mark = $t->log_offset;
     $c->stop('pg2', 'immediate');
     before_promotion();
     hold_writers(@writers);
@@ -103,6 +104,8 @@ subtest 'a crash' => sub {
     is_deeply([ map { $_->result->{error} // () } @writers ], [], 'the held writers go on');
     is(received($app), 'new0 new1 new2 warning', 'the first commits of the new primary are announced, with a warning');
     is(received($second), 'new3 warning', 'the same holds in a second database');
+    # A reload is refused until then.
+    $t->wait_for_event('failover.done', $mark);
 };
 
 my ($primary) = map { $_->{writer} } $t->console('SHOW CLUSTERS');
