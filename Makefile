@@ -121,6 +121,7 @@ DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-15 libipc-run-perl l
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2
 DEPS_TEST += check-postgres etcd-server etcd-client
 DEPS_TEST += patroni python3-etcd postgresql-15-repmgr
+DEPS_TEST += postgresql-15-hypopg postgresql-15-postgis-3 postgresql-15-postgis-3-scripts
 
 # Before the first file is compiled: a clear word instead of a compiler's.
 have-tools:

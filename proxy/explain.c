@@ -158,7 +158,7 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
     if (token[0])
         row(out, "decided by", token,
             k.n_statements > 1 ? "in the first statement that is no read" : "");
-    if (k.touches)
+    if (k.touches & ~(unsigned)(TOUCH_CUSTOM | TOUCH_MODULE))
         row(out, "session", "changes", "the session's state is queried afterwards");
     row(out, "catalog", cat ? "loaded" : "not loaded",
         cat ? "function names of the database are known"

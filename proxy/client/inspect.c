@@ -223,6 +223,9 @@ static void classify_stmt(const struct client *c, struct pstmt *p)
     if (!p->cls.n_statements || p->classified_by != analysis_key(&p->cls, cat, &opts)) {
         const struct slice sql = {p->sql, p->sql_len};
         classify_sql(sql, cat, &opts, &p->cls);
+        const uint8_t *types = (const uint8_t *)p->sql + p->sql_len + 1;
+        for (size_t i = 0; i < p->n_types; i++)
+            classify_parameter(cat, be32(types + 4 * i), &p->cls);
         p->cls.shape = statements_shape(sql, opts.backslash);
         p->classified_by = analysis_key(&p->cls, cat, &opts);
     }

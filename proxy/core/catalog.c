@@ -7,7 +7,10 @@
 #include "catalog_names.h"
 #include "sqlwords.h"
 
-enum { NAME_MAX_BYTES = 63, FUNCTIONS_MAX = 1 << 20 };
+enum { NAME_MAX_BYTES = 63, FUNCTIONS_MAX = 1 << 20, TEXT_WORDS_MAX = (1 << 24) - 1 };
+
+/* FirstNormalObjectId of PostgreSQL: lower OIDs belong to built-in objects. */
+enum { FIRST_USER_OID = 16384 };
 
 /* The name in whole words, padded with NUL; n is at most NAME_MAX_BYTES. */
 static void to_words(struct slice name, uint64_t w[CATALOG_NAME_WORDS])
@@ -74,7 +77,8 @@ static struct catalog_slot *put(struct catalog *c, struct slice name)
     if (c->used == c->used_max || c->text_cap - c->text_n < words)
         return NULL;
     memcpy(c->text + c->text_n, w, words * sizeof(*w));
-    *s = (struct catalog_slot){.hash = slot_hash(hash), .at = c->text_n, .len = (uint8_t)name.n};
+    *s = (struct catalog_slot){
+        .hash = slot_hash(hash), .at = c->text_n & TEXT_WORDS_MAX, .len = (uint8_t)name.n};
     c->filter[(hash >> 40) & c->filter_mask] |= UINT64_C(1) << (hash >> 58);
     c->text_n += words;
     c->used++;
@@ -89,7 +93,7 @@ int catalog_add(struct catalog *c, struct slice name, unsigned bits)
     struct catalog_slot *s = put(c, name);
     if (!s)
         return ERR_LIMIT;
-    s->flags = (uint8_t)(s->flags | bits);
+    s->flags = (uint16_t)(s->flags | bits);
     return 0;
 }
 
@@ -167,7 +171,7 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap)
         .used_max = (uint32_t)(slots / 4 * 3),
         .plain = true,
         .text = words + table / sizeof(uint64_t),
-        .text_cap = text_cap > UINT32_MAX ? UINT32_MAX : (uint32_t)text_cap,
+        .text_cap = text_cap > TEXT_WORDS_MAX ? TEXT_WORDS_MAX : (uint32_t)text_cap,
     };
     memset(mem, 0, table);
     return 0;
@@ -217,9 +221,14 @@ static bool append(char *list, size_t cap, uint16_t *n, struct slice name)
     return true;
 }
 
-static void add_operator(struct catalog *c, struct slice name)
+static void add_operator(struct catalog *c, struct slice name, unsigned bits)
 {
-    c->facts |= operator_facts(name);
+    const unsigned implied = operator_facts(name);
+    if (bits & CATALOG_BIT_LOUD)
+        c->facts |= implied ? CATALOG_FACT_ALL : CATALOG_FACT_OPERATORS;
+    if (implied && !(bits & CATALOG_BIT_UNSAFE))
+        return;
+    c->facts |= implied;
     c->any_operator |= !append(c->operators, sizeof(c->operators), &c->operators_n, name);
 }
 
@@ -233,10 +242,12 @@ int catalog_add_row(struct catalog *c, const char *kind, struct slice name, unsi
     case 'r':
         c->n_relations++;
         return catalog_add(c, name, bits);
+    case 'k':
+        return catalog_add(c, name, bits);
     case 'o':
         if (name.n == 0 || name.n > NAME_MAX_BYTES || memchr(name.p, 0, name.n))
             return ERR_INVALID;
-        add_operator(c, name);
+        add_operator(c, name, bits);
         return 0;
     case 's':
         if (name.n == 0 || name.n > NAME_MAX_BYTES || memchr(name.p, 0, name.n))
@@ -300,6 +311,30 @@ unsigned catalog_lookup(const struct catalog *c, struct slice name)
     if (catalog_names_may_prefix(name) && !c->plain)
         bits |= catalog_names_prefix(name);
     return bits;
+}
+
+unsigned catalog_type(const struct catalog *c, uint32_t oid)
+{
+    char key[16];
+    struct strbuf b;
+    if (oid < FIRST_USER_OID)
+        return 0;
+    strbuf_init(&b, key, sizeof(key));
+    strbuf_addf(&b, "#%u", (unsigned)oid);
+    return catalog_lookup(c, (struct slice){key, b.n});
+}
+
+unsigned catalog_setting(const struct catalog *c, struct slice name)
+{
+    char folded[NAME_MAX_BYTES];
+    const char *dot = memchr(name.p, '.', name.n);
+    if (!dot || name.n > sizeof(folded))
+        return 0;
+    for (size_t i = 0; i < name.n; i++)
+        folded[i] = name.p[i] >= 'A' && name.p[i] <= 'Z' ? (char)(name.p[i] + 32) : name.p[i];
+    const struct slice whole = {folded, name.n}, prefix = {folded, (size_t)(dot - name.p) + 1};
+    return (catalog_lookup(c, whole) & CATALOG_BIT_PORTABLE) |
+           (catalog_lookup(c, prefix) & CATALOG_BIT_MODULE);
 }
 
 enum catalog_answer catalog_function(const struct catalog *c, struct slice name)

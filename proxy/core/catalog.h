@@ -24,9 +24,9 @@ enum catalog_answer {
 
 struct catalog_slot {
     uint32_t hash; /* 0: free */
-    uint32_t at;   /* of its first word, in text */
-    uint8_t len;
-    uint8_t flags;
+    /* Index of its first word in text, and its length in bytes. */
+    uint32_t at : 24, len : 8;
+    uint16_t flags;
     uint8_t word, word_flags; /* of the key word that the bare name is: sqlwords.h */
 };
 
@@ -34,9 +34,13 @@ enum { CATALOG_OPERATORS_BYTES = 256, CATALOG_SETTINGS_BYTES = 510 };
 
 /* What concerns the whole database. */
 enum catalog_fact {
-    CATALOG_FACT_TRIGGERS = 1, /* a change of data may run a function that changes the session */
-    CATALOG_FACT_ALL = 2,      /* so may anything: an operator, a cast or a type does */
-    CATALOG_FACT_UNSAFE = 8,   /* nothing is a read: what no text shows is volatile */
+    /* A write to some table, or an event trigger, may change the session: see CATALOG_BIT_WRITE_SPEAKS. */
+    CATALOG_FACT_TRIGGERS = 1,
+    /* Any statement may: a cast or a comparison of built-in types does. */
+    CATALOG_FACT_ALL = 2,
+    /* One of `operators` may. */
+    CATALOG_FACT_OPERATORS = 4,
+    CATALOG_FACT_UNSAFE = 8, /* nothing is a read: what no text shows is volatile */
     CATALOG_FACT_ISOLATION =
         32,                  /* transactions may begin with another isolation than READ COMMITTED */
     CATALOG_FACT_RULES = 64, /* a rule for a change of data may return rows */
@@ -91,7 +95,17 @@ enum {
     CATALOG_BIT_SPEAKS = 8,  /* naming it, anywhere, may change the session */
     CATALOG_BIT_TIME = 32,   /* shows when the transaction began */
     CATALOG_BIT_LOUD = 16,   /* calling it may change the session in any way */
-    CATALOG_BIT_ASKS = 64,   /* naming it, anywhere, may ask for a setting by its name */
+    CATALOG_BIT_ASKS = 64,   /* naming it, anywhere, may ask for a custom setting */
+    /* Calling it leaves state in the backend that no query can find or copy. */
+    CATALOG_BIT_PINS = 128,
+    /* SPEAKS and ASKS for statements that are not reads: triggers, defaults, rules and cascades of a relation. */
+    CATALOG_BIT_WRITE_SPEAKS = 256,
+    CATALOG_BIT_WRITE_ASKS = 512,
+    /* A custom setting that is not in the server's configuration, so a session has the same value on every node. */
+    CATALOG_BIT_PORTABLE = 1024,
+    /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
+    CATALOG_BIT_MODULE = 2048,
+    CATALOG_BITS_MAX = UINT16_MAX,
 };
 
 /* Names are as stored in the system catalogs (folded already), of 1 to 63 bytes; others are ERR_INVALID. ERR_LIMIT if
@@ -136,6 +150,11 @@ static inline const struct catalog_slot *catalog_find(const struct catalog *c, c
     return (bits >> (hash >> 58)) & 1 ? catalog_probe(c, w, n, hash) : NULL;
 }
 
+/* Bits of the type with this OID; 0 for nearly all. */
+unsigned catalog_type(const struct catalog *c, uint32_t oid);
+/* Bits of a custom setting, whose name may have any case: CATALOG_BIT_PORTABLE, CATALOG_BIT_MODULE. */
+unsigned catalog_setting(const struct catalog *c, struct slice name);
+
 /* Whether a run of operator characters may hold a volatile operator. */
 bool catalog_operator_is_volatile(const struct catalog *c, struct slice run);
 
@@ -146,7 +165,7 @@ bool catalog_is_primary(const struct catalog *c, struct slice name);
 
 /* Writes the query for the names, for an ordinary role and PostgreSQL 12 and later: rows (kind text, name text, bits int) as
  * catalog_add_row takes them, in the session's client_encoding. It needs at most CATALOG_SQL_MAX bytes. */
-enum { CATALOG_SQL_MAX = 24 * 1024 };
+enum { CATALOG_SQL_MAX = 32 * 1024 };
 void catalog_write_sql(struct strbuf *b);
 /* One row; its first column, a bigint, changes when the names might have; cheap. NULL-safe to compare as text. The second is
  * the position on the primary, NULL elsewhere; the third what catalog_sql_moved says of this database. */

@@ -1,5 +1,5 @@
-/* What is known of PostgreSQL's own names without asking a server, and the query that asks for the rest. Pure; private to
- * catalog.c, but for the query. */
+/* What is known of PostgreSQL's own names without asking a server; catalog_query.c asks for the rest. Pure; private to the
+ * catalog and the classifier. */
 #ifndef TANIST_CORE_CATALOG_NAMES_H
 #define TANIST_CORE_CATALOG_NAMES_H
 
@@ -8,6 +8,12 @@
 /* Adds the names that are built in to a catalog that is being made. */
 int catalog_names_add(struct catalog *c) MUST_CHECK;
 size_t catalog_names_count(void);
+
+/* Writes the same lists as members of a WITH clause, each followed by a comma: node, harmless, shows, pinning, prefixes. */
+void catalog_names_write_lists(struct strbuf *b);
+
+/* CATALOG_BIT_PINS of a folded name, for a database whose catalog is not loaded. */
+bool catalog_names_pins(struct slice name);
 
 /* Bits of a name because of how it begins; 0 for nearly all. */
 unsigned catalog_names_prefix(struct slice name);

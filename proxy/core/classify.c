@@ -124,11 +124,22 @@ static unsigned defines(const struct scan *sc)
                                                                  : DEFINES_NAMES | DEFINES_CODE;
 }
 
+/* cur is CREATE, and TEMP or LOCAL TEMP follows. */
+static bool creates_table(const struct scan *sc)
+{
+    struct lexer ahead = sc->lx;
+    struct lex_token t = lex_next(&ahead);
+    if (lex_is(&t, "temp") || lex_is(&t, "temporary"))
+        t = lex_next(&ahead);
+    return lex_is(&t, "table");
+}
+
 /* Commands that may leave something in the session, or change what sessions begin with. */
 static void look_at_utility(struct scan *sc)
 {
     const struct lex_token *t = &sc->cur->lex, *then = &sc->next->lex;
     sc->v.defines = (uint8_t)defines(sc);
+    sc->v.temp_view = scan_is(sc, WORD_CREATE) && !sc->v.defines && !creates_table(sc);
     if ((scan_is(sc, WORD_DO) && !scan_body_is_quiet(sc)) || (scan_is(sc, WORD_CALL) && !sc->cat)) {
         scan_touch(sc, TOUCH_ANY);
         sc->v.facts |= FACT_ALL_SETTINGS;
@@ -187,6 +198,33 @@ static void statement(struct scan *sc, struct classification *out)
     }
 }
 
+/* Adds what triggers, defaults and rules may do. The names of a query or of DML tell which ones it can reach; other commands may
+ * reach any. COMMIT needs nothing for deferred triggers: the statement that queued them has asked for the session's state. */
+static void add_triggers(struct scan *sc)
+{
+    struct scan_verdict *v = &sc->v;
+    if (!v->bits)
+        return;
+    if (v->if_written & CATALOG_BIT_WRITE_ASKS)
+        scan_touch(sc, TOUCH_CUSTOM);
+    if (!sc->cat || !(sc->cat->facts & CATALOG_FACT_TRIGGERS) ||
+        !(v->bits & (CLASS_WRITE | CLASS_UNKNOWN)))
+        return;
+    if (v->if_written & CATALOG_BIT_WRITE_SPEAKS) {
+        v->loud = true;
+    } else if (v->reason == REASON_UTILITY || v->reason == REASON_INTO ||
+               v->reason == REASON_PREPARED) {
+        scan_touch(sc, TOUCH_ANY);
+        v->facts |= FACT_ALL_SETTINGS;
+    }
+}
+
+static void touch_any(struct classification *out)
+{
+    out->touches |= TOUCH_ANY;
+    out->facts |= FACT_ALL_SETTINGS;
+}
+
 /* What the statement just scanned adds to the whole. */
 static void merge(struct classification *out, const struct scan *sc)
 {
@@ -200,18 +238,15 @@ static void merge(struct classification *out, const struct scan *sc)
         out->defines |= DEFINES_NAMES;
     else if (sc->v.loud && sc->v.defines)
         out->defines |= DEFINES_CODE;
+    else if (sc->v.loud && sc->v.temp_view)
+        out->defines |= DEFINES_NAMES | DEFINES_CODE;
     if (out->reason == REASON_NONE) {
         out->reason = sc->v.reason;
         out->token = sc->v.token;
     }
-    const unsigned facts = sc->cat ? sc->cat->facts : 0;
-    const unsigned fires =
-        CLASS_WRITE | CLASS_UNKNOWN | CLASS_TX_COMMIT; /* triggers, deferred too */
-    if (sc->v.loud || (facts & CATALOG_FACT_ALL) ||
-        ((facts & CATALOG_FACT_TRIGGERS) && (sc->v.bits & fires))) {
-        out->touches |= TOUCH_ANY;
-        out->facts |= FACT_ALL_SETTINGS;
-    }
+    if (sc->v.loud || (sc->cat && (sc->cat->facts & CATALOG_FACT_ALL)))
+        touch_any(out);
+    out->touches |= sc->v.touches & TOUCH_CUSTOM;
     /* A read calls nothing and creates nothing of the session's: what looked like it was an alias or a column. Without
      * a catalog nobody knows what is called, and settings may call a read whatever they like. */
     if (!sc->v.bits && sc->cat && !sc->override)
@@ -220,6 +255,10 @@ static void merge(struct classification *out, const struct scan *sc)
     if (sc->v.prepared.n) {
         out->facts |= (out->prepared.n > 0) ? FACT_MORE_PREPARED : 0U;
         out->prepared = sc->v.prepared;
+    }
+    if (sc->v.modules.n) {
+        const char *from = out->modules.n ? out->modules.p : sc->v.modules.p;
+        out->modules = (struct slice){from, (size_t)(sc->v.modules.p + sc->v.modules.n - from)};
     }
     out->releases |= sc->v.releases;
     out->facts |= sc->v.facts;
@@ -266,6 +305,7 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
         scan_start_statement(&sc);
         statement(&sc, out);
         BUG_ON(!scan_at_end(&sc));
+        add_triggers(&sc);
         merge(out, &sc);
     }
     footprint_of(sql, opts ? opts->tables : NULL, opts && opts->backslash, &out->footprint);
@@ -290,4 +330,16 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
     }
     if (out->bits != CLASS_READ)
         out->bits &= ~(unsigned)CLASS_READ;
+}
+
+void classify_parameter(const struct catalog *cat, uint32_t type, struct classification *k)
+{
+    BUG_ON(!k);
+    const unsigned bits = cat ? catalog_type(cat, type) : 0;
+    if (bits & CATALOG_BIT_SPEAKS)
+        touch_any(k);
+    if ((bits & CATALOG_BIT_PRIMARY) && k->bits == CLASS_READ) {
+        k->bits = k->each = k->first = CLASS_UNKNOWN;
+        k->reason = REASON_HIDDEN;
+    }
 }

@@ -1,9 +1,9 @@
 /* What a piece of SQL text does, by its tokens. Pure; allocates nothing; well under a microsecond for usual statements.
  *
  * The promise is one-sided: CLASS_READ is said only of text that certainly reads and nothing else, so that it can run on
- * any replica. Everything else, whatever cannot be told included, is for the primary. Not looked at: operators and casts
- * whose functions are volatile, and functions called by the server itself (row security, domains, rules). A replica
- * refuses to write, so a mistake there is an error that can be answered by running again on the primary. */
+ * any replica. Everything else, whatever cannot be told included, is for the primary. What a name runs without showing
+ * it (views, policies, casts, domains) comes from the catalog. A function that is declared stable may write in a way that its
+ * body does not show; a replica refuses that, and the statement runs again on the primary. */
 #ifndef TANIST_CORE_CLASSIFY_H
 #define TANIST_CORE_CLASSIFY_H
 
@@ -52,6 +52,8 @@ enum classify_touch {
     TOUCH_NAMES = 1 << 12, /* looks at pg_prepared_statements: all names that the session has */
     TOUCH_CUSTOM =
         1 << 13, /* asks whether a custom setting is there: its server must not know more than it */
+    /* Asks for a setting that may exist only after its module is loaded: see modules. */
+    TOUCH_MODULE = 1 << 14,
     TOUCH_ANY =
         TOUCH_SETTINGS | TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED,
 };
@@ -166,6 +168,8 @@ struct classification {
     /* Names of the settings it may change, and of custom ones that it asks for; borrowed from the text, as plain names (letters, digits, dots). */
     struct slice settings[CLASSIFY_SETTINGS_MAX];
     uint8_t n_settings;
+    /* With TOUCH_MODULE: the text from the first to the last name of such a setting; borrowed. */
+    struct slice modules;
     enum classify_reason reason;
     struct slice token; /* what decided it, borrowed from the text; may be empty */
     struct classify_tx tx;
@@ -183,6 +187,10 @@ struct classification {
 /* cat may be NULL (then nothing is a read), opts too (then the defaults). Always fills *out. */
 void classify_sql(struct slice sql, const struct catalog *cat, const struct classify_opts *opts,
                   struct classification *out);
+
+/* Adds what a parameter of the type with this OID means to *k, the result of classify_sql with the same catalog: a Parse message
+ * can name a type that its text does not. cat may be NULL. */
+void classify_parameter(const struct catalog *cat, uint32_t type, struct classification *k);
 
 const char *classify_reason_name(enum classify_reason r); /* short token: "volatile-function" */
 const char *

@@ -43,14 +43,14 @@ static bool is_loud(struct scan *sc, const struct lex_token *prev, const struct 
     if (!lex_name(t, buf, &name))
         return true;
     const unsigned bits = catalog_lookup(sc->cat, name);
-    if ((bits & (CATALOG_BIT_LOUD | CATALOG_BIT_SPEAKS)) || is_loud_word(name) ||
+    if ((bits & (CATALOG_BIT_LOUD | CATALOG_BIT_SPEAKS | CATALOG_BIT_PINS)) || is_loud_word(name) ||
         (lex_is(t, "set") && begins_statement(prev)))
         return true;
     if (bits & (CATALOG_BIT_UNSAFE | CATALOG_BIT_PRIMARY))
         sc->v.facts |= catalog_names_nodal(name) ? FACT_NODAL : 0U;
     if (slice_eq(name, "currval") || slice_eq(name, "lastval"))
         scan_touch(sc, TOUCH_SEQUENCE);
-    if ((bits & CATALOG_BIT_ASKS) || slice_eq(name, "current_setting"))
+    if ((bits & (CATALOG_BIT_ASKS | CATALOG_BIT_WRITE_ASKS)) || slice_eq(name, "current_setting"))
         scan_touch(sc, TOUCH_CUSTOM);
     return lex_is_punct(next, '(') && !into && !(bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE)) &&
            word_find(name).id == WORD_NONE; /* a function that is not in the catalog yet */
@@ -75,7 +75,7 @@ bool scan_body_is_quiet(struct scan *sc)
     lex_init(&lx, inner(body->text), sc->lx.backslash);
     for (t = lex_next(&lx); t.kind != LEX_END; prev = t, t = next) {
         next = lex_next(&lx);
-        if (t.kind == LEX_ERROR)
+        if (t.kind == LEX_ERROR || scan_is_loud_operator(sc, &t))
             return false;
         into = (prev.kind == LEX_IDENT && lex_is(&prev, "into")) ||
                (into && (lex_is_punct(&t, '.') || lex_is_punct(&prev, '.')));
@@ -89,6 +89,15 @@ static bool is_definition(const struct lex_token *t)
 {
     static const char *const words[] = {"alter", "create", "execute"};
     return lex_is_any(t, words, ARRAY_LEN(words));
+}
+
+static bool pins(const struct scan *sc, const struct lex_token *t)
+{
+    char buf[LEX_NAME_MAX + 1];
+    struct slice name;
+    if ((t->kind != LEX_IDENT && t->kind != LEX_QIDENT) || !lex_name(t, buf, &name))
+        return false;
+    return sc->cat ? catalog_lookup(sc->cat, name) & CATALOG_BIT_PINS : catalog_names_pins(name);
 }
 
 /* What a body that is not quiet may define, and the custom settings that it names in calls: PostgreSQL does not list them. */
@@ -105,6 +114,8 @@ void scan_body(struct scan *sc)
     for (t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR; t = lex_next(&lx)) {
         if (is_definition(&t))
             sc->v.defines |= DEFINES_CODE;
+        if (pins(sc, &t))
+            scan_touch(sc, TOUCH_FUNCTION);
         if (!lex_is(&t, "set_config") && !lex_is(&t, "current_setting"))
             continue;
         paren = lex_next(&lx);

@@ -175,7 +175,7 @@ static bool is_lasting(const struct classification *k)
     const bool usual = k->reason == REASON_NONE || k->reason == REASON_DML ||
                        k->reason == REASON_LOCKING || k->reason == REASON_TRANSACTION ||
                        k->reason == REASON_VOLATILE_FUNCTION;
-    const bool borrows = k->n_settings || k->prepared.n || k->hint.n;
+    const bool borrows = k->n_settings || k->prepared.n || k->hint.n || k->modules.n;
     return usual && !borrows && !(k->facts & (FACT_BY_VALUE | FACT_BY_PATH | FACT_SYNC_COMMIT));
 }
 

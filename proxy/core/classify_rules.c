@@ -140,9 +140,24 @@ static void look_at_current_setting(struct scan *sc)
     if (plain && !memchr(t.text.p, '.', t.text.n))
         return;
     scan_touch(sc, TOUCH_CUSTOM);
-    if (plain)
-        scan_setting(sc, unquoted(&t));
     sc->v.facts |= !plain ? FACT_LATER : 0U;
+    if (!plain)
+        return;
+    scan_setting(sc, unquoted(&t));
+    if (!sc->cat || (catalog_setting(sc->cat, unquoted(&t)) & CATALOG_BIT_MODULE))
+        scan_module(sc, unquoted(&t));
+}
+
+/* Whether cur is a call of current_setting() that gives a session the same answer on every node. */
+static bool asks_portable_setting(const struct scan *sc)
+{
+    if (!sc->cat || !name_is(sc->cur, "current_setting") ||
+        (sc->override && catalog_lookup(sc->override, sc->cur->name)))
+        return false;
+    struct lexer ahead = sc->lx;
+    const struct lex_token name = lex_next(&ahead), then = lex_next(&ahead);
+    return name.kind == LEX_STRING && (lex_is_punct(&then, ',') || lex_is_punct(&then, ')')) &&
+           catalog_setting(sc->cat, unquoted(&name)) == CATALOG_BIT_PORTABLE;
 }
 
 /* Calls that leave something in the session, in whatever statement they are. True: what it leaves is known. */
@@ -170,6 +185,9 @@ static bool look_at_call(struct scan *sc)
     } else if (slice_starts(t->name, "dblink_connect") ||
                name_is(t, "pg_replication_origin_session_setup")) {
         scan_touch(sc, TOUCH_FUNCTION);
+    } else if ((t->bits & CATALOG_BIT_PINS) || (!sc->cat && catalog_names_pins(t->name))) {
+        scan_touch(sc, TOUCH_FUNCTION);
+        return false; /* it may do more besides */
     } else {
         return false;
     }
@@ -198,6 +216,9 @@ static void look_at_relation(struct scan *sc)
         sc->v.loud = true;
     if (sc->cur->bits & CATALOG_BIT_ASKS)
         scan_touch(sc, TOUCH_CUSTOM);
+    sc->v.if_written |= sc->cur->bits & (CATALOG_BIT_WRITE_SPEAKS | CATALOG_BIT_WRITE_ASKS);
+    if (sc->cur->name.n == 0) /* it cannot be looked up */
+        sc->v.if_written |= CATALOG_BIT_WRITE_SPEAKS;
 }
 
 /* pg_prepared_statements, and the function behind it; and CREATE TABLE ... AS EXECUTE. */
@@ -323,13 +344,17 @@ static void check_call(struct scan *sc, unsigned bits, bool known)
     if ((bits & CATALOG_BIT_LOUD) || (!sc->cat && !known))
         sc->v.loud = true;
     if (bits & CATALOG_BIT_UNSAFE) {
+        if (known && asks_portable_setting(sc))
+            return;
         sc->v.facts |= catalog_names_nodal(t->name) ? FACT_NODAL : 0U;
         scan_deny(sc, CLASS_UNKNOWN, REASON_VOLATILE_FUNCTION, t->lex.text);
         return;
     }
-    if ((bits & CATALOG_BIT_SAFE) && sc->prev_word != WORD_TABLESAMPLE)
+    if (bits & CATALOG_BIT_SAFE)
         return;
     if ((t->word.flags & WORD_SOFT) && is_grammar(sc))
+        return;
+    if (lex_is(&t->lex, "columns") && behind_value(sc)) /* of JSON_TABLE */
         return;
     if ((sc->prev_kind == LEX_PUNCT && sc->prev_byte == ',') && is_with_member(sc))
         return;
@@ -410,9 +435,16 @@ void scan_rule_name(struct scan *sc)
     check_word(sc);
 }
 
+bool scan_is_loud_operator(const struct scan *sc, const struct lex_token *t)
+{
+    return t->kind == LEX_OP && sc->cat && (sc->cat->facts & CATALOG_FACT_OPERATORS) &&
+           catalog_operator_is_volatile(sc->cat, t->text);
+}
+
 void scan_rule_operator(struct scan *sc)
 {
     const struct slice run = sc->cur->lex.text;
+    sc->v.loud |= scan_is_loud_operator(sc, &sc->cur->lex);
     if (catalog_operator_is_volatile(sc->cat, run))
         scan_deny(sc, CLASS_UNKNOWN, REASON_OPERATOR, run);
 }
@@ -468,6 +500,7 @@ void scan_command_token(struct scan *sc)
         look_at_names(sc);
         count_body(sc);
     }
+    sc->v.loud |= scan_is_loud_operator(sc, &t->lex);
     /* Long strings are data; the bodies of DO and of functions are mostly dollar-quoted. */
     bool look = t->lex.kind == LEX_DOLLAR || t->lex.text.n < SCAN_SETTING_MAX;
     if (look && scan_names_sync_commit(t->lex.text))

@@ -11,7 +11,9 @@ static void look_up_slowly(const struct scan *sc, struct scan_token *t)
 {
     t->bits = sc->cat ? catalog_lookup(sc->cat, t->name) : CATALOG_BIT_SAFE;
     if (sc->override) { /* of the settings: where it may run; what it does to the session stays */
-        const unsigned session = CATALOG_BIT_SPEAKS | CATALOG_BIT_LOUD | CATALOG_BIT_ASKS;
+        const unsigned session = CATALOG_BIT_SPEAKS | CATALOG_BIT_LOUD | CATALOG_BIT_ASKS |
+                                 CATALOG_BIT_PINS | CATALOG_BIT_WRITE_SPEAKS |
+                                 CATALOG_BIT_WRITE_ASKS;
         const unsigned bits = catalog_lookup(sc->override, t->name);
         t->bits = bits ? bits | (t->bits & session) : t->bits;
     }
@@ -203,6 +205,13 @@ void scan_deny(struct scan *sc, unsigned bits, enum classify_reason reason, stru
 void scan_touch(struct scan *sc, unsigned touches)
 {
     sc->v.touches |= touches;
+}
+
+void scan_module(struct scan *sc, struct slice name)
+{
+    const char *from = sc->v.modules.n ? sc->v.modules.p : name.p;
+    sc->v.modules = (struct slice){from, (size_t)(name.p + name.n - from)};
+    scan_touch(sc, TOUCH_MODULE);
 }
 
 static bool is_setting_name(struct slice s)

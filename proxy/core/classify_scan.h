@@ -31,6 +31,11 @@ struct scan_verdict {
     enum classify_commit commit;
     uint8_t defines; /* enum classify_defines */
     bool loud;       /* calls something that may change the session */
+    /* CATALOG_BIT_WRITE_SPEAKS and CATALOG_BIT_WRITE_ASKS of its names; they count unless it is a read. */
+    unsigned if_written;
+    /* CREATE TEMP VIEW: statements can reach other relations by a name that the catalog lacks. */
+    bool temp_view;
+    struct slice modules;
 };
 
 enum {
@@ -120,6 +125,10 @@ bool scan_names_sync_commit(struct slice s);
 /* cur does, in SET: what is it set to? */
 void scan_sync_commit(struct scan *sc);
 void scan_touch(struct scan *sc, unsigned touches);
+/* Notes that the statement asks for this setting, which a module may define. name is a part of the text. */
+void scan_module(struct scan *sc, struct slice name);
+/* Whether the token is an operator that may change the session. */
+bool scan_is_loud_operator(const struct scan *sc, const struct lex_token *t);
 /* A setting that it may change; an empty or an odd name: any of them. */
 void scan_setting(struct scan *sc, struct slice name);
 

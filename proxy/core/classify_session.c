@@ -178,12 +178,21 @@ static void declare(struct scan *sc)
     scan_rest(sc);
 }
 
-/* The name behind cur has a dot. */
-static bool is_qualified(const struct scan *sc)
+/* Its answer may differ between the nodes: transaction_read_only, in_hot_standby. */
+static void show(struct scan *sc)
 {
-    struct lexer ahead = sc->lx;
-    const struct lex_token t = lex_next(&ahead);
-    return lex_is_punct(&t, '.');
+    scan_deny(sc, CLASS_UNKNOWN, REASON_SESSION, sc->cur->lex.text);
+    scan_advance(sc);
+    struct slice name = {sc->cur->lex.text.p, 0};
+    while (!scan_at_end(sc)) {
+        name.n = (size_t)(sc->cur->lex.text.p + sc->cur->lex.text.n - name.p);
+        scan_command_token(sc);
+    }
+    if (!name.n || !memchr(name.p, '.', name.n))
+        return;
+    scan_touch(sc, TOUCH_CUSTOM);
+    /* The catalog is not asked: it may not know the extension yet, and SHOW is rare. */
+    scan_module(sc, name);
 }
 
 /* Commands of the session and of cursors. False: it is none. */
@@ -204,10 +213,8 @@ bool scan_session_command(struct scan *sc, struct classification *out)
         }
         scan_rest(sc);
         return true;
-    case WORD_SHOW: /* may differ between the nodes: transaction_read_only, in_hot_standby */
-        if (is_qualified(sc))
-            scan_touch(sc, TOUCH_CUSTOM);
-        scan_command(sc, CLASS_UNKNOWN, REASON_SESSION);
+    case WORD_SHOW:
+        show(sc);
         return true;
     case WORD_DISCARD:
         discard(sc, out);

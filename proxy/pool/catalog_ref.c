@@ -110,7 +110,7 @@ static struct row *sorted_rows(const struct query_result *r, int *n, size_t *byt
 static int add_rows(struct catalog *cat, const struct row *rows, int n)
 {
     for (int i = 0; i < n; i++) {
-        if (rows[i].bits < 0 || rows[i].bits > 255)
+        if (rows[i].bits < 0 || rows[i].bits > CATALOG_BITS_MAX)
             return ERR_INVALID;
         const int rc =
             catalog_add_row(cat, rows[i].kind, slice_of(rows[i].name), (unsigned)rows[i].bits);

@@ -279,6 +279,12 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
         ask_names(e, 0);
         return;
     }
+    /* Which custom settings the configuration has is a question for the primary. */
+    if (ref && e->on_replica && ref->cat.settings_n > 0) {
+        catalog_unref(ref);
+        ask_names(e, 0);
+        return;
+    }
     if (!ref) {
         if (!why.code)
             err_set(&why, ERR_NOMEM, "it does not fit into memory");
@@ -331,7 +337,8 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         e->asked_at = worker_now();
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         /* It takes a while on a big catalog, and a snapshot on the primary would keep VACUUM from cleaning meanwhile. */
-        const bool replica = at && w->failures == 0 && lsn_parse(at, &lsn);
+        const bool settings = e->current && e->current->cat.settings_n > 0;
+        const bool replica = at && w->failures == 0 && !settings && lsn_parse(at, &lsn);
         ask_names(e, replica ? lsn_of_insert(lsn) : 0);
     }
 }

@@ -16,6 +16,7 @@
 #include "../worker.h"
 #include "expect.h"
 #include "listen.h"
+#include "modules.h"
 #include "session_private.h"
 #include "setup.h"
 
@@ -179,7 +180,10 @@ void session_note(struct session *ss, const struct classification *k)
         ss->asks |= TOUCH_SEQUENCE;
         ss->unasked = 0;
     }
-    t &= ~(unsigned)(TOUCH_EXECUTE | TOUCH_LOCAL | TOUCH_SEQUENCE | TOUCH_NAMES | TOUCH_CUSTOM);
+    if (t & TOUCH_MODULE)
+        modules_note(ss, k->modules);
+    t &= ~(unsigned)(TOUCH_EXECUTE | TOUCH_LOCAL | TOUCH_SEQUENCE | TOUCH_NAMES | TOUCH_CUSTOM |
+                     TOUCH_MODULE);
     ss->touches |= t;
     if (!(t & TOUCH_SETTINGS))
         return;
@@ -206,6 +210,10 @@ void session_noticed_nothing(struct session *ss)
     if (UNLIKELY(ss->names != NULL)) {
         free(ss->names);
         ss->names = NULL;
+    }
+    if (UNLIKELY(ss->modules != NULL)) {
+        free(ss->modules);
+        ss->modules = NULL;
     }
 }
 
@@ -409,6 +417,8 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
         s->written_by = 0;
     if ((UNLIKELY(ss->asks & TOUCH_SEQUENCE) && claim_sequences(ss)) || forgets)
         strbuf_adds(&b, ";DISCARD SEQUENCES");
+    if (UNLIKELY(ss->asks & TOUCH_MODULE))
+        modules_add_load(ss, &b);
     if (b.truncated || (b.n > 0 && !setup_send_committed(ss, sql)))
         return SESSION_FAILED;
     if (afresh)
@@ -422,8 +432,9 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
 enum session_sent session_send(struct session *ss, struct slice next)
 {
     const bool afresh = session_takes_over(ss);
-    if (LIKELY(ss->server->params == ss->params && !afresh && !(ss->asks & TOUCH_SEQUENCE) &&
-               ss->subs.count == 0 && !needs_names(ss) && !must_forget_sequences(ss)))
+    if (LIKELY(ss->server->params == ss->params && !afresh &&
+               !(ss->asks & (TOUCH_SEQUENCE | TOUCH_MODULE)) && ss->subs.count == 0 &&
+               !needs_names(ss) && !must_forget_sequences(ss)))
         return SESSION_SENT;
     return send_difference(ss, next, afresh);
 }

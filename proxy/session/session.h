@@ -124,6 +124,8 @@ struct session {
     session_then *then;            /* NULL: nothing was asked */
     enum session_then_what asking; /* what `then` waits for */
     unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
+    /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
+    struct look_names *modules;
 
     /* What its transaction may have changed, and what a look at the server has found (look.c). */
     struct look_names *names;   /* settings; NULL: none */

@@ -89,6 +89,8 @@ static void test_settings(void **state)
             char names[200] = "";
             classify_sql(slice_of(cases[i].sql), with_catalog ? classify_test_catalog() : NULL,
                          NULL, &c);
+            if (!with_catalog) /* any prefix may be a module's */
+                c.touches &= ~(unsigned)TOUCH_MODULE;
             for (unsigned k = 0; k < c.n_settings; k++) {
                 snprintf(names + strlen(names), sizeof(names) - strlen(names), "%.*s,",
                          (int)c.settings[k].n, c.settings[k].p);
@@ -252,9 +254,7 @@ static void test_what_the_catalog_tells(void **state)
     classify_sql(slice_of("select a < b from t"), &own, NULL, &c);
     assert_int_equal(c.bits, CLASS_READ);
     assert_int_equal(c.touches, 0);
-    classify_sql(slice_of("insert into t values (1)"), &own, NULL, &c);
-    assert_int_equal(c.touches & TOUCH_ANY, TOUCH_ANY);
-    classify_sql(slice_of("commit"), &own, NULL, &c); /* deferred triggers */
+    classify_sql(slice_of("drop table t"), &own, NULL, &c);
     assert_int_equal(c.touches & TOUCH_ANY, TOUCH_ANY);
     own.facts = CATALOG_FACT_ALL;
     classify_sql(slice_of("select 1"), &own, NULL, &c);

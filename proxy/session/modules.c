@@ -1,0 +1,70 @@
+#include "modules.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "../../replication/base/bug.h"
+#include "../core/classify.h"
+#include "../core/look.h"
+#include "../core/sqllex.h"
+#include "../pool/pool.h"
+#include "session.h"
+
+static bool has_value(const struct session *ss, struct slice name)
+{
+    char text[LEX_NAME_MAX + 1];
+    memcpy(text, name.p, name.n);
+    text[name.n] = '\0';
+    const char *value = params_get(&ss->params->p, text);
+    return value && *value;
+}
+
+static void note_name(struct session *ss, struct slice name)
+{
+    if (name.n > LEX_NAME_MAX || !look_name_is_custom(name) || has_value(ss, name))
+        return;
+    if (!ss->modules)
+        ss->modules = calloc(1, sizeof(*ss->modules));
+    if (!ss->modules)
+        return;
+    if (!(ss->asks & TOUCH_MODULE))
+        ss->modules->len = 0;
+    ss->asks |= TOUCH_MODULE;
+    const char *dot = memchr(name.p, '.', name.n);
+    look_name_add(ss->modules, (struct slice){name.p, (size_t)(dot - name.p)});
+}
+
+/* Any word with a dot counts. One that is no setting matches no library. */
+void modules_note(struct session *ss, struct slice text)
+{
+    size_t from = 0;
+    for (size_t i = 0; i <= text.n; i++) {
+        if (i < text.n && (text.p[i] == '.' || (lex_classes[(uint8_t)text.p[i]] & LEX_CLASS_IDENT)))
+            continue;
+        if (i > from)
+            note_name(ss, (struct slice){text.p + from, i - from});
+        from = i + 1;
+    }
+}
+
+/* LOAD is for superusers. The validator of a C function loads its library as well, for any role that may call the function.
+ * A prefix is the name of the library or its beginning (postgis_raster), or of an index method that the library has (hnsw). */
+void modules_add_load(const struct session *ss, struct strbuf *sql)
+{
+    BUG_ON(!(ss->asks & TOUCH_MODULE) || !ss->modules);
+    uint16_t at = 0;
+    const char *prefix;
+    strbuf_adds(sql, ";SELECT pg_catalog.fmgr_c_validator(pg_catalog.min(p.oid)) "
+                     "FROM pg_catalog.pg_proc p, pg_catalog.unnest(ARRAY[");
+    for (bool first = true; look_name_next(ss->modules, &at, &prefix); first = false) {
+        strbuf_adds(sql, first ? "" : ",");
+        strbuf_add_sql_literal(sql, prefix);
+    }
+    strbuf_adds(sql,
+                "]::pg_catalog.text[]) m WHERE p.probin IS NOT NULL AND "
+                "(p.probin OPERATOR(pg_catalog.~) pg_catalog.concat('(^|/)',m,'([-_.][^/]*)?$') "
+                "OR p.oid OPERATOR(pg_catalog.=) ANY(SELECT amhandler FROM pg_catalog.pg_am "
+                "WHERE amname OPERATOR(pg_catalog.=) m)) "
+                "AND pg_catalog.has_language_privilege(p.prolang,'usage') "
+                "AND pg_catalog.has_function_privilege(p.oid,'execute') GROUP BY p.probin");
+}

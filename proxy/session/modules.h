@@ -1,0 +1,21 @@
+/* Settings of loadable modules (pg_trgm.similarity_threshold, hnsw.ef_search).
+ *
+ * PostgreSQL knows such a setting only in a backend that has loaded the module, which the first call of one of its functions does.
+ * A session may have made that call on another server connection, so the module is loaded ahead of a statement that asks for the
+ * setting. Runs on the session's worker. */
+#ifndef TANIST_SESSION_MODULES_H
+#define TANIST_SESSION_MODULES_H
+
+#include "../../replication/base/str.h"
+
+struct session;
+
+/* Notes the settings that the current batch asks for, and sets TOUCH_MODULE in ss->asks unless the session has a value for each.
+ * text is classification.modules. */
+void modules_note(struct session *ss, struct slice text);
+
+/* Appends a statement that loads their modules, if the database has them, to the setup of a server connection. Requires
+ * TOUCH_MODULE in ss->asks. */
+void modules_add_load(const struct session *ss, struct strbuf *sql);
+
+#endif

@@ -1,0 +1,88 @@
+# Policies, views and functions that ask for a custom setting are read on replicas, with the answer of the primary.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use Routes qw(role_of wait_catalog);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1);
+$c->node('pg1')->append_conf('postgresql.conf', "site.name = 'a'");
+$c->node('pg1')->reload;
+$c->poll_sql('pg1', q(SELECT current_setting('site.name', true) = 'a'));
+
+my %portable = (
+    by_policy   => q(tenant = current_setting('app.tenant', true)),
+    long_name   => q(tenant = current_setting('request.jwt.claims.tenant_of_the_user', true)),
+    by_function => 'tenant = tenant()',
+    by_subquery => 'tenant IN (SELECT tenant FROM by_policy)',
+    by_default  => q(tenant = current_setting('app.region')),
+    unset       => q(current_setting('app.tenant', true) IS NULL));
+my %of_node = (
+    built_in      => q(current_setting('transaction_read_only') = 'off'),
+    in_file       => q(tenant = current_setting('site.name', true)),
+    file_function => 'tenant = site()',
+    file_subquery => 'tenant IN (SELECT tenant FROM in_file)',
+    computed      => q(current_setting('transaction_' || 'read_only') = 'off'),
+    mixed         => q(tenant = current_setting('app.tenant', true) AND current_setting('transaction_read_only') = 'off'));
+my %policies = (%portable, %of_node);
+$c->sql('pg1', join('', map { <<"SQL" } sort keys %policies), 'app');
+CREATE TABLE $_ AS SELECT unnest('{a,b}'::text[]) AS tenant;
+ALTER TABLE $_ ENABLE ROW LEVEL SECURITY;
+SQL
+$c->sql('pg1', <<'SQL' . join('', map { "CREATE POLICY p ON $_ USING ($policies{$_});" } sort keys %policies), 'app');
+ALTER DATABASE app SET app.region = 'b';
+CREATE FUNCTION tenant() RETURNS text LANGUAGE sql STABLE AS $$ SELECT current_setting('app.tenant', true) $$;
+CREATE FUNCTION site() RETURNS text LANGUAGE sql STABLE AS $$ SELECT current_setting('site.name', true) $$;
+CREATE FUNCTION count_unset() RETURNS int8 LANGUAGE sql STABLE AS 'SELECT count(*) FROM unset';
+CREATE VIEW me AS SELECT current_setting('app.tenant', true);
+CREATE VIEW port AS SELECT current_setting('port');
+GRANT SELECT ON ALL TABLES IN SCHEMA public TO app;
+SQL
+$c->wait_catchup;
+
+my $t = Tanist->new(
+    cluster  => $c,
+    settings => { 'pool *' => { pool_size => 2 }, routing => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' } });
+$t->start;
+wait_catalog($t, 'app');
+
+# Two tenants and a session without a setting, each with a twin on the primary. They take turns on the same server connections.
+my @sessions;
+for my $tenant ('a', 'b', undef) {
+    my $direct = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');
+    my $through = $t->wire;
+    if (defined $tenant) {
+        $_->query("SET app.tenant = '$tenant'; SET request.jwt.claims.tenant_of_the_user = '$tenant'") for $direct, $through;
+    }
+    push @sessions, { name => $tenant // 'no tenant', direct => $direct, through => $through };
+}
+
+sub check
+{
+    my ($sql, $role) = @_;
+    for my $s (@sessions) {
+        is_deeply($s->{through}->extended($sql)->{rows}, $s->{direct}->extended($sql)->{rows}, "$s->{name}: $sql");
+        is(role_of($s->{through}, $sql), $role, "on the $role");
+    }
+    return;
+}
+check("TABLE $_", 'replica') for 'me', sort keys %portable;
+check("SELECT $_", 'replica') for 'tenant()', 'count_unset()', q(current_setting('app.tenant', true));
+check("TABLE $_", 'primary') for 'port', sort keys %of_node;
+check("SELECT $_", 'primary') for 'site()', q(current_setting('site.name'));
+is_deeply([ map { $_->{through}->query('TABLE by_policy')->{rows} } @sessions ], [ [ ['a'] ], [ ['b'] ], [] ], 'each tenant sees its own rows');
+
+my $w = $sessions[0]{through};
+$w->query('BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY');
+is(role_of($w, 'SELECT 1'), 'replica', 'a transaction with a snapshot on a replica');
+$w->send_raw(Wire::parse('', 'TABLE by_function') . Wire::bind('named', '') . Wire::execute('named') . Wire::sync());
+is_deeply($w->result->{rows}, [ ['a'] ], 'reads such a table there through a named portal');
+$w->query('COMMIT');
+
+$_->terminate for map { @$_{qw(direct through)} } @sessions;
+$t->stop;
+done_testing();
