@@ -31,8 +31,9 @@ COLS(pools, "database", "user", "cl_active", "cl_waiting", "cl_active_cancel_req
         "total_resolved", "total_timeouts", "total_weak_commits", "total_weak_refused"
 COLS(stats, "database", GROUP_COLS);
 COLS(users, "database", "user", GROUP_COLS);
-COLS(statements, "database", "user", "statement", "calls", "errors", "rows", "time_us",
-     "longest_us", "wait_us", "primary");
+/* key is the id again, among the columns that rows are merged by. */
+COLS(statements, "database", "user", "statement", "key", "calls", "errors", "rows", "time_us",
+     "longest_us", "wait_us", "primary", "id");
 #define CONNECTION                                                                              \
     "type", "user", "database", "replication", "state", "addr", "port", "local_addr",           \
         "local_port", "connect_time", "request_time", "wait", "wait_us", "close_needed", "ptr", \
@@ -203,10 +204,12 @@ void stats_rows_statements(struct worker *w, struct table *t)
         table_cell(t, s->database);
         table_cell(t, s->user);
         table_cell(t, s->text);
+        table_cellf(t, "%016llx", (unsigned long long)s->id);
         const uint64_t v[] = {s->calls,      s->errors,  s->rows,      s->time_us,
                               s->longest_us, s->wait_us, s->on_primary};
         for (size_t k = 0; k < ARRAY_LEN(v); k++)
             table_cell_u64(t, v[k]);
+        table_cellf(t, "%016llx", (unsigned long long)s->id);
     }
 }
 

@@ -12,10 +12,12 @@ static const char tag[] = "SHOW";
 /* Texts that differ in the length of a list are counted apart by a worker, and look the same. */
 static void on_statements(void *arg, struct table *t)
 {
-    struct table *merged = t ? merge_rows(t, 3) : NULL;
-    struct table *out = merged ? table_sorted(merged, "time_us", "calls") : NULL;
+    struct table *merged = t ? merge_rows(t, 4) : NULL;
+    struct table *shown = merged ? merge_without(merged, "key") : NULL;
+    struct table *out = shown ? table_sorted(shown, "time_us", "calls") : NULL;
     table_free(t);
     table_free(merged);
+    table_free(shown);
     console_answer_rows(arg, out, tag);
 }
 

@@ -25,6 +25,7 @@ static const struct merge_rule rules[] = {
     {"maxwait", MERGE_MAX, NULL},    {"maxwait_us", MERGE_MAX_DETAIL, "maxwait"},
     {"database", MERGE_FIRST, NULL}, {"user", MERGE_FIRST, NULL},
     {"name", MERGE_FIRST, NULL},     {"longest_us", MERGE_MAX, NULL},
+    {"id", MERGE_FIRST, NULL},       {"key", MERGE_FIRST, NULL},
 };
 
 static const struct merge_rule *merge_rule_of(const char *column)

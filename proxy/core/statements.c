@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "catalog.h"
 #include "classify_memo.h"
 #include "sqlnorm.h"
 
@@ -29,14 +28,23 @@ static int oldest(const struct statements *s, size_t set)
     return way;
 }
 
+/* FNV-1a. */
+uint64_t statements_id(struct slice sql, bool backslash)
+{
+    char text[STATEMENT_ID_TEXT_MAX];
+    size_t n = sqlnorm(sql, backslash, text, sizeof(text));
+    uint64_t id = UINT64_C(0xcbf29ce484222325);
+    while (n > 0 && (text[n - 1] == ';' || text[n - 1] == ' '))
+        n--;
+    for (size_t i = 0; i < n; i++)
+        id = (id ^ (uint8_t)text[i]) * UINT64_C(0x100000001b3);
+    return id;
+}
+
 uint64_t statements_shape(struct slice sql, bool backslash)
 {
-    uint64_t text[STATEMENT_TEXT_MAX / 8] = {0};
     const uint64_t shape = memo_shape_hash(sql);
-    if (shape)
-        return shape;
-    const size_t n = sqlnorm(sql, backslash, (char *)text, sizeof(text));
-    return catalog_hash(text, n) | 1;
+    return shape ? shape : statements_id(sql, backslash) | 1;
 }
 
 uint64_t statements_find(struct statements *s, uint64_t shape, const struct statement_source *from)
@@ -51,6 +59,7 @@ uint64_t statements_find(struct statements *s, uint64_t shape, const struct stat
         struct statement *row = &s->rows[set][way];
         memset(row, 0, sizeof(*row));
         s->keys[set][way] = key;
+        row->id = statements_id(from->sql, from->backslash);
         str_copy(row->database, sizeof(row->database), from->database);
         str_copy(row->user, sizeof(row->user), from->user);
         (void)sqlnorm(from->sql, from->backslash, row->text, sizeof(row->text));

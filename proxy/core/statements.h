@@ -13,10 +13,13 @@ enum {
     STATEMENTS_SETS = 256,
     STATEMENTS_WAYS = 4,
     STATEMENTS_MAX = STATEMENTS_SETS * STATEMENTS_WAYS,
-    STATEMENT_TEXT_MAX = 512
+    STATEMENT_TEXT_MAX = 512,
+    /* So much of a text without its values makes its id. */
+    STATEMENT_ID_TEXT_MAX = 4096
 };
 
 struct statement {
+    uint64_t id;
     uint64_t calls, errors, rows, on_primary;
     uint64_t time_us, longest_us, wait_us;
     char database[64], user[64];
@@ -45,6 +48,9 @@ struct statement_run {
     bool on_primary, failed;
 };
 
+/* The id in SHOW STATEMENTS: a hash of the text without its values and without a final semicolon. Configuration files name it, so it
+ * must be the same in every version. */
+uint64_t statements_id(struct slice sql, bool backslash);
 /* Never 0. */
 uint64_t statements_shape(struct slice sql, bool backslash);
 /* shape: a hash of the text that is the same whatever its values are; 0: not known, then it is made here. Returns the key of its row, never 0. */

@@ -96,6 +96,27 @@ static void counts(void **state)
 }
 
 /* Many more than there is room for: those that are used all the time stay. */
+static uint64_t id_of(const char *sql)
+{
+    return statements_id(slice_of(sql), false);
+}
+
+/* Configuration files name ids, so the number below may never change. */
+static void ids(void **state)
+{
+    (void)state;
+    const uint64_t id = UINT64_C(0x635d2ba2dc1e8902);
+    char a[2048], b[2048];
+    assert_int_equal(id_of("SELECT a FROM t WHERE b IN (1)"), id);
+    assert_int_equal(id_of("/* x */ SELECT a\n  FROM t WHERE b IN ('u', 'v') ;"), id);
+    assert_int_not_equal(id_of("SELECT a FROM t WHERE c IN (1)"), id);
+    snprintf(a, sizeof(a), "SELECT a%01500d FROM t /* */", 0);
+    snprintf(b, sizeof(b), "SELECT a%01500d FROM u /* */", 0);
+    assert_int_not_equal(id_of(a), id_of(b));
+    assert_int_not_equal(statements_shape(slice_of(a), false),
+                         statements_shape(slice_of(b), false));
+}
+
 static void bound(void **state)
 {
     struct statements *s = calloc(1, sizeof(*s));
@@ -117,6 +138,7 @@ static void bound(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(texts), cmocka_unit_test(cut),
-                                       cmocka_unit_test(counts), cmocka_unit_test(bound)};
+                                       cmocka_unit_test(counts), cmocka_unit_test(ids),
+                                       cmocka_unit_test(bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
