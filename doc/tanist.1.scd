@@ -131,7 +131,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *--cluster* _name_
 	Which cluster, if there are several.
 
-*--database* _name_, *--user* _name_
+*--database* _name_, *--user* _name_, *--application* _name_, *--address* _address_, *--listener* _name_
 	The session that *explain* assumes; default: database postgres.
 
 *--timeout* _seconds_

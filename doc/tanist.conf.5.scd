@@ -139,6 +139,9 @@ One PostgreSQL server\.
 *zone* (text)
 	Location of the node; any word\. See zones and allow\_zones of \[routing\]\.
 
+*group* (text; default default)
+	Groups of the node, comma-separated\. A replica outside of the group default serves only the reads that a \[rule\] sends to one of its groups\. Groups do not affect failover\.
+
 *tags* (text)
 	Tags for health checks with Patroni's tag\_ arguments, such as dc=east, tier=1\.
 
@@ -368,6 +371,55 @@ Where statements go, and which replicas may serve reads\.
 
 *eject_time* (duration, 0 \.\. 1h; default 1s)
 	Time for which an ejected replica must answer promptly before it gets reads again\. It doubles with each ejection that follows soon, up to 30 s\.
+
+## [rule NAME]
+
+A routing rule\. The first rule whose conditions all match a statement applies to it, and no other\. Conditions are comma-separated lists; an empty one matches everything, and a name that ends with \* is a prefix\.
+
+*database* (text; may be repeated)
+	Databases that the rule matches, by the names that clients use\.
+
+*user* (text; may be repeated)
+	Users that it matches, by the name that the client logged in with\.
+
+*application_name* (text; may be repeated)
+	Values of the session's application\_name that it matches\.
+
+*client_address* (text; may be repeated)
+	Addresses and networks (10\.0\.0\.0/8) of the clients that it matches; unix for Unix sockets\.
+
+*listener* (text; may be repeated)
+	Names of the \[listen\] sections whose clients it matches\.
+
+*statement* (text; may be repeated)
+	Statements that it matches, by the column id of SHOW STATEMENTS\.
+
+*groups* (text)
+	Groups of nodes for the reads, in the order of preference\. The last or only one may be primary\. Writes always go to the primary\. Empty: the group default\.
+
+*when_no_replica* (auto \| primary \| wait \| error; default auto)
+	What a read does when no replica of these groups may serve it\. auto: that of \[routing\]\.
+
+*consistency* (auto \| eventual \| session \| bounded \| global \| primary \| acknowledged; default auto)
+	Level of the reads, unless the session sets tanist\.consistency\. auto: that of the pool\.
+
+*max_lag* (duration, at most 1d, or auto, or off; default auto)
+	routing\.max\_lag for these reads only\. auto: that of the pool\.
+
+*max_lag_bytes* (size, 0 \.\. 9223372036854775807B, or auto; default auto)
+	routing\.max\_lag\_bytes for these reads only\. auto: that of the pool\.
+
+*query_timeout* (duration, at most 1d, or auto, or off; default auto)
+	A statement that runs longer is cancelled (SQLSTATE 57014)\. auto: that of the pool\.
+
+*max_in_flight* (number, 0 \.\. 100000; default 0)
+	Maximum number of the rule's statements that run at once through this tanist\. Further ones wait\. 0: no limit\.
+
+*max_in_flight_wait* (duration, 0 \.\. 1h; default 10s)
+	How long a statement waits for max\_in\_flight before it fails with SQLSTATE 53400\. 0: it fails at once\.
+
+*refuse* (text)
+	The statements fail with this message and SQLSTATE 42501\. Empty: they run\.
 
 ## [failover]
 

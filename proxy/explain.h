@@ -8,6 +8,8 @@ struct table;
 struct explain {
     const char *database, *user;
     const char *floor; /* of the session, as SHOW tanist.floor tells it; empty: none */
+    /* For rules. Empty: no application_name, 127.0.0.1, the first listener. */
+    const char *application, *address, *listener;
     const char *sql;
 };
 

@@ -45,6 +45,9 @@ static int load(const struct proxy *p, struct config **out, struct err *e)
     int rc = config_load(p->src, p->conninfo, out, diags);
     if (rc < 0)
         rc = refuse(diags, e);
+    for (int i = 0; rc == 0 && i < diags->n; i++)
+        log_warning("config.warning", "%s:%d:%d: %s", diags->d[i].where.file,
+                    diags->d[i].where.line, diags->d[i].where.column, diags->d[i].text);
     free(diags);
     return rc;
 }

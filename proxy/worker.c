@@ -75,10 +75,12 @@ static void adopt_config(struct worker *w, struct config *c)
     config_unref(w->conf);
     w->conf = c;
     w->weak = client_weak_policy(c);
+    rule_states_configure(w);
     HASH_ITER(hh, w->groups, g, tmp)
     pool_group_configure(g, c);
     spread_configure(w);
     end_moved(w);
+    rule_states_wake(w);
     if (tls_ctx_server(&c->server_tls, &tls, &e) < 0) {
         log_error("tls.failed", "server_tls: %s", e.text);
         return; /* the old context goes on */
@@ -274,6 +276,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         list_init(&w->fresh[i]);
     spread_init(w);
+    rule_states_init(w);
     slab_init(&w->client_slab, "clients", sizeof(struct client),
               (size_t)p->conf->tanist.max_client_conn + PROXY_CROWD_MAX);
     slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
@@ -421,6 +424,7 @@ void worker_free(struct worker *w)
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         topo_snapshot_unref(w->topo[i]);
     pstmt_cache_fini(&w->pstmts);
+    rule_states_fini(w);
     while (w->n_spare > 0)
         inbuf_free(&w->spare[--w->n_spare]);
     slab_fini(&w->client_slab);

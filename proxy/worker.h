@@ -22,6 +22,7 @@
 #include "net/inbuf.h"
 #include "pool/prepared.h"
 #include "proxy.h"
+#include "pool/rule_state.h"
 #include "pool/spread.h"
 #include "pool/counters.h"
 
@@ -67,6 +68,7 @@ struct worker {
     struct balance_state balance[REPL_CLUSTERS_MAX];
     uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
     struct spread spread[REPL_CLUSTERS_MAX];
+    struct rule_states rules;
     struct unflushed unflushed[REPL_CLUSTERS_MAX]; /* client/async_commits.h; at 0: nothing */
     uv_timer_t room_timer;
     struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */

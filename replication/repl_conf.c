@@ -62,6 +62,10 @@ static const struct conf_setting node_rows[] = {
             "can serve them."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Location of the node; any word. See zones and allow_zones of [routing]."},
+    {ROW(struct node_conf, group), .type = CONF_STRING, .def = "default", .flags = CONF_RELOAD,
+     .doc = "Groups of the node, comma-separated. A replica outside of the group default serves "
+            "only the reads that a [rule] sends to one of its groups. Groups do not affect "
+            "failover."},
     {ROW(struct node_conf, tags), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Tags for health checks with Patroni's tag_ arguments, such as dc=east, tier=1."},
     {ROW(struct node_conf, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,

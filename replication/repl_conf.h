@@ -29,6 +29,7 @@ struct node_conf {
     int64_t max_in_flight; /* 0: no limit */
     char zone[TOPO_NAME_MAX];
     char tags[256];
+    char group[256];
     bool promotable;
     int64_t priority;                 /* candidate preference among equals; higher first */
     char patroni[TOPO_HOST_MAX + 32]; /* URL of its REST API; empty: none */

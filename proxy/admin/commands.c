@@ -284,6 +284,9 @@ static void commands_run_explain(void *arg, bool absent)
         .database = *call->parsed.database ? call->parsed.database : "postgres",
         .user = *call->parsed.user ? call->parsed.user : call->req.user,
         .floor = call->parsed.floor,
+        .application = call->parsed.application,
+        .address = call->parsed.address,
+        .listener = call->parsed.listener,
         .sql = call->parsed.sql,
     };
     if (t)

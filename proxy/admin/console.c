@@ -13,6 +13,7 @@
 #include "bouncer.h"
 #include "commands.h"
 #include "costs.h"
+#include "rule_counts.h"
 #include "settings.h"
 #include "show.h"
 #include "traffic.h"
@@ -195,6 +196,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_SHOW_PINS] = traffic_pins,
     [CONSOLE_SHOW_SERVERS] = traffic_servers,
     [CONSOLE_SHOW_ROUTES] = traffic_routes,
+    [CONSOLE_SHOW_RULES] = rule_counts_show,
     [CONSOLE_SHOW_USERS] = bouncer_users,
     [CONSOLE_SHOW_SOCKETS] = bouncer_sockets,
     [CONSOLE_SHOW_ACTIVE_SOCKETS] = bouncer_sockets,

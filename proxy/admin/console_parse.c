@@ -243,8 +243,15 @@ static int parse_route(const char **p, struct console_parsed *out, struct err *e
                 rc = parse_name(&at, "user", out->user, e);
             else if (accept(&at, "FLOOR"))
                 rc = parse_name(&at, "floor", out->floor, e);
+            else if (accept(&at, "APPLICATION"))
+                rc = parse_name(&at, "application", out->application, e);
+            else if (accept(&at, "ADDRESS"))
+                rc = parse_name(&at, "address", out->address, e);
+            else if (accept(&at, "LISTENER"))
+                rc = parse_name(&at, "listener", out->listener, e);
             else if (option)
-                rc = err_set(e, ERR_INVALID, "expected DATABASE, USER or FLOOR");
+                rc = err_set(e, ERR_INVALID,
+                             "expected DATABASE, USER, FLOOR, APPLICATION, ADDRESS or LISTENER");
             else
                 break;
             option = true;

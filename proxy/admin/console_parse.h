@@ -53,6 +53,7 @@ enum console_args_kind {
     X(SHOW_PINS, "SHOW PINS", "", LOOK, NONE, "clients bound to one server, and why")              \
     X(SHOW_SERVERS, "SHOW SERVERS", "", LOOK, NONE, "server connections")                          \
     X(SHOW_ROUTES, "SHOW ROUTES", "", LOOK, NONE, "how often each reason decided a route")         \
+    X(SHOW_RULES, "SHOW RULES", "", LOOK, NONE, "routing rules in their order, with counts")       \
     X(SHOW_DATABASES, "SHOW DATABASES", "", LOOK, NONE, "databases in use")                        \
     X(SHOW_USERS, "SHOW USERS", "", LOOK, NONE, "connections and limits of each user")             \
     X(SHOW_SOCKETS, "SHOW SOCKETS", "", LOOK, NONE,                                                \
@@ -69,7 +70,9 @@ enum console_args_kind {
     X(SHOW_PAUSES, "SHOW PAUSES", "", LOOK, NONE, "what is paused or disabled, and since when")    \
     X(SHOW_CONFIG, "SHOW CONFIG", "", LOOK, NONE, "every setting, its value and default")          \
     X(SHOW_VERSION, "SHOW VERSION", "", LOOK, NONE, "version of tanist")                           \
-    X(EXPLAIN_ROUTE, "EXPLAIN ROUTE", "[(DATABASE name [, USER name] [, FLOOR 'floor'])] sql",     \
+    X(EXPLAIN_ROUTE, "EXPLAIN ROUTE",                                                              \
+      "[(DATABASE name [, USER name] [, FLOOR 'floor'] "                                           \
+      "[, APPLICATION name] [, ADDRESS 'address'] [, LISTENER name])] sql",                        \
       LOOK, ROUTE, "where a statement would go, and why")                                          \
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
     X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [DRY RUN]", CHANGE, CHANGE,    \
@@ -140,6 +143,7 @@ struct console_parsed {
     enum console_id id;
     char node[CONSOLE_NAME_MAX], cluster[CONSOLE_NAME_MAX];
     char database[CONSOLE_NAME_MAX], user[CONSOLE_NAME_MAX];
+    char application[CONSOLE_NAME_MAX], address[CONSOLE_NAME_MAX], listener[CONSOLE_NAME_MAX];
     char floor[CONSOLE_NAME_MAX];      /* of EXPLAIN ROUTE */
     char literal[CONSOLE_LITERAL_MAX]; /* of SELECT; time of AT */
     bool dry_run, accept_data_loss, on;

@@ -34,6 +34,9 @@ enum option_id {
     OPT_FOLLOW = 1 << 16,
     OPT_OUTPUT = 1 << 17,
     OPT_TAKEOVER = 1 << 18,
+    OPT_APPLICATION = 1 << 19,
+    OPT_ADDRESS = 1 << 20,
+    OPT_LISTENER = 1 << 21,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
@@ -61,6 +64,9 @@ static const struct option options[] = {
     {"cluster", 0, "NAME", OPT_CLUSTER, "which cluster, if there are several"},
     {"database", 'd', "NAME", OPT_DATABASE, "database that the statement is for; default postgres"},
     {"user", 'U', "NAME", OPT_USER, "user that the statement is from"},
+    {"application", 0, "NAME", OPT_APPLICATION, "application_name of its session"},
+    {"address", 0, "ADDRESS", OPT_ADDRESS, "address of its client; default 127.0.0.1"},
+    {"listener", 0, "NAME", OPT_LISTENER, "listener of its client; default: the first"},
     {"timeout", 0, "SECONDS", OPT_TIMEOUT, "how long to wait for the answer"},
     {"dry-run", 'n', NULL, OPT_DRY_RUN, "only print what would be done"},
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
@@ -95,7 +101,8 @@ static const struct command commands[] = {
      "nodes with addresses, positions, lag, and why a replica gets no reads"},
     {"events", "", 0, 0, OPT_LOOK | OPT_FOLLOW, cli_events, "the latest events, newest last"},
     {"pools", "", 0, 0, OPT_LOOK, cli_pools, "clients and servers of each database and user"},
-    {"explain", "SQL", 1, 1, OPT_LOOK | OPT_DATABASE | OPT_USER, cli_explain,
+    {"explain", "SQL", 1, 1,
+     OPT_LOOK | OPT_DATABASE | OPT_USER | OPT_APPLICATION | OPT_ADDRESS | OPT_LISTENER, cli_explain,
      "where a statement would go, and why"},
     {"top", "", 0, 0, OPT_DAEMON | OPT_WATCH, cli_top,
      "what goes on now, on the whole screen: nodes, pools, clients, events"},
@@ -315,6 +322,15 @@ static bool apply_option(struct cli *cli, enum option_id id, const char *value)
         return true;
     case OPT_USER:
         cli->user = value;
+        return true;
+    case OPT_APPLICATION:
+        cli->application = value;
+        return true;
+    case OPT_ADDRESS:
+        cli->address = value;
+        return true;
+    case OPT_LISTENER:
+        cli->listener = value;
         return true;
     case OPT_TIMEOUT:
         return set_seconds(&cli->timeout_s, "timeout", value);

@@ -34,7 +34,8 @@ struct cli {
     const char *cluster;  /* --cluster NAME */
     const char *database; /* --database NAME */
     const char *user;     /* --user NAME */
-    int timeout_s;        /* --timeout SECONDS; 0: the command's own */
+    const char *application, *address, *listener;
+    int timeout_s; /* --timeout SECONDS; 0: the command's own */
     bool dry_run, accept_data_loss, yes, live, takeover;
     struct cli_style style; /* of stdout */
     int watch_s;            /* --watch: again after so many seconds; 0: once */

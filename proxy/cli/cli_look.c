@@ -101,15 +101,19 @@ static int explain(const struct cli *cli, FILE *out)
     struct strbuf b;
     strbuf_init(&b, sql, sizeof sql);
     strbuf_adds(&b, "EXPLAIN ROUTE ");
-    if (cli->database || cli->user) {
-        strbuf_adds(&b, cli->database ? "(DATABASE " : "(USER ");
-        strbuf_add_sql_ident(&b, cli->database ? cli->database : cli->user);
-        if (cli->database && cli->user) {
-            strbuf_adds(&b, ", USER ");
-            strbuf_add_sql_ident(&b, cli->user);
-        }
-        strbuf_adds(&b, ") ");
+    const char *const options[][2] = {{"DATABASE", cli->database},
+                                      {"USER", cli->user},
+                                      {"APPLICATION", cli->application},
+                                      {"ADDRESS", cli->address},
+                                      {"LISTENER", cli->listener}};
+    int given = 0;
+    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+        if (!options[i][1])
+            continue;
+        strbuf_addf(&b, "%s%s ", given++ ? ", " : "(", options[i][0]);
+        strbuf_add_sql_ident(&b, options[i][1]);
     }
+    strbuf_adds(&b, given ? ") " : "");
     strbuf_adds(&b, cli->args[0]);
     if (b.truncated) {
         fprintf(stderr, "tanist: the statement is longer than %d bytes\n", CLI_SQL_MAX - 256);

@@ -16,6 +16,7 @@
 #include "kept_request.h"
 #include "own_answers.h"
 #include "route_wait.h"
+#include "rules.h"
 #include "server_lease.h"
 #include "weak_commits.h"
 
@@ -62,7 +63,7 @@ static bool link_ready(struct client *c, size_t end, bool flush)
 {
     struct server *s = c->session.server;
     const usec_t now = worker_now();
-    if (!client_route_linked(c))
+    if ((UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c)) || !client_route_linked(c))
         return false;
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now))) {
         client_let_go(c); /* the permit ran out while it waited for the server */
@@ -141,6 +142,8 @@ bool client_batch_begin(struct client *c, size_t *answered)
         return false;
     }
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
+        return false;
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))
         return false;
     c->batch->read = client_batch_reads(c);
     const struct route_out r = client_route(c);

@@ -16,6 +16,7 @@
 #include "notifications.h"
 #include "own_answers.h"
 #include "role_changed.h"
+#include "rules.h"
 #include "server_lease.h"
 #include "setting_values.h"
 #include "statement_costs.h"
@@ -72,6 +73,8 @@ static void settle_batch(struct client *c, uint8_t status)
     st->query_time += (uint64_t)(now - c->batch->started);
     time_count(&w->stats.statements, now - c->batch->started);
     cost_end(c, now);
+    if (UNLIKELY(c->batch->ruled))
+        client_rules_done(c);
     c->tx_session = status != 'I' && (c->tx_session || (c->batch->bits & CLASS_SESSION));
     c->tx_implicit = status == 'T' && !(c->batch->each & CLASS_TX_BEGIN) &&
                      (c->session.tx == 'I' ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);

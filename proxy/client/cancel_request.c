@@ -8,6 +8,7 @@
 #include "../worker.h"
 #include "await_setup.h"
 #include "client.h"
+#include "rules.h"
 #include "commit_xid.h"
 
 struct forward {
@@ -68,6 +69,8 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     if (c->state == CLIENT_CONSOLE)
         client_console_withdraw(c, true);
     if (c->state != CLIENT_READY)
+        return true;
+    if (c->rules && client_rules_cancel(c))
         return true;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
     if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))

@@ -14,6 +14,7 @@
 #include "client.h"
 #include "own_answers.h"
 #include "route_wait.h"
+#include "rules.h"
 #include "server_lease.h"
 #include "track_writes.h"
 
@@ -22,7 +23,9 @@ static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
 
 enum consistency client_route_level(const struct client *c)
 {
-    return c->own.level ? c->own.level : c->group->rules.level;
+    if (c->own.level)
+        return c->own.level;
+    return UNLIKELY(c->rules != NULL) ? client_rules_reads(c).level : c->group->rules.level;
 }
 
 /* A listener's fixed route holds whatever the session asks for. */
@@ -31,12 +34,18 @@ int client_route_mode(const struct client *c)
     return c->route_mode == ROUTE_AUTO && c->own.route ? c->own.route : c->route_mode;
 }
 
-/* The promise that no read is older; 0: none. */
-static usec_t bound_of(const struct client *c)
+usec_t client_route_max_lag(const struct client *c)
 {
     if (c->own.has_max_lag)
         return c->own.max_lag;
-    return consistency_bounds_age(client_route_level(c)) ? c->group->rules.max_lag : 0;
+    return c->rules ? client_rules_reads(c).max_lag : c->group->rules.max_lag;
+}
+
+/* The promise that no read is older; 0: none. */
+static usec_t bound_of(const struct client *c)
+{
+    const bool bounded = c->own.has_max_lag || consistency_bounds_age(client_route_level(c));
+    return bounded ? client_route_max_lag(c) : 0;
 }
 
 static bool can_wait(const struct client *c, usec_t now)
@@ -118,7 +127,7 @@ static struct route_in input(struct client *c, usec_t now)
     const struct routing_conf *r = &w->conf->routing;
     const enum consistency level = client_route_level(c);
     const struct topology *t = worker_topo(w, cluster);
-    return (struct route_in){
+    struct route_in in = {
         .topo = t,
         .fresh = &c->session.floor,
         .lag = &c->group->lag,
@@ -146,6 +155,7 @@ static struct route_in input(struct client *c, usec_t now)
         .turning = c->wait.kind == AWAITS_TURN,
         .reads = c->reads.kept,
         .forbidden = c->group->forbidden,
+        .excluded = spread_reserved(&w->spread[cluster]),
         .full = UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
         .home = home_of(c),
         .when_no_replica = r->when_no_replica,
@@ -157,6 +167,9 @@ static struct route_in input(struct client *c, usec_t now)
         .tier = w->spread[cluster].tier,
         .balance_state = &w->balance[cluster],
         .prng = &w->prng};
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_steer(c, &in);
+    return in;
 }
 
 /* The new primary does not have what the session wrote or saw last: a floor, or a transaction that had none yet. */
@@ -227,6 +240,8 @@ bool client_route_still_fresh(const struct client *c)
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const int node = c->session.server->pool->node;
     BUG_ON(!c->on_replica);
+    if (UNLIKELY(c->batch->ruled) && (c->batch->facts & BATCH_PRIMARY))
+        return false;
     if (client_route_level(c) != CONSISTENCY_ACKNOWLEDGED)
         return true;
     return t && node < t->n_nodes && route_has(&t->nodes[node], track_writes_need(c, worker_now()));

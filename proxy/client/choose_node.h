@@ -16,7 +16,8 @@ struct server;
 struct route_out client_route(struct client *c);
 /* Counts the decision, and writes a line for it (log_routes). No SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);
-/* What the session asks for, or else its listener or pool. */
+/* What the session asks for, or else its rule, listener or pool. */
+usec_t client_route_max_lag(const struct client *c);
 enum consistency client_route_level(const struct client *c);
 int client_route_mode(const struct client *c); /* enum route_mode */
 /* Would client_route return ROUTE_WAIT again? For a batch that waits. */

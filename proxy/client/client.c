@@ -27,6 +27,7 @@
 #include "moves_on.h"
 #include "own_answers.h"
 #include "replication_relay.h"
+#include "rules.h"
 #include "server_lease.h"
 #include "transaction_replay.h"
 
@@ -241,6 +242,8 @@ void client_close(struct client *c, const char *why)
     client_begin_forget(c);
     client_doubt_free(c);
     client_replay_free(c);
+    if (c->rules)
+        client_rules_free(c);
     extended_free(c->console_ext);
     c->console_ext = NULL;
     client_async_end(c);

@@ -25,6 +25,7 @@
 #include "track_writes.h"
 
 struct batch;
+struct client_rules;
 struct doubt;
 struct extended;
 struct limit;
@@ -156,7 +157,8 @@ struct client {
 
     struct wait wait;
     struct reads reads;
-    struct own_settings own; /* SET tanist.* */
+    struct own_settings own;    /* SET tanist.* */
+    struct client_rules *rules; /* rules.h; NULL: there are none */
     struct session session;
 
     /* Who it is, and how it came in. */

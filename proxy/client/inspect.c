@@ -17,6 +17,7 @@
 #include "deferred_begin.h"
 #include "kept_request.h"
 #include "own_answers.h"
+#include "rules.h"
 #include "statement_costs.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
@@ -203,6 +204,8 @@ void client_inspect_nothing(struct client *c, uint8_t type)
         c->session.sql->naming = NAMES_ALL;
     batch_unknown(c);
     c->batch->facts |= BATCH_COMMITS | BATCH_PARTIAL;
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_match(c, type, 0);
 }
 
 /* What the verdict depends on beside the text. */
@@ -410,6 +413,8 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
         MSG_F_PASSWORD) /* nobody asked; waiting for the Sync behind it would be for ever */
         return ERR_PROTO;
     const int rc = inspect(c, f, body, have);
+    if (UNLIKELY(c->rules != NULL) && rc == 0)
+        client_rules_match(c, f->type, (size_t)(body - c->view) - FRAME_HEADER);
     return rc == ERR_PROTO ? 0 : rc;
 }
 

@@ -30,7 +30,7 @@ static struct pool *choose(struct client *c)
     int node = t && c->route_mode != ROUTE_REPLICA && !barred ? t->writer : -1;
     for (int i = 0; t && c->route_mode == ROUTE_REPLICA && i < t->n_nodes && node < 0; i++)
         if (t->nodes[i].role == ROLE_REPLICA && t->nodes[i].unreadable == READ_OK &&
-            !(c->group->forbidden >> i & 1))
+            !((c->group->forbidden | spread_reserved(&c->w->spread[c->group->cluster])) >> i & 1))
             node = i;
     return node >= 0 && !(c->group->forbidden >> node & 1) ? pool_of(c->group, node) : NULL;
 }

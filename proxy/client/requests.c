@@ -25,6 +25,7 @@
 #include "notifications.h"
 #include "own_answers.h"
 #include "phase.h"
+#include "rules.h"
 #include "transaction_replay.h"
 #include "weak_commits.h"
 
@@ -36,11 +37,14 @@ static size_t forward_simple(struct client *c, const struct frame *f)
     batch_move(c->batch, BATCH_WHOLE);
     c->batch->form = BATCH_SIMPLE;
     c->group->stats.queries++;
-    if (f->type == 'F') /* leaves the unnamed statement alone */
+    const bool refused = UNLIKELY(c->batch->ruled) && client_rules_refuse(c);
+    if (f->type == 'F' && !refused) /* leaves the unnamed statement alone */
         return client_pass_expecting(c, f, PL_QUERY);
     s->unnamed = 0;
     pstmt_unref(c->session.unnamed);
     c->session.unnamed = NULL;
+    if (refused)
+        return client_rules_fail_instead(c, f);
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? f->total : client_no_room(c);
     return session_expect(&c->session, PL_QUERY, 0, TAG_QUERY) ? client_pass(c, f)
@@ -90,8 +94,11 @@ static size_t forward(struct client *c, const struct frame *f)
     case 'Q':
     case 'F':
         return forward_simple(c, f);
-    case 'P':
     case 'B':
+        if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c))
+            return client_rules_fail_instead(c, f);
+        return client_extended_forward(c, f, body, have);
+    case 'P':
     case 'D':
     case 'C':
     case 'E':
@@ -317,6 +324,10 @@ static size_t step_linked(struct client *c, const struct frame *f)
         c->session.touches = touched; /* it is looked at again there, if it is not skipped */
         return leave(c, before);
     }
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c)) {
+        c->inspected += f->total;
+        return 0;
+    }
     if (!c->on_replica)
         track_writes_send(c);
     client_aim(c);
@@ -421,7 +432,7 @@ static void step_all(struct client *c)
 
 static void run(struct client *c)
 {
-    if (!client_request_take(c)) {
+    if (!client_request_take(c) || (UNLIKELY(c->w->rules.generation) && !client_rules_refresh(c))) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
@@ -454,6 +465,8 @@ static void run(struct client *c)
         stream_pause(&c->st);
     else
         stream_resume(&c->st);
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_settle(c);
     client_request_rest(c);
     client_check(c);
     if (UNLIKELY(c->missed_notifications))

@@ -16,6 +16,7 @@
 #include "deferred_begin.h"
 #include "home_server.h"
 #include "kept_request.h"
+#include "rules.h"
 #include "server_answers_private.h"
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
@@ -110,6 +111,12 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
     const struct named *n = to ? name_of(k->s) : NULL;
     if (head && (head->tag == TAG_CHANGED || head->tag == TAG_REFUSED)) {
         pass_own(k, head->tag == TAG_CHANGED ? &errresp_changed : &no_memory);
+        return;
+    }
+    struct rule_error ruled;
+    if (at && k->c->batch->ruled &&
+        client_rules_own_error(k->c, (struct slice){(const char *)msg, total}, &ruled)) {
+        pass_own(k, &ruled.e);
         return;
     }
     const size_t len = n ? strlen(n->name) : 0;

@@ -49,7 +49,7 @@ static void apply(struct client *c, const struct settings_command *k, struct ans
 
 static void show_max_lag(const struct client *c, char *out, size_t cap)
 {
-    const usec_t d = c->own.has_max_lag ? c->own.max_lag : c->group->rules.max_lag;
+    const usec_t d = client_route_max_lag(c);
     snprintf(out, cap, "%lldms", (long long)(d / USEC_PER_MS));
 }
 
@@ -60,7 +60,7 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     switch (k->name) {
     case SETTINGS_CONSISTENCY:
-        str_copy(out, cap, consistency_name(c->own.level ? c->own.level : c->group->rules.level));
+        str_copy(out, cap, consistency_name(client_route_level(c)));
         return;
     case SETTINGS_MAX_LAG:
         show_max_lag(c, out, cap);

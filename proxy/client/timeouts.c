@@ -17,6 +17,7 @@
 #include "commit_xid.h"
 #include "home_server.h"
 #include "own_answers.h"
+#include "rules.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
@@ -30,16 +31,18 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
     const struct pool_conf *f = &c->group->conf;
     const struct poolpolicy_timeouts t = {.query_wait = f->query_wait_timeout,
                                           .query_wait_notify = f->query_wait_notify,
-                                          .query = f->query_timeout,
+                                          .query =
+                                              c->rules ? client_rules_timeout(c) : f->query_timeout,
                                           .transaction = f->transaction_timeout,
                                           .idle_transaction = f->idle_transaction_timeout,
                                           .client_idle = f->client_idle_timeout,
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
     const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
+    const bool capped = c->rules && client_rules_wait(c);
     const struct poolpolicy_client v = {
         .waiting = c->session.lease.at != NULL || waits_for_room(c),
-        .held = c->session.lease.in != NULL,
-        .notified = c->wait.notified,
+        .held = c->session.lease.in != NULL || capped,
+        .notified = c->wait.notified || capped,
         .running = running,
         .commits = client_xid_commits(c),
         .in_transaction = c->session.tx != 'I',
@@ -173,6 +176,8 @@ static void look(struct client *c, usec_t now)
     }
     if (!c->group || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ||
         (c->state < CLIENT_READY && !c->session.lease.at))
+        return;
+    if (UNLIKELY(c->rules != NULL) && client_rules_tick(c, now))
         return;
     const enum poolpolicy_over over = judge(c, now);
     switch (over) {

@@ -30,6 +30,7 @@ static const char *const balance_bys[] = {"statement", "session", NULL};
 static const char *const transaction_reads[] = {"primary", "replica", NULL};
 static const char *const own_transaction_reads[] = {"auto", "primary", "replica", NULL};
 static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
+static const char *const own_no_replicas[] = {"auto", "primary", "wait", "error", NULL};
 static const char *const http_readings[] = {"open", "token", NULL};
 static const char *const auth_methods[] = {"scram-sha-256", "md5",          "password",
                                            "trust",         "trust-listed", NULL};
@@ -401,6 +402,53 @@ static const struct conf_setting routing_rows[] = {
             "them may go to a replica."},
 };
 
+/* routing_rules_describe takes the rows before `groups` for conditions, and the others for actions. */
+static const struct conf_setting rule_rows[] = {
+    {ROW(struct rule, database), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Databases that the rule matches, by the names that clients use."},
+    {ROW(struct rule, user), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Users that it matches, by the name that the client logged in with."},
+    {ROW(struct rule, application_name), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Values of the session's application_name that it matches."},
+    {ROW(struct rule, client_address), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Addresses and networks (10.0.0.0/8) of the clients that it matches; unix for Unix "
+            "sockets."},
+    {ROW(struct rule, listener), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Names of the [listen] sections whose clients it matches."},
+    {ROW(struct rule, statement), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Statements that it matches, by the column id of SHOW STATEMENTS."},
+    {ROW(struct rule, groups), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Groups of nodes for the reads, in the order of preference. The last or only one may "
+            "be primary. Writes always go to the primary. Empty: the group default."},
+    {ROW(struct rule, when_no_replica), .type = CONF_ENUM, .def = "auto", .values = own_no_replicas,
+     .flags = CONF_RELOAD,
+     .doc = "What a read does when no replica of these groups may serve it. auto: that of "
+            "[routing]."},
+    {ROW(struct rule, consistency), .type = CONF_ENUM, .def = "auto", .values = own_consistencies,
+     .flags = CONF_RELOAD,
+     .doc = "Level of the reads, unless the session sets tanist.consistency. auto: that of the "
+            "pool."},
+    {ROW(struct rule, max_lag), .type = CONF_DURATION, .def = "auto", .unit = "ms", .min = 0,
+     .max = 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
+     .doc = "routing.max_lag for these reads only. auto: that of the pool."},
+    {ROW(struct rule, max_lag_bytes), .type = CONF_BYTES, .def = "auto", .min = 0, .max = INT64_MAX,
+     .flags = CONF_RELOAD | CONF_AUTO,
+     .doc = "routing.max_lag_bytes for these reads only. auto: that of the pool."},
+    {ROW(struct rule, query_timeout), .type = CONF_DURATION, .def = "auto", .unit = "s", .min = 0,
+     .max = 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
+     .doc = "A statement that runs longer is cancelled (SQLSTATE 57014). auto: that of the pool."},
+    {ROW(struct rule, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
+     .flags = CONF_RELOAD,
+     .doc = "Maximum number of the rule's statements that run at once through this tanist. "
+            "Further ones wait. 0: no limit."},
+    {ROW(struct rule, max_in_flight_wait), .type = CONF_DURATION, .def = "10s", .unit = "s",
+     .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
+     .doc = "How long a statement waits for max_in_flight before it fails with SQLSTATE 53400. 0: "
+            "it fails at once."},
+    {ROW(struct rule, refuse), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "The statements fail with this message and SQLSTATE 42501. Empty: they run."},
+};
+
 static const struct conf_setting auth_rows[] = {
     {ROW(struct auth_conf, auth_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File with lines of \"user\" \"secret\", as pgbouncer has it. The secret is what "
@@ -546,6 +594,25 @@ SINGLE_SECTION(auth, auth)
 SINGLE_SECTION(admin, admin)
 SINGLE_SECTION(http, http)
 
+_Static_assert(offsetof(struct rule, name) == 0, "name first");
+
+static void *rule_get(void *root, const char *name, bool *is_new, struct err *e)
+{
+    struct config *c = root;
+    const struct named_spec s = {c->rules.rules,      &c->rule_names, &c->rules.n, RULES_MAX,
+                                 sizeof(struct rule), RULE_NAME_MAX,  "rule"};
+    return config_named_get(&s, name, is_new, e);
+}
+
+static const void *rule_at(const void *root, int i, const char **name)
+{
+    const struct config *c = root;
+    if (i >= c->rules.n)
+        return NULL;
+    *name = c->rules.rules[i].name;
+    return &c->rules.rules[i];
+}
+
 /* [routing] holds settings of both planes, so its instance is the whole configuration and its rows are put together
  * below with offsets from there. */
 static void *routing_get(void *root, const char *name, bool *is_new, struct err *e)
@@ -587,6 +654,10 @@ const struct conf_section proxy_conf_sections[] = {
     SECTION(user, true, "app", "Limits of one user, over all its databases."),
     SECTION(server_tls, false, NULL, "TLS towards the nodes."),
     SECTION(routing, false, NULL, "Where statements go, and which replicas may serve reads."),
+    SECTION(rule, true, "reports",
+            "A routing rule. The first rule whose conditions all match a statement applies to it, "
+            "and no other. Conditions are comma-separated lists; an empty one matches everything, "
+            "and a name that ends with * is a prefix."),
     SECTION(auth, false, NULL, "Authentication of clients."),
     SECTION(admin, false, NULL, "Access to the console (database tanist)."),
     SECTION(http, false, NULL, "Status, health checks, metrics and commands by HTTP."),

@@ -11,6 +11,7 @@
 #include "../../replication/repl_conf.h"
 #include "../core/catalog.h"
 #include "../core/freshness.h"
+#include "../core/rules.h"
 
 enum {
     CONF_LISTENS_MAX = 16,
@@ -168,6 +169,12 @@ struct config {
     struct pool_conf *pools;
     struct user_conf *users;
     struct map *listen_names, *database_names, *pool_names, *user_names; /* to the index */
+    struct rule_set rules;
+    struct map *rule_names;
+    /* The names of the groups, and the groups of each of repl.nodes as bits. */
+    int n_groups;
+    char groups[RULE_GROUPS_MAX][CONF_NAME_MAX];
+    uint32_t node_groups[TOPO_NODES_MAX];
     struct server_tls_conf server_tls;
     struct routing_conf routing;
     struct auth_conf auth;

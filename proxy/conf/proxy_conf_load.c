@@ -16,6 +16,7 @@
 #include "../../replication/base/str.h"
 #include "auth_file.h"
 #include "foreign.h"
+#include "routing_rules.h"
 #include "../version.h"
 
 /* Loading: tables first (conf_load), then what the tables cannot say: defaults for whole sections, and checks between
@@ -345,6 +346,9 @@ static void config_free(struct config *c)
     free(c->databases);
     free(c->pools);
     free(c->users);
+    free(c->rules.rules);
+    free(c->rules.slots);
+    map_free(&c->rule_names);
     map_free(&c->listen_names);
     map_free(&c->database_names);
     map_free(&c->pool_names);
@@ -416,7 +420,8 @@ static struct config *config_new(struct conf_diags *diags)
         c->databases = malloc(CONF_DATABASES_MAX * sizeof *c->databases);
         c->pools = malloc(CONF_POOLS_MAX * sizeof *c->pools);
         c->users = malloc(CONF_USERS_MAX * sizeof *c->users);
-        if (c->databases && c->pools && c->users)
+        c->rules.rules = malloc(RULES_MAX * sizeof *c->rules.rules);
+        if (c->databases && c->pools && c->users && c->rules.rules)
             return c;
         config_free(c);
     }
@@ -446,6 +451,7 @@ static int config_load_all(const struct conf_source *src, const char *conninfo, 
         repl_conf_check(&c->repl, diags);
     config_check(c, diags);
     config_build_functions(c, diags);
+    routing_rules_build(c, diags);
     return config_finish(c, rc, out, diags);
 }
 

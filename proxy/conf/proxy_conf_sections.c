@@ -57,8 +57,8 @@ static const struct conf_section *config_find_section(const struct conf_section 
 static void config_sections_build(void)
 {
     static const char *const order[] = {
-        "tanist",     "listen",  "cluster",  "node",         "database", "pool",  "user",
-        "server_tls", "routing", "failover", "coordination", "auth",     "admin", "http"};
+        "tanist",  "listen", "cluster",  "node",         "database", "pool",  "user", "server_tls",
+        "routing", "rule",   "failover", "coordination", "auth",     "admin", "http"};
     for (size_t i = 0; i < ARRAY_LEN(order); i++) {
         const struct conf_section *own =
             config_find_section(proxy_conf_sections, proxy_conf_n_sections, order[i]);

@@ -98,6 +98,7 @@ struct batch {
     /* What was sent. */
     usec_t started;
     bool read;        /* it was routed as one */
+    bool ruled;       /* a statement of it was matched with the rules (client/rules.h) */
     bool cancel_sent; /* for the client, or by query_timeout */
     enum batch_setup setup;
     enum batch_phase phase;

@@ -67,6 +67,9 @@ void freshness_give_up(struct freshness *f)
 void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_t now)
 {
     BUG_ON(node < 0 || node >= TOPO_NODES_MAX);
+    /* A read at level eventual may follow an open one elsewhere. Only the primary's position bounds both. */
+    if (f->open && (f->node != node || f->incarnation != incarnation))
+        incarnation = 0;
     f->open = true;
     f->node = (int16_t)node;
     f->incarnation = incarnation;

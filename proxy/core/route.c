@@ -36,7 +36,7 @@ static bool over(uint64_t value, uint64_t limit, int percent, bool before)
 }
 
 /* The manager judges by the cluster's limits; a database or user with its own is judged here, with its own memory. */
-static bool within_lag(struct route_lag *l, const struct topo_node *n, int i)
+bool route_within_lag(struct route_lag *l, const struct topo_node *n, int i)
 {
     const uint64_t bit = UINT64_C(1) << i;
     const bool lagging = n->unreadable == READ_LAG_TIME || n->unreadable == READ_LAG_BYTES;
@@ -62,17 +62,16 @@ static bool is_fresh(const struct route_in *in, int i)
            (in->level < CONSISTENCY_SESSION || freshness_has(in->fresh, in->topo, i));
 }
 
-static struct field survey(const struct route_in *in)
+static struct field survey_among(const struct route_in *in, uint64_t nodes)
 {
     struct field f = {0};
     uint64_t weighted = 0;
     const struct topology *t = in->topo;
-    freshness_update(in->fresh, t, in->now);
     for (int i = 0; i < t->n_nodes; i++) {
         const struct topo_node *n = &t->nodes[i];
-        if (i == t->writer || n->role != ROLE_REPLICA || !within_lag(in->lag, n, i))
+        if (i == t->writer || n->role != ROLE_REPLICA || !route_within_lag(in->lag, n, i))
             continue;
-        if ((in->forbidden >> i & 1) || (in->only && !(in->only >> i & 1)))
+        if (!(nodes >> i & 1) || (in->forbidden >> i & 1) || (in->only && !(in->only >> i & 1)))
             continue;
         f.readable |= UINT64_C(1) << i;
         f.near |= !n->lag_known || n->lag <= in->wait;
@@ -84,6 +83,23 @@ static struct field survey(const struct route_in *in)
     if (in->may_wait && f.near && weighted && !(f.fresh & weighted))
         f.fresh = 0;
     return f;
+}
+
+static bool waits(const struct route_in *in, const struct field *f)
+{
+    return in->may_wait && f->near && !(f->fresh & ~in->avoid) && (f->readable & ~in->avoid);
+}
+
+/* A group is passed over if none of its replicas can serve the read now, or is worth waiting for. */
+static struct field survey(const struct route_in *in)
+{
+    freshness_update(in->fresh, in->topo, in->now);
+    for (int g = 0; g + 1 < in->n_groups; g++) {
+        const struct field f = survey_among(in, in->group_nodes[in->groups[g]]);
+        if ((f.fresh & ~in->avoid & ~in->full) || waits(in, &f))
+            return f;
+    }
+    return survey_among(in, ~in->excluded);
 }
 
 /* The primary is out of bounds: what a replica lacks must be waited for. */
@@ -251,11 +267,6 @@ static enum route_reason why_not(const struct route_in *in, const struct field *
             freshness_has(in->fresh, in->topo, i))
             return route_has(&in->topo->nodes[i], in->need) ? RR_BOUND : RR_RECENT;
     return in->level >= CONSISTENCY_SESSION && in->fresh->open ? RR_OPEN : RR_FLOOR;
-}
-
-static bool waits(const struct route_in *in, const struct field *f)
-{
-    return in->may_wait && f->near && !(f->fresh & ~in->avoid) && (f->readable & ~in->avoid);
 }
 
 static struct route_out read_decide(const struct route_in *in)

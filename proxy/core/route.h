@@ -18,7 +18,7 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
 #define ROUTE_REASONS(X)                                                                           \
     X(RR_READ, "read", "a read, on the chosen replica")                                            \
     X(RR_WRITE, "write", "not known to be a read")                                                 \
-    X(RR_FORCED_PRIMARY, "forced-primary", "listener, setting or hint asks for the primary")       \
+    X(RR_FORCED_PRIMARY, "forced-primary", "listener, rule, setting or hint asks for the primary") \
     X(RR_SPLIT_OFF, "split-off", "read_write_split is off")                                        \
     X(RR_DIRTY, "own-writes", "the session was on the primary, and its position is not known yet") \
     X(RR_FLOOR, "floor", "no replica has replayed what the session wrote or saw yet")              \
@@ -62,6 +62,9 @@ struct route_lag {
     uint64_t over; /* bit i: node i was over a limit and is not back below its share yet */
 };
 
+/* Returns true if node i may serve reads under these limits, and updates l->over. l may be NULL. */
+bool route_within_lag(struct route_lag *l, const struct topo_node *n, int i);
+
 /* Level acknowledged: a replica must have all WAL that the primary had flushed, and all that it had inserted, at these moments.
  * 0: no demand. */
 struct route_need {
@@ -104,6 +107,12 @@ struct route_in {
     int home;            /* balance_by = session: one more than the node that it chose; 0: none */
     int when_no_replica; /* 1 primary, 2 wait, 3 error (proxy_conf.h) */
     uint32_t primary_weight; /* the primary's share of reads; 0: none */
+    /* Bit i: node i is in none of the read's groups. That does not bar the primary. */
+    uint64_t excluded;
+    /* The groups of a rule in the order of preference, as indexes into group_nodes. */
+    const uint8_t *groups;
+    int n_groups;
+    const uint64_t *group_nodes;
     usec_t slow_start;
     struct balance_rules balance;
     const uint32_t *in_flight; /* by node, of this worker */

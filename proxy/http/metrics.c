@@ -4,6 +4,7 @@
 #include "../../replication/base/table.h"
 #include "../../replication/status.h"
 #include "../admin/merge.h"
+#include "../admin/rule_counts.h"
 #include "../admin/show.h"
 #include "../control.h"
 #include "../proxy.h"
@@ -169,6 +170,13 @@ static void metrics_on_answer(void *arg, struct table *t)
     metrics_finish(s);
 }
 
+static void metrics_on_rules(void *arg, struct table *t)
+{
+    struct scrape *s = arg;
+    s->tables[FROM_RULES] = t;
+    metrics_finish(s);
+}
+
 static void metrics_ask(struct proxy *p, struct scrape *s, enum metric_source to, int n_keys,
                         const char *const *columns, int n_columns,
                         void (*rows)(struct worker *w, struct table *t))
@@ -203,5 +211,7 @@ void metrics_show(const struct exchange *x)
     METRICS_ASK(FROM_ROUTES, 1, routes);
     METRICS_ASK(FROM_MEMORY, 1, memory);
     METRICS_ASK(FROM_TIMES, 1, times);
+    s->waiting++;
+    rule_counts_gather(p, metrics_on_rules, s);
     metrics_finish(s);
 }

@@ -19,6 +19,7 @@ enum metric_source {
     FROM_DATABASES,
     FROM_ROUTES,
     FROM_CLASSES,
+    FROM_RULES,
     FROM_MEMORY,
     FROM_TIMES,
     FROM_NR

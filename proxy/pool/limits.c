@@ -49,7 +49,7 @@ void limits_free(struct limits *l)
     free(l);
 }
 
-/* Under the mutex. kind: p pool, u user, d database, n node; U and D: their clients. The separator cannot occur in names. */
+/* Under the mutex. kind: p pool, u user, d database, n node, r rule; U and D: their clients. The separator cannot occur in names. */
 static struct limit *get(struct limits *l, char kind, const char *scope, const char *name)
 {
     char key[KEY_MAX];
@@ -97,6 +97,14 @@ struct limit *limits_node(struct limits *l, const char *node)
     struct limit *n = get(l, 'n', "", node);
     uv_mutex_unlock(&l->mutex);
     return n;
+}
+
+struct limit *limits_rule(struct limits *l, const char *rule)
+{
+    uv_mutex_lock(&l->mutex);
+    struct limit *r = get(l, 'r', "", rule);
+    uv_mutex_unlock(&l->mutex);
+    return r;
 }
 
 /* Under the mutex; NULL without memory: then nobody is counted. */

@@ -55,6 +55,8 @@ struct limit_key {
 struct limit *limits_get(struct limits *l, const struct limit_key *k) MUST_CHECK;
 /* The entry of a node. */
 struct limit *limits_node(struct limits *l, const char *node) MUST_CHECK;
+/* The entry of a routing rule (rule_state.h). */
+struct limit *limits_rule(struct limits *l, const char *rule) MUST_CHECK;
 
 static inline void limit_set_max(struct limit *l, int max)
 {

@@ -109,9 +109,10 @@ static void keep_group_warm(struct pool_group *g, usec_t now)
                        g->conf.pool_mode != POOL_SESSION;
     if (!t || g->n_clients == 0 || g->replication || g->conf.min_pool_size == 0 || !g->welcome)
         return;
+    const uint64_t reserved = spread_reserved(&g->w->spread[g->cluster]);
     for (int i = 0; i < t->n_nodes; i++) {
-        if ((g->forbidden >> i & 1) ||
-            (i != t->writer && !(reads && t->nodes[i].unreadable == READ_OK)))
+        if ((g->forbidden >> i & 1) || (i != t->writer && !(reads && !(reserved >> i & 1) &&
+                                                            t->nodes[i].unreadable == READ_OK)))
             continue;
         struct pool *p = pool_of(g, i);
         if (p)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../../replication/base/bug.h"
+#include "../conf/routing_rules.h"
 #include "../core/balance.h"
 #include "lease.h"
 #include "limits.h"
@@ -64,6 +65,7 @@ static void look_at(struct worker *w, int cluster)
     struct spread *s = &w->spread[cluster];
     struct pool_group *g, *tmp;
     s->limited = 0;
+    routing_rules_group_nodes(w->conf, t, s->group_nodes);
     for (int i = 0; t && i < t->n_nodes; i++) {
         s->tier[i] = tier_of(w->conf->routing.zones, t->nodes[i].zone);
         set_limit(w, cluster, i, t->nodes[i].name);

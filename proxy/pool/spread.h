@@ -13,6 +13,7 @@
 #include "../../replication/base/list.h"
 #include "../../replication/core/topology.h"
 #include "../../replication/repl_conf.h"
+#include "../core/rules.h"
 #include "../core/turns.h"
 
 struct lease;
@@ -27,10 +28,18 @@ struct spread { /* of a cluster */
     uint64_t measured;              /* bit i: node i was, since the last tick */
     uint64_t limited;               /* bit i: node i has a max_in_flight */
     struct limit *limits[TOPO_NODES_MAX];
+    /* Bit i: node i is in that group. */
+    uint64_t group_nodes[RULE_GROUPS_MAX];
     struct list room; /* clients that wait for a place */
     struct turns turns;
     uint32_t generation; /* moves when nodes change their indexes */
 };
+
+/* Bit i: node i is outside of the default group, so as a replica it serves only the reads that a rule sends there. */
+static inline uint64_t spread_reserved(const struct spread *s)
+{
+    return ~s->group_nodes[RULE_GROUP_DEFAULT];
+}
 
 void spread_init(struct worker *w);  /* the lists */
 void spread_start(struct worker *w); /* on its loop */

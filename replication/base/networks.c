@@ -82,3 +82,14 @@ bool networks_have(const char *list, const struct sockaddr *address)
             return true;
     return false;
 }
+
+bool networks_contain(const char *list, struct slice network)
+{
+    struct network inner, n;
+    if (!parse(network, &inner))
+        return false;
+    for (struct slice part = next_part(&list); part.n > 0; part = next_part(&list))
+        if (parse(part, &n) && n.bits <= inner.bits && has(&n, inner.address))
+            return true;
+    return false;
+}

@@ -13,5 +13,7 @@ struct sockaddr;
 bool networks_valid(const char *list, struct slice *bad);
 /* Is the address in one of them? False for anything but IPv4 and IPv6. */
 bool networks_have(const char *list, const struct sockaddr *address);
+/* Is a network, or a single address, wholly within one of them? False if the text is neither. */
+bool networks_contain(const char *list, struct slice network);
 
 #endif

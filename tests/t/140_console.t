@@ -40,7 +40,7 @@ my %columns = (
     STATS_AVERAGES => [ 'database', (map { s/^(?=received|sent)/bytes_/r =~ s/^(?=client_|server_parse|bind)/avg_/r } @stats),
         map { "avg_$_" } grep { !/^(?:client_|server_parse|bind)/ } @averages ],
     STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused) ],
-    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary) ],
+    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id) ],
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
     STATE          => [ qw(key value) ],
@@ -61,6 +61,7 @@ my %columns = (
     EVENTS   => [ qw(time level event cluster node message id) ],
     FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms) ],
     PINS     => [ qw(id user database addr port node pin application_name) ],
+    RULES    => [ qw(rule matches actions requests primary refused waited rejected timeouts in_flight waiting shadowed_by) ],
     ROUTES   => [ qw(reason count meaning) ]);
 $columns{TOPOLOGY} = $columns{CLUSTERS};
 for my $what (sort keys %columns) {

@@ -189,6 +189,22 @@ static void open_reads(void **state)
     }
 }
 
+static void an_older_replica_closes_no_read_of_another(void **state)
+{
+    (void)state;
+    struct topology t = cluster();
+    struct freshness f = {0};
+    freshness_replica(&f, 2, t.nodes[2].incarnation, 100);
+    freshness_replica(&f, 1, t.nodes[1].incarnation, 101);
+    freshness_replica(&f, 1, t.nodes[1].incarnation, 102);
+    set_replay(&t, 1, 200, 70);
+    freshness_update(&f, &t, 0);
+    assert_true(f.open && !freshness_has(&f, &t, 1));
+    set_sample(&t, 200, 90, 90);
+    freshness_update(&f, &t, 0);
+    assert_true(!f.open && f.lsn == 90);
+}
+
 static void unknown_incarnations_bound_nothing(void **state)
 {
     (void)state;
@@ -581,6 +597,7 @@ int main(void)
         cmocka_unit_test(flush_or_insert),
         cmocka_unit_test(commits_without_a_flush),
         cmocka_unit_test(open_reads),
+        cmocka_unit_test(an_older_replica_closes_no_read_of_another),
         cmocka_unit_test(unknown_incarnations_bound_nothing),
         cmocka_unit_test(the_primary_may_show_less),
         cmocka_unit_test(a_new_primary_shows_all),

@@ -1,0 +1,192 @@
+#include "rule_state.h"
+
+#include <stdlib.h>
+
+#include "../../replication/base/bug.h"
+#include "../worker.h"
+#include "limits.h"
+
+/* -- slots --------------------------------------------------------------------------------------------------------- */
+
+/* in_flight and wanted are sequentially consistent here. A release lowers in_flight and then reads wanted; a claim sets wanted and then
+ * reads in_flight. So one of the two always sees the other. */
+
+struct slot_message {
+    struct loop_msg msg;
+    char rule[RULE_NAME_MAX];
+};
+
+static bool take_slot(struct limit *l)
+{
+    int n = atomic_load(&l->in_flight);
+    while (n < atomic_load(&l->places))
+        if (atomic_compare_exchange_weak(&l->in_flight, &n, n + 1))
+            return true;
+    return false;
+}
+
+static void hold_slot(struct rule_state *s, struct rule_claim *claim)
+{
+    BUG_ON(claim->holds != NULL);
+    claim->holds = s;
+    s->counters[RULE_IN_FLIGHT]++;
+}
+
+static struct rule_claim *pop_claim(struct list *queue)
+{
+    struct rule_claim *claim = LIST_ENTRY(list_pop_front(queue), struct rule_claim, node);
+    claim->waits_for = NULL;
+    return claim;
+}
+
+static void on_slot(struct loop_msg *msg, struct loop *on)
+{
+    struct slot_message *m = CONTAINER_OF(msg, struct slot_message, msg);
+    struct worker *w = on->data;
+    struct rule_claim *claim = NULL;
+    struct rule_state *s;
+    HASH_FIND_STR(w->rules.by_name, m->rule, s);
+    BUG_ON(!s);
+    free(m);
+    if (list_empty(&s->queue)) {
+        atomic_fetch_sub(&s->limit->in_flight, 1);
+    } else {
+        claim = pop_claim(&s->queue);
+        hold_slot(s, claim);
+    }
+    rule_state_offer(w, s);
+    if (claim)
+        claim->on_wake(claim);
+}
+
+/* Sends a slot to the first worker behind w that wants one; w itself comes last. */
+static bool send_slot(struct worker *w, const struct rule_state *s, uint64_t wanted)
+{
+    const uint64_t behind = wanted & ~((UINT64_C(2) << w->id) - 1);
+    const int to = __builtin_ctzll(behind ? behind : wanted);
+    struct slot_message *m = calloc(1, sizeof(*m));
+    if (!m)
+        return false;
+    m->msg.run = on_slot;
+    (void)str_copy(m->rule, sizeof(m->rule), s->name);
+    atomic_fetch_and(&s->limit->wanted, ~(UINT64_C(1) << to));
+    if (loop_post(&w->proxy->workers[to]->loop, &m->msg))
+        return true;
+    free(m);
+    return false;
+}
+
+void rule_state_offer(struct worker *w, struct rule_state *s)
+{
+    if (!list_empty(&s->queue))
+        atomic_fetch_or(&s->limit->wanted, UINT64_C(1) << w->id);
+    for (int i = 0; i < w->proxy->n_workers && !w->stopping; i++) {
+        const uint64_t wanted = atomic_load(&s->limit->wanted);
+        if (!wanted || !take_slot(s->limit))
+            return;
+        if (!send_slot(w, s, wanted))
+            atomic_fetch_sub(&s->limit->in_flight, 1);
+    }
+}
+
+bool rule_claim_take(struct rule_state *s, struct rule_claim *claim)
+{
+    if (!list_empty(&s->queue) || !take_slot(s->limit))
+        return false;
+    hold_slot(s, claim);
+    return true;
+}
+
+void rule_claim_wait(struct worker *w, struct rule_state *s, struct rule_claim *claim, bool front)
+{
+    BUG_ON(claim->waits_for || claim->holds);
+    if (front)
+        list_push_front(&s->queue, &claim->node);
+    else
+        list_push_back(&s->queue, &claim->node);
+    claim->waits_for = s;
+    rule_state_offer(w, s);
+}
+
+void rule_claim_release(struct worker *w, struct rule_claim *claim)
+{
+    struct rule_state *s = claim->holds;
+    if (claim->waits_for)
+        list_remove(&claim->waits_for->queue, &claim->node);
+    claim->waits_for = claim->holds = NULL;
+    if (!s)
+        return;
+    s->counters[RULE_IN_FLIGHT]--;
+    const int was = atomic_fetch_sub(&s->limit->in_flight, 1);
+    BUG_ON(was <= 0);
+    rule_state_offer(w, s);
+}
+
+/* -- reload ---------------------------------------------------------------------------------------------------------- */
+
+static struct rule_state *find_or_add(struct worker *w, const char *name)
+{
+    struct rule_state *s;
+    HASH_FIND_STR(w->rules.by_name, name, s);
+    if (s)
+        return s;
+    s = calloc(1, sizeof(*s));
+    BUG_ON(!s);
+    (void)str_copy(s->name, sizeof(s->name), name);
+    s->limit = limits_rule(w->proxy->limits, name);
+    BUG_ON(!s->limit);
+    list_init(&s->queue);
+    HASH_ADD_STR(w->rules.by_name, name, s);
+    return s;
+}
+
+/* The claims of a rule that still has a cap keep their order, and get the slots that a higher cap has made. */
+void rule_states_wake(struct worker *w)
+{
+    for (struct rule_state *s = w->rules.by_name; s; s = s->hh.next) {
+        const bool capped = s->rule && s->rule->max_in_flight > 0 && !*s->rule->refuse;
+        for (size_t n = s->queue.count; !capped && n > 0 && !list_empty(&s->queue); n--) {
+            struct rule_claim *claim = pop_claim(&s->queue);
+            claim->on_wake(claim);
+        }
+        rule_state_offer(w, s);
+    }
+}
+
+void rule_states_configure(struct worker *w)
+{
+    const struct rule_set *set = &w->conf->rules;
+    struct rule_states *all = &w->rules;
+    if (set->n == 0 && all->generation == 0)
+        return;
+    all->generation++;
+    free(all->by_index);
+    all->by_index = calloc((size_t)set->n + 1, sizeof(struct rule_state *));
+    BUG_ON(!all->by_index);
+    for (struct rule_state *s = all->by_name; s; s = s->hh.next)
+        s->rule = NULL;
+    for (int i = 0; i < set->n; i++) {
+        struct rule_state *s = all->by_index[i] = find_or_add(w, set->rules[i].name);
+        s->rule = &set->rules[i];
+        s->index = i;
+        atomic_store(&s->limit->places, (int)s->rule->max_in_flight);
+    }
+}
+
+void rule_states_init(struct worker *w)
+{
+    list_init(&w->rules.parked);
+    rule_states_configure(w);
+}
+
+void rule_states_fini(struct worker *w)
+{
+    struct rule_state *s = w->rules.by_name;
+    HASH_CLEAR(hh, w->rules.by_name);
+    while (s) {
+        struct rule_state *next = s->hh.next;
+        free(s);
+        s = next;
+    }
+    free(w->rules.by_index);
+}

@@ -1,0 +1,81 @@
+/* What a worker keeps for each routing rule: its counters, and the queue for its max_in_flight. Worker's thread.
+ *
+ * max_in_flight holds for all workers: a request takes a slot from a shared count. A slot that is released while requests wait goes
+ * to the next worker that has any, in turn, and there to the oldest. So neither a new request nor a busy worker can starve them.
+ *
+ * A state is found by the rule's name and lives as long as the worker, so pointers to it and its counters outlast a reload. */
+#ifndef TANIST_POOL_RULE_STATE_H
+#define TANIST_POOL_RULE_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <uthash.h>
+
+#include "../../replication/base/list.h"
+#include "../../replication/repl_conf.h"
+#include "../core/route.h"
+#include "../core/rules.h"
+
+struct limit;
+struct worker;
+
+enum rule_counter {
+    RULE_REQUESTS = 0,
+    RULE_ON_PRIMARY,
+    RULE_REFUSED,
+    RULE_WAITED,
+    RULE_REJECTED,
+    RULE_TIMEOUTS,
+    RULE_IN_FLIGHT,
+    RULE_COUNTER_NR
+};
+
+struct rule_state {
+    UT_hash_handle hh;
+    char name[RULE_NAME_MAX];
+    /* Borrowed from the worker's configuration; NULL if a reload has removed the rule. */
+    const struct rule *rule;
+    /* The position in the configuration that had the rule last. */
+    int index;
+    /* Which replicas are over the rule's lag thresholds, by cluster. */
+    struct route_lag lag[REPL_CLUSTERS_MAX];
+    struct limit *limit;
+    struct list queue;
+    uint64_t counters[RULE_COUNTER_NR];
+};
+
+/* A request's claim to a slot. Zeroed but for on_wake, it neither waits nor holds one. */
+struct rule_claim {
+    struct list_node node;
+    struct rule_state *waits_for, *holds;
+    /* The wait has ended, with a slot or because of a reload. */
+    void (*on_wake)(struct rule_claim *claim);
+};
+
+struct rule_states {
+    struct rule_state *by_name;
+    struct rule_state **by_index;
+    /* Moves with each reload; 0 until there has been a rule. */
+    uint32_t generation;
+    /* Clients that wait for a slot and have no server connection. */
+    struct list parked;
+};
+
+void rule_states_init(struct worker *w);
+/* Adopts w->conf. Call it before any client runs with that configuration. */
+void rule_states_configure(struct worker *w);
+/* Ends the waits that the new configuration has no reason for. Call it when the worker has adopted all of it. */
+void rule_states_wake(struct worker *w);
+void rule_states_fini(struct worker *w);
+
+/* Takes a slot if one is free and no claim waits for it. The claim must hold none. */
+bool rule_claim_take(struct rule_state *s, struct rule_claim *claim);
+/* Queues the claim; at the front if it has waited before. on_wake is never called before this returns. */
+void rule_claim_wait(struct worker *w, struct rule_state *s, struct rule_claim *claim, bool front);
+/* Leaves the queue, or gives the slot back. Does nothing if there is neither. */
+void rule_claim_release(struct worker *w, struct rule_claim *claim);
+/* Offers free slots to the claims that wait. The janitor calls it, in case a message between workers could not be sent. */
+void rule_state_offer(struct worker *w, struct rule_state *s);
+
+#endif
