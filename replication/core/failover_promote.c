@@ -60,6 +60,13 @@ static bool candidate_streams(const struct failover_ctx *c)
            (o->streaming && o->sent_at > c->f->alone_at + RECEIVER_STOP);
 }
 
+/* Any session may commit without waiting for the flush. The WAL writer flushes such a commit within three of its rounds. Where all
+ * sessions do so, or the rounds are long, a checkpoint flushes it instead. */
+static bool needs_checkpoint(const struct observation *old)
+{
+    return !old->commit_flushes || 3 * old->wal_writer_delay > USEC_PER_SEC;
+}
+
 /* Where the old writer ended, asked after it was fenced and the other receivers were stopped. */
 static void learn_goal(const struct failover_ctx *c)
 {
@@ -67,7 +74,10 @@ static void learn_goal(const struct failover_ctx *c)
     if (f->goal_lsn || !f->alone_at || !failover_run_old_back(c, f->alone_at))
         return;
     const struct observation *o = &failover_run_node(c, f->old_writer)->obs;
-    f->goal_lsn = o->commit_flushes ? o->flush_lsn : o->insert_lsn;
+    if (!needs_checkpoint(o) && o->flush_lsn < lsn_of_insert(o->insert_lsn) &&
+        o->sent_at < f->alone_at + 3 * o->wal_writer_delay)
+        return;
+    f->goal_lsn = needs_checkpoint(o) ? o->insert_lsn : o->flush_lsn;
     for (int i = 0; i < c->in->view->n_nodes; i++)
         if ((f->stopped & BIT(i)) && failover_run_ours(c, i) &&
             view_position(c->in->view, i) > f->goal_lsn)
@@ -163,9 +173,8 @@ static bool step_catchup_planned(const struct failover_ctx *c)
     if (f->phase == PLAN_BEGIN) {
         f->goal_lsn = 0;
         failover_run_stop(c, f->candidate);
-        if (!failover_run_node(c, f->old_writer)->obs.commit_flushes)
-            failover_run_emit(c, FX_CHECKPOINT,
-                              f->old_writer); /* What was answered before its flush gets flushed. */
+        if (needs_checkpoint(&failover_run_node(c, f->old_writer)->obs))
+            failover_run_emit(c, FX_CHECKPOINT, f->old_writer);
         failover_run_ask(c, -1);
         f->phase = PLAN_FOLLOW;
     }
