@@ -265,7 +265,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     config_ref(w->conf);
     prng_init(&w->prng, seed);
     list_init(&w->clients);
-    list_init(&w->homeless);
+    list_init(&w->terminated);
     list_init(&w->pools);
     list_init(&w->vacates);
     list_init(&w->cancels);

@@ -78,9 +78,9 @@ struct worker {
     usec_t fresh_due;
     struct prng prng;
     struct list clients;
-    struct list homeless;  /* those whose home was ended, until it is known why (home_server.h) */
-    struct list cancels;   /* cancel requests under way to nodes (cancel.c) */
-    struct client **slots; /* by cancel-key slot */
+    struct list terminated; /* clients that wait for a decision of termination.h */
+    struct list cancels;    /* cancel requests under way to nodes (cancel.c) */
+    struct client **slots;  /* by cancel-key slot */
     uint32_t n_slots, next_slot;
     uint32_t handed_on;  /* servers that go from one waiting client to the next right now */
     uint64_t serial;     /* of the last client or server; see worker_serial */

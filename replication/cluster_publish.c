@@ -158,7 +158,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
         if (x->lag_known != y->lag_known || x->lag != y->lag || x->lag_bytes != y->lag_bytes ||
             x->replay_lsn != y->replay_lsn || x->replay_at != y->replay_at ||
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
-            x->unreadable != y->unreadable || x->connections_max != y->connections_max)
+            x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
+            x->well != y->well)
             return false;
     }
     return true;

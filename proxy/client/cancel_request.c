@@ -75,7 +75,7 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
     if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))
         cancel_batch(c);
-    else if (c->session.lease.in && !c->home_end.at)
+    else if (c->session.lease.in && !c->termination.event.at)
         client_cancel_wait(c);
     return true;
 }

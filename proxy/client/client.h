@@ -23,6 +23,7 @@
 #include "home_server.h"
 #include "tanist_settings.h"
 #include "track_writes.h"
+#include "termination.h"
 
 struct batch;
 struct client_rules;
@@ -155,6 +156,9 @@ struct client {
     usec_t request_at;
     usec_t ready_at; /* when it was last told to go on */
 
+    /* st.received of its server connection when that was linked. */
+    uint64_t received_at_link;
+
     struct wait wait;
     struct reads reads;
     struct own_settings own;    /* SET tanist.* */
@@ -184,7 +188,7 @@ struct client {
     struct extended *console_ext; /* its statements at the console; NULL until the first */
     struct server *relay;         /* of a replication client */
     struct limit *home_limit;     /* counts it among those that were told a pid */
-    struct home_end home_end;
+    struct termination termination;
     struct list_node all;
     struct loop_free grave;
 };

@@ -1,15 +1,12 @@
 #include "home_server.h"
 
-#include "../../replication/manager.h"
 #include "../pool/cancel.h"
 #include "../pool/home.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
-#include "../wire/errresp.h"
 #include "../worker.h"
 #include "cancel_request.h"
 #include "client.h"
-#include "own_answers.h"
 #include "server_lease.h"
 
 void home_client_gone(struct client *c)
@@ -50,70 +47,4 @@ void home_found(struct client *c)
     }
     client_let_go(c);
     c->session.lease.homing = HOMING_DONE;
-}
-
-/* -- the end of a session ------------------------------------------------------------------------------------------- */
-
-enum {
-    STOPS_WITHIN_MS =
-        200, /* a server that stops ends all its connections at once, the manager's too */
-    JUDGED_WITHIN_S = 5
-};
-
-static const char terminated[] = "terminating connection due to administrator command";
-
-void home_terminated(struct server *s)
-{
-    struct client *c = s->home_of ? client_of(s->home_of) : NULL;
-    const int node = s->pool->node;
-    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    if (!c || c->state != CLIENT_READY || !t || t->writer != node)
-        return;
-    c->home_end = (struct home_end){
-        .at = worker_now(), .node = node, .incarnation = t->nodes[node].incarnation};
-    if (!c->session.server && !c->session.lease.in && !c->doubt)
-        client_wait_in(c, &c->w->homeless);
-}
-
-bool home_awaits(struct client *c, bool aborted)
-{
-    struct home_end *e = &c->home_end;
-    if (LIKELY(e->at == 0) || e->lost || c->doubt)
-        return false;
-    e->lost = aborted ? HOME_ABORTED : HOME_LOST;
-    client_wait_in(c, &c->w->homeless);
-    return true;
-}
-
-enum verdict { VERDICT_NONE = 0, VERDICT_ENDED, VERDICT_GOES_ON };
-
-static enum verdict judge(const struct home_end *e, const struct topology *t, usec_t now)
-{
-    if (!t || t->writer != e->node || t->nodes[e->node].incarnation != e->incarnation ||
-        now - e->at > JUDGED_WITHIN_S * USEC_PER_SEC)
-        return VERDICT_GOES_ON;
-    return t->sample.sent_at > e->at + STOPS_WITHIN_MS * USEC_PER_MS ? VERDICT_ENDED : VERDICT_NONE;
-}
-
-void home_tick(struct client *c, usec_t now)
-{
-    const struct home_end e = c->home_end;
-    const int cluster = c->group->cluster;
-    const enum verdict v = judge(&e, worker_topo(c->w, cluster), now);
-    if (v == VERDICT_NONE) {
-        manager_want_sample(c->w->proxy->manager, cluster);
-        return;
-    }
-    const bool waits = c->session.lease.in == &c->w->homeless;
-    if (waits)
-        client_wait_end(c);
-    if (v == VERDICT_ENDED) {
-        client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, terminated, NULL);
-        return;
-    }
-    c->home_end.at = 0;
-    if (waits && e.lost)
-        client_on_server_lost(c, e.lost == HOME_ABORTED, terminated);
-    else if (waits)
-        client_process(c);
 }

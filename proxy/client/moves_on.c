@@ -35,8 +35,8 @@ static bool may_go(const struct client *c)
     return c->state == CLIENT_READY && c->run == RUN_NOT && !c->st.tls && !c->st.dead &&
            stream_kept(&c->st) == 0 && c->in.n == 0 && c->forward_left == 0 &&
            !batch_opened(c->batch) && !c->batch->started && c->skip == SKIP_NOTHING &&
-           c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication && !c->home_end.at &&
-           c->notes.n == 0 && c->batch->held_n == 0;
+           c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication &&
+           !c->termination.event.at && c->notes.n == 0 && c->batch->held_n == 0;
 }
 
 static void fill(const struct client *c, struct carried *k)

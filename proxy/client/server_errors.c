@@ -14,7 +14,6 @@
 #include "../wire/frame.h"
 #include "await_setup.h"
 #include "deferred_begin.h"
-#include "home_server.h"
 #include "kept_request.h"
 #include "rules.h"
 #include "server_answers_private.h"
@@ -31,13 +30,34 @@ bool reply_error_may_move(const struct chunk *k)
     return t && k->s->pool->node != t->writer;
 }
 
+/* An idle backend sends nothing before its FATAL, and that has neither a position nor a context. */
+static bool backend_began(const struct chunk *k, const uint8_t *msg, size_t total)
+{
+    struct slice field;
+    const uint8_t *body = msg + FRAME_HEADER;
+    return k->s->st.received - (k->n - k->at) > k->c->received_at_link ||
+           decode_error_field(body, total - FRAME_HEADER, 'P', &field) ||
+           decode_error_field(body, total - FRAME_HEADER, 'W', &field);
+}
+
+static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
+{
+    const struct session *ss = &k->c->session;
+    const bool answered =
+        k->ready || k->look || k->unsynced || (ss->then && ss->asking == ASKING_STATE);
+    /* Between two transactions the connection is the pool's. */
+    if (!answered || k->s->tx != 'I')
+        termination_of_server(k->c, backend_began(k, msg, total));
+    termination_of_home(k->s);
+}
+
 static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *msg, size_t total)
 {
     struct err e;
     decode_error_to(m, &e);
     struct server *s = k->s;
     if (slice_eq(m->sqlstate, "57P01"))
-        home_terminated(s);
+        on_terminated(k, msg, total);
     const bool nothing_done = !slice_eq(m->severity, "PANIC") && k->c->batch->completed == 0 &&
                               !k->c->batch->delivered && !k->g->sent;
     const bool server_goes = error_meaning_of(m) & MEANS_SERVER_GOES;

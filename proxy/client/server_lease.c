@@ -53,6 +53,7 @@ static void linked(struct lease *l, struct server *s)
     BUG_ON(c->session.server != NULL);
     c->session.server = s;
     c->session.matched = false;
+    c->received_at_link = s->st.received;
 }
 
 static void writable(struct lease *l, struct server *s)
@@ -71,7 +72,8 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     c->session.then = NULL;
     c->session.server = NULL;
     server_give_up(s, why);
-    client_on_server_lost(c, aborted, why);
+    if (!termination_awaits(c, aborted))
+        client_on_server_lost(c, aborted, why);
 }
 
 bool client_lends(const struct client *c, usec_t now)
@@ -110,7 +112,7 @@ const struct lease_ops client_lease_ops = {.suits = suits,
                                            .lost = lost,
                                            .spares = spares,
                                            .give_back = client_lend,
-                                           .home_ended = home_terminated,
+                                           .home_ended = termination_of_home,
                                            .ended = ended};
 
 const struct session_ops client_session_ops = {.matched = client_on_matched,

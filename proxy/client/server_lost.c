@@ -11,7 +11,6 @@
 #include "../worker.h"
 #include "client.h"
 #include "commit_in_doubt.h"
-#include "home_server.h"
 #include "kept_request.h"
 #include "own_answers.h"
 #include "transaction_replay.h"
@@ -86,8 +85,6 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
 
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
 {
-    if (UNLIKELY(home_awaits(c, aborted)))
-        return;
     client_begin_again(c); /* what has only read so far */
     const enum loss_verdict a = judge(c, aborted);
     /* A channel that the shared connection lacks was only on the server. */

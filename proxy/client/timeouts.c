@@ -15,7 +15,6 @@
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
-#include "home_server.h"
 #include "own_answers.h"
 #include "rules.h"
 
@@ -165,8 +164,8 @@ static void look(struct client *c, usec_t now)
         client_doubt_tick(c, now);
         return;
     }
-    if (UNLIKELY(c->home_end.at)) {
-        home_tick(c, now);
+    if (UNLIKELY(c->termination.event.at)) {
+        termination_tick(c, now);
         return;
     }
     if (c->state < CLIENT_READY && c->deadline && now > c->deadline) {

@@ -111,6 +111,8 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
         was >= 0 && prev->nodes[was].role == t->role ? prev->nodes[was].role_since : next_epoch;
     t->unreadable = why_unreadable(v, i, out);
     t->deposed = is_deposed(v, i, out);
+    t->well = n->seen && n->health.verdict == HEALTH_OK &&
+              !(n->obs.role == ROLE_PRIMARY && n->obs.read_only);
     t->lag_known = n->lag.known;
     t->lag = n->lag.time;
     t->lag_bytes = n->lag.bytes;

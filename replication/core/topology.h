@@ -70,6 +70,8 @@ struct topo_node {
     bool drained;          /* by the operator; a writer goes on serving what must run on it */
     /* A primary whose commits would be lost: its transactions are ended, not drained. */
     bool deposed;
+    /* Its last probe succeeded and found no fence (a primary with default_transaction_read_only). */
+    bool well;
     bool lag_known;
     usec_t lag;         /* time behind, when lag_known */
     uint64_t lag_bytes; /* behind the newest known primary position */

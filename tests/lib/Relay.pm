@@ -8,6 +8,7 @@
 #   $r->set(mode => 'refuse');    # close the listener; connections stay
 #   $r->set(mode => 'pass', way => 's2c');   # one direction only: c2s, s2c or both (default)
 #   $r->set(to => "$a,$b");       # new connections go to these ports, in turn
+#   $r->set(cut => "$a,$b");      # reset the connections that the target sees coming from these ports
 #   $r->stop;
 #
 # set returns when the relay has taken the change.
@@ -122,6 +123,8 @@ sub _run
                 sysread $control, my $line, 4096 or return;
                 my %o = $line =~ /(\w+)=(\S+)/g;
                 @ports = split /,/, delete $o{to} if $o{to};
+                my %cut = map { $_ => 1 } split /,/, delete $o{cut} // '';
+                $drop->($_, 1) for grep { $_->{way} eq 'c2s' && $cut{ $_->{to}->sockport } } values %pipes;
                 my $way = delete $o{way} // 'both';
                 for my $w ($way eq 'both' ? qw(c2s s2c) : $way) {
                     $rule{$w}{$_} = $o{$_} for keys %o;

@@ -22,6 +22,7 @@ use File::Path qw(remove_tree);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use Relay;
 use Test::More;
 use Time::HiRes ();
 
@@ -338,6 +339,32 @@ sub start
 }
 
 sub stop { my ($self, $name, $mode) = @_; $self->node($name)->stop($mode // 'fast') }
+
+# Settings for Tanist->new that lead to every node through a relay, as lose_connections needs.
+sub relayed
+{
+    my ($self) = @_;
+    $self->{relays}{$_} //= Relay->new(port => $self->node($_)->port) for $self->names;
+    return map { ("node $_" => { port => $self->{relays}{$_}->port }) } $self->names;
+}
+
+# Resets the connections whose rows of pg_stat_activity fit the condition, as a network would, and ends their backends. Returns their number.
+# pg_terminate_backend() alone is an operator's order, which ends the client's session.
+sub lose_connections
+{
+    my ($self, $condition) = @_;
+    my $lost = 0;
+    for my $name ($self->names) {
+        my $relay = $self->{relays}{$name} // die "lose_connections needs the settings of relayed()\n";
+        my %port_of = split /[|\n]/, $self->sql($name, "SELECT pid, client_port FROM pg_stat_activity WHERE client_port > 0 AND ($condition)");
+        next unless %port_of;
+        $relay->set(cut => join ',', values %port_of);
+        $self->sql($name, 'SELECT pg_terminate_backend(p) FROM unnest(ARRAY[' . join(',', keys %port_of) . ']) p');
+        $self->poll_sql($name, 'SELECT count(*) = 0 FROM pg_stat_activity WHERE pid IN (' . join(',', keys %port_of) . ')');
+        $lost += keys %port_of;
+    }
+    return $lost;
+}
 
 # Stops every process of the node where it is (SIGSTOP): its sockets stay open and nobody answers.
 sub freeze

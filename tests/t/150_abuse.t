@@ -71,33 +71,6 @@ for my $k (1 .. 4) {
 is("@codes", '42P05 42P05 42P05 42P05', 'a long text under a name that is taken is refused for that');
 $w->close;
 
-# ---- A read that nobody lets finish ----
-
-$w = $t->wire;
-$w->send_message('Q', Wire::cstr('SELECT count(*) FROM generate_series(1, 2000000000) AS endless'));
-my $ended = 0;
-poll_until(
-    sub {
-        $ended += $c->sql($_, q(SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE query LIKE 'SELECT count(*)%AS endless' AND state = 'active'))
-            for $c->names;
-        return !$w->silent_for(0);
-    });
-is($w->result->{error}{C}, '40001', 'a read is not run again for ever');
-cmp_ok($ended, '>=', 2, "but more than once ($ended times)");
-is($w->value('SELECT 1'), '1', 'the session goes on');
-lives('a lost read');
-
-# The limit of three retries is for each read, not for the session. These reads wait for a lock, and are ended once each.
-my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
-for my $n (1 .. 4) {
-    $locker->value('BEGIN; LOCK w');
-    $w->send_message('Q', Wire::cstr('/* tanist: primary */ SELECT count(*) FROM w'));
-    $c->poll_sql('pg1', q(SELECT count(pg_terminate_backend(pid)) > 0 FROM pg_stat_activity WHERE usename = 'app' AND wait_event_type = 'Lock'));
-    $locker->value('ROLLBACK');
-    is($w->result->{error}, undef, "lost read $n of the session is run again");
-}
-$locker->terminate;
-
 # ---- Who does not read ----
 
 # Writes until the other side takes no more, or so many bytes; returns how many it took.

@@ -342,11 +342,6 @@ is($wrong, 0, 'with replay paused everywhere, 30 sessions see their own writes a
 my $reader = $t->wire;
 is(replica(node_of($reader, 'SELECT here()')), 'a replica', 'a session that wrote nothing still reads from replicas (no lag limit here)');
 is($reader->value('SELECT count(*) FROM t WHERE a > 1000'), '0', 'and sees their past');
-my $unsure = $t->wire;
-is($unsure->query(q(INSERT INTO t VALUES (1999, 'new'); COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(600)))->{error}{C},
-    '08007', 'a session loses its server after a commit');
-is($unsure->value('SELECT b FROM t WHERE a = 1999'), 'new', 'and finds the write when it checks the outcome');
-$unsure->terminate;
 my $writer = $t->wire;
 $writer->query(q(INSERT INTO t VALUES (2000, 'x')));
 is(node_of($writer, 'SELECT here()'), 'pg1', 'one that wrote reads from the primary');

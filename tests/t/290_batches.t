@@ -247,25 +247,5 @@ $t->reload;
     is(talk($p, be("r$_") . $sync, 1), "2 D:1,$_ C:SELECT 1 Z:I", "is there afterwards ($_)") for 1 .. 5;
 }
 
-# The server ends the session before it has done anything, with replies of the same batch in one packet.
-{
-    my $p = $t->wire;
-    talk($p, pbe('k0', 'SELECT pg_backend_pid()') . $sync, 1);
-    my $sql = q(SELECT count(*) FROM generate_series(1, 5000000));
-    for my $i (1 .. 3) {
-        $p->send_raw(Wire::parse("k$i", $sql) . be("k$i") . $sync);
-        my $killed = poll_until(
-            sub {
-                my $n = 0;
-                $n += $c->sql($_, q(SELECT count(*) FROM (SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-                    WHERE usename = 'app' AND state = 'active' AND query LIKE 'SELECT count%generate_series%') x)) for $c->names;
-                return $n > 0;
-            });
-        ok($killed, 'the backend was terminated');
-        is(summary($p->read_until('Z')), '1 2 D:5000000 C:SELECT 1 Z:I', 'the read ran again');
-    }
-    is(talk($p, be('k1') . $sync, 1), '2 D:5000000 C:SELECT 1 Z:I', 'and its name is there');
-}
-
 $t->stop;
 done_testing;

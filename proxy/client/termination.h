@@ -1,0 +1,40 @@
+/* FATAL 57P01 from a server. After pg_terminate_backend() it ends the session, as on one server. PostgreSQL sends the same error
+ * when it shuts down, and so does a fence; a session outlives those. The session therefore waits until the node has answered the
+ * manager again, or has stopped serving. Worker's thread. */
+#ifndef TANIST_CLIENT_TERMINATION_H
+#define TANIST_CLIENT_TERMINATION_H
+
+#include <stdbool.h>
+
+#include "../../replication/base/attrs.h"
+#include "../core/terminated.h"
+
+struct client;
+struct server;
+
+/* What the session had on the terminated server connection. */
+enum termination_loss {
+    TERMINATION_UNUSED = 0,
+    TERMINATION_LOST,
+    TERMINATION_ABORTED /* `aborted` of client_on_server_lost */
+};
+
+struct termination {
+    struct terminated event; /* at == 0: there is none to decide */
+    enum termination_loss loss;
+};
+
+/* The server connection that runs the client's request or transaction was terminated. began: the backend has provably worked for
+ * this client. */
+void termination_of_server(struct client *c, bool began);
+
+/* s was terminated; this concerns the session whose home it is (home.h), if any. */
+void termination_of_home(struct server *s);
+
+/* The client has lost its server connection. True: it waits for the decision, and client_on_server_lost follows if it goes on. */
+bool termination_awaits(struct client *c, bool aborted) MUST_CHECK;
+
+/* From the janitor, while termination.event.at is set. May close the client. */
+void termination_tick(struct client *c, usec_t now);
+
+#endif

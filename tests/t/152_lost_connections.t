@@ -1,0 +1,50 @@
+# A server connection is lost while its node is well.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use TestEnv qw(poll_until);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+$c->wait_catchup;
+my $t = Tanist->new(cluster => $c, settings => { $c->relayed, routing => { max_lag => 'off' }, failover => { mode => 'manual' } });
+$t->start;
+my $w = $t->wire;
+my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
+my $read = '/* tanist: primary */ SELECT count(*) FROM t';
+
+sub lose_one { my ($condition) = @_; return poll_until(sub { $c->lose_connections("usename = 'app' AND $condition") }) }
+my $waits = q(wait_event_type = 'Lock');
+
+$locker->value('BEGIN; LOCK t');
+$w->send_message('Q', Wire::cstr($read));
+lose_one($waits) for 1 .. 4;
+is($w->result->{error}{C}, '40001', 'a read runs again three times, not for ever');
+$locker->value('ROLLBACK');
+is($w->value('SELECT 1'), '1', 'the session goes on');
+
+# That limit is for each read, not for the session.
+for my $n (1 .. 4) {
+    $locker->value('BEGIN; LOCK t');
+    $w->send_raw(Wire::parse("s$n", $read) . Wire::bind('', "s$n") . Wire::execute('') . Wire::sync());
+    lose_one($waits);
+    $locker->value('ROLLBACK');
+    is($w->result->{types}, '12DCZ', "lost read $n of the session runs again");
+}
+$w->send_raw(Wire::bind('', 's1') . Wire::execute('') . Wire::sync());
+is($w->result->{types}, '2DCZ', 'a name that it has prepared is there');
+
+$c->pause_replay('pg2');
+my $unsure = $t->wire;
+$unsure->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1); COMMIT; SELECT pg_sleep(600)'));
+lose_one(q(wait_event = 'PgSleep'));
+is($unsure->result->{error}{C}, '08007', 'a session loses its server after a commit');
+is($unsure->value('SELECT count(*) FROM t'), '1', 'and finds the write when it checks the outcome');
+
+$t->stop;
+done_testing();
