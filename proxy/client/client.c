@@ -73,7 +73,7 @@ static void on_drained(struct stream *st)
 
 static void on_hangup(struct stream *st)
 {
-    client_close(CONTAINER_OF(st, struct client, st), "client closed the connection");
+    hangup_notice(CONTAINER_OF(st, struct client, st), "client closed the connection");
 }
 
 static void on_error(struct stream *st, const struct err *e)
@@ -85,7 +85,8 @@ static const struct stream_ops ops = {.on_ready = on_stream_ready,
                                       .on_readable = on_readable,
                                       .on_drained = on_drained,
                                       .on_hangup = on_hangup,
-                                      .on_error = on_error};
+                                      .on_error = on_error,
+                                      .reads_to_end = true};
 
 /* -- slots -------------------------------------------------------------------------------------------------------- */
 

@@ -20,6 +20,7 @@
 #include "../pool/prepared.h"
 #include "../session/session.h"
 #include "deferred_begin.h"
+#include "hangup.h"
 #include "home_server.h"
 #include "tanist_settings.h"
 #include "track_writes.h"
@@ -189,6 +190,7 @@ struct client {
     struct server *relay;         /* of a replication client */
     struct limit *home_limit;     /* counts it among those that were told a pid */
     struct termination termination;
+    struct hangup hangup;
     struct list_node all;
     struct loop_free grave;
 };

@@ -95,7 +95,7 @@ void relay_on_client(struct client *c)
     if (got == ERR_AGAIN)
         return;
     if (got <= 0) {
-        client_close(c, got == 0 ? "client closed the connection" : e.text);
+        hangup_notice(c, got == 0 ? "client closed the connection" : e.text);
         return;
     }
     c->group->stats.received += (uint64_t)got;
@@ -178,7 +178,7 @@ static void ended(struct lease *l, struct server *s, const char *why)
 {
     struct client *c = client_of(l);
     c->relay = NULL;
-    if (c->state == CLIENT_RELAY && !relay_between_messages(s))
+    if (c->state == CLIENT_RELAY && (c->hangup.at || !relay_between_messages(s)))
         client_close(c, why);
     else
         client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, why, NULL);

@@ -370,7 +370,7 @@ static size_t step(struct client *c)
         return 0;
     if (f.type == 'X') {
         if (c->batch->phase != BATCH_WHOLE || client_copies_in(c))
-            client_close(c, "client sent Terminate");
+            hangup_on_terminate(c);
         return 0;
     }
     if (c->tx_end != TX_KEPT || c->skip != SKIP_NOTHING)
@@ -512,7 +512,7 @@ void client_on_readable(struct stream *st)
     if (got == ERR_AGAIN)
         return;
     if (got <= 0) {
-        client_close(c, got == 0 ? "client closed the connection" : e.text);
+        hangup_notice(c, got == 0 ? "client closed the connection" : e.text);
         return;
     }
     if (c->group)

@@ -144,7 +144,8 @@ void client_let_go_at(struct client *c, usec_t now)
         left.discard = leaves_state(c);
         left.unsynced = (batch_opened(b) || s->setups > 0) && s->pl.turns == 0;
         left.worth =
-            c->session.tx == 'I' && (b->bits & ~(unsigned)CLASS_READ) && b->phase == BATCH_WHOLE;
+            b->phase == BATCH_WHOLE &&
+            (c->session.tx == 'I' ? b->bits & ~(unsigned)CLASS_READ : b->facts & BATCH_COMMITS);
     }
     c->session.server = NULL;
     c->session.then = NULL;

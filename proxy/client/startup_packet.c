@@ -12,6 +12,7 @@
 #include "../pool/cancel.h"
 #include "../wire/encode.h"
 #include "../wire/errresp.h"
+#include "../wire/msgtype.h"
 #include "../wire/startup.h"
 #include "../worker.h"
 #include "cancel_request.h"
@@ -194,6 +195,11 @@ static bool cancelled(struct client *c, const struct startup *s)
 static size_t on_first_packet(struct client *c, const uint8_t *p, size_t n)
 {
     struct startup s;
+    /* A driver that is closed while it connects sends Terminate. PostgreSQL does not answer that either. */
+    if (p[0] == MSG_F_TERMINATE) {
+        client_close(c, "client sent Terminate");
+        return 0;
+    }
     switch (startup_parse(p, n, &s)) {
     case STARTUP_MORE:
         return 0;
@@ -291,9 +297,12 @@ void client_startup_on_bytes(struct client *c)
                          : ERR_LIMIT;
     if (got == ERR_AGAIN)
         return;
+    if (got == ERR_LIMIT) {
+        client_close(c, "too much data before the login ended");
+        return;
+    }
     if (got <= 0) {
-        client_close(c, got == 0 ? "client closed the connection during login"
-                                 : "too much data before the login ended");
+        hangup_notice(c, "client closed the connection during login");
         return;
     }
     c->in.n += (size_t)got;

@@ -160,6 +160,10 @@ static void send_unfinished(struct client *c)
 
 static void look(struct client *c, usec_t now)
 {
+    if (UNLIKELY(c->hangup.at))
+        hangup_tick(c, now);
+    if (c->state == CLIENT_CLOSED)
+        return;
     if (UNLIKELY(c->doubt != NULL)) {
         client_doubt_tick(c, now);
         return;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,8 +67,18 @@ static int poll_make(struct stream *s, struct loop *l, struct err *e)
     return 0;
 }
 
+/* The socket reports a hang-up for ever, so only what can be acted on is watched. */
+static int wanted_after_hangup(const struct stream *s)
+{
+    const bool reads = !s->paused && s->input != STREAM_INPUT_ENDED;
+    const bool writes = stream_kept(s) > 0 || (reads && s->again);
+    return (reads ? UV_READABLE : 0) | (writes ? UV_WRITABLE : 0);
+}
+
 static int wanted_events(const struct stream *s)
 {
+    if (UNLIKELY(s->input != STREAM_INPUT_OPEN))
+        return wanted_after_hangup(s);
     if (s->dead)
         return UV_WRITABLE; /* to come back from the loop and report */
     if (s->state == STREAM_CONNECTING)
@@ -339,9 +350,8 @@ static void flush(struct stream *s)
 
 /* -- input -------------------------------------------------------------------------------------------------------- */
 
-long stream_recv(struct stream *s, void *buf, size_t cap, struct err *e)
+static ALWAYS_INLINE long receive(struct stream *s, void *buf, size_t cap, struct err *e)
 {
-    BUG_ON(cap == 0);
     if (s->tls) {
         const long n = tls_read(s->tls, buf, cap, e);
         if (n == TLS_WANT_WRITE) {
@@ -362,6 +372,37 @@ long stream_recv(struct stream *s, void *buf, size_t cap, struct err *e)
     if (errno == EAGAIN || errno == EINTR)
         return ERR_AGAIN;
     return err_errno(e, errno, "cannot read");
+}
+
+long stream_recv(struct stream *s, void *buf, size_t cap, struct err *e)
+{
+    BUG_ON(cap == 0);
+    const long n = receive(s, buf, cap, e);
+    if (UNLIKELY(n <= 0) && n != ERR_AGAIN && s->ops->reads_to_end) {
+        s->input = STREAM_INPUT_ENDED;
+        s->dead |= n < 0;
+        rearm(s);
+    }
+    return n;
+}
+
+bool stream_has_unread(const struct stream *s)
+{
+    int n = 0;
+    return s->input != STREAM_INPUT_ENDED &&
+           ((s->tls && tls_pending(s->tls)) || (ioctl(s->fd, FIONREAD, &n) == 0 && n > 0));
+}
+
+bool stream_peer_gone(const struct stream *s)
+{
+    struct pollfd p = {.fd = s->fd};
+    return s->dead || (poll(&p, 1, 0) > 0 && (p.revents & (POLLHUP | POLLERR)));
+}
+
+void stream_shutdown(struct stream *s)
+{
+    BUG_ON(stream_kept(s) > 0);
+    (void)shutdown(s->fd, SHUT_WR);
 }
 
 /* TLS may hold bytes of which the descriptor says nothing: come back from the loop for them. */
@@ -453,6 +494,39 @@ static void readable(struct stream_poll *p)
     again_if_pending(p, s);
 }
 
+static void hang_up(struct stream *s)
+{
+    if (s->input != STREAM_INPUT_OPEN)
+        return;
+    if (s->ops->reads_to_end) {
+        s->input = STREAM_INPUT_HUNG_UP;
+        rearm(s);
+    }
+    s->ops->on_hangup(s);
+}
+
+/* With reads_to_end, in place of `broken`. Any callback may close the stream. */
+static void read_after_reset(struct stream_poll *p)
+{
+    struct stream *s = p->owner;
+    const bool was_high = s->above_high;
+    s->dead = true;
+    s->again = s->above_high = false;
+    s->out_pos = s->out_len;
+    if (was_high)
+        s->ops->on_drained(s);
+    if (p->owner == s && !s->paused && s->input != STREAM_INPUT_ENDED)
+        s->ops->on_readable(s);
+    if (p->owner == s)
+        hang_up(s);
+    if (p->owner != s)
+        return;
+    look_again(s);
+    /* libuv stops polling when it reports an error. */
+    s->armed = -1;
+    rearm(s);
+}
+
 /* libuv has stopped polling then. An error message, or the answer to a commit, may have come before the reset: it is
  * read first, and the read behind it tells of the end. */
 static void broken(struct stream_poll *p, const char *what)
@@ -460,6 +534,10 @@ static void broken(struct stream_poll *p, const char *what)
     struct stream *s = p->owner;
     const uint64_t had = s->received;
     s->armed = 0;
+    if (s->ops->reads_to_end && s->state == STREAM_OPEN) {
+        read_after_reset(p);
+        return;
+    }
     if (s->ops->last_words && s->state == STREAM_OPEN && !s->paused) {
         s->ops->on_readable(s);
         if (p->owner != s || s->state != STREAM_OPEN)
@@ -500,14 +578,14 @@ static void on_poll(uv_poll_t *handle, int status, int events)
             s->ops->on_drained(s);
         }
     }
-    if (p->owner != s || s->state != STREAM_OPEN)
+    if (p->owner != s || s->state != STREAM_OPEN || s->input == STREAM_INPUT_ENDED)
         return;
     if (s->tls && !s->paused && tls_pending(s->tls))
         events |= UV_READABLE;
     if (events & UV_READABLE)
         readable(p);
     else if ((events & UV_DISCONNECT) && s->paused)
-        s->ops->on_hangup(s);
+        hang_up(s);
 }
 
 /* -- moving ------------------------------------------------------------------------------------------------------- */

@@ -34,6 +34,9 @@ struct stream_ops {
     void (*on_error)(struct stream *s,
                      const struct err *e); /* connect, handshake or write failed; close it */
     bool last_words; /* what the peer sent before the connection broke is wanted, by on_readable */
+    /* An open stream outlives its peer: everything that the peer sent is read, also after a pause or a reset, and output that cannot
+     * be sent is dropped. on_hangup comes at most once, in place of on_error; the owner closes the stream when it is done. */
+    bool reads_to_end;
 };
 
 struct stream {
@@ -44,6 +47,8 @@ struct stream {
     int fd; /* -1 when closed */
     enum { STREAM_CLOSED = 0, STREAM_CONNECTING, STREAM_HANDSHAKE, STREAM_OPEN } state;
     bool paused, masked, above_high, tls_wants_write, dead;
+    /* With reads_to_end: how much of the end of the input is known. */
+    enum { STREAM_INPUT_OPEN = 0, STREAM_INPUT_HUNG_UP, STREAM_INPUT_ENDED } input;
     bool more; /* is about to be sent */
     bool
         again; /* TLS holds bytes to be read. Not tls_wants_write, which ends with the next write */
@@ -98,6 +103,13 @@ bool stream_holds_back(const struct stream *s);
 
 /* "address:port" of one end of a connected socket, the peer's or our own; "unix" if it has no address. */
 void stream_name(int fd, bool own, char *out, size_t cap);
+
+/* Has the peer sent bytes that stream_recv has not returned? */
+bool stream_has_unread(const struct stream *s);
+/* Has the peer closed both directions? Over TCP that shows only after something was sent to it. */
+bool stream_peer_gone(const struct stream *s);
+/* Ends the output, all of which must have been sent. Input goes on. */
+void stream_shutdown(struct stream *s);
 
 void stream_pause(struct stream *s);
 void stream_resume(struct stream *s);

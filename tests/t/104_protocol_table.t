@@ -201,6 +201,11 @@ my @rows = (
     [ 'COPY TO by extended requests', run('COPY (SELECT 1) TO STDOUT') . $sync ],
     # The client's side is shut down
     [ 'end of the client\'s side, idle', { end => 1 } ],
+    [ 'the same behind a slow query', simple('SELECT 1 FROM pg_sleep(0.3)'), { end => 1 } ],
+    [ 'behind a transaction', (map { simple($_) } 'BEGIN', 'INSERT INTO t VALUES (83)', 'COMMIT', 'SELECT count(*) FROM t'), { end => 1 } ],
+    [ 'behind a batch and Terminate', run('INSERT INTO t VALUES (84)') . $sync . message('X', ''), { end => 1 } ],
+    [ 'behind a COPY', $copy . $data . $done, { end => 1 } ],
+    [ 'within a message', substr($select1, 0, 8), { end => 1 } ],
 );
 
 my @args = (user => 'app', database => 'app', password => 'app-secret');
@@ -270,6 +275,8 @@ my @logins = (
     [ 'a parameter that only the server may set', startup($v3, shared_buffers => '1') ],
     [ 'a wrong value of replication', startup($v3, replication => 'x') ],
     [ 'SSLRequest', Wire::request(Wire::SSL_REQUEST), startup($v3) ],
+    [ 'Terminate in place of the packet', message('X', '') ],
+    [ 'Terminate after SSLRequest', Wire::request(Wire::SSL_REQUEST), message('X', '') ],
     [ 'an unknown request code', pack('NN', 8, 80877110) ],
     [ 'HTTP', "GET / HTTP/1.1\r\nHost: x\r\n\r\n", { tanist => 'E(FATAL 08P01)', why => 'PostgreSQL tells only its log' } ],
     [ 'no end of the pairs', pack('NN', 16, $v3) . "user\0app" ],
