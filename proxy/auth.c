@@ -20,8 +20,9 @@
 
 enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
 
-/* Wrong passwords in a loop shall not flood the primary with questions. */
-static const usec_t FRESH_EVERY = USEC_PER_SEC;
+/* Wrong passwords in a loop shall not flood the primary: in this time a user causes one query after a refusal, and one before the
+ * next login. */
+enum { RECHECK_EVERY_MS = 250 };
 
 /* An answer. Workers keep the last ones, by a hash of the user, so that most logins need nobody else's thread. */
 struct known {
@@ -43,7 +44,9 @@ struct question {
     int cluster;
     uint32_t slot;
     uint64_t serial;
-    bool forget, fresh;
+    bool forget;
+    /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
+    usec_t since;
     struct err err;
     char user[64];
     struct known known;
@@ -54,7 +57,10 @@ struct entry {
     struct auth_store *store;
     usec_t fetched_at; /* 0: never */
     usec_t asked_at;   /* for what is known */
-    usec_t fresh_at;   /* it was last asked for somebody who did not fit */
+    /* The last query for a password that did not fit, and the last one ahead of the login that followed. */
+    usec_t rechecked_at, refreshed_at;
+    /* A password did not fit, so the role may be about to get a new one. SCRAM needs that before the exchange. */
+    bool suspect;
     int cluster;
     uint64_t defaults; /* proxy->defaults then: an ALTER ROLE since may have changed the password */
     bool fetching, found;
@@ -67,6 +73,8 @@ struct entry {
 struct auth_store {
     struct proxy *proxy;
     struct entry *all;
+    /* Runs while a recheck waits for its turn. */
+    uv_timer_t timer;
     usec_t changed_at[REPL_CLUSTERS_MAX]; /* what was asked before may be outdated */
     _Atomic uint64_t changes; /* relaxed; workers do not use what they knew before the last one */
     struct known known[PROXY_WORKERS_MAX][KNOWN_MAX]; /* each worker's own */
@@ -85,6 +93,8 @@ struct auth_store *auth_new(struct proxy *p)
         free(a);
         return NULL;
     }
+    uv_timer_init(&p->loop.uv, &a->timer);
+    a->timer.data = a;
     return a;
 }
 
@@ -100,6 +110,11 @@ static void entry_free(struct auth_store *a, struct entry *e)
     free(e);
 }
 
+static void on_timer_closed(uv_handle_t *h)
+{
+    free(h->data);
+}
+
 void auth_free(struct auth_store *a)
 {
     struct entry *e, *tmp;
@@ -110,7 +125,7 @@ void auth_free(struct auth_store *a)
     for (int i = 0; i < a->proxy->n_workers; i++)
         crypto_wipe(a->known[i], sizeof(a->known[i]));
     roles_free(a->proxy->roles);
-    free(a);
+    uv_close((uv_handle_t *)&a->timer, on_timer_closed);
 }
 
 /* -- on the worker ---------------------------------------------------------------------------------------------------- */
@@ -165,7 +180,7 @@ static void answer(struct question *q, const struct entry *e, const struct err *
     *k = (struct known){.cluster = q->cluster, .found = e && e->found};
     q->err = *err;
     if (e) {
-        k->until = current_until(e);
+        k->until = e->suspect ? 0 : current_until(e);
         k->defaults = e->defaults;
         k->changes = atomic_load_explicit(&e->store->changes, memory_order_relaxed);
     }
@@ -176,6 +191,8 @@ static void answer(struct question *q, const struct entry *e, const struct err *
     if (!loop_post(&q->w->loop, &q->msg))
         free(q); /* the client's login times out */
 }
+
+static void recheck(struct entry *e);
 
 static void on_result(void *arg, const struct query_result *r, const struct err *err)
 {
@@ -202,9 +219,15 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     e->waiting = NULL;
     while (q) {
         struct question *next = q->next;
-        answer(q, e, known ? &none : err);
+        if (err->code == 0 && q->since > e->asked_at) {
+            q->next = e->waiting;
+            e->waiting = q;
+        } else {
+            answer(q, e, known ? &none : err);
+        }
         q = next;
     }
+    recheck(e);
 }
 
 static struct entry *entry_get(struct auth_store *a, int cluster, const char *user)
@@ -217,7 +240,7 @@ static struct entry *entry_get(struct auth_store *a, int cluster, const char *us
         return e;
     if (HASH_COUNT(a->all) >= ENTRIES_MAX)
         HASH_ITER(hh, a->all, e, tmp)
-    if (!e->fetching)
+    if (!e->fetching && !e->waiting)
         entry_free(a, e);
     e = calloc(1, sizeof(*e));
     if (!e)
@@ -243,14 +266,80 @@ static void on_roles_moved(struct proxy *p, int cluster)
     forget_known(a);
 }
 
-/* Is it asked for somebody who did not fit? */
-static bool is_due(struct entry *e, const struct question *q)
+static void fetch(struct entry *e)
+{
+    struct proxy *p = e->store->proxy;
+    struct err err = {0};
+    const struct query_spec spec = {.cluster = e->cluster,
+                                    .sql = p->conf->auth.auth_query,
+                                    .params = {e->user},
+                                    .n_params = 1,
+                                    .timeout = 10 * USEC_PER_SEC};
+    BUG_ON(e->fetching);
+    e->fetching = true;
+    e->asked_at = worker_now();
+    e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
+        on_result(e, NULL, &err);
+}
+
+/* True: *last is now. */
+static bool take_turn(usec_t *last)
 {
     const usec_t now = worker_now();
-    if (!q->fresh || now - e->fresh_at < FRESH_EVERY)
+    if (now - *last < RECHECK_EVERY_MS * USEC_PER_MS)
         return false;
-    e->fresh_at = now;
+    *last = now;
     return true;
+}
+
+static void on_recheck_timer(uv_timer_t *t)
+{
+    const struct auth_store *a = t->data;
+    for (struct entry *e = a->all; e && !a->proxy->stopping; e = e->hh.next)
+        recheck(e);
+}
+
+/* Queries for the refusals that wait, now or when it is their turn. */
+static void recheck(struct entry *e)
+{
+    uv_timer_t *timer = &e->store->timer;
+    if (!e->waiting || e->fetching || e->store->proxy->stopping)
+        return;
+    if (take_turn(&e->rechecked_at))
+        fetch(e);
+    else if (!uv_is_active((uv_handle_t *)timer))
+        uv_timer_start(timer, on_recheck_timer, RECHECK_EVERY_MS / 2, 0);
+}
+
+static void on_misfit(struct entry *e, struct question *q)
+{
+    if (!e->suspect && e->found) {
+        e->suspect = true;
+        forget_known(e->store);
+    }
+    if (e->asked_at >= q->since && e->fetched_at >= e->asked_at) {
+        answer(q, e, &(struct err){0});
+        return;
+    }
+    q->next = e->waiting;
+    e->waiting = q;
+    recheck(e);
+}
+
+static void on_login(struct entry *e, struct question *q)
+{
+    const bool refreshes = e->suspect && !e->fetching && take_turn(&e->refreshed_at);
+    if (refreshes)
+        e->suspect = false;
+    if (current_until(e) && !refreshes) {
+        answer(q, e, &(struct err){0});
+        return;
+    }
+    q->next = e->waiting;
+    e->waiting = q;
+    if (!e->fetching)
+        fetch(e);
 }
 
 static void on_question(struct loop_msg *m, struct loop *on)
@@ -263,7 +352,6 @@ static void on_question(struct loop_msg *m, struct loop *on)
         return;
     }
     struct entry *e = entry_get(p->auth, q->cluster, q->user);
-    struct err err = {0};
     if (q->forget || !e) {
         if (e)
             e->fetched_at = 0;
@@ -271,24 +359,10 @@ static void on_question(struct loop_msg *m, struct loop *on)
         free(q);
         return;
     }
-    if (current_until(e) && !is_due(e, q)) {
-        answer(q, e, &err);
-        return;
-    }
-    q->next = e->waiting;
-    e->waiting = q;
-    if (e->fetching)
-        return;
-    const struct query_spec spec = {.cluster = q->cluster,
-                                    .sql = p->conf->auth.auth_query,
-                                    .params = {e->user},
-                                    .n_params = 1,
-                                    .timeout = 10 * USEC_PER_SEC};
-    e->fetching = true;
-    e->asked_at = worker_now();
-    e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
-    if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
-        on_result(e, NULL, &err);
+    if (q->since)
+        on_misfit(e, q);
+    else
+        on_login(e, q);
 }
 
 static void ask(struct worker *w, int cluster, const char *user, struct question proto)
@@ -368,7 +442,7 @@ void auth_fetch_fresh(struct client *c, int cluster)
     if (judge_by_file(c))
         return;
     ask(c->w, cluster, c->user,
-        (struct question){.slot = c->slot, .serial = c->session.serial, .fresh = true});
+        (struct question){.slot = c->slot, .serial = c->session.serial, .since = c->connected_at});
 }
 
 void auth_forget(struct worker *w, int cluster, const char *user)

@@ -18,7 +18,8 @@ void auth_free(struct auth_store *a);
 
 /* Worker's thread: client_auth_on_verifier follows, at once if the worker knows it, or if the client is still there. */
 void auth_fetch(struct client *c, int cluster);
-/* The same, but asked anew, unless that was done for this user within the last second. */
+/* The same for a client whose password did not fit: the verifier is read after the client connected. Such queries are rate-limited
+ * for each user, so the answer may take a moment. */
 void auth_fetch_fresh(struct client *c, int cluster);
 /* Worker's thread: a node refuses what the cached verifier of this user gives; ask again next time. */
 void auth_forget(struct worker *w, int cluster, const char *user);

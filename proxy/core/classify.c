@@ -147,6 +147,8 @@ static void look_at_utility(struct scan *sc)
         scan_body(sc);
     } else if (lex_is(t, "drop")) {
         sc->v.releases |= TOUCH_TEMP;
+        if (lex_is(then, "role") || lex_is(then, "user"))
+            sc->v.defines |= DEFINES_DEFAULTS;
     } else if (lex_is(t, "alter")) {
         if (lex_is(then, "role") || lex_is(then, "user") || lex_is(then, "database") ||
             lex_is(then, "system"))

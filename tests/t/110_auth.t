@@ -8,7 +8,9 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
+use PostgreSQL::Test::Utils ();
 use Test::More;
+use Time::HiRes ();
 
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', <<'SQL');
@@ -157,6 +159,35 @@ is_out(try_login('app', user => 'moving', password => 'wrong'), '28P01', qr/"mov
 $c->sql('pg1', q(CREATE ROLE late LOGIN PASSWORD 'late-secret'));
 is_in(try_login('app', user => 'late'), 'a role that was made meanwhile');
 $w->terminate;
+
+# A refusal is followed by a new password, and by a login with it.
+for my $name (map { "renewed$_" } 1 .. 3) {
+    my $admin = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+    $admin->value("CREATE ROLE $name LOGIN PASSWORD 'first'");
+    is(try_login('app', user => $name, password => 'out of date')->{error}{C}, '28P01', "$name: an outdated password is refused");
+    $admin->value("DROP ROLE $name; CREATE ROLE $name LOGIN PASSWORD 'fresh'");
+    is_in(try_login('app', user => $name, password => 'fresh'), "$name: the password of the role that was made anew");
+    $admin->terminate;
+}
+$w = try_login('app', user => 'tanist');
+$w->value("DROP ROLE late; CREATE ROLE late LOGIN PASSWORD 'late-secret'");
+is_in(try_login('app', user => 'late'), 'a role that was made anew through the port, without a refusal before');
+$w->terminate;
+
+# Wrong passwords in a loop cause few queries.
+$c->sql('pg1', q(ALTER SYSTEM SET log_statement = 'all'));
+$c->node('pg1')->reload;
+my ($offset, $began) = (-s $c->node('pg1')->logfile, Time::HiRes::time());
+my @wrong = map { Wire->open($t->host, $t->port) } 1 .. 40;
+$_->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $_->{user} = 'old', database => 'app')) for @wrong;
+$_->authenticate($_->read_message->[1], 'wrong') for @wrong;
+is(scalar(grep { !$_->login && $_->{error}{C} eq '28P01' } @wrong), 40, '40 wrong passwords at once are refused');
+is(try_login('app', user => 'old', password => 'wrong')->{error}{C}, '28P01', 'and one after the other') for 1 .. 5;
+my $queries = () = PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile, $offset) =~ /\$1 = 'old'/g;
+cmp_ok($queries, '>=', 5, 'each refusal was checked against the server');
+cmp_ok($queries, '<=', 3 + 8 * (Time::HiRes::time() - $began), 'by at most eight queries a second');
+$c->sql('pg1', 'ALTER SYSTEM RESET log_statement');
+$c->node('pg1')->reload;
 
 # ---- Databases ----
 
