@@ -1,5 +1,6 @@
 #include "stuck.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "../../replication/base/log.h"
@@ -8,9 +9,13 @@
 #include "../../replication/query.h"
 #include "failed_checks.h"
 #include "pool.h"
+#include "server.h"
 #include "../worker.h"
 
 enum {
+    /* Of a larger pool, only as many connections as fit are looked at. */
+    PIDS_ROOM = 16 * 1024,
+    PID_TEXT_MAX = 12,
     ASK_EVERY = 1000 * USEC_PER_MS,
     HOLDS_FOR = 2 * ASK_EVERY + 500 * USEC_PER_MS /* until the next answer, and for logins */
 };
@@ -22,8 +27,7 @@ static const char stuck_sql[] =
     " AND (state <> 'active' OR wait_event_type = 'Lock'))"
     " AND pg_catalog.bool_or(state = 'active' AND wait_event_type = 'Lock')"
     " FROM pg_catalog.pg_stat_activity"
-    " WHERE backend_type = 'client backend' AND " RAW_NAME_SQL("datname") " = $1 AND " RAW_NAME_SQL(
-        "usename") " = $2";
+    " WHERE pid = ANY ($1::pg_catalog.int4[])";
 
 struct question {
     struct loop_msg msg;
@@ -31,6 +35,10 @@ struct question {
     struct limit *pool; /* lives as long as the process */
     int cluster;
     char dbname[CONF_NAME_MAX], user[CONF_NAME_MAX];
+    /* The question visits every worker, which adds its connections of the pool to this array literal. */
+    int worker;
+    size_t pids_len;
+    char pids[PIDS_ROOM];
 };
 
 bool stuck_is(const struct limit *pool)
@@ -59,17 +67,45 @@ static void on_question(struct loop_msg *m, struct loop *on)
 {
     struct question *q = CONTAINER_OF(m, struct question, msg);
     struct err e = {0};
-    char database[RAW_NAME_HEX_ROOM], user[RAW_NAME_HEX_ROOM];
     (void)on;
-    raw_name_encode(q->dbname, database);
-    raw_name_encode(q->user, user);
+    (void)str_copy(q->pids + q->pids_len, sizeof(q->pids) - q->pids_len, "}");
     const struct query_spec spec = {.cluster = q->cluster,
                                     .sql = stuck_sql,
-                                    .params = {database, user},
-                                    .n_params = 2,
+                                    .params = {q->pids},
+                                    .n_params = 1,
                                     .timeout = USEC_PER_SEC};
     if (manager_query(q->proxy->manager, &spec, on_answer, q, &e) < 0)
         on_answer(q, NULL, &e);
+}
+
+static void add_pids(struct question *q, const struct list *servers)
+{
+    LIST_FOR_EACH (n, servers) {
+        const size_t room = sizeof(q->pids) - q->pids_len;
+        if (room < PID_TEXT_MAX + sizeof("}"))
+            return;
+        q->pids_len +=
+            (size_t)snprintf(q->pids + q->pids_len, room, "%s%d", q->pids_len > 1 ? "," : "",
+                             (int)LIST_ENTRY(n, struct server, node)->pid);
+    }
+}
+
+static void on_worker(struct loop_msg *m, struct loop *on)
+{
+    struct question *q = CONTAINER_OF(m, struct question, msg);
+    const struct worker *w = on->data;
+    LIST_FOR_EACH (n, &w->pools) {
+        const struct pool *p = LIST_ENTRY(n, struct pool, all);
+        if (p->limit != q->pool)
+            continue;
+        add_pids(q, &p->busy);
+        add_pids(q, &p->idle);
+    }
+    const bool last = ++q->worker == q->proxy->n_workers;
+    if (last)
+        q->msg.run = on_question;
+    if (!loop_post(last ? &q->proxy->loop : &q->proxy->workers[q->worker]->loop, &q->msg))
+        free(q);
 }
 
 /* One worker asks for all. */
@@ -91,12 +127,13 @@ void stuck_ask(const struct pool *p, usec_t now)
     struct question *q = calloc(1, sizeof(*q));
     if (!q)
         return;
-    q->msg.run = on_question;
+    q->msg.run = on_worker;
+    q->pids[q->pids_len++] = '{';
     q->proxy = g->w->proxy;
     q->pool = p->limit;
     q->cluster = g->cluster;
     (void)str_copy(q->dbname, sizeof(q->dbname), g->dbname);
     (void)str_copy(q->user, sizeof(q->user), g->user);
-    if (!loop_post(&q->proxy->loop, &q->msg))
+    if (!loop_post(&q->proxy->workers[0]->loop, &q->msg))
         free(q);
 }

@@ -2,7 +2,7 @@
  * connection. Migration tools do this: all instances of an application start at once and ask for one advisory lock. Such a
  * pool may use its reserve at once.
  *
- * A worker asks while clients wait at pool_size; the manager looks at the primary, at most once a second for each pool. */
+ * A worker asks while clients wait at pool_size; the manager looks at the pool's own backends on the primary, at most once a second for each pool. */
 #ifndef TANIST_POOL_STUCK_H
 #define TANIST_POOL_STUCK_H
 

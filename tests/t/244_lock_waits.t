@@ -37,6 +37,21 @@ while (%waits) {
 }
 is(keys %waits, 0, 'one after the other');
 
+# Only the pool's own connections count: here another session of the role works, and the role of the second pool is the monitor's.
+for my $user (qw(other tanist)) {
+    my $outside = Wire->connect(port => $c->node('pg1')->port, user => $user, password => "$user-secret", database => 'postgres');
+    send_query($outside, 'SELECT pg_sleep(600)');
+    my ($holder, @waiters) = map { $t->wire('postgres', user => $user) } 1 .. 6;
+    $holder->value('SELECT pg_advisory_lock(2)');
+    send_query($_, 'SELECT pg_advisory_xact_lock(2)') for @waiters;
+    eventually_ok(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = '$user' AND wait_event_type = 'Lock'") == 5 },
+        "$user: the pool grows although a session outside of it is busy");
+    $holder->value('SELECT pg_advisory_unlock(2)');
+    $_->result for @waiters;
+    $outside->cancel;
+    $_->terminate for $outside, $holder, @waiters;
+}
+
 # Long work is no lock: the pool keeps its size.
 $_->terminate for $work, $first, @others;
 eventually_ok(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") <= 4 }, 'the reserve is given back');
