@@ -27,10 +27,18 @@ void client_aim(struct client *c)
     BUG_ON(c->w->gather.to != &c->session.server->st);
 }
 
+/* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
+static bool role_is_serializable(const struct client *c)
+{
+    const usec_t until = c->group->role.serializable_until;
+    return UNLIKELY(until > 0) && worker_now() < until &&
+           (!c->session.deferred || c->session.params->p.n > 0);
+}
+
 bool client_batch_reads(const struct client *c)
 {
     const unsigned bits = c->batch->bits;
-    if (UNLIKELY(c->session.params->serializable))
+    if (UNLIKELY(c->session.params->serializable) || role_is_serializable(c))
         return false;
     if (c->session.deferred)
         return client_begin_reads(c);

@@ -232,6 +232,8 @@ void client_login_verify(struct client *c)
     char sql[GATHER_SCRATCH / 2];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
+    /* The role's default isolation may be one that a replica refuses. */
+    strbuf_adds(&b, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
     /* From the defaults: what is left out of a value, as of DateStyle, shall not be another session's. */
     if (!params_diff_sql(params_said(NULL), &c->session.params->p, &b) ||
         !server_ask(s, "RESET role;RESET session_authorization;RESET ALL", TAG_NONE) ||

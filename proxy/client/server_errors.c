@@ -20,6 +20,9 @@
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 
+/* After this time a replica is tried again, as the default may have changed. */
+static const usec_t SERIALIZABLE_FOR = 60 * USEC_PER_SEC;
+
 bool reply_error_may_move(const struct chunk *k)
 {
     const struct client *c = k->c;
@@ -204,6 +207,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         on_fatal(k, &m, msg, have);
         return;
     }
+    if (error_meaning_of(&m) & MEANS_SERIALIZABLE)
+        s->pool->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
     reply_fakes(k); /* of what came before the request that failed */
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;

@@ -25,6 +25,7 @@ static const struct {
     {"0A000", "get_relation_info", IN_RECOVERY},
     {"0A000", "BeginCopyTo", IN_RECOVERY},
     {"58P01", "mdopenfork", IN_RECOVERY},
+    {"0A000", "GetSerializableTransactionSnapshot", MEANS_TRY_PRIMARY | MEANS_SERIALIZABLE},
     /* It may not have replayed another session's DDL yet. */
     {"0A000", "RevalidateCachedQuery", MEANS_TRY_PRIMARY},
     {"3F000", NULL, MEANS_TRY_PRIMARY},

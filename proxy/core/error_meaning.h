@@ -6,7 +6,8 @@ enum error_meaning {
     MEANS_TRY_PRIMARY = 1 << 0, /* of a replica: the primary may answer the same read */
     MEANS_NO_READ = 1 << 1,     /* no replica ever will */
     MEANS_RECOVERY = 1 << 2,    /* the primary would have done it even in a READ ONLY transaction */
-    MEANS_SERVER_GOES = 1 << 3  /* as FATAL: not the session's fault, so it may go on elsewhere */
+    MEANS_SERVER_GOES = 1 << 3, /* as FATAL: not the session's fault, so it may go on elsewhere */
+    MEANS_SERIALIZABLE = 1 << 4 /* of a replica: the session's default isolation allows no query */
 };
 
 struct msg_error;

@@ -20,6 +20,7 @@ bool setup_retries(const struct setup_failure *f)
     BUG_ON(f->earlier >= SETUP_ATTEMPTS_MAX);
     if (f->earlier + 1 == SETUP_ATTEMPTS_MAX)
         return false;
-    return f->pipelined || setup_interrupted(f->sqlstate) ||
+    /* 0A000: a replica refuses the role's default isolation, and the next attempt uses the primary. */
+    return f->pipelined || slice_eq(f->sqlstate, "0A000") || setup_interrupted(f->sqlstate) ||
            (f->shared && !is_bad_setting(f->sqlstate));
 }

@@ -40,6 +40,8 @@ struct group_role {
     usec_t since;        /* those have other defaults, and are not used if there can be new ones */
     usec_t prove_after;  /* only a younger one can tell the welcome; 0: any */
     usec_t proven;       /* the one that told it connected then */
+    /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */
+    usec_t serializable_until;
     enum role_key key;
     uint32_t key_no; /* counts the keys: a login may fail with one that was replaced meanwhile */
     bool key_new;    /* other groups of the user do not have it yet */

@@ -26,6 +26,8 @@ static void test_errors(void **state)
         {"NOTIFY", "ERROR", "25006", "PreventCommandDuringRecovery", STANDBY},
         {"lo_create()", "ERROR", "XX000", "GetNewObjectId", STANDBY},
         {"an unlogged table", "ERROR", "0A000", "get_relation_info", STANDBY},
+        {"a serializable role", "ERROR", "0A000", "GetSerializableTransactionSnapshot",
+         TRY | MEANS_SERIALIZABLE},
         {"replay", "FATAL", "40001", "ProcessInterrupts", TRY | MEANS_SERVER_GOES},
         {"pg_ctl stop", "FATAL", "57P01", "ProcessInterrupts", MEANS_SERVER_GOES},
         {"a full pg_wal", "PANIC", "53100", "XLogFileInit", MEANS_SERVER_GOES},
