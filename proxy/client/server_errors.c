@@ -137,7 +137,7 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
         return;
     }
     struct rule_error ruled;
-    if (at && k->c->batch->ruled &&
+    if (k->c->batch->ruled &&
         client_rules_own_error(k->c, (struct slice){(const char *)msg, total}, &ruled)) {
         pass_own(k, &ruled.e);
         return;

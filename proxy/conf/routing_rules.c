@@ -283,6 +283,7 @@ const char *routing_rules_listener(const struct config *c, int fd)
 {
     char address[INET6_ADDRSTRLEN];
     const int64_t port = local_end(fd, address);
+    const char *any = strchr(address, ':') ? "::" : "0.0.0.0";
     const struct listen_conf *best = NULL;
     for (int i = 0; i < c->n_listens; i++) {
         const struct listen_conf *l = &c->listens[i];
@@ -290,7 +291,7 @@ const char *routing_rules_listener(const struct config *c, int fd)
             continue;
         if (!address[0] || networks_contain(l->address, slice_of(address)))
             return l->name;
-        if (!best || !is_address(slice_of(l->address)))
+        if (!best || !is_address(slice_of(l->address)) || strcmp(l->address, any) == 0)
             best = l;
     }
     return best ? best->name : "";

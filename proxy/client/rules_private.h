@@ -1,0 +1,57 @@
+/* The state that rules.c (matching and routing) and rule_limits.c (refusals and caps) share. */
+#ifndef TANIST_CLIENT_RULES_PRIVATE_H
+#define TANIST_CLIENT_RULES_PRIVATE_H
+
+#include "../pool/rule_state.h"
+#include "rules.h"
+
+enum rule_failure { FAILURE_REFUSED = 1, FAILURE_CAP, FAILURE_CANCELED };
+
+/* A statement of the batch, by its rule and the offset of its message. rule is NULL if there is no such statement. */
+struct ruled_statement {
+    struct rule_state *rule;
+    size_t at;
+};
+
+/* The rules of a batch's statements. */
+struct batch_rules {
+    /* The earliest in the configuration, for which the batch is counted. NULL: no statement has a rule. */
+    struct rule_state *first;
+    /* The statements do not all have that rule. */
+    bool mixed;
+    /* One of the rules asks for more than the session's rule gives. */
+    bool stricter;
+    struct ruled_statement capped, failing;
+    enum rule_failure failure;
+    /* The shortest query_timeout of the rules; 0: off; -1: none sets it. */
+    usec_t timeout;
+    /* Time in the queue, with a server connection. */
+    usec_t waited;
+};
+
+struct client_rules {
+    struct client *client;
+    /* What the session was matched with: rule_states.generation, the hashes of its reported settings and of its application_name. */
+    uint32_t generation;
+    uint64_t settings, application;
+    /* The results of rules_resolve. candidates is NULL if there are none. */
+    struct rule_state *session;
+    uint64_t *candidates;
+    /* Valid only while batch->ruled. */
+    struct batch_rules batch;
+    struct rule_claim claim;
+    /* The request began to wait for its cap then; 0: it has not. */
+    usec_t waits_since;
+};
+
+static inline const struct rule *rule_of(const struct rule_state *s)
+{
+    return s ? s->rule : NULL;
+}
+
+/* Sends the batch to the primary if it has a stricter rule than the one that routes it. */
+void client_rules_keep_stricter(struct client *c);
+/* rule_claim.on_wake of a client. */
+void client_rules_on_wake(struct rule_claim *claim);
+
+#endif
