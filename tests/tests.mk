@@ -209,6 +209,11 @@ bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=r
 bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="writes|reads|lag")
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/routing.pl
 
+bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="wrong|reads|transactions|pgbench|memory" LEVEL=session)
+	@tests/drivers/install $(B)/drivers py-django py-sqlalchemy py-psycopg3 jdbc graphile-worker
+	BENCH_ONLY='$(ONLY)' BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
+	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
+
 bench-cpu: all ## CPU for 1000 transactions, beside pgbouncer (ROUNDS=5 SECONDS=3)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/cpu.pl
 
@@ -262,5 +267,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench-failover bench-steady \
-	bench-resolution bench-routing bench-cpu bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

@@ -1,0 +1,293 @@
+#!/usr/bin/perl
+# Real programs at tanist's defaults, with replicas 0, 50 and 300 ms behind: are their answers right, and do replicas do the reading?
+#
+#   make bench-applications ONLY='wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8
+#
+# wrong         COUNT times, a program writes on one connection and needs the result on another.
+# reads         A program reads for SECONDS, while pgbench writes 200 rows a second into the table `busy`. Nobody writes `quiet`.
+# transactions  The same in the transactions that each driver begins by default.
+# pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. No added lag.
+# memory        Growth of tanist's heap for each database in use, with its pool and catalog.
+#
+# The servers count the reads (pg_stat_statements). The programs are in applications/; they get PG*, BENCH_COUNT and BENCH_SECONDS.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use TestEnv qw($build $top poll_until);
+use Bench qw(pgbench script);
+use Routes qw(wait_catalog);
+use IPC::Run ();
+use List::Util qw(max sum0);
+use Test::More;
+use Time::HiRes qw(time);
+
+alarm 0;
+my $only = $ENV{BENCH_ONLY} || '.';
+my $level = $ENV{BENCH_LEVEL} || undef;
+my @lags = split ' ', length($ENV{BENCH_LAGS} // '') ? $ENV{BENCH_LAGS} : '0 50 300';
+my $count = $ENV{BENCH_COUNT} || 30;
+my $seconds = $ENV{BENCH_SECONDS} || 3;
+my $rounds = max(2, $ENV{BENCH_ROUNDS} || 8);
+
+my $programs = "$top/tests/bench/applications";
+my @python = ('/usr/bin/python3', '-B');
+my @django = (@python, "$programs/django_admin.py");
+my @drivers = (@python, "$programs/drivers.py");
+my @graphile = ('node', "$programs/graphile.js");
+my @java = (qw(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp /usr/share/java/postgresql.jar), "$programs/Reads.java");
+
+my $c = TanistCluster->new(replicas => 2, conf => "shared_buffers = 128MB\nshared_preload_libraries = pg_stat_statements");
+my @replicas = qw(pg2 pg3);
+
+sub chosen { my ($part) = @_; return $part =~ /$only/ }
+
+# ---- The table ----
+
+my (@rows, %cells);
+
+sub add_cell
+{
+    my ($row, $goal, $value) = @_;
+    push @rows, [ $row, $goal ] unless $cells{$row};
+    push @{ $cells{$row} }, $value;
+    note "$row: $value";
+    return;
+}
+
+sub print_table
+{
+    my $width = max(map { length $_->[0] } @rows);
+    note '';
+    note 'level: ', $level // 'the default';
+    for my $line ([ 'replicas behind by', 'to reach', map { "$_ ms" } @lags ], map { [ @$_, @{ $cells{ $_->[0] } } ] } @rows) {
+        my ($row, $goal, @values) = @$line;
+        note sprintf "%-${width}s  %-9s%s", $row, $goal, join '', map { sprintf '  %14s', $_ } @values;
+    }
+    return;
+}
+
+# ---- Servers and programs ----
+
+# Without the lines of the test library that change routing, its timing or the pools.
+sub start_tanist
+{
+    my ($consistency) = @_;
+    my $t = Tanist->new(
+        cluster  => $c,
+        settings => {
+            tanist         => { log_level      => 'info' },
+            failover       => { mode           => 'manual' },
+            'cluster prod' => { check_interval => undef,        check_timeout => undef },
+            'pool *'       => { pool_mode      => undef,        pool_size     => undef },
+            routing        => { consistency    => $consistency, eject_after   => undef },
+        });
+    $t->start;
+    wait_catalog($t, 'app');
+    return $t;
+}
+
+sub environment
+{
+    my ($port) = @_;
+    return (%ENV, PGHOST => '127.0.0.1', PGPORT => $port, PGUSER => 'app', PGPASSWORD => 'app-secret', PGDATABASE => 'app',
+        PGSSLMODE => 'disable', BENCH_COUNT => $count, BENCH_SECONDS => $seconds, NODE_PATH => "$build/drivers/npm/graphile-worker/node_modules");
+}
+
+# Returns the last line of the program's output.
+sub run_program
+{
+    my ($port, @command) = @_;
+    local %ENV = environment($port);
+    my ($out, $err) = ('', '');
+    IPC::Run::run(\@command, '<', \'', '>', \$out, '2>', \$err, IPC::Run::timeout(60 + $seconds + 2 * $count)) or die "@command:\n$err\n";
+    return (split /\n/, $out)[-1];
+}
+
+sub set_lag
+{
+    my ($ms) = @_;
+    for my $name (@replicas) {
+        $c->sql($name, "ALTER SYSTEM SET recovery_min_apply_delay = $ms; SELECT pg_reload_conf()");
+        $c->poll_sql($name, "SELECT setting = '$ms' FROM pg_settings WHERE name = 'recovery_min_apply_delay'");
+    }
+    return;
+}
+
+sub wait_replicas
+{
+    my ($t) = @_;
+    $c->wait_catchup;
+    poll_until(sub { !grep { $_->{role} eq 'replica' && $_->{readable} ne 't' } $t->console('SHOW NODES') });
+    return;
+}
+
+# Runs a program, and returns which share of its reads of these tables (a regular expression) the replicas have run.
+sub share_on_replicas
+{
+    my ($t, $tables, @command) = @_;
+    $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names;
+    run_program($t->port, @command);
+    my %reads = map { $_ => $c->sql($_, <<"SQL") } $c->names;
+SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE userid = 'app'::regrole AND query ~* '^\\s*select.*\\m($tables)\\M'
+SQL
+    my $all = sum0(values %reads) or die "@command has read nothing\n";
+    return sprintf '%d %% of %d', 100 * sum0(@reads{@replicas}) / $all, $all;
+}
+
+# ---- The parts ----
+
+sub measure_wrong
+{
+    my ($t) = @_;
+    for (
+        [ 'wrong pages: Django admin, login and new object', @django,  'pages' ],
+        [ 'missed rows: jobs of graphile-worker',            @graphile, 'jobs' ],
+        [ 'missed rows: on a second connection',             @drivers, 'second-connection' ],
+        [ 'missed rows: after a notification',               @drivers, 'notification' ])
+    {
+        my ($row, @command) = @$_;
+        wait_replicas($t);
+        add_cell($row, '0', run_program($t->port, @command));
+    }
+    return;
+}
+
+sub measure_reads
+{
+    my ($t) = @_;
+    add_cell('on replicas: reads of a quiet table', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads'));
+    add_cell('  in a session that began with a SET', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads-after-set'));
+    add_cell('  in one that also reads the written table (goal at 0 ms)', '>= 80 %', share_on_replicas($t, 'quiet', @drivers, 'reads-both'));
+    return;
+}
+
+sub measure_transactions
+{
+    my ($t) = @_;
+    for (
+        [ 'SQLAlchemy', @drivers, 'sqlalchemy' ], [ 'psycopg 2', @drivers, 'psycopg2' ], [ 'psycopg 3', @drivers, 'psycopg3' ],
+        [ 'JDBC', @java ], [ 'Django admin, ATOMIC_REQUESTS', @django, 'browse' ])
+    {
+        my ($name, @command) = @$_;
+        add_cell("on replicas: transactions of $name", '>= 90 %', share_on_replicas($t, 'quiet|auth_\w+|django_\w+', @command));
+    }
+    return;
+}
+
+# Runs the code while 200 rows a second go into `busy` through tanist.
+sub while_writing
+{
+    my ($t, $script, $code) = @_;
+    my $rows = sub { $c->sql('pg1', 'SELECT count(*) FROM busy', 'app') };
+    my $before = $rows->();
+    my $output = '';
+    my $writer = do {
+        local %ENV = environment($t->port);
+        IPC::Run::start([ qw(pgbench -n -c 2 -R 200 -T), 300 + 10 * $seconds, @$script ], '<', \'', '>&', \$output);
+    };
+    my $done = eval {
+        poll_until(sub { $rows->() > $before });
+        my ($since, $first) = (time, $rows->());
+        $code->();
+        add_cell('  rows written a second meanwhile', '200', sprintf '%.0f', ($rows->() - $first) / (time - $since));
+        1;
+    };
+    my $error = $@;
+    $writer->kill_kill;
+    die $error unless $done;
+    die "the writer has failed:\n$output" if $output =~ /error|aborted/;
+    return;
+}
+
+# The geometric mean with its 95 % interval; the factor approximates Student's t.
+sub mean_ratio
+{
+    my @ratios = @_;
+    my @logs = map { log } @ratios;
+    my ($mean, $df) = (sum0(@logs) / @logs, @logs - 1);
+    my $error = (1.96 + 2.4 / $df + 3 / $df**2 + 5.3 / $df**4) * sqrt(sum0(map { ($_ - $mean)**2 } @logs) / $df / @logs);
+    return sprintf '%.2f x (%.2f to %.2f)', map { exp } $mean, $mean - $error, $mean + $error;
+}
+
+sub measure_pgbench
+{
+    my ($t) = @_;
+    my %tanist = (default => $t, session => start_tanist('session'));
+    for ([ 'pgbench -S', '-S' ], ['pgbench TPC-B']) {
+        my ($name, @options) = @$_;
+        my $tps = sub { (pgbench($tanist{ $_[0] }, qw(-n -c 16 -j 2 -T), $_[1], @options) =~ /tps = ([\d.]+)/)[0] };
+        wait_replicas($_) for values %tanist;
+        $tps->($_, 1) for keys %tanist;
+        my @ratios;
+        for my $round (1 .. $rounds) {
+            my %got = map { $_ => $tps->($_, int(($seconds + 1) / 2)) } $round % 2 ? qw(default session) : qw(session default);
+            push @ratios, $got{default} / $got{session};
+        }
+        add_cell("$name beside level session", '>= 0.95 x', mean_ratio(@ratios));
+    }
+    $tanist{session}->stop;
+    return;
+}
+
+sub heap_in_use { my ($t) = @_; return (map { $_->{used} } grep { $_->{name} eq 'heap' } $t->console('SHOW MEM'))[0] }
+
+# The first database of each kind is not counted: it pays for what all of them share.
+sub measure_memory
+{
+    my ($t) = @_;
+    my $copies = 4;
+    for my $tables (1, 1000) {
+        my @names = map { "tables_${tables}_$_" } 0 .. $copies;
+        $c->sql('pg1', "CREATE DATABASE $names[0]");
+        $c->sql('pg1', join('', 'BEGIN;', (map { "CREATE TABLE t$_ (a int);" } 1 .. $tables), 'COMMIT'), $names[0]);
+        $c->sql('pg1', "CREATE DATABASE $_ TEMPLATE $names[0]") for @names[ 1 .. $copies ];
+        wait_replicas($t);
+        wait_catalog($t, $names[0]);
+        my $before = heap_in_use($t);
+        wait_catalog($t, $_) for @names[ 1 .. $copies ];
+        add_cell("heap for a database in use, with its pools; tables: $tables", 'the same', sprintf '%.0f kB', (heap_in_use($t) - $before) / $copies / 1024);
+    }
+    return;
+}
+
+# ---- The run ----
+
+my $primary = $c->node('pg1')->port;
+$c->sql('pg1', 'CREATE EXTENSION pg_stat_statements; GRANT CREATE ON DATABASE app TO app');
+$c->sql('pg1', <<'SQL', 'app');
+GRANT CREATE ON SCHEMA public TO app;
+SET ROLE app;
+CREATE TABLE quiet (id int PRIMARY KEY, title text NOT NULL);
+INSERT INTO quiet SELECT i, 'row ' || i FROM generate_series(1, 20) i;
+CREATE TABLE busy (id serial PRIMARY KEY, title text NOT NULL);
+CREATE TABLE note (id serial PRIMARY KEY, title text NOT NULL);
+SQL
+run_program($primary, @django, 'setup') if chosen('wrong') || chosen('transactions');
+run_program($primary, @graphile, 'setup') if chosen('wrong');
+run_program($primary, qw(pgbench -i -q -s 10)) if chosen('pgbench');
+$c->wait_catchup;
+
+my $t = start_tanist($level);
+my @insert = script($t, 'insert', "INSERT INTO busy (title) VALUES ('x');\n");
+for my $lag (@lags) {
+    note "replicas $lag ms behind";
+    set_lag($lag);
+    measure_wrong($t) if chosen('wrong');
+    next unless chosen('reads') || chosen('transactions');
+    wait_replicas($t);
+    while_writing(
+        $t, \@insert,
+        sub {
+            measure_reads($t) if chosen('reads');
+            measure_transactions($t) if chosen('transactions');
+        });
+}
+set_lag(0);
+measure_pgbench($t) if chosen('pgbench');
+measure_memory($t) if chosen('memory');
+$t->stop;
+ok(scalar @rows, 'measured') and print_table();
+done_testing();
