@@ -13,9 +13,11 @@ const logger = new Logger(() => (level, message) => {
 async function jobs() {
     const count = Number(process.env.BENCH_COUNT);
     const results = new EventEmitter();
+    // A task reads through the pool of its own data layer, not through that of the queue.
+    const tasks = new Pool();
     /** @type {import("graphile-worker").Task} */
-    const readNote = async (payload, helpers) => {
-        const { rowCount } = await helpers.query("SELECT 1 FROM note WHERE id = $1", [payload.id]);
+    const readNote = async (payload) => {
+        const { rowCount } = await tasks.query("SELECT 1 FROM note WHERE id = $1", [payload.id]);
         results.emit("read", rowCount);
     };
     const runner = await run({ logger, noHandleSignals: true, taskList: { readNote } });
@@ -31,7 +33,7 @@ async function jobs() {
         if (rows === 0) missed++;
     }
     await runner.stop();
-    await application.end();
+    await Promise.all([application.end(), tasks.end()]);
     console.log(`${missed} of ${count}`);
 }
 
