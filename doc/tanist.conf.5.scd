@@ -316,7 +316,7 @@ Where statements go, and which replicas may serve reads\.
 	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that this tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
 *transaction_reads* (primary \| replica; default primary)
-	Where a transaction that is not READ ONLY reads before it does anything else\. replica: as long as it only reads, in READ COMMITTED and at consistency eventual or session, it runs on a replica; with its first other statement it begins again on the primary, which the client does not see\. A statement that shows when the transaction began (now()) is such a statement\. Tables that were read are not locked on the primary meanwhile\. READ ONLY transactions go to a replica anyhow\.
+	Where a READ COMMITTED transaction runs while it only reads\. replica: each read is routed like one outside of a transaction\. With its first other statement, or one that calls now(), the transaction begins again on the primary, which the client does not see\. Transactions that begin like the last four that wrote begin there\. READ ONLY transactions use replicas in any case\.
 
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.

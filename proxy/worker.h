@@ -17,6 +17,7 @@
 #include "core/classify_memo.h"
 #include "core/freshness.h"
 #include "core/statements.h"
+#include "core/txkinds.h"
 #include "core/doubt.h"
 #include "net/gather.h"
 #include "net/inbuf.h"
@@ -101,6 +102,7 @@ struct worker {
     struct pstmt_cache pstmts;
     struct classify_memo memo;
     struct statements costs;
+    struct txkinds txkinds;
     uint32_t barred; /* bit i: somebody has asked for the writer of cluster i without a permit */
     bool has_learned;
     usec_t learned_until[WORKER_LEARNED];

@@ -6,7 +6,6 @@
 #include "../pool/server.h"
 #include "../session/setup.h"
 #include "../wire/errresp.h"
-#include "../wire/frame.h"
 #include "../worker.h"
 #include "await_setup.h"
 #include "choose_node.h"
@@ -18,6 +17,7 @@
 #include "route_wait.h"
 #include "rules.h"
 #include "server_lease.h"
+#include "transaction_node.h"
 #include "weak_commits.h"
 
 void client_aim(struct client *c)
@@ -143,9 +143,7 @@ bool client_batch_begin(struct client *c, size_t *answered)
                      "pool_mode = transaction of this database and user would allow them.");
         return false;
     }
-    if (end > FRAME_HEADER && c->view[0] == MSG_F_QUERY &&
-        client_begin_answers(
-            c, (struct slice){(const char *)c->view + FRAME_HEADER, end - FRAME_HEADER})) {
+    if (client_begin_answers(c, end)) {
         *answered = end;
         return false;
     }

@@ -17,6 +17,7 @@
 #include "rules.h"
 #include "server_lease.h"
 #include "track_writes.h"
+#include "transaction_node.h"
 
 /* A session that was on the primary so lately will go there again: it is likely to need a fresh sample next. */
 static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
@@ -169,6 +170,8 @@ static struct route_in input(struct client *c, usec_t now)
         .prng = &w->prng};
     if (UNLIKELY(c->rules != NULL))
         client_rules_steer(c, &in);
+    if (UNLIKELY(in.when_no_replica != NO_REPLICA_PRIMARY) && in.n_groups == 0 && txn_may_write(c))
+        in.when_no_replica = NO_REPLICA_PRIMARY;
     return in;
 }
 

@@ -1,18 +1,14 @@
 /* BEGIN is answered at once and sent with the first statement, which tells where the transaction goes. Until then it has
- * no server, so nothing of it can be lost. On a replica it can end and begin again on the primary, unseen, as long as what it
- * did there is kept here: which modes it has. core/txnode.h decides when it must.
- *
- * A BEGIN by the extended protocol gets a server at once. Programs may prepare the next statement in a call that blocks all of
- * their connections (pgbench -M prepared): it must not wait for a server that only they can free. */
+ * no server, so nothing of it can be lost. On a replica it can end and begin again elsewhere, unseen, as long as what it
+ * did there is kept: its modes here, its settings and savepoints in local_statements.c. transaction_node.c decides when it must. */
 #include "deferred_begin.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/log.h"
+#include "../core/lone_command.h"
 #include "../core/sqllex.h"
-#include "../core/txnode.h"
 #include "../pool/catalogs.h"
 #include "../pool/pool.h"
 #include "../pool/server.h"
@@ -20,28 +16,36 @@
 #include "../session/setup.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
-#include "../wire/errresp.h"
+#include "../wire/frame.h"
 #include "../wire/msgtype.h"
 #include "../worker.h"
 #include "choose_node.h"
 #include "client.h"
-#include "inspect.h"
 #include "kept_request.h"
+#include "local_statements.h"
 #include "notifications.h"
-#include "own_answers.h"
-#include "server_lease.h"
+#include "transaction_node.h"
 #include "transaction_replay.h"
 
-const struct errresp client_begin_stranded = {
-    .code = ERRRESP_SERIALIZATION_FAILURE,
-    .severity = ERRRESP_SEV_ERROR,
-    .message = "this statement needs the primary, and the transaction's snapshot is a replica's",
-    .hint = "Run the transaction again: it will begin on the primary."};
-
-static void answer(struct client *c, const char *tag, uint8_t tx)
+/* Answers a lone statement. command: its messages, NULL for a Query. */
+static void answer(struct client *c, const struct lone_command *command, const char *tag,
+                   uint8_t tx)
 {
     uint8_t out[64];
     struct writer w = writer_of(out, sizeof(out));
+    if (!command) {
+        session_set_unnamed(&c->session, NULL);
+    } else {
+        if (command->name.n == 0) {
+            session_set_unnamed(&c->session, c->batch->stmt);
+            encode_empty(&w, MSG_B_PARSE_COMPLETE);
+            c->group->stats.client_parses++;
+        }
+        encode_empty(&w, MSG_B_BIND_COMPLETE);
+        c->group->stats.binds++;
+        if (command->describes)
+            encode_empty(&w, MSG_B_NO_DATA);
+    }
     encode_command_complete(&w, tag);
     if (UNLIKELY(c->notes.n > 0) && tx == 'I') {
         stream_send(&c->st, out, w.n);
@@ -56,15 +60,8 @@ static void answer(struct client *c, const char *tag, uint8_t tx)
     else if (c->tx_since == 0)
         c->tx_since = c->ready_at;
     c->group->stats.queries++;
-    session_set_unnamed(&c->session, NULL); /* as by any Query */
     stream_send(&c->st, out, w.n);
     client_batch_reset(c, false);
-}
-
-/* Its first snapshot does. */
-static bool lasts(const struct begin *b)
-{
-    return b->isolation >= ISOLATION_REPEATABLE_READ;
 }
 
 static void adopt_modes(struct client *c, const struct classify_tx *tx)
@@ -93,6 +90,7 @@ void client_begin_forget(struct client *c)
 {
     if (c->begin.text)
         slab_put(&c->w->begin_slab, c->begin.text);
+    local_forget(c);
     c->begin = (struct begin){0};
     c->session.deferred = false;
 }
@@ -120,7 +118,7 @@ static bool keep_text(struct client *c, struct slice sql)
     return true;
 }
 
-static bool defer(struct client *c, struct slice sql)
+static bool defer(struct client *c, const struct lone_command *command, struct slice sql)
 {
     struct begin *b = &c->begin;
     struct lexer lx;
@@ -132,123 +130,95 @@ static bool defer(struct client *c, struct slice sql)
     }
     adopt_modes(c, &c->batch->tx);
     c->session.deferred = true;
-    client_replay_begin(c);
     lex_init(&lx, sql, false);
     const struct lex_token t = lex_next(&lx);
-    answer(c, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", 'T');
+    answer(c, command, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", 'T');
+    client_replay_begin(c);
     return true;
 }
 
-static bool defer_modes(struct client *c, struct slice sql)
+static bool defer_modes(struct client *c, const struct lone_command *command, struct slice sql)
 {
     struct begin *b = &c->begin;
-    if (b->read || c->session.tx == 'E' || !keep_text(c, sql))
+    if (b->read || c->session.tx == 'E' || local_any(c) || !keep_text(c, sql))
         return false;
     adopt_modes(c, &c->batch->tx);
-    answer(c, "SET", 'T');
+    answer(c, command, "SET", 'T');
     return true;
 }
 
-bool client_begin_answers(struct client *c, struct slice sql)
+/* Who listens receives at its end what others have sent meanwhile, and the end of a local setting is reported: a server ends such
+ * a transaction. */
+static bool end_deferred(struct client *c, const struct lone_command *command)
 {
     const struct batch *b = c->batch;
-    if (b->n_statements != 1 || c->group->conf.pool_mode != POOL_TRANSACTION)
-        return false;
-    if (!c->session.deferred)
-        return c->session.tx == 'I' && b->bits == CLASS_TX_BEGIN && defer(c, sql);
-    if (b->bits == CLASS_SESSION && (b->facts & FACT_SET_TRANSACTION))
-        return defer_modes(c, sql);
-    /* Who listens hears at its end what others have sent meanwhile, so a server ends it. */
-    if ((b->bits != CLASS_TX_COMMIT && b->bits != CLASS_TX_ROLLBACK) || b->tx.chain ||
-        c->session.subs.count > 0)
+    if (b->tx.chain || c->session.subs.count > 0 || local_any(c))
         return false;
     const bool commits = b->bits == CLASS_TX_COMMIT && c->session.tx == 'T';
+    txn_learn(c, 'I');
     client_begin_forget(c);
-    answer(c, commits ? "COMMIT" : "ROLLBACK", 'I');
+    client_replay_free(c);
+    answer(c, command, commits ? "COMMIT" : "ROLLBACK", 'I');
     return true;
 }
 
-/* -- where it goes -------------------------------------------------------------------------------------------------- */
+/* By the extended protocol, only transaction_reads = replica has a use for a deferred BEGIN.
+ *
+ * A named statement that was prepared just now gets a server at once. Its program may prepare the next statement in a call that
+ * blocks all of its connections (pgbench -M prepared), and must not wait for a server that only they can free. */
+static bool read_command(const struct client *c, size_t end, struct lone_command *command)
+{
+    if (c->group->rules.transaction_reads != TRANSACTION_READS_REPLICA || !c->batch->stmt ||
+        c->batch->stmt->n_types > 0 || !lone_command_read(c->view, end, command))
+        return false;
+    if (command->name.n == 0)
+        return true;
+    const struct named *n = named_find(&c->session.named, command->name);
+    return n && n->batch_no != c->session.batch_no;
+}
+
+bool client_begin_answers(struct client *c, size_t end)
+{
+    const struct batch *b = c->batch;
+    const bool deferred = c->session.deferred;
+    const bool begins = !deferred && c->session.tx == 'I' && b->bits == CLASS_TX_BEGIN;
+    const bool sets = deferred && b->bits == CLASS_SESSION && (b->facts & FACT_SET_TRANSACTION);
+    const bool ends = deferred && (b->bits == CLASS_TX_COMMIT || b->bits == CLASS_TX_ROLLBACK);
+    if (!(begins || sets || ends) || end <= FRAME_HEADER || b->n_statements != 1 ||
+        c->group->conf.pool_mode != POOL_TRANSACTION)
+        return false;
+
+    struct lone_command extended;
+    const struct lone_command *command = NULL;
+    struct slice sql = {(const char *)c->view + FRAME_HEADER, end - FRAME_HEADER};
+    if (c->view[0] != MSG_F_QUERY) {
+        if (c->continues_pipeline || !read_command(c, end, &extended))
+            return false;
+        command = &extended;
+        sql = (struct slice){b->stmt->sql, b->stmt->sql_len};
+        c->batch->tx = b->stmt->cls.tx;
+    }
+    if (ends)
+        return end_deferred(c, command);
+    return begins ? defer(c, command, sql) : defer_modes(c, command, sql);
+}
+
+/* -- beginning again ------------------------------------------------------------------------------------------------ */
 
 void client_begin_note(struct client *c, struct slice sql, const struct classification *k)
 {
     struct begin *b = &c->begin;
     if (c->session.tx != 'I' || c->session.deferred || k->bits != CLASS_TX_BEGIN)
         return;
-    client_begin_forget(c);
-    *b = by_default(c);
+    /* A second BEGIN in the same transaction only adds its modes. */
+    if ((c->batch->each & CLASS_TX) != CLASS_TX_BEGIN || !b->text) {
+        client_begin_forget(c);
+        c->batch->n_local = 0;
+        *b = by_default(c);
+    }
     adopt_modes(c, &k->tx);
     if (!keep_text(c, sql))
         b->tied = true;
-}
-
-/* before: what the part of the batch that was sent did. */
-static struct txnode_in input(const struct client *c, unsigned before)
-{
-    const struct batch *b = c->batch;
-    const struct begin *g = &c->begin;
-    /* Nothing of it stays. */
-    const bool over =
-        (b->first & CLASS_TX_ROLLBACK) || (c->session.tx == 'E' && (b->first & CLASS_TX_COMMIT));
-    const bool read = g->read || (before & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
-    return (struct txnode_in){
-        .each = b->each & ~(before & CLASS_TX_BEGIN),
-        .first = b->first,
-        .touches = c->session.touches | (c->session.releases & TOUCH_LISTEN),
-        .chain = (b->facts & BATCH_CHAINS) != 0,
-        .facts = b->facts,
-        .portals = (b->facts & (BATCH_PORTALS | BATCH_FETCHES)) != 0,
-        .fetches = (b->facts & BATCH_FETCHES) != 0,
-        .failed = c->session.tx == 'E',
-        .snapshot = lasts(g) && read,
-        .tied = (g->tied && !over) || g->len == 0 || c->session.pin != PIN_NONE ||
-                (before & BEGIN_BEFORE_PORTALS),
-        .writes = !g->read_only,
-    };
-}
-
-/* Is the transaction on a node that it may leave for the primary? */
-static bool may_leave(const struct client *c)
-{
-    const struct topology *t = worker_topo(c->w, c->group->cluster);
-    return c->on_replica && t && c->session.server && c->session.server->pool->node != t->writer &&
-           client_route_mode(c) != ROUTE_REPLICA && c->group->conf.pool_mode == POOL_TRANSACTION;
-}
-
-/* transaction_reads = replica: what a transaction reads before it writes. */
-static bool shares_reads(const struct client *c)
-{
-    const struct read_rules *r = &c->group->rules;
-    return r->transaction_reads == TRANSACTION_READS_REPLICA && !lasts(&c->begin) &&
-           !c->begin.tied && client_route_level(c) <= CONSISTENCY_SESSION &&
-           client_route_mode(c) != ROUTE_REPLICA;
-}
-
-/* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. What looks at the
- * system catalogs first will read all of the database, and lock it: pg_dump. */
-static bool may_strand(const struct client *c)
-{
-    const struct catalog_ref *cat = c->group->catalog;
-    return worker_now() < c->group->snapshots_leave_until || !cat ||
-           atomic_load_explicit(&cat->outdated, memory_order_relaxed) ||
-           (cat->cat.facts & CATALOG_FACT_PARTLY) || memmem(c->view, c->inspected, "pg_", 3);
-}
-
-bool client_begin_reads(const struct client *c)
-{
-    const struct begin *b = &c->begin;
-    const unsigned begins = c->batch->each & CLASS_TX_BEGIN;
-    const unsigned reads = CLASS_READ | (begins ? CLASS_TX_BEGIN : 0U);
-    if (b->leaves || b->isolation == ISOLATION_SERIALIZABLE || (c->batch->bits & ~reads))
-        return false;
-    if (begins && c->batch->tx.access == ACCESS_READ_WRITE)
-        return false; /* it goes as it is */
-    if (lasts(b) && may_strand(c))
-        return false;
-    if (!b->read_only && (!shares_reads(c) || !(c->batch->each & CLASS_READ)))
-        return false;
-    const struct txnode_in in = input(c, begins);
-    return b->tied || txnode_decide(&in) != TXNODE_MOVE;
 }
 
 void client_begin_again(struct client *c)
@@ -256,86 +226,9 @@ void client_begin_again(struct client *c)
     const struct begin *b = &c->begin;
     if (c->session.tx == 'I' || c->session.deferred || b->tied || b->len == 0 || !c->on_replica ||
         c->session.pin != PIN_NONE || c->group->conf.pool_mode != POOL_TRANSACTION ||
-        (lasts(b) && b->read))
+        (begin_lasts(b) && b->read))
         return;
     c->session.deferred = true;
-}
-
-static void leave(struct client *c, unsigned touches)
-{
-    const unsigned now = c->session.touches;
-    c->session.deferred = c->begin.leaves = true;
-    c->session.touches = touches; /* the batch was only looked at */
-    client_let_go(c);
-    c->session.touches = now;
-}
-
-/* For a while such transactions begin on the primary. */
-static void learn(struct client *c)
-{
-    c->group->snapshots_leave_until = worker_now() + WORKER_LEARNED_FOR;
-    log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->peer);
-}
-
-static void refuse(struct client *c, unsigned touches)
-{
-    learn(c);
-    leave(c, touches);
-    if (c->state != CLIENT_CLOSED)
-        client_error(c, ERRRESP_SERIALIZATION_FAILURE, client_begin_stranded.message,
-                     client_begin_stranded.hint);
-}
-
-static void stay(struct client *c, size_t end, bool movable)
-{
-    struct batch *b = c->batch;
-    /* It may run again on the primary. */
-    b->read = movable && c->session.tx == 'T' && !(b->each & ~(unsigned)CLASS_READ);
-    if (end > 0 && !(b->facts & BATCH_FLUSH))
-        (void)client_retain(c, end);
-}
-
-enum begin_look client_begin_look(struct client *c)
-{
-    size_t end;
-    bool flush;
-    const unsigned touches = c->session.touches;
-    if (c->session.tx == 'I' || c->session.deferred || !may_leave(c))
-        return BEGIN_GOES_ON;
-    client_batch_reset(c, false);
-    if (client_scan(c, &end, &flush) != SCAN_ROUTE)
-        return BEGIN_WAITS;
-    const struct txnode_in in = input(c, 0);
-    switch (txnode_decide(&in)) {
-    case TXNODE_MOVE:
-        leave(c, touches);
-        return BEGIN_LEAVES;
-    case TXNODE_REFUSE:
-        refuse(c, touches);
-        return BEGIN_LEAVES;
-    case TXNODE_STAY_TIED:
-        c->batch->facts |= BATCH_TIES;
-        break;
-    case TXNODE_STAY:
-        break;
-    }
-    stay(c, end, !in.snapshot && !in.tied && !(c->batch->facts & BATCH_TIES));
-    return BEGIN_GOES_ON;
-}
-
-bool client_begin_must_leave(const struct client *c, unsigned before)
-{
-    if (!may_leave(c) || c->session.server->pl.skipping)
-        return false;
-    const unsigned ends = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK;
-    const unsigned other =
-        c->batch->each & ~(CLASS_READ | CLASS_TX_SAVEPOINT | CLASS_TX_BEGIN | ends);
-    if (before & ends) /* what comes behind it is a transaction of its own */
-        return other && !(c->batch->facts & BATCH_CHAINED);
-    if (c->session.tx == 'I' && !(before & CLASS_TX_BEGIN))
-        return false;
-    const struct txnode_in in = input(c, before);
-    return txnode_decide(&in) == TXNODE_MOVE;
 }
 
 /* -- on a server ---------------------------------------------------------------------------------------------------- */
@@ -372,8 +265,34 @@ bool client_begin_send(struct client *c)
         strbuf_adds(&s, b->text->sql);
     if (b->read)
         strbuf_adds(&s, "\n;SELECT");
-    return !s.truncated && setup_send(&c->session, sql) &&
+    return !s.truncated && setup_send(&c->session, sql) && local_send(c) &&
            (!must_fail(c) || server_hide_as(c->session.server, fails, TAG_FAILS));
+}
+
+/* True if the batch may have taken a snapshot. Analysing a query takes one too. */
+static bool took_snapshot(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    const unsigned queries = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN;
+    if (c->session.tx == 'E' && b->completed == 0)
+        return false;
+    if (b->n_statements == 0 && (!b->parsed || b->parsed->cls.empty))
+        return false;
+    return (b->each & (queries | CLASS_SESSION)) || (b->parsed_bits & queries);
+}
+
+/* COMMIT or ROLLBACK AND CHAIN: a new transaction has begun on the same replica. */
+static void chain(struct client *c)
+{
+    struct begin *b = &c->begin;
+    local_forget(c);
+    if (c->session.tx == 'E') { /* the abort has forgotten the modes */
+        client_begin_forget(c);
+        *b = by_default(c);
+        b->tied = !keep_text(c, slice_of("BEGIN"));
+    } else {
+        b->read = b->tied = b->told_time = b->bound = false;
+    }
 }
 
 void client_begin_settle(struct client *c, uint8_t status)
@@ -381,6 +300,8 @@ void client_begin_settle(struct client *c, uint8_t status)
     struct begin *b = &c->begin;
     const struct batch *batch = c->batch;
     c->session.deferred = false;
+    if (b->text)
+        txn_learn(c, status);
     if (status == 'I') {
         if (b->text || b->tied)
             client_begin_forget(c);
@@ -388,18 +309,16 @@ void client_begin_settle(struct client *c, uint8_t status)
     }
     if (!c->on_replica)
         return;
+    client_route_settle(c, c->session.server, worker_now());
     if ((batch->facts & BATCH_CHAINS) && status == 'T') {
-        if (c->session.tx == 'E') { /* the abort has forgotten the modes */
-            client_begin_forget(c);
-            *b = by_default(c);
-            b->tied = !keep_text(c, slice_of("BEGIN"));
-        } else {
-            b->read = b->tied = false;
-        }
+        chain(c);
         return;
     }
-    b->read |= ((batch->each | batch->parsed_bits) &
-                (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN | CLASS_SESSION)) != 0;
+    local_settle(c);
+    b->read |= took_snapshot(c);
+    b->told_time |= (batch->facts & FACT_TELLS_TIME) != 0;
+    if (batch->n_statements > 0 || batch->executes > 0)
+        b->bound = batch->form == BATCH_EXTENDED && batch->executes < batch->n_statements;
     if (status == 'T' ||
         c->session.tx != 'E') /* nothing stays of what is said to a failed transaction */
         b->tied |= (batch->facts & (BATCH_TIES | BATCH_PORTALS | BATCH_FETCHES));
@@ -408,19 +327,17 @@ void client_begin_settle(struct client *c, uint8_t status)
 void client_begin_left(struct client *c)
 {
     struct begin *b = &c->begin;
+    if (c->session.tx == 'I') {
+        client_begin_forget(c);
+        return;
+    }
     if (c->session.tx == 'E') {
         client_begin_settle(c, 'E');
-    } else if (c->session.tx == 'I') {
-        client_begin_forget(c);
-    } else {
-        c->session.deferred = b->leaves = b->read = true;
+        return;
     }
-}
-
-bool client_begin_strands(struct client *c)
-{
-    if (c->session.tx != 'T' || !may_leave(c))
-        return false;
-    learn(c);
-    return true;
+    client_route_settle(c, c->session.server, worker_now());
+    local_settle(c);
+    if (c->batch->facts & BATCH_CHAINS)
+        local_forget(c);
+    c->session.deferred = b->leaves = b->read = true;
 }

@@ -16,6 +16,7 @@
 #include "client.h"
 #include "deferred_begin.h"
 #include "kept_request.h"
+#include "local_statements.h"
 #include "own_answers.h"
 #include "rules.h"
 #include "statement_costs.h"
@@ -191,6 +192,8 @@ static void inspect_sql(struct client *c, struct slice sql)
         c->batch->tx = k->tx;
     if (UNLIKELY(k->defines & DEFINES_DATABASE))
         vacate_begin(c, sql);
+    if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
+        k = local_note_query(c, sql, k, &fresh);
     cost_begin(c, k->shape, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add(c, k);
@@ -334,7 +337,11 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
             note_transaction(c, st);
         if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
             vacate_begin(c, (struct slice){st->sql, st->sql_len});
-        batch_add(c, &st->cls);
+        struct classification local;
+        const struct classification *k = &st->cls;
+        if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
+            k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
+        batch_add(c, k);
         cost_begin(c, st->cls.shape, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
             cost_parameters(c, body + b.rest_off, b.rest_len);
@@ -375,6 +382,13 @@ static int inspect_target(struct client *c, const struct frame *f, const uint8_t
     return 0;
 }
 
+/* JDBC executes COMMIT and SET with a limit of one row. */
+static bool may_return_rows(const struct client *c, const struct msg_execute *e)
+{
+    const struct pstmt *st = c->batch->stmt;
+    return e->portal.n > 0 || !st || (st->cls.bits & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
+}
+
 static int inspect(struct client *c, const struct frame *f, const uint8_t *body, size_t have)
 {
     struct msg_execute e;
@@ -391,8 +405,9 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     case 'B':
         return inspect_bind(c, f, body, have);
     case 'E':
+        c->batch->executes++;
         if ((c->session.tx != 'I' || (c->batch->bits & CLASS_TX_BEGIN)) && have == f->body_len &&
-            decode_execute(body, have, &e) == 0 && e.max_rows > 0)
+            decode_execute(body, have, &e) == 0 && e.max_rows > 0 && may_return_rows(c, &e))
             c->batch->facts |= BATCH_FETCHES;
         return 0;
     case 'D':

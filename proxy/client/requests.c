@@ -18,7 +18,6 @@
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
 #include "copy_in.h"
-#include "deferred_begin.h"
 #include "extended_protocol.h"
 #include "inspect.h"
 #include "kept_request.h"
@@ -26,6 +25,7 @@
 #include "own_answers.h"
 #include "phase.h"
 #include "rules.h"
+#include "transaction_node.h"
 #include "transaction_replay.h"
 #include "weak_commits.h"
 
@@ -154,7 +154,7 @@ static size_t without_server(struct client *c, const struct frame *f)
 
 /* A write, or transaction control, after reads of the same batch, which a replica has answered already because of a Flush (and which did `before`).
  * They stay what they are; the rest goes to the primary. Portals that were bound on the replica do not come along. */
-static bool must_leave(const struct client *c, uint8_t type, unsigned before)
+static bool must_leave(struct client *c, uint8_t type, unsigned before)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     if (!batch_opened(c->batch))

@@ -13,10 +13,10 @@
 #include "../wire/errresp.h"
 #include "../wire/frame.h"
 #include "await_setup.h"
-#include "deferred_begin.h"
 #include "kept_request.h"
 #include "rules.h"
 #include "server_answers_private.h"
+#include "transaction_node.h"
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 

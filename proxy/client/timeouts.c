@@ -17,6 +17,7 @@
 #include "commit_xid.h"
 #include "own_answers.h"
 #include "rules.h"
+#include "transaction_node.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
@@ -208,6 +209,7 @@ static void look(struct client *c, usec_t now)
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
             stream_expect_any(&c->session.server->st);
+        txn_release_idle(c, now);
         send_unfinished(c);
         return;
     }

@@ -11,6 +11,7 @@
 #include "../worker.h"
 #include "client.h"
 #include "kept_request.h"
+#include "local_statements.h"
 #include "own_answers.h"
 #include "server_lease.h"
 
@@ -132,6 +133,12 @@ static void forget_rest(struct client *c)
 bool client_replay_lost(struct client *c, bool lost)
 {
     struct replay *r = c->replay;
+    /* A transaction that has only read on a replica begins again without a replay, and its batch is logged anew. */
+    if (c->on_replica && c->session.deferred && !r->runs) {
+        r->log.n = r->done;
+        r->told = r->at_batch;
+        return false;
+    }
     const usec_t now = worker_now();
     const struct txsum_case k = {.lost = lost && !r->spoilt,
                                  .begun_apart = c->begin.len > 0,
@@ -160,7 +167,10 @@ bool client_replay_lost(struct client *c, bool lost)
     txsum_init(&r->again);
     c->forward_left = 0; /* the rest of a message comes behind its beginning again */
     c->forward_drop = false;
-    c->session.deferred = true;
+    /* The log has all that followed the BEGIN, local statements too. */
+    c->session.deferred = c->begin.leaves = true;
+    c->begin.read = false;
+    local_forget(c);
     named_forget_since(&c->session.named, r->first_batch);
     session_set_unnamed(&c->session, r->unnamed);
     client_batch_reset(c, false);

@@ -327,13 +327,14 @@ static const struct conf_setting routing_rows[] = {
          "way it reached the primary. primary: reads go to the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
-     .doc =
-         "Where a transaction that is not READ ONLY reads before it does anything else. replica: "
-         "as long as it only reads, in READ COMMITTED and at consistency eventual or session, it "
-         "runs on a replica; with its first other statement it begins again on the primary, which "
-         "the client does not see. A statement that shows when the transaction began (now()) is "
-         "such a statement. Tables that were read are not locked on the primary meanwhile. READ "
-         "ONLY transactions go to a replica anyhow."},
+     .doc = "Where a READ COMMITTED transaction runs while it only reads. replica: each read is "
+            "routed "
+            "like one outside of a transaction. With its first other statement, or one that calls "
+            "now(), the "
+            "transaction begins again on the primary, which the client does not see. Transactions "
+            "that begin "
+            "like the last four that wrote begin there. READ ONLY transactions use replicas in any "
+            "case."},
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "

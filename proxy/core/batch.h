@@ -84,6 +84,8 @@ struct batch {
     unsigned each, first; /* as in struct classification: of all statements, and of the first */
     unsigned facts;       /* enum classify_fact, enum batch_fact */
     unsigned n_statements;
+    uint32_t executes;           /* Execute messages that were inspected */
+    uint8_t n_local;             /* statements noted by client/local_statements.h */
     enum classify_reason reason; /* why it is not a read */
     struct classify_tx tx;
     struct footprint footprint;

@@ -4,16 +4,17 @@
 
 static const unsigned ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK;
 
-/* Every node answers it alike, and it leaves nothing on its node that a new beginning would not make again. Who sets a savepoint is
- * about to write. */
+/* Every node answers it alike, and it leaves nothing on its node that a new beginning would not make again. */
 static bool is_plain(const struct txnode_in *in)
 {
     if (in->each & ~(CLASS_READ | ENDS))
         return false;
     if (in->failed && in->chain)
         return false; /* the next one is not READ ONLY: the abort has forgotten it */
-    if (in->writes && (in->facts & FACT_TELLS_TIME))
-        return false; /* it would be another time on the primary */
+    if (in->mobile && (in->facts & FACT_TELLS_TIME))
+        return false; /* it would be another time on the next node */
+    if (in->local && (in->facts & FACT_BY_PATH))
+        return false; /* it was classified for the session's search_path */
     return true;
 }
 
@@ -36,7 +37,7 @@ enum txnode txnode_decide(const struct txnode_in *in)
     const bool plain = is_plain(in);
     if (plain && !in->portals)
         return TXNODE_STAY;
-    if (plain && in->fetches && !in->writes)
+    if (plain && in->fetches && !in->mobile)
         return TXNODE_STAY_TIED; /* much is read that way */
     if (!in->tied && (!in->snapshot || (in->first & ENDS)))
         return TXNODE_MOVE;

@@ -44,7 +44,7 @@ static void add_statements(struct gather *g, struct slice sql)
         add_statement(g, (struct slice){from, (size_t)(sql.p + sql.n - from)});
 }
 
-static bool send_group(struct session *ss, const char *sql, bool committed)
+static bool open_group(struct session *ss)
 {
     struct server *s = ss->server;
     struct gather *g = &ss->w->gather;
@@ -54,6 +54,25 @@ static bool send_group(struct session *ss, const char *sql, bool committed)
     if (gather_empty(g))
         gather_begin(g, &s->st);
     BUG_ON(g->to != &s->st);
+    return true;
+}
+
+/* The client must not find our portal, and CloseComplete marks the end of the answers. */
+static void close_group(struct session *ss)
+{
+    struct server *s = ss->server;
+    struct writer w = gather_writer(&ss->w->gather, FRAMING_MAX);
+    encode_close(&w, 'P', "");
+    gather_wrote(&ss->w->gather, &w);
+    s->unnamed = s->unnamed_done = 0;
+    s->setups++;
+}
+
+static bool send_group(struct session *ss, const char *sql, bool committed)
+{
+    struct gather *g = &ss->w->gather;
+    if (!open_group(ss))
+        return false;
 
     /* Only COMMIT commits without a Sync, and without BEGIN it would put a warning into the server's log. */
     if (committed)
@@ -61,13 +80,18 @@ static bool send_group(struct session *ss, const char *sql, bool committed)
     add_statements(g, slice_of(sql));
     if (committed)
         add_statement(g, slice_of("COMMIT"));
+    close_group(ss);
+    return true;
+}
 
-    /* The client must not find our portal, and CloseComplete marks the end of the answers. */
-    struct writer w = gather_writer(g, FRAMING_MAX);
-    encode_close(&w, 'P', "");
-    gather_wrote(g, &w);
-    s->unnamed = s->unnamed_done = 0;
-    s->setups++;
+bool setup_send_messages(struct session *ss, const uint8_t *p, size_t n)
+{
+    if (!open_group(ss))
+        return false;
+    struct writer w = gather_writer(&ss->w->gather, n);
+    write_bytes(&w, p, n);
+    gather_wrote(&ss->w->gather, &w);
+    close_group(ss);
     return true;
 }
 

@@ -10,6 +10,8 @@
 #define TANIST_SESSION_SETUP_H
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "../../replication/base/attrs.h"
 #include "../../replication/base/str.h"
@@ -20,7 +22,10 @@ struct session;
  * that they begin, even an implicit one, stays open for the request. False: no memory. */
 bool setup_send(struct session *ss, const char *sql) MUST_CHECK;
 
-/* The same in a transaction of their own, so that a rollback of the request does not undo them. */
+/* The same for n bytes of Parse, Bind and Execute of the unnamed statement and portal; at most GATHER_SCRATCH. */
+bool setup_send_messages(struct session *ss, const uint8_t *p, size_t n) MUST_CHECK;
+
+/* As setup_send, in a transaction of their own, so that a rollback of the request does not undo them. */
 bool setup_send_committed(struct session *ss, const char *sql) MUST_CHECK;
 
 /* Setup on the linked connection failed with this SQLSTATE. True: the caller is to close the connection and try another one.

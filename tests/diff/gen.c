@@ -5,6 +5,8 @@
 
 #include "grammar.h"
 
+enum { READING_MAX = 10 };
+
 static const char *const names[GEN_NAMES] = {"", "st1", "st2", "St 3"};
 static const char *const portals[] = {"", "", "po1", "Po 2"};
 
@@ -17,8 +19,15 @@ static struct expansion expansion(struct gen *g, int client, struct buf *out)
                               .out = out};
 }
 
+static bool only_reads(const struct gen *g, int client)
+{
+    return g->clients[client].reading > 0 && g->clients[client].tx != 'I';
+}
+
 static const char *state_rule(const struct gen *g, int client)
 {
+    if (only_reads(g, client))
+        return g->clients[client].tx == 'T' ? "reading" : "recover";
     switch (g->clients[client].tx) {
     case 'T':
         return "intx";
@@ -479,7 +488,9 @@ static void extended(struct gen *g, int client, struct step *s)
     b.flushes = b.more && prng_once(r, 2);
     for (unsigned k = 0; k < syncs; k++) {
         for (unsigned i = 0; i < n; i++) {
-            if (prng_once(r, 5))
+            if (only_reads(g, client))
+                usual(&b, "xreading");
+            else if (prng_once(r, 5))
                 odd(&b);
             else if ((g->features & F(TX)) && g->clients[client].tx != 'I' && prng_once(r, 4))
                 usual(&b, "xtx");
@@ -612,6 +623,10 @@ void gen_step(struct gen *g, int client, struct step *out)
         return;
     }
     *out = (struct step){.kind = STEP_BATCH, .client = client};
+    if (c->reading > 0 && c->tx != 'I')
+        c->reading--;
+    else if (c->tx == 'I' && (g->features & F(READING)))
+        c->reading = prng_once(r, 2) ? (uint8_t)prng_below(r, READING_MAX) : 0;
     if (c->pinned && c->tx == 'I' && prng_once(r, 10)) {
         let_go(out);
         kinds_after(c);

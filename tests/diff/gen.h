@@ -11,9 +11,10 @@ enum { GEN_CLIENTS_MAX = 32, GEN_NAMES = 4, GEN_KINDS = 8 };
 
 /* What the generator believes of a client; being wrong only makes more errors. */
 struct gen_client {
-    uint8_t tx;               /* of the last ReadyForQuery */
-    bool pinned;              /* has done what holds a server */
-    bool options;             /* began with start-up parameters */
+    uint8_t tx;      /* of the last ReadyForQuery */
+    uint8_t reading; /* steps that only read, at the beginning of its next or present transaction */
+    bool pinned;     /* has done what holds a server */
+    bool options;    /* began with start-up parameters */
     bool listens, may_listen; /* or has done so, or ended it; by a statement that it has prepared */
     bool has_temp;            /* or has made a function in its temporary schema, or emptied that */
     char kinds[GEN_NAMES][GEN_KINDS + 1]; /* of the parameters of its prepared statements */

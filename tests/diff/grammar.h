@@ -17,6 +17,7 @@
     X(CUSTOM, "custom")       \
     X(TX, "tx")               \
     X(READONLY, "readonly")   \
+    X(READING, "reading")     \
     X(SAVEPOINT, "savepoint") \
     X(TWOPHASE, "twophase")   \
     X(MULTI, "multi")         \

@@ -44,6 +44,23 @@ const struct rule grammar_rules[] = {
 {"failed", 1, F(TX), 0, 0, "@begin@"},
 {"failed", 1, F(TWOPHASE), 0, 0, "PREPARE TRANSACTION 'g@i@_1'"},
 
+/* The beginning of a transaction that can stay on a replica. */
+{"reading", 8, 0, 0, 0, "@query@"},
+{"reading", 6, 0, 0, 0, "@observe@"},
+{"reading", 5, F(SAVEPOINT), 0, 0, "SAVEPOINT @sp@"},
+{"reading", 2, F(SAVEPOINT), 0, 0, "@savepoint@"},
+{"reading", 5, F(SET), 0, 0, "SET LOCAL @kv@"},
+{"reading", 4, F(SET), 0, 0, "SELECT set_config(@cfg@, true)"},
+{"reading", 1, F(CUSTOM), 0, 0, "SET LOCAL my.var@to@@word@"},
+{"reading", 1, F(ROLE), 0, 0, "SET LOCAL ROLE @roles@"},
+{"reading", 1, F(ERROR), 0, 0, "SELECT 1 / 0"},
+{"reading", 1, 0, 0, 0, "SELECT now() = transaction_timestamp()"},
+{"recover", 3, F(SAVEPOINT), 0, 0, "ROLLBACK TO @sp@"},
+{"recover", 1, 0, 0, 0, "@failed@"},
+{"xreading", 8, 0, 0, 0, "|@reading@"},
+{"xreading", 2, 0, 0, 0, "i|SELECT id, v FROM t WHERE id = $1"},
+{"xreading", 1, F(SET), 0, 0, "t|SELECT set_config('application_name', $1, true)"},
+
 {"any", 24, F(SET), 0, 0, "@set@"},
 {"any", 14, 0, 0, 0, "@show@"},
 {"any", 16, 0, 0, 0, "@observe@"},

@@ -57,9 +57,16 @@ my $cursor = Wire::parse('', 'SELECT a FROM t ORDER BY a') . Wire::bind('c', '')
 
 # A step: a Query, or [bytes, number of ReadyForQuery], or [bytes up to a Flush, 0, number of messages]. Both sides must hear the same.
 $SIG{__DIE__} = sub { diag("died: @_") };
+my $forgets_kinds;
 sub same
 {
     my ($name, @steps) = @_;
+    # Transactions that always write begin on the primary, where there is nothing to compare.
+    if ($forgets_kinds) {
+        my $l = $t->wire;
+        $l->query($_) for 'BEGIN', 'SELECT count(*) FROM t', 'COMMIT';
+        $l->terminate;
+    }
     my (@heard, @differ);
     for my $l ($t->wire, direct()) { # one after the other: they would wait for each other's locks
         push @heard, [ map { heard($l, ref $_ ? @$_ : (q1($_), 1)) } @steps ];
@@ -262,7 +269,7 @@ $w->query('COMMIT');
 for my $level (qw(bounded global)) {
     $w->query("SET tanist.consistency = $level");
     $w->query('BEGIN');
-    is(at($w), 'primary', "consistency $level: on the primary");
+    is(at($w), 'replica', "consistency $level: on the replica");
     $w->query('COMMIT');
 }
 $w->query('RESET tanist.consistency');
@@ -272,6 +279,7 @@ is(at($w), 'primary', 'the session\'s default isolation counts');
 $w->query('COMMIT');
 $w->query('RESET default_transaction_isolation');
 my @open = ('BEGIN', $begun);
+$forgets_kinds = 1;
 same("transaction_reads: $_", @open, $_, 'SHOW transaction_read_only', 'UPDATE t SET a = a WHERE false', 'ROLLBACK')
     for 'SET TRANSACTION READ ONLY', 'SET TRANSACTION READ WRITE', 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SAVEPOINT a', 'SELECT 1/0', 'ROLLBACK AND CHAIN', 'COMMIT AND CHAIN', 'COMMIT; INSERT INTO t VALUES (60); DELETE FROM t WHERE a = 60',
     'BEGIN READ WRITE', 'SELECT * FROM t ORDER BY a FOR UPDATE', q(SELECT nextval('s') > 0), q(SELECT liar('nextval(''s'')') <> ''), q(SET LOCAL work_mem = '7MB'), 'LOCK TABLE t IN ROW EXCLUSIVE MODE', 'SELECT pg_is_in_recovery()',
@@ -285,6 +293,24 @@ same('transaction_reads: extended, with the write', [ x('BEGIN', $begun, 'UPDATE
 same('transaction_reads: Flush, then a write', [ x('BEGIN', $begun) . $flush, 0, 7 ], [ x('UPDATE t SET a = a WHERE false') . $sync, 1 ], 'COMMIT');
 same('transaction_reads: Flush in a later batch', @open, [ x($begun) . $flush, 0, 4 ], [ x('UPDATE t SET a = a WHERE false') . $sync, 1 ], 'COMMIT');
 same('transaction_reads: a portal with a limit', @open, [ $cursor, 1 ], 'UPDATE t SET a = a WHERE false', [ Wire::execute('c', 3) . $sync, 1 ], 'COMMIT');
+my $write = 'UPDATE t SET a = a WHERE false';
+for my $begin ('BEGIN', 'BEGIN READ ONLY') {
+    same("$begin: settings and savepoints come along", $begin, q(SET LOCAL work_mem = '7MB'), 'SAVEPOINT a', q(SELECT set_config('work_mem', '8MB', true)), 'SAVEPOINT b',
+        q(SET LOCAL work_mem = '9MB'), 'SELECT 1/0', 'ROLLBACK TO b', 'SHOW work_mem', 'ROLLBACK TO a', 'SHOW work_mem', 'COMMIT', 'SHOW work_mem');
+    same("$begin: only what has run comes along", $begin, [ x('SAVEPOINT a', 'SELECT 1/0', 'SAVEPOINT b') . $sync, 1 ], 'ROLLBACK TO a', 'SHOW work_mem', 'RELEASE b', 'ROLLBACK TO a', 'COMMIT');
+    same("$begin: a setting that was only bound", $begin, $begun, [ Wire::parse('', q(SET LOCAL work_mem = '7MB')) . Wire::bind('', '') . $sync, 1 ], 'SHOW work_mem', 'COMMIT');
+    same("$begin: a setting in front of a Flush", $begin, [ x(q(SET LOCAL work_mem = '7MB'), $begun) . $flush, 0, 7 ], [ x('SHOW work_mem') . $sync, 1 ], 'COMMIT');
+    same("$begin: settings end at a chain", $begin, q(SET LOCAL work_mem = '7MB'), $begun, 'COMMIT AND CHAIN', 'SHOW work_mem', 'COMMIT');
+    same("$begin: a reported setting", $begin, q(SET LOCAL timezone = 'Asia/Tokyo'), $begun, 'SHOW timezone', 'COMMIT', 'SHOW timezone') if $c->version >= 14;
+    same("$begin: $_ takes no snapshot", $begin, $_, 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SHOW transaction_isolation', 'COMMIT') for q(SET LOCAL work_mem = '7MB'), ';';
+    same("$begin: set_config() takes one", $begin, q(SELECT set_config('work_mem', '7MB', true)), 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'COMMIT');
+    same("$begin: modes as a setting", $begin, 'SET LOCAL transaction_read_only = off', $begun, $write, 'COMMIT');
+    same("$begin: the unnamed statement outlasts a retry", $begin, [ Wire::parse('', q(SELECT liar('nextval(''s'')') <> '')) . $sync, 1 ], [ Wire::bind('', '') . Wire::execute('') . $sync, 1 ], 'ROLLBACK');
+}
+same('transaction_reads: extended, nothing but its ends', map { [ Wire::parse('', $_) . Wire::bind('', '') . Wire::describe('P', '') . Wire::execute('') . $sync, 1 ] } 'BEGIN', 'SET TRANSACTION READ ONLY', 'COMMIT');
+same('transaction_reads: extended, a chain at once', (map { [ x($_) . $sync, 1 ] } 'BEGIN', 'COMMIT AND CHAIN'), 'COMMIT');
+same('transaction_reads: BEGIN is the unnamed statement', [ x('BEGIN') . $sync, 1 ], [ Wire::bind('', '') . Wire::execute('') . $sync, 1 ], 'COMMIT');
+same('transaction_reads: a write behind a chain and a Flush', @open, [ x('COMMIT AND CHAIN') . $flush, 0, 3 ], [ x($write) . $sync, 1 ], 'COMMIT');
 same('transaction_reads: the session is READ ONLY', 'SET default_transaction_read_only = on', @open, 'INSERT INTO t VALUES (1)', 'ROLLBACK', 'RESET default_transaction_read_only');
 is($w->value('SELECT count(*) FROM t'), 10, 'nothing was written by the way');
 

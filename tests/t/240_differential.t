@@ -31,7 +31,7 @@ my $t = Tanist->new(
     settings => {
         tanist   => { log_level => 'info' },
         'pool *' => { pool_size => 2, query_wait_timeout => '60s', query_wait_notify => 0 },
-        routing  => { max_lag => '1h', max_lag_bytes => '10GB' },
+        routing  => { max_lag => '1h', max_lag_bytes => '10GB', transaction_reads => 'replica' },
         failover => { mode => 'manual' },
     });
 $t->start;
@@ -64,6 +64,11 @@ for my $first (map { $seed + 2 * $_ } 0 .. $runs - 1) {
     run_diff("random sessions, seed $first", '--statements', $statements, '--seed', $first, @known, @more);
     run_diff("the same with seed @{[$first + 1]}, replicas lag", '--statements', $lagging, '--seed', $first + 1, '--lag', 'pause', @known, @more);
 }
+
+# At level global a transaction leaves its replica before each read, and begins again.
+$t->set('routing', consistency => 'global');
+$t->reload;
+run_diff("transactions move at each read, seed $seed", '--statements', $lagging, '--seed', $seed, @known, @more);
 
 $t->stop;
 done_testing;

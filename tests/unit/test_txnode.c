@@ -77,7 +77,7 @@ static struct txnode_in in_of(const char *sql)
 static int decide(struct txnode_in in, bool snapshot, bool writes)
 {
     in.snapshot = snapshot;
-    in.writes = writes;
+    in.mobile = writes;
     return (int)txnode_decide(&in);
 }
 

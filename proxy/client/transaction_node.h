@@ -1,0 +1,50 @@
+/* Which node a transaction runs on: the shell of core/txnode.h and core/txkinds.h. Worker's thread.
+ *
+ * A transaction that has only read may run on a replica. Each of its batches is routed like a read outside of a transaction. If the
+ * replica is no longer fresh enough, or the batch needs the primary, the transaction is rolled back there and begins again
+ * (deferred_begin.h). On the primary it stays. */
+#ifndef TANIST_CLIENT_TRANSACTION_NODE_H
+#define TANIST_CLIENT_TRANSACTION_NODE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "../../replication/base/clock.h"
+
+struct client;
+struct errresp;
+
+/* May the batch that begins the transaction run on a replica? */
+bool client_begin_reads(const struct client *c);
+
+/* A further batch of a transaction on a replica: where does it go? */
+enum begin_look {
+    BEGIN_GOES_ON = 1, /* it is sent to the linked server */
+    BEGIN_WAITS,       /* more of it must come, or the client is closed */
+    BEGIN_LEAVES, /* no server is linked any more: the transaction begins again, or was refused */
+};
+enum begin_look client_begin_look(struct client *c);
+/* In the middle of a batch, a part of which was sent (that did `before`, enum class_bits, and perhaps opened portals): must
+ * the rest go elsewhere? */
+enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
+bool client_begin_must_leave(struct client *c, unsigned before);
+/* A replica has refused what the primary would have done. True: the transaction must run again. */
+bool client_begin_strands(struct client *c);
+/* The primary would have done it; the transaction's snapshot is a replica's. */
+extern const struct errresp client_begin_stranded;
+
+/* True while the current transaction is on a replica or may still get there, and can begin again. */
+bool txn_may_use_replica(const struct client *c);
+
+/* True if the batch belongs to a transaction that has not begun on a server and may write. routing.when_no_replica
+ * does not keep it from the primary. */
+bool txn_may_write(const struct client *c);
+
+/* Learns from a finished batch of a transaction whether its kind writes. status: that of the ReadyForQuery. */
+void txn_learn(struct client *c, uint8_t status);
+
+/* Gives back the replica connection of a transaction that has been idle for a second, unless it is READ ONLY. Its locks would
+ * stall the replay of schema changes. Called by the janitor. */
+void txn_release_idle(struct client *c, usec_t now);
+
+#endif

@@ -1,0 +1,61 @@
+#include "lone_command.h"
+
+#include "../../replication/base/bug.h"
+#include "../wire/decode.h"
+#include "../wire/frame.h"
+#include "../wire/msgtype.h"
+
+struct messages {
+    const uint8_t *p;
+    size_t n;
+    /* Of the message that was taken last. */
+    const uint8_t *body;
+    size_t body_len;
+};
+
+/* Takes the next message if it is complete and has this type. */
+static bool take(struct messages *m, uint8_t type)
+{
+    struct frame f = {0};
+    if (frame_next(m->p, m->n, FRAME_FRONTEND, &f) != FRAME_OK || f.type != type || f.total > m->n)
+        return false;
+    m->body = m->p + FRAME_HEADER;
+    m->body_len = f.body_len;
+    m->p += f.total;
+    m->n -= f.total;
+    return true;
+}
+
+static bool take_bind(struct messages *m, struct slice *name)
+{
+    struct msg_bind bind;
+    struct msg_bind_rest rest;
+    if (!take(m, MSG_F_BIND) || decode_bind(m->body, m->body_len, m->body_len, &bind) < 0 ||
+        decode_bind_rest(m->body + bind.rest_off, bind.rest_len, &rest) < 0)
+        return false;
+    *name = bind.statement;
+    return bind.portal.n == 0 && rest.n_params == 0 && rest.n_formats <= 1;
+}
+
+bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out)
+{
+    BUG_ON(!out);
+    struct messages m = {.p = p, .n = n};
+    struct msg_parse parse;
+    struct msg_target target;
+    struct msg_execute execute;
+
+    const bool parses = take(&m, MSG_F_PARSE);
+    if (parses && (decode_parse(m.body, m.body_len, &parse) < 0 || parse.name.n > 0))
+        return false;
+    if (!take_bind(&m, &out->name) || parses != (out->name.n == 0))
+        return false;
+    out->describes = take(&m, MSG_F_DESCRIBE);
+    if (out->describes &&
+        (decode_target(m.body, m.body_len, &target) < 0 || target.kind != 'P' || target.name.n > 0))
+        return false;
+    if (!take(&m, MSG_F_EXECUTE) || decode_execute(m.body, m.body_len, &execute) < 0 ||
+        execute.portal.n > 0)
+        return false;
+    return take(&m, MSG_F_SYNC) && m.body_len == 0 && m.n == 0;
+}

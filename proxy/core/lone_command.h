@@ -1,0 +1,21 @@
+/* A batch of the extended protocol that runs one command without parameters, as drivers send BEGIN and COMMIT:
+ * [Parse] Bind [Describe] Execute Sync, on the unnamed portal. Pure. */
+#ifndef TANIST_CORE_LONE_COMMAND_H
+#define TANIST_CORE_LONE_COMMAND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "../../replication/base/str.h"
+
+struct lone_command {
+    /* The name of the prepared statement, borrowed from the batch. Empty: the batch parses the unnamed statement. */
+    struct slice name;
+    bool describes;
+};
+
+/* True if the n bytes at p are exactly such a batch; *out describes it then. */
+bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out);
+
+#endif

@@ -1,0 +1,198 @@
+#include "txlocal.h"
+
+#include <string.h>
+
+#include "../../replication/base/attrs.h"
+#include "../../replication/base/bug.h"
+#include "../wire/decode.h"
+#include "sqllex.h"
+
+enum { PARAMETER_DIGITS_MAX = 4 };
+
+struct parser {
+    struct lexer *lx;
+    struct lex_token at;
+    const char *end; /* of the token before `at` */
+    const struct msg_bind_rest *values;
+};
+
+static void advance(struct parser *p)
+{
+    p->end = p->at.text.p + p->at.text.n;
+    p->at = lex_next(p->lx);
+}
+
+static bool at_end(const struct parser *p)
+{
+    return p->at.kind == LEX_END || p->at.kind == LEX_SEMI;
+}
+
+static bool accept_word(struct parser *p, const char *word)
+{
+    const bool found = lex_is(&p->at, word);
+    if (found)
+        advance(p);
+    return found;
+}
+
+static bool accept_punct(struct parser *p, char c)
+{
+    const bool found = lex_is_punct(&p->at, c);
+    if (found)
+        advance(p);
+    return found;
+}
+
+/* These are left to the primary: they change the transaction's modes, the way later text is read, or something that outlasts the
+ * transaction; or they matter only on a server that keeps the transaction. Key words of SET's special forms are among them. */
+static bool is_repeatable_setting(struct slice name)
+{
+    static const char *const prefixes[] = {"transaction", "idle_in_transaction", "temp_",
+                                           "tanist."};
+    static const char *const names[] = {"client_encoding",
+                                        "constraints",
+                                        "names",
+                                        "seed",
+                                        "session",
+                                        "standard_conforming_strings",
+                                        "synchronous_commit",
+                                        "tanist"};
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        const size_t n = strlen(prefixes[i]);
+        if (name.n >= n && slice_ieq((struct slice){name.p, n}, prefixes[i]))
+            return false;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (slice_ieq(name, names[i]))
+            return false;
+    }
+    return name.n > 0;
+}
+
+/* Skips to the statement's end. DEFAULT, and LOCAL as a time zone, reset a setting, which takes a query of ours. */
+static bool skip_values(struct parser *p)
+{
+    for (; !at_end(p); advance(p)) {
+        if (p->at.kind == LEX_ERROR || lex_is(&p->at, "default") || lex_is(&p->at, "local"))
+            return false;
+    }
+    return true;
+}
+
+static bool parse_set(struct parser *p)
+{
+    char buf[LEX_NAME_MAX + 1];
+    struct slice name;
+    return accept_word(p, "local") && (p->at.kind == LEX_IDENT || p->at.kind == LEX_QIDENT) &&
+           lex_name(&p->at, buf, &name) && is_repeatable_setting(name) && skip_values(p);
+}
+
+/* False: the parameter is missing or NULL. */
+static bool parameter_value(const struct parser *p, struct slice *value)
+{
+    const struct slice text = p->at.text;
+    unsigned number = 0;
+    if (!p->values || text.n > 1 + PARAMETER_DIGITS_MAX)
+        return false;
+    for (size_t i = 1; i < text.n; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9')
+            return false;
+        number = 10 * number + (unsigned)(text.p[i] - '0');
+    }
+    if (number == 0 || number > p->values->n_params)
+        return false;
+    struct reader params = p->values->params;
+    for (unsigned i = 0; i < number; i++) {
+        if (!decode_value_next(&params, value))
+            return false;
+    }
+    return value->p != NULL;
+}
+
+/* Drivers and programs add these to constants. Others may run a user's code. */
+static bool skip_casts(struct parser *p)
+{
+    static const char *const types[] = {"text",    "varchar", "uuid", "int",
+                                        "integer", "bigint",  "json", "jsonb"};
+    while (p->at.kind == LEX_OP && slice_eq(p->at.text, "::")) {
+        advance(p);
+        if (!lex_is_any(&p->at, types, ARRAY_LEN(types)))
+            return false;
+        advance(p);
+    }
+    return true;
+}
+
+/* A constant or a parameter, and its comma. *value is empty if it would have to be decoded. */
+static bool parse_argument(struct parser *p, struct slice *value)
+{
+    const struct slice text = p->at.text;
+    *value = (struct slice){0};
+    if (p->at.kind == LEX_PARAM) {
+        if (!parameter_value(p, value))
+            return false;
+    } else if (p->at.kind == LEX_STRING) {
+        const struct slice inner = {text.p + 1, text.n - 2};
+        if (!memchr(inner.p, '\'', inner.n) && !memchr(inner.p, '\\', inner.n))
+            *value = inner;
+    } else if (p->at.kind != LEX_ESTRING && p->at.kind != LEX_DOLLAR && p->at.kind != LEX_NUMBER) {
+        return false;
+    }
+    advance(p);
+    return skip_casts(p) && accept_punct(p, ',');
+}
+
+static bool parse_call(struct parser *p)
+{
+    struct slice name, value;
+    if (accept_word(p, "pg_catalog") && !accept_punct(p, '.'))
+        return false;
+    if (!accept_word(p, "set_config") || !accept_punct(p, '(') || !parse_argument(p, &name) ||
+        !is_repeatable_setting(name) || !parse_argument(p, &value) || p->at.kind != LEX_IDENT ||
+        !accept_word(p, "true") || !accept_punct(p, ')'))
+        return false;
+    if (!accept_word(p, "as"))
+        return true;
+    const bool named = p->at.kind == LEX_IDENT || p->at.kind == LEX_QIDENT;
+    advance(p);
+    return named;
+}
+
+static bool parse_select(struct parser *p)
+{
+    do {
+        if (!parse_call(p))
+            return false;
+    } while (accept_punct(p, ','));
+    return at_end(p);
+}
+
+static bool parse_savepoint(struct parser *p)
+{
+    if (accept_word(p, "rollback")) {
+        (void)(accept_word(p, "work") || accept_word(p, "transaction"));
+        return accept_word(p, "to") && skip_values(p);
+    }
+    return (accept_word(p, "savepoint") || accept_word(p, "release")) && skip_values(p);
+}
+
+enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, struct slice *text)
+{
+    BUG_ON(!lx || !text);
+    struct parser p = {.lx = lx, .at = lex_next(lx), .values = values};
+    while (p.at.kind == LEX_SEMI)
+        advance(&p);
+    if (p.at.kind == LEX_END)
+        return TXLOCAL_END;
+    const char *const from = p.at.text.p;
+    enum txlocal kind;
+    if (accept_word(&p, "set"))
+        kind = parse_set(&p) ? TXLOCAL_SET : TXLOCAL_OTHER;
+    else if (accept_word(&p, "select"))
+        kind = parse_select(&p) ? TXLOCAL_SELECT : TXLOCAL_OTHER;
+    else
+        kind = parse_savepoint(&p) ? TXLOCAL_SAVEPOINT : TXLOCAL_OTHER;
+    if (kind != TXLOCAL_OTHER)
+        *text = (struct slice){from, (size_t)(p.end - from)};
+    return kind;
+}
