@@ -318,6 +318,9 @@ Where statements go, and which replicas may serve reads\.
 *transaction_reads* (primary \| replica; default primary)
 	Where a READ COMMITTED transaction runs while it only reads\. replica: each read is routed like one outside of a transaction\. With its first other statement, or one that calls now(), the transaction begins again on the primary, which the client does not see\. Transactions that begin like the last four that wrote begin there\. READ ONLY transactions use replicas in any case\.
 
+*table_lock_wait* (duration, at most 1h, or off; default 2s)
+	How long ALTER TABLE, DROP TABLE, TRUNCATE and LOCK wait for transactions that have read the table on a replica and may still write\. Then the statement runs anyway\. lock\_timeout does not shorten this wait\.
+
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
 

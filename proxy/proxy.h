@@ -13,6 +13,7 @@
 #include "stop.h"
 #include "wire/crypto.h"
 #include "pool/failed_checks.h"
+#include "pool/read_locks.h"
 
 struct auth_store;
 struct catalogs;
@@ -52,6 +53,7 @@ struct proxy {
     struct http *http;
     struct limits *limits;
     struct last_writes_registry *last_writes;
+    struct read_locks read_locks;
     struct control *control;
     struct listeners *listeners;
     struct inherited *inherited; /* sockets that we were given, until they are used */

@@ -15,6 +15,7 @@
 #include "kept_request.h"
 #include "own_answers.h"
 #include "server_lease.h"
+#include "table_locks.h"
 #include "transaction_replay.h"
 
 static session_then on_answered;
@@ -175,6 +176,8 @@ enum await_setup await_setup(struct client *c)
             return SETUP_NO_MEMORY;
         c->batch->setup = BATCH_SETUP_SENT;
     }
+    if (c->batch->setup == BATCH_SETUP_SENT && !table_locks_await(c))
+        return SETUP_NO_MEMORY;
     if (LIKELY(!must_wait(c)))
         return SETUP_PROTECTS;
     if (!server_expect(ss->server, PL_SYNC_HIDDEN, 0, TAG_NONE))

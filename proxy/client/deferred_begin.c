@@ -24,6 +24,7 @@
 #include "kept_request.h"
 #include "local_statements.h"
 #include "notifications.h"
+#include "table_locks.h"
 #include "transaction_node.h"
 #include "transaction_replay.h"
 
@@ -88,6 +89,7 @@ static struct begin by_default(const struct client *c)
 
 void client_begin_forget(struct client *c)
 {
+    table_locks_release(c);
     if (c->begin.text)
         slab_put(&c->w->begin_slab, c->begin.text);
     local_forget(c);
@@ -256,6 +258,8 @@ bool client_begin_send(struct client *c)
     const struct begin *b = &c->begin;
     struct strbuf s;
     char sql[BEGIN_TEXT_MAX + 128];
+    if (c->on_replica && (c->session.deferred || (c->batch->each & CLASS_TX_BEGIN)))
+        table_locks_take(c);
     if (!c->session.deferred)
         return true;
     strbuf_init(&s, sql, sizeof(sql));
@@ -307,6 +311,10 @@ void client_begin_settle(struct client *c, uint8_t status)
             client_begin_forget(c);
         return;
     }
+    if (UNLIKELY(batch->facts & BATCH_CHAINS) && status == 'T')
+        table_locks_release(c);
+    else if (c->on_replica)
+        table_locks_take(c);
     if (!c->on_replica)
         return;
     client_route_settle(c, c->session.server, worker_now());
@@ -337,6 +345,7 @@ void client_begin_left(struct client *c)
     }
     client_route_settle(c, c->session.server, worker_now());
     local_settle(c);
+    table_locks_take(c);
     if (c->batch->facts & BATCH_CHAINS)
         local_forget(c);
     c->session.deferred = b->leaves = b->read = true;

@@ -10,6 +10,7 @@
 #include "../../replication/base/attrs.h"
 #include "../../replication/base/str.h"
 #include "../core/classify.h"
+#include "../core/slotset.h"
 
 struct client;
 struct local_statements;
@@ -28,6 +29,8 @@ struct begin {
     bool told_time;
     /* The unnamed portal was bound and not executed yet. */
     bool bound;
+    /* text->tables is not empty. */
+    bool holds_tables;
     /* Its first statement has run. */
     bool has_run;
     uint16_t len;
@@ -39,6 +42,9 @@ struct begin {
 };
 
 struct begin_text {
+    /* table_locks.h: what the transaction has read on replicas, and in which database. */
+    struct slotset tables;
+    uint32_t database;
     char sql[BEGIN_TEXT_MAX]; /* BEGIN with its options, SET TRANSACTION behind it */
 };
 

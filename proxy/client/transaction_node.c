@@ -17,6 +17,7 @@
 #include "local_statements.h"
 #include "own_answers.h"
 #include "server_lease.h"
+#include "table_locks.h"
 
 enum { ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK };
 
@@ -126,7 +127,8 @@ bool client_begin_reads(const struct client *c)
         return false;
     if (begin_lasts(b) && may_strand(c))
         return false;
-    if (!b->read_only && (!shares_reads(c) || (begins && !has_statement(batch)) || will_write(c)))
+    if (!b->read_only && (!shares_reads(c) || (begins && !has_statement(batch)) || will_write(c) ||
+                          table_locks_wanted(c)))
         return false;
     const struct txnode_in in = input(c, begins);
     return b->tied || txnode_decide(&in) != TXNODE_MOVE;
@@ -199,7 +201,7 @@ static bool is_stale(struct client *c, const struct txnode_in *in)
     if (!((b->each | b->parsed_bits) & CLASS_READ) || in->snapshot || in->tied ||
         (in->failed && !(b->first & CLASS_TX_EXIT)) || (c->begin.told_time && !in->mobile))
         return false;
-    return (begin_lasts(&c->begin) && may_strand(c)) || !replica_serves(c);
+    return (begin_lasts(&c->begin) && may_strand(c)) || table_locks_wanted(c) || !replica_serves(c);
 }
 
 /* The transaction begins again with its next batch. touches: the session's before that batch was inspected. */
@@ -222,6 +224,7 @@ static void note_stranded(struct client *c)
 static void stay(struct client *c, size_t end, bool movable)
 {
     struct batch *b = c->batch;
+    table_locks_take(c);
     /* It may run again on the primary. */
     b->read = movable && c->session.tx == 'T' && !(b->each & ~(unsigned)CLASS_READ);
     if (end > 0 && !(b->facts & BATCH_FLUSH) && client_retain(c, end) && c->session.unnamed_done)

@@ -335,6 +335,11 @@ static const struct conf_setting routing_rows[] = {
             "that begin "
             "like the last four that wrote begin there. READ ONLY transactions use replicas in any "
             "case."},
+    {ROW(struct routing_conf, table_lock_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
+     .doc = "How long ALTER TABLE, DROP TABLE, TRUNCATE and LOCK wait for transactions that have "
+            "read the table on a replica and may still write. Then the statement runs anyway. "
+            "lock_timeout does not shorten this wait."},
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "

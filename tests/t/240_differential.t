@@ -31,7 +31,7 @@ my $t = Tanist->new(
     settings => {
         tanist   => { log_level => 'info' },
         'pool *' => { pool_size => 2, query_wait_timeout => '60s', query_wait_notify => 0 },
-        routing  => { max_lag => '1h', max_lag_bytes => '10GB', transaction_reads => 'replica' },
+        routing  => { max_lag => '1h', max_lag_bytes => '10GB', transaction_reads => 'replica', table_lock_wait => '1ms' },
         failover => { mode => 'manual' },
     });
 $t->start;
