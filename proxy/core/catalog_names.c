@@ -158,6 +158,9 @@ void catalog_names_write_lists(struct strbuf *b)
     strbuf_adds(b, "), shows(name) AS MATERIALIZED (VALUES ");
     for (size_t i = 0; i < ARRAY_LEN(node_relations); i++)
         strbuf_addf(b, "%s('%s')", i ? "," : "", node_relations[i]);
+    strbuf_adds(b, "), times(name) AS MATERIALIZED (VALUES ");
+    for (size_t i = 0; i < ARRAY_LEN(time_names); i++)
+        strbuf_addf(b, "%s('%s')", i ? "," : "", time_names[i]);
     strbuf_adds(b, "), pinning(name) AS MATERIALIZED (VALUES ");
     for (size_t i = 0; i < ARRAY_LEN(pinning_functions); i++)
         strbuf_addf(b, "%s('%s')", i ? "," : "", pinning_functions[i]);

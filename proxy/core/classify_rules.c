@@ -413,7 +413,8 @@ void scan_rule_name(struct scan *sc)
 {
     const struct scan_token *t = sc->cur;
     const bool call = scan_is_byte(sc->next, '(');
-    if (t->bits & CATALOG_BIT_TIME)
+    /* Many tables have a column of that name. */
+    if ((t->bits & CATALOG_BIT_TIME) && (call || !name_is(t, "age")))
         sc->v.facts |= FACT_TELLS_TIME;
     if (t->word.flags & WORD_RESERVED) { /* names nothing */
         if (t->word.id != WORD_OTHER)

@@ -23,6 +23,16 @@ CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_po
 -- The classifier cannot see which setting it reads.
 CREATE FUNCTION setting(name text) RETURNS text LANGUAGE plpgsql STABLE
     AS $$ DECLARE r text; BEGIN EXECUTE format('SELECT current_' || 'setting(%L)', name) INTO r; RETURN r; END $$;
+CREATE VIEW began AS SELECT now() AS at;
+CREATE VIEW began_nested AS SELECT at FROM began;
+CREATE VIEW began_keyword AS SELECT CURRENT_TIMESTAMP AS at;
+CREATE FUNCTION began_at() RETURNS timestamptz LANGUAGE plpgsql STABLE AS 'BEGIN RETURN now(); END';
+CREATE TABLE people (age int, born timestamptz DEFAULT now());
+CREATE TABLE tenants (name text);
+INSERT INTO tenants VALUES ('a'), ('b');
+ALTER TABLE tenants ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON tenants USING (name = current_setting('app.tenant', true));
+GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC;
 ALTER TABLE altered OWNER TO app;
 SQL
 $c->wait_catchup;
@@ -163,10 +173,18 @@ subtest 'one now()' => sub {
         }
     }
     run($w, 'RESET tanist.consistency');
+
+    for my $hidden ('TABLE began', 'TABLE began_nested', 'TABLE began_keyword', 'SELECT began_at()') {
+        my $now = run($w, 'BEGIN')->value($hidden);
+        is(run($w, 'DELETE FROM t WHERE false')->value('SELECT now()'), $now, $hidden);
+        run($w, 'COMMIT');
+    }
+    is(node_of(run($w, 'BEGIN')->query('SELECT here(), max(age) FROM people')), 'replica', 'a column "age" and a default show no time');
+    run($w, 'COMMIT');
 };
 
 subtest 'local settings' => sub {
-    my $read = 'SELECT here(), current_user, setting($$app.tenant$$)';
+    my $read = q(SELECT here(), current_user, current_setting('app.tenant'), (SELECT string_agg(name, ',') FROM tenants));
     my $call = q(SELECT set_config($1, $2, true), set_config('role', $3, true));
     my %ways = (
         'SET LOCAL'    => sub { run($w, q(SET LOCAL app.tenant = 'b'), 'SET LOCAL ROLE tenant') },
@@ -179,7 +197,7 @@ subtest 'local settings' => sub {
             $w->extended($begin);
             $ways{$way}->();
             my $r = $w->extended($read);
-            is_deeply([ node_of($r), @{ $r->{rows}[0] }[ 1, 2 ] ], [qw(replica tenant b)], "$way after $begin");
+            is_deeply([ node_of($r), @{ $r->{rows}[0] }[ 1 .. 3 ] ], [qw(replica tenant b b)], "$way after $begin");
             $w->extended('COMMIT');
         }
         run($w, 'BEGIN');
