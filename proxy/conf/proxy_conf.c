@@ -325,7 +325,7 @@ static const struct conf_setting routing_rows[] = {
          "no commit that this tanist has acknowledged to any client. bounded: as session, and no "
          "commit that is older than max_lag. global: no commit from before the read, whichever "
          "way it reached the primary. primary: reads go to the primary."},
-    {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
+    {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "replica",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc = "Where a READ COMMITTED transaction runs while it only reads. replica: each read is "
             "routed "

@@ -104,7 +104,8 @@ for my $sql (@writes) {
 
 $w = $t->wire;
 $w->query('BEGIN');
-is(node_of($w, 'SELECT here()'), 'pg1', 'a read in an explicit transaction is on the primary');
+$w->query('INSERT INTO log SELECT 0 WHERE false');
+is(node_of($w, 'SELECT here()'), 'pg1', 'a read in a transaction that has written is on the primary');
 $w->query('COMMIT');
 for my $begin ('BEGIN READ ONLY', 'START TRANSACTION READ ONLY', 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY') {
     my $w = $t->wire;
@@ -277,7 +278,7 @@ is(replica(node_of($w, 'SELECT here()')), 'a replica', 'default_transaction_read
 is($w->query('INSERT INTO log VALUES (1)')->{error}{C}, '25006', 'and cannot write');
 $w->query('ROLLBACK');
 $w->query('BEGIN READ WRITE');
-is(node_of($w, 'SELECT here()'), 'pg1', 'unless it says READ WRITE');
+is($w->query('INSERT INTO log SELECT 0 WHERE false')->{error}, undef, 'unless it says READ WRITE');
 $w->query('COMMIT');
 $w->terminate;
 
