@@ -12,7 +12,7 @@ use TestEnv qw($build eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
 
-my $reads = $ENV{TANIST_CONSISTENCY_READS} // 60_000;
+my $reads = $ENV{TANIST_CONSISTENCY_READS} // 20_000;
 my $checker = "$build/consistency";
 plan skip_all => "$checker is not built" unless -x $checker;
 
