@@ -170,6 +170,7 @@ for my $name (map { "renewed$_" } 1 .. 3) {
     $admin->terminate;
 }
 $w = try_login('app', user => 'tanist');
+is_in(try_login('app', user => 'late'), 'a role whose verifier is now cached');
 $w->value("DROP ROLE late; CREATE ROLE late LOGIN PASSWORD 'late-secret'");
 is_in(try_login('app', user => 'late'), 'a role that was made anew through the port, without a refusal before');
 $w->terminate;
