@@ -300,7 +300,7 @@ static void on_recheck_timer(uv_timer_t *t)
         recheck(e);
 }
 
-/* Queries for the refusals that wait, now or when it is their turn. */
+/* Queries for those who wait after a refusal, now or when it is their turn. */
 static void recheck(struct entry *e)
 {
     uv_timer_t *timer = &e->store->timer;
@@ -338,7 +338,9 @@ static void on_login(struct entry *e, struct question *q)
     }
     q->next = e->waiting;
     e->waiting = q;
-    if (!e->fetching)
+    if (e->suspect)
+        recheck(e);
+    else if (!e->fetching)
         fetch(e);
 }
 

@@ -178,9 +178,10 @@ $w->terminate;
 # Wrong passwords in a loop cause few queries.
 $c->sql('pg1', q(ALTER SYSTEM SET log_statement = 'all'));
 $c->node('pg1')->reload;
-my ($offset, $began) = (-s $c->node('pg1')->logfile, Time::HiRes::time());
 my @wrong = map { Wire->open($t->host, $t->port) } 1 .. 40;
 $_->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $_->{user} = 'old', database => 'app')) for @wrong;
+$_->fill(1) for @wrong;
+my ($offset, $began) = (-s $c->node('pg1')->logfile, Time::HiRes::time());
 $_->authenticate($_->read_message->[1], 'wrong') for @wrong;
 is(scalar(grep { !$_->login && $_->{error}{C} eq '28P01' } @wrong), 40, '40 wrong passwords at once are refused');
 is(try_login('app', user => 'old', password => 'wrong')->{error}{C}, '28P01', 'and one after the other') for 1 .. 5;
