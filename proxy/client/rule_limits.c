@@ -46,12 +46,18 @@ static void describe_failure(const struct batch_rules *b, struct rule_error *out
     out->e = e;
 }
 
+static void forget_wait(struct client_rules *r)
+{
+    r->waits_since = 0;
+    r->failed_wait = 0;
+}
+
 static void count_failure(struct client_rules *r)
 {
     uint64_t *counters = r->batch.failing.rule->counters;
     counters[RULE_REFUSED] += r->batch.failure == FAILURE_REFUSED;
     counters[RULE_REJECTED] += r->batch.failure == FAILURE_CAP;
-    r->waits_since = 0;
+    forget_wait(r);
 }
 
 static void fail_without_server(struct client *c)
@@ -112,7 +118,7 @@ static struct rule_state *cap_of(const struct client *c)
 static void fail_capped(struct client *c, enum rule_failure failure)
 {
     c->rules->batch.failing = c->rules->batch.capped;
-    c->rules->batch.failure = failure;
+    c->rules->batch.failure = c->rules->failed_wait = failure;
 }
 
 /* Returns true if the batch has a slot now, or needs none. */
@@ -178,9 +184,12 @@ bool client_rules_admit(struct client *c)
     if (!c->rules->batch.failing.rule && wait_for_slot(c)) {
         c->wait.reason = RR_FULL;
         client_wait_in(c, &c->w->rules.parked);
-    } else {
-        fail_without_server(c);
+        return false;
     }
+    /* A server makes a transaction fail, so that its savepoints hold. */
+    if (c->session.tx != 'I' || (c->batch->each & CLASS_TX_BEGIN))
+        return true;
+    fail_without_server(c);
     return false;
 }
 
@@ -207,7 +216,7 @@ void client_rules_done(struct client *c)
         counters[RULE_ON_PRIMARY] += !c->on_replica && !r->batch.failing.rule;
         counters[RULE_TIMEOUTS] += c->batch->canceled_at != 0;
     }
-    r->waits_since = 0;
+    forget_wait(r);
     rule_claim_release(c->w, &r->claim);
 }
 
@@ -228,7 +237,7 @@ void client_rules_settle(struct client *c)
         return;
     rule_claim_release(c->w, &c->rules->claim);
     if (!c->session.lease.in)
-        c->rules->waits_since = 0;
+        forget_wait(c->rules);
 }
 
 bool client_rules_wait(const struct client *c)
@@ -242,10 +251,9 @@ static void end_wait(struct client *c, enum rule_failure failure)
     fail_capped(c, failure);
     if (is_parked(c)) {
         client_wait_end(c);
-        fail_without_server(c);
-    } else {
-        client_process(c);
+        c->session.lease.asked_at = 0;
     }
+    client_process(c);
 }
 
 bool client_rules_cancel(struct client *c)

@@ -99,12 +99,18 @@ static bool is_stricter(const struct client *c, const struct rule *rule)
            is_narrower(own.max_lag_bytes, session.max_lag_bytes);
 }
 
-/* Returns true if no statement with another rule will run on the node that the batch gets. */
+/* Returns true if no statement with another rule has to run on the node that the batch gets. A transaction qualifies while it can
+ * begin again on another node (transaction_node.c). */
 static bool stands_alone(const struct client *c)
 {
     const struct batch *b = c->batch;
-    return b->ruled && !c->rules->batch.mixed && c->session.tx == 'I' &&
-           !(b->each & CLASS_TX_BEGIN) && !(b->facts & BATCH_FLUSH);
+    const struct begin *tx = &c->begin;
+    const unsigned ties = BATCH_PORTALS | BATCH_FETCHES | FACT_TELLS_TIME;
+    if (!b->ruled || c->rules->batch.mixed || (b->facts & BATCH_FLUSH))
+        return false;
+    if (c->session.tx == 'I' && !(b->each & CLASS_TX_BEGIN))
+        return true;
+    return tx->len > 0 && !begin_lasts(tx) && !tx->tied && !tx->told_time && !(b->facts & ties);
 }
 
 /* The primary satisfies a stricter rule that cannot route the batch. */
@@ -126,6 +132,10 @@ static void add_actions(struct client *c, struct rule_state *s, size_t at)
     }
     if (rule->max_in_flight > 0 && !b->capped.rule)
         b->capped = (struct ruled_statement){s, at};
+    if (c->rules->failed_wait && b->capped.rule && !b->failing.rule) {
+        b->failing = b->capped;
+        b->failure = c->rules->failed_wait;
+    }
     if (rule->query_timeout >= 0 &&
         (b->timeout < 0 || is_narrower((uint64_t)rule->query_timeout, (uint64_t)b->timeout)))
         b->timeout = rule->query_timeout;
@@ -191,6 +201,11 @@ void client_rules_steer(const struct client *c, struct route_in *in)
     in->groups = rule->preferences;
     in->n_groups = rule->n_preferences;
     in->excluded = ~rules_nodes(rule, in->group_nodes);
+    /* A transaction asks whether it may keep its replica. For a statement's rule it tries the preferred group first. */
+    if (c->session.server && s != c->rules->session) {
+        in->n_groups = 1;
+        in->excluded = ~in->group_nodes[rule->preferences[0]];
+    }
 }
 
 usec_t client_rules_timeout(const struct client *c)

@@ -2,7 +2,7 @@
  *
  * Each statement of a batch is matched when it is inspected. A refusal, a cap and a time-out apply wherever the statement stands. A
  * batch has one node, so groups, level and lag thresholds come from a statement's rule only if the batch has no other statements, now or
- * later: it is whole and outside of a transaction block. Otherwise the session's rule routes it.
+ * later: it is whole, and its transaction can go on elsewhere. Otherwise the session's rule routes it.
  *
  * c->rules is NULL until the configuration has a rule. Every function but client_rules_refresh requires that it is not, which
  * batch->ruled implies. */

@@ -42,6 +42,8 @@ struct client_rules {
     struct rule_claim claim;
     /* The request began to wait for its cap then; 0: it has not. */
     usec_t waits_since;
+    /* Why that wait has failed; 0: it has not. The batch may be inspected again before the client gets the error. */
+    enum rule_failure failed_wait;
 };
 
 static inline const struct rule *rule_of(const struct rule_state *s)

@@ -149,14 +149,16 @@ subtest 'a statement on a replica that lags' => sub {
     is(explained('USER app', $REPORT)->{route}, 'pg3', 'as EXPLAIN ROUTE says');
     is($app->value($READ), 2, 'the next read of the session sees its write');
     unlike(nodes_of($other), qr/pg3/, 'others do not get that replica, though it is in their group');
-    unlike(($t->cli('switchover', '--dry-run'))[1], qr/(?:to|promote) pg3/, 'and it is not chosen as the next primary');
+    is(join(' ', map { $_->{readable} } grep { $_->{node} eq 'pg3' } $t->console('SHOW NODES')), 'f', 'the manager still takes it for behind');
+    like(($t->cli('switchover', '--dry-run'))[1], qr/\A(?:(?!pg3).)*pg2/s, 'and chooses the other one as the next primary');
 
     $app->send_raw(Wire::bind('', 'report') . Wire::execute('') . Wire::parse('', $READ) . Wire::bind('', '') . Wire::execute('') . Wire::sync());
     is($app->result->{rows}[1][0], 2, 'a read in the same pipeline sees the write');
-    $app->value('BEGIN READ ONLY');
-    $app->value($REPORT);
-    is($app->value($READ), 2, 'and one in the same transaction');
-    $app->value('COMMIT');
+    for my $begin ('BEGIN', 'BEGIN READ ONLY') {
+        is(join(' ', map { $app->value($_) // () } $begin, $REPORT, $READ, $REPORT, $READ, 'COMMIT'), '1 2 1 2', "$begin: only that statement moves");
+    }
+    is(join(' ', map { $app->value($_) // () } 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', $REPORT, $READ, 'COMMIT'), '2 2', 'a snapshot is not taken there');
+    is(join(' ', map { $app->value($_) // () } 'BEGIN', 'UPDATE t SET a = 3', $REPORT, 'ROLLBACK'), '3', 'a transaction sees its own write');
     $app->value(q{SET tanist.consistency = 'session'});
     is($app->value($REPORT), 2, 'the level that a session asks for wins');
     $app->value('RESET tanist.consistency');
@@ -166,12 +168,15 @@ subtest 'a statement on a replica that lags' => sub {
     $t->set('node pg2', group => 'default, current');
     rules(a => { statement => $id, groups => 'reports', consistency => 'eventual' },
         b => { statement => explained('USER app', 'SELECT a FROM t')->{id}, groups => 'current' });
-    my @went_back = grep {
-        my $w = $t->wire;
-        $w->send_raw(join '', map { Wire::message('Q', Wire::cstr($_)) } 'SELECT a FROM t', $REPORT, $READ);
-        join(' ', map { $w->result->{rows}[0][0] } 1 .. 3) ne '2 1 2';
-    } 1 .. 5;
-    is("@went_back", '', 'a session does not go back in time behind an eventual read');
+    for my $begin ('', 'BEGIN') {
+        my @seen = map {
+            my $w       = $t->wire;
+            my @queries = ($begin, 'SELECT a FROM t', $REPORT, $READ);
+            $w->send_raw(join '', map { Wire::message('Q', Wire::cstr($_)) } @queries);
+            join ' ', map { $w->result->{rows}[0][0] // () } @queries;
+        } 1 .. 5;
+        is_deeply(\@seen, [ ('2 1 2') x 5 ], ($begin ? 'a transaction' : 'a session') . ' does not go back in time behind an eventual read');
+    }
     $t->set('pool *', max_lag_bytes => undef, consistency => undef, freshness_wait => undef);
     $t->set('node pg2', group => undef)->set('node pg3', group => 'reports');
     $c->resume_replay('pg3');
@@ -182,13 +187,29 @@ subtest 'a statement moved to the primary' => sub {
     rules((map { ("filler-$_" => { statement => sprintf('%016x', $_), refuse => 'no' }) } 1 .. 1000), moved => { statement => $id, groups => 'primary' });
     eventually_ok(sub { nodes_of($other) eq 'pg2' }, 'other statements stay on replicas');
     is(nodes_of($other, $REPORT), 'pg1', 'behind a thousand rules');
+    $other->value($_) for 'BEGIN READ ONLY', $READ, $REPORT, 'COMMIT';
+    is($other->value('SHOW tanist.node'), 'pg1', 'a transaction leaves its replica for it');
 
     rules(moved => { statement => $id, groups => 'primary' });
     my $http = Http->new(port => $http_port);
     my ($row) = $t->console('SHOW RULES');
-    is_deeply([ @$row{qw(rule matches actions requests primary)} ], [ 'moved', "statement = $id", 'groups = primary', 12, 12 ], 'SHOW RULES counts across a reload');
-    is($http->get('/api/v1/rules')->{json}[0]{requests}, 12, 'the JSON API');
-    like($http->get('/metrics')->{content}, qr/^tanist_rule_requests_total\{rule="moved"\} 12$/m, 'the metrics');
+    is_deeply([ @$row{qw(rule matches actions requests primary)} ], [ 'moved', "statement = $id", 'groups = primary', 13, 13 ], 'SHOW RULES counts across a reload');
+    is($http->get('/api/v1/rules')->{json}[0]{requests}, 13, 'the JSON API');
+    like($http->get('/metrics')->{content}, qr/^tanist_rule_requests_total\{rule="moved"\} 13$/m, 'the metrics');
+};
+
+subtest 'a transaction on a replica' => sub {
+    rules(moved => { statement => $id, groups => 'reports, default' });
+    poll_until(sub { node_of($other, $REPORT) eq 'pg3' });
+    $other->value($_) for 'BEGIN', $READ, $REPORT, 'COMMIT';
+    is($other->value('SHOW tanist.node'), 'pg3', 'moves to the preferred group of a statement');
+    rules(moved => { statement => $id, refuse => 'no' });
+    for my $before ([], [$READ]) {
+        $other->value($_) for 'BEGIN', @$before, 'SAVEPOINT s';
+        is($other->query($REPORT)->{error}{C}, '42501', 'fails at a refusal');
+        is($other->query('ROLLBACK TO s')->{status}, 'T', 'and its savepoint holds');
+        $other->value('COMMIT');
+    }
 };
 
 subtest 'check' => sub {

@@ -136,9 +136,11 @@ subtest 'the wait is bounded' => sub {
     $w->value($_) for 'BEGIN', 'INSERT INTO t VALUES (1)';
     is(outcome($w->query($BAD)), '53400 E', 'and within one');
     $w->value('ROLLBACK');
+    is(outcome(sent(Wire::parse('', 'BEGIN') . Wire::bind('', '') . Wire::execute('') . $run_bad)), '53400 E', 'and one that begins with it');
+    $w->value('ROLLBACK');
     rule(%bad, max_in_flight => 1, max_in_flight_wait => 0);
     is(outcome($w->query($BAD)), '53400 I', 'no wait at all');
-    is(counts()->{rejected}, 3, 'is counted');
+    is(counts()->{rejected}, 4, 'is counted');
 
     rule(%bad, max_in_flight => 1, max_in_flight_wait => '10min');
     my $lost = $t->wire;
