@@ -33,7 +33,8 @@ COLS(stats, "database", GROUP_COLS);
 COLS(users, "database", "user", GROUP_COLS);
 /* key is the id again, among the columns that rows are merged by. */
 COLS(statements, "database", "user", "statement", "key", "calls", "errors", "rows", "time_us",
-     "longest_us", "wait_us", "primary", "id");
+     "longest_us", "wait_us", "primary", "id", "primary_reason", "primary_cause", "primary_token",
+     "primary_advice");
 #define CONNECTION                                                                              \
     "type", "user", "database", "replication", "state", "addr", "port", "local_addr",           \
         "local_port", "connect_time", "request_time", "wait", "wait_us", "close_needed", "ptr", \
@@ -195,6 +196,16 @@ void stats_rows_users(struct worker *w, struct table *t)
     }
 }
 
+static void cells_primary(struct table *t, const struct statement *s)
+{
+    const struct primary_advice a =
+        s->on_primary ? primary_advice(&s->why, s->token) : (struct primary_advice){0};
+    table_cell(t, a.reason);
+    table_cell(t, a.cause);
+    table_cell(t, a.token);
+    table_cell(t, a.advice);
+}
+
 void stats_rows_statements(struct worker *w, struct table *t)
 {
     for (int i = 0; i < STATEMENTS_MAX; i++) {
@@ -210,6 +221,7 @@ void stats_rows_statements(struct worker *w, struct table *t)
         for (size_t k = 0; k < ARRAY_LEN(v); k++)
             table_cell_u64(t, v[k]);
         table_cellf(t, "%016llx", (unsigned long long)s->id);
+        cells_primary(t, s);
     }
 }
 

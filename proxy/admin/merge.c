@@ -11,7 +11,7 @@ enum merge_how {
     MERGE_SUM = 1,
     MERGE_FIRST,
     MERGE_MAX,        /* maxwait, which decides for maxwait_us */
-    MERGE_MAX_DETAIL, /* of the row with the greatest maxwait */
+    MERGE_MAX_DETAIL, /* of the row with the greatest value in column `by` */
 };
 
 struct merge_rule {
@@ -31,6 +31,10 @@ static const struct merge_rule rules[] = {
 static const struct merge_rule *merge_rule_of(const char *column)
 {
     static const struct merge_rule add = {"", MERGE_SUM, NULL};
+    /* Why a statement ran on the primary: as the worker says that ran it there most often. */
+    static const struct merge_rule why = {"", MERGE_MAX_DETAIL, "primary"};
+    if (slice_starts(slice_of(column), "primary_"))
+        return &why;
     for (size_t i = 0; i < ARRAY_LEN(rules); i++)
         if (strcmp(rules[i].column, column) == 0)
             return &rules[i];
@@ -92,6 +96,11 @@ static void merge_add_cell(struct table *out, const struct merge_run *r, int col
 {
     const struct merge_rule *rule = merge_rule_of(table_column(r->t, col));
     const char *first = table_get(r->t, r->order[r->from], col);
+    const int by = rule->by ? table_find(r->t, rule->by) : -1;
+    if (rule->how == MERGE_MAX_DETAIL) {
+        table_copy(out, r->t, merge_worst(r, by >= 0 ? by : col), col);
+        return;
+    }
     int64_t number;
     bool numeric = first && str_to_i64(first, &number);
     if (!numeric || rule->how == MERGE_FIRST || r->to - r->from == 1) {
@@ -99,11 +108,8 @@ static void merge_add_cell(struct table *out, const struct merge_run *r, int col
         return;
     }
     int64_t v = 0;
-    int by = rule->by ? table_find(r->t, rule->by) : -1;
     if (rule->how == MERGE_MAX)
         v = table_number(r->t, merge_worst(r, col), col);
-    else if (rule->how == MERGE_MAX_DETAIL)
-        v = table_number(r->t, merge_worst(r, by >= 0 ? by : col), col);
     else
         for (int i = r->from; i < r->to; i++)
             v += table_number(r->t, r->order[i], col);

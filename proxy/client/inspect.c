@@ -194,7 +194,7 @@ static void inspect_sql(struct client *c, struct slice sql)
         vacate_begin(c, sql);
     if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
         k = local_note_query(c, sql, k, &fresh);
-    cost_begin(c, k->shape, sql);
+    cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add(c, k);
 }
@@ -342,7 +342,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
         batch_add(c, k);
-        cost_begin(c, st->cls.shape, (struct slice){st->sql, st->sql_len});
+        cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
             cost_parameters(c, body + b.rest_off, b.rest_len);
         remember(&c->batch->stmt, st);

@@ -14,16 +14,17 @@
 
 enum { VALUES_MAX = 4096, PARAMETER_MAX = 200 };
 
-void cost_begin(struct client *c, uint64_t shape, struct slice sql)
+void cost_begin(struct client *c, const struct classification *k, struct slice sql)
 {
     const struct pool_group *g = c->group;
     const struct statement_source from = {.owner = g->id,
                                           .database = g->database,
                                           .user = g->user,
                                           .sql = sql,
-                                          .backslash = params_backslash(c->session.told)};
+                                          .backslash = params_backslash(c->session.told),
+                                          .classification = k};
     struct batch *b = c->batch;
-    const uint64_t cost = statements_find(&c->w->costs, shape, &from);
+    const uint64_t cost = statements_find(&c->w->costs, k->shape, &from);
     if (UNLIKELY(b->cost != cost && b->cost != 0)) { /* one of a pipeline */
         statements_count(&c->w->costs, b->cost, &(struct statement_run){.calls = b->calls});
         b->calls = 0;
@@ -90,17 +91,38 @@ static void log_slow(const struct client *c, usec_t took)
                      : "");
 }
 
+static enum primary_context context_of(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    const bool in_transaction = ss->tx != 'I' || (c->batch->bits & CLASS_TX_BEGIN);
+    if (c->group->conf.pool_mode == POOL_SESSION)
+        return PRIMARY_SESSION_MODE;
+    if (ss->pin != PIN_NONE)
+        return PRIMARY_PINNED;
+    if (ss->params->serializable ||
+        (in_transaction && c->begin.isolation == ISOLATION_SERIALIZABLE))
+        return PRIMARY_SERIALIZABLE;
+    return in_transaction ? PRIMARY_TRANSACTION : PRIMARY_BATCH;
+}
+
 void cost_end(struct client *c, usec_t now)
 {
     const struct batch *b = c->batch;
     const usec_t took = now - b->started, most = c->group->conf.log_slower_than;
+    struct primary_call why = {0};
+    if (!c->on_replica)
+        why = (struct primary_call){.route = c->wait.reason,
+                                    .context = (uint8_t)context_of(c),
+                                    .pin = (uint8_t)c->session.pin};
     statements_count(&c->w->costs, b->cost,
                      &(struct statement_run){.calls = b->calls,
                                              .rows = b->rows,
                                              .time_us = (uint64_t)took,
                                              .wait_us = (uint64_t)b->waited,
                                              .on_primary = !c->on_replica,
-                                             .failed = b->error != BATCH_FINE});
+                                             .failed = b->error != BATCH_FINE,
+                                             .why = why,
+                                             .read = b->read});
     if (UNLIKELY(most > 0) && took > most && b->cost)
         log_slow(c, took);
 }

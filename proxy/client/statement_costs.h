@@ -10,10 +10,11 @@
 #include "../../replication/base/clock.h"
 #include "../../replication/base/str.h"
 
+struct classification;
 struct client;
 
-/* A statement is about to run. shape: as in struct classification. */
-void cost_begin(struct client *c, uint64_t shape, struct slice sql);
+/* A statement is about to run. */
+void cost_begin(struct client *c, const struct classification *k, struct slice sql);
 /* With these parameters: the rest of its Bind. */
 void cost_parameters(struct client *c, const uint8_t *rest, size_t n);
 /* All of the batch was answered by its server, which is still linked. */

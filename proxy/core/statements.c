@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "../../replication/base/attrs.h"
 #include "classify_memo.h"
 #include "sqlnorm.h"
 
@@ -47,6 +48,18 @@ uint64_t statements_shape(struct slice sql, bool backslash)
     return shape ? shape : statements_id(sql, backslash) | 1;
 }
 
+static void note_class(struct statement *row, const struct classification *k)
+{
+    row->cls = k ? (uint8_t)k->reason : REASON_NONE;
+    row->learned = k && k->reason == REASON_NONE && k->bits == CLASS_UNKNOWN;
+    if (row->cls == REASON_NONE || row->cls == REASON_DML)
+        return;
+    const size_t n = primary_token_is_name(k) && k->token.n < sizeof(row->token) ? k->token.n : 0;
+    if (n > 0)
+        memcpy(row->token, k->token.p, n);
+    row->token[n] = '\0';
+}
+
 uint64_t statements_find(struct statements *s, uint64_t shape, const struct statement_source *from)
 {
     const uint64_t mixed =
@@ -65,6 +78,7 @@ uint64_t statements_find(struct statements *s, uint64_t shape, const struct stat
         (void)sqlnorm(from->sql, from->backslash, row->text, sizeof(row->text));
     }
     s->used[set][way] = ++s->uses;
+    note_class(&s->rows[set][way], from->classification);
     return key;
 }
 
@@ -82,6 +96,12 @@ void statements_count(struct statements *s, uint64_t key, const struct statement
     row->time_us += run->time_us;
     row->longest_us = run->time_us > row->longest_us ? run->time_us : row->longest_us;
     row->wait_us += run->wait_us;
+    if (!run->on_primary)
+        return;
+    row->why = run->why;
+    row->why.cls = run->read ? REASON_NONE : row->cls;
+    if (UNLIKELY(row->learned))
+        row->why.context = PRIMARY_LEARNED;
 }
 
 const struct statement *statements_get(const struct statements *s, uint64_t key)

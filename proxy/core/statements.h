@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "../../replication/base/str.h"
+#include "primary_advice.h"
 
 enum {
     STATEMENTS_SETS = 256,
@@ -22,6 +23,13 @@ struct statement {
     uint64_t id;
     uint64_t calls, errors, rows, on_primary;
     uint64_t time_us, longest_us, wait_us;
+    /* Of its latest call on the primary. */
+    struct primary_call why;
+    /* Of its latest classification: enum classify_reason, and whether a replica has refused it. */
+    uint8_t cls;
+    bool learned;
+    /* The function, operator or relation that last made it no read; may be empty. */
+    char token[64];
     char database[64], user[64];
     char text[STATEMENT_TEXT_MAX]; /* sqlnorm */
 };
@@ -40,12 +48,17 @@ struct statement_source {
     const char *database, *user;
     struct slice sql;
     bool backslash; /* standard_conforming_strings is off */
+    /* NULL: a read. */
+    const struct classification *classification;
 };
 
 /* What so many calls took together. */
 struct statement_run {
     uint64_t calls, rows, time_us, wait_us;
     bool on_primary, failed;
+    /* With on_primary. The row supplies the class, unless the batch was routed as a read. */
+    struct primary_call why;
+    bool read;
 };
 
 /* The id in SHOW STATEMENTS: a hash of the text without its values and without a final semicolon. Configuration files name it, so it

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../../proxy/core/route.h"
 #include "../../proxy/core/sqlnorm.h"
 #include "../../proxy/core/statements.h"
 #include "../../replication/base/attrs.h"
@@ -135,10 +136,59 @@ static void bound(void **state)
     free(s);
 }
 
+static void every_call_on_the_primary_has_advice(void **state)
+{
+    (void)state;
+    for (int route = RR_READ; route < RR_NR; route++)
+        for (int cls = 0; cls < REASON_NR; cls++)
+            for (int context = 0; context < PRIMARY_CONTEXT_NR; context++) {
+                const struct primary_call call = {
+                    .route = (uint8_t)route, .cls = (uint8_t)cls, .context = (uint8_t)context};
+                const struct primary_advice a = primary_advice(&call, "f");
+                assert_true(a.reason && *a.reason);
+                assert_true(a.advice && a.advice[strlen(a.advice) - 1] == '.');
+            }
+}
+
+static struct primary_advice run_once(struct statements *s, const struct classification *k,
+                                      struct statement_run run)
+{
+    const struct statement_source from = {
+        .database = "d", .user = "u", .sql = slice_of("SELECT f()"), .classification = k};
+    const uint64_t key = statements_find(s, 1, &from);
+    statements_count(s, key, &run);
+    const struct statement *row = statements_get(s, key);
+    return primary_advice(&row->why, row->token);
+}
+
+static void the_reason_is_of_the_last_call_on_the_primary(void **state)
+{
+    static struct statements s;
+    const struct statement_run write = {.on_primary = true, .why = {.route = RR_WRITE}};
+    const struct statement_run hinted = {
+        .on_primary = true, .read = true, .why = {.route = RR_NO_REPLICA}};
+    const struct classification refused = {.bits = CLASS_UNKNOWN};
+    struct classification k = {.reason = REASON_VOLATILE_FUNCTION, .token = slice_of("f")};
+    (void)state;
+    assert_string_equal(run_once(&s, &k, write).token, "f");
+    /* The function was declared STABLE since. */
+    assert_string_equal(run_once(&s, NULL, (struct statement_run){.read = true}).token, "f");
+    assert_string_equal(run_once(&s, &k, hinted).reason, "no-replica");
+    assert_null(run_once(&s, &k, hinted).cause);
+    assert_string_equal(run_once(&s, &refused, write).cause, "learned");
+    k.token = slice_of("'a value'");
+    assert_null(run_once(&s, &k, write).token);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(texts), cmocka_unit_test(cut),
-                                       cmocka_unit_test(counts), cmocka_unit_test(ids),
-                                       cmocka_unit_test(bound)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(texts),
+        cmocka_unit_test(cut),
+        cmocka_unit_test(counts),
+        cmocka_unit_test(ids),
+        cmocka_unit_test(every_call_on_the_primary_has_advice),
+        cmocka_unit_test(the_reason_is_of_the_last_call_on_the_primary),
+        cmocka_unit_test(bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
