@@ -1,10 +1,27 @@
 #include "history.h"
 
+#include <string.h>
+
+#include "../../replication/base/bug.h"
 #include "../../replication/base/table.h"
+#include "../../replication/status.h"
 #include "../admin/merge.h"
 #include "../proxy.h"
 #include "../stats.h"
 #include "http_private.h"
+
+/* lag: the rows of SHOW LAG, one for each replica; may be NULL. */
+static int32_t highest_lag_ms(const struct table *lag, const char *cluster)
+{
+    int64_t highest = -1;
+    for (int row = 0; lag && row < table_n_rows(lag); row++) {
+        const int col = table_find(lag, "lag_ms");
+        if (strcmp(table_get(lag, row, table_find(lag, "cluster")), cluster) == 0 &&
+            table_get(lag, row, col) && table_number(lag, row, col) > highest)
+            highest = table_number(lag, row, col);
+    }
+    return highest > INT32_MAX ? INT32_MAX : (int32_t)highest;
+}
 
 static void history_on_answer(void *arg, struct table *t)
 {
@@ -17,6 +34,11 @@ static void history_on_answer(void *arg, struct table *t)
     struct history_sample *s = &h->samples[h->n++ % HISTORY_MAX];
     table_free(s->counters);
     *s = (struct history_sample){.at = (double)clock_wall() / USEC_PER_SEC, .counters = counters};
+    struct table *lag = status_lag(h->proxy->manager);
+    BUG_ON(table_n_rows(counters) > REPL_CLUSTERS_MAX);
+    for (int row = 0; row < table_n_rows(counters); row++)
+        s->lag_ms[row] = highest_lag_ms(lag, table_get(counters, row, 0));
+    table_free(lag);
 }
 
 static void history_on_tick(uv_timer_t *t)
@@ -64,7 +86,10 @@ void history_show(const struct exchange *x)
         for (int row = 0; row < table_n_rows(s->counters); row++) {
             outbuf_addf(&b, "%s{\"at\": %.3f, \"counters\": ", first ? "\n" : ",\n", s->at);
             reply_row(&b, s->counters, row);
-            outbuf_adds(&b, "}");
+            if (s->lag_ms[row] < 0)
+                outbuf_adds(&b, ", \"lag_ms\": null}");
+            else
+                outbuf_addf(&b, ", \"lag_ms\": %d}", (int)s->lag_ms[row]);
             first = false;
         }
     }

@@ -6,7 +6,10 @@
 #define TANIST_PROXY_HTTP_HISTORY_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <uv.h>
+
+#include "../../replication/repl_conf.h"
 
 struct proxy;
 struct table;
@@ -21,6 +24,8 @@ struct history {
     struct history_sample {
         double at; /* Unix time */
         struct table *counters;
+        /* By row of counters: the highest lag of the cluster's replicas; -1: none is known. */
+        int32_t lag_ms[REPL_CLUSTERS_MAX];
     } samples[HISTORY_MAX];
 };
 

@@ -11,23 +11,25 @@
 #define STYLE  "text/css; charset=utf-8"
 
 /* X(name, path, file in pages/, type) */
-#define PAGES(X)                                            \
-    X(index, "/", "index.html", "text/html; charset=utf-8") \
-    X(style, "/page/style.css", "style.css", STYLE)         \
-    X(main, "/page/main.js", "main.js", SCRIPT)             \
-    X(actions, "/page/actions.js", "actions.js", SCRIPT)    \
-    X(api, "/page/api.js", "api.js", SCRIPT)                \
-    X(charts, "/page/charts.js", "charts.js", SCRIPT)       \
-    X(dom, "/page/dom.js", "dom.js", SCRIPT)                \
-    X(findings, "/page/findings.js", "findings.js", SCRIPT) \
-    X(format, "/page/format.js", "format.js", SCRIPT)       \
-    X(list, "/page/list.js", "list.js", SCRIPT)             \
-    X(pools, "/page/pools.js", "pools.js", SCRIPT)          \
-    X(routes, "/page/routes.js", "routes.js", SCRIPT)       \
-    X(state, "/page/state.js", "state.js", SCRIPT)          \
-    X(timeline, "/page/timeline.js", "timeline.js", SCRIPT) \
-    X(topology, "/page/topology.js", "topology.js", SCRIPT) \
-    X(uplot, "/page/uplot.js", "vendor/uplot.js", SCRIPT)   \
+#define PAGES(X)                                                  \
+    X(index, "/", "index.html", "text/html; charset=utf-8")       \
+    X(style, "/page/style.css", "style.css", STYLE)               \
+    X(main, "/page/main.js", "main.js", SCRIPT)                   \
+    X(actions, "/page/actions.js", "actions.js", SCRIPT)          \
+    X(api, "/page/api.js", "api.js", SCRIPT)                      \
+    X(charts, "/page/charts.js", "charts.js", SCRIPT)             \
+    X(dom, "/page/dom.js", "dom.js", SCRIPT)                      \
+    X(findings, "/page/findings.js", "findings.js", SCRIPT)       \
+    X(format, "/page/format.js", "format.js", SCRIPT)             \
+    X(list, "/page/list.js", "list.js", SCRIPT)                   \
+    X(pools, "/page/pools.js", "pools.js", SCRIPT)                \
+    X(routes, "/page/routes.js", "routes.js", SCRIPT)             \
+    X(rules, "/page/rules.js", "rules.js", SCRIPT)                \
+    X(state, "/page/state.js", "state.js", SCRIPT)                \
+    X(statements, "/page/statements.js", "statements.js", SCRIPT) \
+    X(timeline, "/page/timeline.js", "timeline.js", SCRIPT)       \
+    X(topology, "/page/topology.js", "topology.js", SCRIPT)       \
+    X(uplot, "/page/uplot.js", "vendor/uplot.js", SCRIPT)         \
     X(uplot_style, "/page/uplot.css", "vendor/uplot.css", STYLE)
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): strings that become one. */

@@ -18,7 +18,7 @@ plan skip_all => $why if $why;
 my $c = TanistCluster->new(replicas => 2);
 my $port = PostgreSQL::Test::Cluster::get_free_port();
 my $token = 'a-token-of-this-test-0123456789';
-my $t = Tanist->new(cluster => $c, settings => { http => { port => $port } });
+my $t = Tanist->new(cluster => $c, settings => { http => { port => $port }, 'rule reports' => { application_name => 'reports', groups => 'primary' } });
 my $token_file = $t->dir . '/http.token';
 system_or_bail('sh', '-c', "umask 077; echo $token >$token_file");
 $t->set('http', token_file => $token_file);
@@ -28,6 +28,10 @@ $t->start;
 my $evil = '<img src=x onerror=alert(1)>';
 $c->sql('pg1', qq{CREATE DATABASE "$evil" OWNER app});
 is($t->safe_psql($evil, "SET application_name = '$evil'; SELECT 1"), '1', 'a database with a name like HTML');
+
+$t->safe_psql('app', qq{SELECT txid_current() AS "$evil"});
+$t->safe_psql('app', 'CREATE TABLE written ()');
+$t->safe_psql('app', 'SELECT 1; SELECT 2', application_name => 'reports');
 
 my $b = Browser->new;
 my $url = "http://127.0.0.1:$port";
@@ -61,12 +65,23 @@ shows('#pools', $evil, 'a name is text');
 shows('#timeline', 'tanist is ready', 'events are shown');
 my $past = Http->new(port => $port)->get('/api/v1/history')->{json};
 is_deeply([ sort keys %{ $past->[0]{counters} } ], [qw(cluster queries query_time reads waiting writes)], 'the past is known');
+shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volatile-function', 'read_functions';
+unlike($b->run('return await page.locator("#statements").innerText()'), qr/written/, 'writes are hidden');
+$b->run('await page.getByLabel("also writes").check()');
+shows('#statements tr', 'CREATE TABLE written', 'writes are shown on request');
+shows('#rules tr:has-text("application_name") td.num', '2', 'a rule with its count');
 accessible('light');
 $b->run('await page.emulateMedia({ colorScheme: "dark" })');
 accessible('dark');
 $b->run('await page.setViewportSize({ width: 380, height: 800 })');
 is($b->run('return await page.evaluate("document.documentElement.scrollWidth")'), 380, 'a narrow window needs no scrolling to the side');
 $b->run('await page.setViewportSize({ width: 1280, height: 900 })');
+
+$c->pause_replay('pg3');
+$t->safe_psql('app', 'INSERT INTO written DEFAULT VALUES');
+shows('figure:has-text("Lag of the replicas") b:text-matches("[0-9] s$")', 's', 'the chart of lag shows a replica that falls behind');
+$c->resume_replay('pg3');
+shows('#verdict', 'All is well', 'the replica has caught up');
 
 # ---- What the first line says ----
 
@@ -139,6 +154,8 @@ type($to);
 enter();
 shows('#told', "$to is the primary", 'the switchover is done');
 shows('#nodes tr.writer', $to, 'and the page shows the new primary');
+shows('#marks', "switchover to $to at", 'the charts mark it');
+$b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/switchover.png");
 shows('#timeline .change', "$to took over from pg1", 'with the steps of the change');
 is((grep { $_->{cluster} eq 'prod' } $t->console('SHOW CLUSTERS'))[0]{writer}, $to, 'so does the console');
 
@@ -157,6 +174,7 @@ accessible('with trouble');
 
 eventually_ok(sub { ($past = Http->new(port => $port)->get('/api/v1/history')->{json}) && @$past > 2 }, 'and grows');
 cmp_ok($past->[-1]{counters}{writes}, '>=', 1, 'with what came through');
+ok((grep { defined $_->{lag_ms} } @$past), 'the past has the lag');
 cmp_ok($past->[-1]{at}, '>', $past->[0]{at}, 'in its order');
 
 is_deeply($b->run('return seen.console'), [], 'no complaints in the browser');
@@ -193,12 +211,15 @@ for my $try ([ "not-$token", 'That was not the token' ], [ $token, "$replica is 
 
 $c->node($replica)->start;
 $t->wait_candidates($replica);
+# The reloaded page marks only what comes after the first point of its charts.
+eventually_ok(sub { $b->run(q{return await page.evaluate(async () => (await import('/page/state.js')).series.length)}) }, 'the charts have begun');
 $c->kill9($to);
 shows('#verdict li:first-child', 'There was a failover at', 'the first line says that there was a failover');
 shows('#verdict li:first-child', "$replica took over from $to. $to is down, and must come back as a replica", 'and from whom');
+shows('#marks', "failover to $replica at", 'the charts mark the failover');
 my $verdict = $b->run('return await page.locator("#verdict").innerText()');
 like($verdict, qr/pg_rewind .*port=${\ $c->node($replica)->port }/, 'how the old primary comes back');
 unlike($verdict, qr/Start PostgreSQL/, 'which is not by starting it');
-$b->run('await page.screenshot({ path: args.path })', path => "$PostgreSQL::Test::Utils::log_path/failover.png");
+$b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/failover.png");
 $b->stop;
 done_testing();

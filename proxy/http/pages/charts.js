@@ -1,14 +1,15 @@
-// Reads, writes, latency and waiting clients over time.
+// Reads, writes, latency, waiting clients and lag over time, with a mark for each change of the primary.
 
 import { byId, h, render } from './dom.js';
-import { clock, duration, rate } from './format.js';
-import { chosen, series } from './state.js';
+import { clock, duration, parseTime, rate } from './format.js';
+import { chosen, highest, series, state } from './state.js';
 
-/** @typedef {{reads: number, writes: number, query_ms: number | null, waiting: number}} Values */
+/** @typedef {import('./state.js').Values} Values */
 /** @typedef {{name: string, of: keyof Values, dashed?: boolean}} Line */
 /** @typedef {{title: string, unit: (n: number | null | undefined) => string, lines: Line[], el: HTMLElement, plot: uPlot | null, figure: HTMLElement}} Chart */
 
 const HEIGHT = 130;
+const MARKS_NAMED_MAX = 5;
 
 /** @type {Pick<Chart, 'title' | 'unit' | 'lines'>[]} */
 const KINDS = [
@@ -26,6 +27,7 @@ const KINDS = [
     unit: (n) => String(n ?? '–'),
     lines: [{ name: 'waiting', of: 'waiting' }],
   },
+  { title: 'Lag of the replicas', unit: duration, lines: [{ name: 'highest', of: 'lag_ms' }] },
 ];
 
 /** @type {Chart[]} */
@@ -42,6 +44,7 @@ function sum(p) {
     reads: total('reads'),
     writes: total('writes'),
     waiting: total('waiting'),
+    lag_ms: highest(all.map((v) => v.lag_ms)),
     query_ms:
       weight > 0 ? timed.reduce((n, v) => n + /** @type {number} */ (v.query_ms) * requests(v), 0) / weight : null,
   };
@@ -71,6 +74,32 @@ function caption(c) {
 
 /** @param {string} name */
 const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+
+/** Failovers and switchovers of the chosen clusters, within the time that the charts show. */
+function marks() {
+  return state.events
+    .filter((e) => /^(failover|switchover)\.done$/.test(e.event) && chosen(e.cluster))
+    .map((e) => ({ at: parseTime(e.time), kind: e.event.split('.')[0], node: e.node }))
+    .filter((m) => m.at.getTime() >= (series[0]?.at ?? Infinity));
+}
+
+/** A vertical line for each: solid for a failover, dotted for a switchover. @param {uPlot} u */
+function drawMarks(u) {
+  const { ctx, bbox } = u;
+  ctx.save();
+  ctx.lineWidth = 1.5 * devicePixelRatio;
+  for (const m of marks()) {
+    const x = u.valToPos(m.at.getTime() / 1000, 'x', true);
+    if (x > bbox.left + bbox.width) continue;
+    ctx.strokeStyle = colour(m.kind === 'failover' ? '--bad' : '--warn');
+    ctx.setLineDash(m.kind === 'failover' ? [] : [ctx.lineWidth, 2 * ctx.lineWidth]);
+    ctx.beginPath();
+    ctx.moveTo(x, bbox.top);
+    ctx.lineTo(x, bbox.top + bbox.height);
+    ctx.stroke();
+  }
+  ctx.restore();
+}
 
 /** @param {Chart} c */
 function plot(c) {
@@ -105,7 +134,7 @@ function plot(c) {
           points: { show: false },
         })),
       ],
-      hooks: { setCursor: [() => caption(c)] },
+      hooks: { setCursor: [() => caption(c)], draw: [drawMarks] },
     },
     values(c),
     c.el,
@@ -120,7 +149,7 @@ function values(c) {
 }
 
 export function start() {
-  const place = /** @type {Element} */ (byId('charts').lastElementChild);
+  const place = /** @type {Element} */ (byId('charts').querySelector('div'));
   render(
     place,
     KINDS.map((k) =>
@@ -143,4 +172,9 @@ export function draw() {
     c.plot?.setData(values(c));
     caption(c);
   }
+  const latest = marks().slice(-MARKS_NAMED_MAX);
+  render(byId('marks'), [
+    latest.length > 0 && 'Vertical lines: ',
+    latest.map((m) => `${m.kind} to ${m.node} at ${clock(m.at)}`).join(', '),
+  ]);
 }

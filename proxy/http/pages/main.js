@@ -8,6 +8,8 @@ import { clock, plural } from './format.js';
 import * as pools from './pools.js';
 import * as routes from './routes.js';
 import { chosen, lookNow, state, watch, watchEvents } from './state.js';
+import * as rules from './rules.js';
+import * as statements from './statements.js';
 import * as timeline from './timeline.js';
 import * as topology from './topology.js';
 
@@ -146,6 +148,8 @@ function draw() {
   drawHead();
   topology.draw();
   charts.draw();
+  statements.draw();
+  rules.draw();
   pools.draw();
   routes.draw();
   timeline.draw();

@@ -18,6 +18,10 @@ import { clusterOf } from './findings.js';
  *   maxwait: number, maxwait_us: number, pool_mode: string}} Pool
  * @typedef {{database: string, total_query_count: number, total_query_time: number, total_xact_count: number, total_wait_time: number}} Stats
  * @typedef {{reason: string, count: number, meaning: string}} Route
+ * @typedef {{database: string, user: string, statement: string, id: string, calls: number, primary: number, primary_reason: string | null,
+ *   primary_cause: string | null, primary_token: string | null, primary_advice: string | null}} Statement
+ * @typedef {{rule: string, matches: string, actions: string, requests: number, primary: number, refused: number, waited: number,
+ *   rejected: number, timeouts: number, in_flight: number, waiting: number, shadowed_by: string | null}} Rule
  * @typedef {{name: string, cluster: string}} Database
  * @typedef {{time: string, level: string, event: string, cluster: string | null, node: string | null, message: string, id: number}} Event_
  *
@@ -33,17 +37,30 @@ const PAUSE_MAX_MS = 10000;
 const POINTS_MAX = 1800;
 /** After not looking for so long, the daemon is asked for what happened meanwhile. */
 const GAP_MS = 20000;
+/** The lists of statements and rules can have megabytes, so they are fetched less often. */
+const LONG_LISTS_MS = 10000;
 const EVENTS_MAX = 1000;
 /** Rates are of so long ago, so that they can be read. */
 const RATE_MS = 6000;
 
-/** @type {{link: 'starting' | 'live' | 'lost' | 'locked', since: number, error: string, sample: Sample | null, events: Event_[], cluster: string}} */
-export const state = { link: 'starting', since: Date.now(), error: '', sample: null, events: [], cluster: '' };
+/** @type {{link: 'starting' | 'live' | 'lost' | 'locked', since: number, error: string, sample: Sample | null, events: Event_[],
+ *   statements: Statement[], rules: Rule[], cluster: string}} */
+export const state = {
+  link: 'starting',
+  since: Date.now(),
+  error: '',
+  sample: null,
+  events: [],
+  statements: [],
+  rules: [],
+  cluster: '',
+};
 
 /** Samples of the last RATE_MS, the oldest first. @type {Sample[]} */
 const recent = [];
 
-/** @typedef {{at: number, clusters: Map<string, {reads: number, writes: number, query_ms: number | null, waiting: number}>}} Point */
+/** @typedef {{reads: number, writes: number, query_ms: number | null, waiting: number, lag_ms: number | null}} Values */
+/** @typedef {{at: number, clusters: Map<string, Values>}} Point */
 /** @type {Point[]} */
 export const series = [];
 
@@ -80,6 +97,12 @@ export function chosen(cluster) {
   return state.cluster === '' || cluster === null || cluster === state.cluster;
 }
 
+/** null if none is known. @param {(number | null)[]} values */
+export function highest(values) {
+  const known = values.filter((v) => v !== null);
+  return known.length ? Math.max(...known) : null;
+}
+
 /** @param {Sample} before @param {Sample} now */
 function addPoint(before, now) {
   const ms = now.at - before.at;
@@ -98,7 +121,9 @@ function addPoint(before, now) {
       time += grown(was?.total_query_time ?? 0, s.total_query_time, ms) ?? 0;
     }
     for (const p of now.pools) if (clusterOf(now, p.database) === c.cluster) waiting += p.cl_waiting;
-    point.clusters.set(c.cluster, { reads, writes, query_ms: queries > 0 ? time / queries / 1000 : null, waiting });
+    const query_ms = queries > 0 ? time / queries / 1000 : null;
+    const replicas = now.nodes.filter((n) => n.cluster === c.cluster && n.role === 'replica');
+    point.clusters.set(c.cluster, { reads, writes, query_ms, waiting, lag_ms: highest(replicas.map((n) => n.lag_ms)) });
   }
   series.push(point);
   if (series.length > POINTS_MAX) series.shift();
@@ -106,7 +131,7 @@ function addPoint(before, now) {
 
 /**
  * Puts what the daemon remembers of the last hour in place of the series.
- * @param {{at: number, counters: {cluster: string, reads: number, writes: number, queries: number, query_time: number, waiting: number}}[]} rows
+ * @param {{at: number, lag_ms: number | null, counters: {cluster: string, reads: number, writes: number, queries: number, query_time: number, waiting: number}}[]} rows
  */
 function recall(rows) {
   /** @type {Map<string, typeof rows[0]>} */
@@ -128,6 +153,7 @@ function recall(rows) {
       writes: each('writes'),
       query_ms: queries > 0 ? each('query_time') / queries / 1000 : null,
       waiting: c.waiting,
+      lag_ms: row.lag_ms,
     });
   }
   series.splice(0, series.length, ...points.values());
@@ -148,12 +174,20 @@ function setLink(link, error = '') {
   state.error = error;
 }
 
+let longListsAt = 0;
+
 async function look() {
   try {
     const now = await ask();
     const before = state.sample;
     if (!document.hidden && (!before || now.at - before.at > GAP_MS)) recall(await show('history'));
     else if (before) addPoint(before, now);
+    if (!document.hidden && now.at - longListsAt >= LONG_LISTS_MS) {
+      longListsAt = now.at;
+      // A slow answer to these must not make the daemon look lost.
+      state.statements = await show('statements').catch(() => state.statements);
+      state.rules = await show('rules').catch(() => state.rules);
+    }
     state.sample = now;
     recent.push(now);
     while (recent.length > 2 && now.at - recent[1].at >= RATE_MS) recent.shift();
