@@ -24,7 +24,7 @@ my $t = Tanist->new(
     settings => {
         tanist  => { workers => 1 },
         'pool *' => { pool_size => 1 },
-        routing => { consistency => 'eventual', max_lag => '0', max_lag_bytes => '0' } });
+        routing => { consistency => 'eventual', transaction_reads => 'replica', max_lag => '0', max_lag_bytes => '0' } });
 $t->start;
 
 sub node { my ($w) = @_; return $node{ $w->value('SELECT here()') } }
@@ -91,6 +91,12 @@ subtest 'transactions' => sub {
     is(node($w), 'pg2', 'a RESET that is sent alone survives ROLLBACK');
     $w->query($_) for q{SELECT set_config('tanist.consistency', 'primary', false)}, 'RESET ALL';
     is(node($w), 'pg2', 'RESET ALL undoes set_config()');
+    $w->query('BEGIN');
+    is(node($w), 'pg2', 'a transaction reads on the replica');
+    $w->query(q{SET tanist.consistency = 'primary'});
+    is(node($w), 'pg1', 'a SET that is sent alone applies to its next read');
+    $w->query('COMMIT');
+    is_level($w, 'primary', 'after that transaction');
 };
 
 subtest 'SHOW as a named statement' => sub {
@@ -130,6 +136,9 @@ subtest 'wrong values' => sub {
     is_level($w, 'primary', 'the previous value stays');
     is_deeply(warnings_of($w, q{SELECT 1; SET tanist.node = 'pg1'}),                   ['42704'], 'a name that cannot be set');
     is_deeply(warnings_of($w, q{SELECT set_config('tanist.route', 'primary', true)}), ['0A000'], 'a value for one transaction');
+    my $reader = $t->wire;
+    is_deeply([ map { @{ warnings_of($reader, $_) } } 'BEGIN', q{SELECT set_config('tanist.route', 'primary', true)}, 'SELECT 1', 'COMMIT' ],
+        ['0A000'], 'the same in a transaction that reads on a replica');
     is_deeply(warnings_of($w, 'RESET work_mem'),                                      [],        'no warning is repeated');
 };
 
