@@ -34,7 +34,9 @@ static void hold_slot(struct rule_state *s, struct rule_claim *claim)
 
 static struct rule_claim *pop_claim(struct list *queue)
 {
-    struct rule_claim *claim = LIST_ENTRY(list_pop_front(queue), struct rule_claim, node);
+    struct list_node *first = list_pop_front(queue);
+    BUG_ON(!first);
+    struct rule_claim *claim = CONTAINER_OF(first, struct rule_claim, node);
     claim->waits_for = NULL;
     return claim;
 }

@@ -332,8 +332,8 @@ static void on_gap(const struct worker *w, const struct hub_msg *m)
             list_push_back(&due, &s->of_gap);
         }
     }
-    while (!list_empty(&due)) {
-        struct sub *s = LIST_ENTRY(list_pop_front(&due), struct sub, of_gap);
+    for (struct list_node *n; (n = list_pop_front(&due)) != NULL;) {
+        struct sub *s = CONTAINER_OF(n, struct sub, of_gap);
         s->gap = NULL;
         s->session->ops->missed(s->session, (unsigned)m->number);
     }
