@@ -20,7 +20,7 @@ my %name = reverse %port;
 sub start_tanist
 {
     my ($mode, %relays) = @_;
-    my $t = Tanist->new(cluster => $c, settings => { failover => { mode => $mode, receiver_timeout => 0 } });
+    my $t = Tanist->new(cluster => $c, settings => { routing => { transaction_reads => 'primary' }, failover => { mode => $mode, receiver_timeout => 0 } });
     $t->drop_section("node $_") for $c->names;
     $t->set("node $_", cluster => 'prod', host => '127.0.0.1', port => $relays{$_}->port) for keys %relays;
     $t->start(topology => 0);
