@@ -113,10 +113,10 @@ static void losses(void **state)
     struct council *c = council();
     if_lost(c, 0, "clients have no other tanist to connect to");
     member(c, "b", 2);
-    if_lost(c, 1, "a decides within 4 s");
+    if_lost(c, 1, "a becomes the leader within 4 s");
     if_lost(c, 0, "its clients connect to another tanist; a failover waits up to 5 s");
     member(c, "c", 3);
-    if_lost(c, 1, "a or c decides within 4 s");
+    if_lost(c, 1, "a or c becomes the leader within 4 s");
     c->policy.counted = true;
     if_lost(c, 2, "its clients connect to another tanist");
     c->policy.decides = c->members[1].decides = false;
