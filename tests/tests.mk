@@ -139,9 +139,10 @@ asan: ## unit tests and some end-to-end tests under address and undefined saniti
 	$(MAKE) SAN=address unit sim SEEDS=1..100
 	$(SAN_DIFF) $(MAKE) SAN=address e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_ASAN)"
 
-tsan: ## the same under the thread sanitizer, with other end-to-end tests
-	$(MAKE) $(JOBS) SAN=thread all build-tests
-	$(MAKE) SAN=thread unit sim SEEDS=1..20
+THREADED_UNITS := $(basename $(notdir $(shell grep -l 'pthread_create\|uv_thread_create\|loop_start' $(UNIT_SRC))))
+
+tsan: ## the unit tests that have threads, and other end-to-end tests, under the thread sanitizer
+	$(MAKE) $(JOBS) SAN=thread UNIT_BIN='$(THREADED_UNITS:%=$$(B)/unit/%.t)' all $(B)-thread/tanist-test $(B)-thread/diff unit
 	$(SAN_DIFF) $(MAKE) SAN=thread e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_TSAN)"
 
 memcheck: all ## the short end-to-end run under valgrind
@@ -152,8 +153,8 @@ memcheck: all ## the short end-to-end run under valgrind
 TESTS_SAN ?= $(wildcard tests/t/000_build.t tests/t/002_smoke.t tests/t/100_wire.t)
 # And what keeps most for a session: its settings, names, transactions that move between nodes, commits in doubt, random statements. Shared
 # out, so that CI stays short.
-TESTS_ASAN ?= $(patsubst %,tests/t/%.t,212_session 214_transaction_node 240_differential 340_session_settings 470_commit_resolution)
-TESTS_TSAN ?= $(patsubst %,tests/t/%.t,212_session 214_names 240_differential 470_commit_resolution)
+TESTS_ASAN ?= $(patsubst %,tests/t/%.t,212_session 153_last_requests 214_transaction_node 240_differential 338_acknowledged 340_session_settings 470_commit_resolution)
+TESTS_TSAN ?= $(patsubst %,tests/t/%.t,212_session 214_names 240_differential 361_rule_limits 470_commit_resolution)
 SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
 
 fuzz: ## run each fuzz target for T seconds from its corpus
