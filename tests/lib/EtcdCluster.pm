@@ -103,7 +103,7 @@ sub _end
 
 sub stop { my ($self, $name) = @_; return $self->_end($name, 'TERM') }
 sub kill9 { my ($self, $name) = @_; return $self->_end($name, 'KILL') }
-sub freeze { my ($self, $name) = @_; return kill 'STOP', $self->member($name)->{pid} // die "$name does not run\n" }
+sub freeze { my ($self, $name) = @_; return TestEnv::suspend($self->member($name)->{pid} // die "$name does not run\n") }
 sub thaw { my ($self, $name) = @_; return kill 'CONT', $self->member($name)->{pid} // return }
 
 # One request to a member; the answer's object, or nothing if it was an error ($self->{error} then has its text).

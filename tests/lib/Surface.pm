@@ -169,7 +169,7 @@ sub exit_codes
     $observe->('everything is paused',   'status');
     push @facts, command_output($t);
 
-    kill 'STOP', $t->pid;
+    TestEnv::suspend($t->pid);
     $observe->('the daemon is frozen', 'status', '--timeout', 1);
     kill 'CONT', $t->pid;
     $t->stop;

@@ -224,6 +224,15 @@ sub eventually_ok
     return Test::Builder->new->ok(!!$value, $name);
 }
 
+# Stops a process with SIGSTOP. Returns when all of its threads have stopped: they run on until one of them has taken the signal.
+sub suspend
+{
+    my ($pid) = @_;
+    my $runs = sub { open my $in, '<', $_[0] or return 0; my $stat = <$in> // ''; close $in; return $stat =~ /\) [RSD] / };
+    kill 'STOP', $pid or die "cannot stop process $pid: $!\n";
+    return poll_until(sub { !grep { $runs->($_) } glob "/proc/$pid/task/*/stat" });
+}
+
 # A function that says how many seconds are left of `$seconds`.
 sub deadline
 {

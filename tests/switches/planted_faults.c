@@ -44,12 +44,14 @@ void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slot
                                bool unflushed)
 {
     static _Thread_local struct slotset before;
+    static _Thread_local usec_t before_at;
     if (!is_planted("late")) {
         __real_last_writes_finish(w, slots, now, unflushed);
         return;
     }
     __real_last_writes_announce(w, &before);
-    __real_last_writes_finish(w, &before, now, unflushed);
+    __real_last_writes_finish(w, &before, before_at, unflushed);
     before = *slots;
+    before_at = now;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -96,6 +96,10 @@ subtest 'a switchover' => sub {
 subtest 'a crash' => sub {
     unlink $waits, $go;
     $t->wait_candidates('pg3', 'pg4');
+    # Otherwise the crash may take WAL below the listeners' floors, which is a second warning.
+    $c->sql('pg2', 'INSERT INTO t VALUES (3)', 'app');
+    my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
+    $c->poll_sql($_, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") for qw(pg3 pg4);
     my $mark = $t->log_offset;
     $c->stop('pg2', 'immediate');
     before_promotion();

@@ -176,8 +176,7 @@ ok($t->wait_for_event('cluster.adopted', $mark, node => $writer), 'event cluster
 ok(serves($writer), 'the upgraded primary serves');
 is($session->query('INSERT INTO t VALUES (4)')->{error}, undef, 'the session of before writes');
 is($session->value('SELECT count(*) FROM t'), '4', 'and reads');
-my ($stays) = grep { $_->{node} eq $replica } $t->console('SHOW NODES');
-like($stays->{reason}, qr/another cluster/, 'the old replica serves nothing');
+eventually_ok(sub { grep { $_->{node} eq $replica && $_->{reason} =~ /another cluster/ } $t->console('SHOW NODES') }, 'the old replica serves nothing');
 $t->restart(topology => 0);
 ok(serves($writer), 'a restart of tanist remembers it');
 

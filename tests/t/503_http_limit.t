@@ -34,7 +34,7 @@ sub fill
 my $fds  = $t->fds;
 my @idle = fill($LIMIT);
 # The daemon sees all of them end in one turn of its loop.
-kill 'STOP', $t->pid;
+TestEnv::suspend($t->pid);
 poll_until(sub { slurp_file('/proc/' . $t->pid . '/stat') =~ /\) T / });
 close $_ for @idle;
 kill 'CONT', $t->pid;
