@@ -40,7 +40,7 @@ my %columns = (
     STATS_AVERAGES => [ 'database', (map { s/^(?=received|sent)/bytes_/r =~ s/^(?=client_|server_parse|bind)/avg_/r } @stats),
         map { "avg_$_" } grep { !/^(?:client_|server_parse|bind)/ } @averages ],
     STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused) ],
-    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id) ],
+    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id primary_reason primary_cause primary_token primary_advice) ],
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
     STATE          => [ qw(key value) ],
