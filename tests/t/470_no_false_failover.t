@@ -162,15 +162,17 @@ my $greedy = direct('pg1', 'tanist');
 my $holder = $greedy->value('SELECT pg_backend_pid()');
 $greedy->send_message('Q', Wire::cstr(q(DO $$BEGIN LOOP PERFORM pg_logical_emit_message(true, 'test', repeat('x', 30000)); COMMIT; END LOOP; END$$)));
 my $stuck = q(SELECT count(*) = 2 FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'WALWrite' AND query_start < clock_timestamp() - interval '0.1 s');
+# Without time to run in between, the session would stay where it is until stall_timeout.
+my $stop_elsewhere = sub { kill 'CONT', $holder; Time::HiRes::sleep(0.02); kill 'STOP', $holder };
 # Whoever asks may have to wait like the others: somebody else goes on trying meanwhile.
 my $nudge = fork() // die "fork: $!\n";
 if ($nudge == 0) {
     $SIG{$_} = 'DEFAULT' for qw(TERM INT ALRM);
-    while (kill 0, getppid) { sleep 5; kill $_, $holder for qw(CONT STOP) }
+    while (kill 0, getppid) { sleep 5; $stop_elsewhere->() }
     POSIX::_exit(0);
 }
 eventually_ok(sub {
-        kill $_, $holder for qw(CONT STOP);
+        $stop_elsewhere->();
         return true_within(sub { $c->sql('pg1', $stuck) eq 't' }, 0.2);
     }, 'full stop: every write waits');
 kill 'TERM', $nudge;
