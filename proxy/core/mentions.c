@@ -1,7 +1,10 @@
 #include "mentions.h"
 
+#include <string.h>
+
 #include "../../replication/base/attrs.h"
 #include "../../replication/base/bug.h"
+#include "catalog.h"
 #include "sqllex.h"
 #include "sqlwords.h"
 
@@ -13,25 +16,56 @@ struct scanner {
     bool behind_dot;
     /* The next name, with its schema left out, is a target. */
     bool expects_target;
-    char buffer[LEX_NAME_MAX + 1];
+    /* The token's name, folded and padded with NUL to whole words. */
+    uint64_t name_words[LEX_NAME_WORDS];
     struct slice name;
     enum mentions_language language;
     struct mentions_sink sink;
     unsigned facts;
 };
 
-/* One step of FNV-1a. */
-static uint64_t add_byte(uint64_t key, char c)
-{
-    return (uint8_t)c > 127 ? key : (key ^ (uint8_t)c) * UINT64_C(0x100000001b3);
-}
+/* A function's key differs from that of a relation with its name by these bits. */
+static const uint64_t FUNCTION_BITS = UINT64_C(0x9e3779b97f4a7c15);
 
 uint64_t mentions_key(struct slice name)
 {
-    uint64_t key = UINT64_C(0xcbf29ce484222325);
-    for (size_t i = 0; i < name.n; i++)
-        key = add_byte(key, name.p[i]);
-    return key;
+    const bool function = name.n > 0 && name.p[name.n - 1] == '(';
+    uint64_t words[LEX_NAME_WORDS] = {0};
+    size_t n = 0;
+    for (size_t i = 0; i < name.n - function && n < LEX_NAME_MAX; i++)
+        if ((uint8_t)name.p[i] <= 127)
+            ((char *)words)[n++] = name.p[i];
+    return catalog_hash(words, n) ^ (function ? FUNCTION_BITS : 0);
+}
+
+/* mentions_key() of the token's name, a word at a time. */
+static uint64_t key_of_name(const struct scanner *s)
+{
+    uint64_t all = 0;
+    for (size_t i = 0; i < (s->name.n + 7) / 8; i++)
+        all |= s->name_words[i];
+    if (UNLIKELY((all & UINT64_C(0x8080808080808080)) || s->name.n == 0 ||
+                 s->name.p[s->name.n - 1] == '('))
+        return mentions_key(s->name);
+    return catalog_hash(s->name_words, s->name.n);
+}
+
+/* The key words that this file uses. Each fits one word of memory, which makes this quicker than word_find(). */
+static enum word_id find_word(uint64_t name)
+{
+    static const struct {
+        char text[8];
+        enum word_id id;
+    } words[] = {{"select", WORD_SELECT},   {"from", WORD_FROM},     {"insert", WORD_INSERT},
+                 {"into", WORD_INTO},       {"update", WORD_UPDATE}, {"delete", WORD_DELETE},
+                 {"merge", WORD_MERGE},     {"copy", WORD_COPY},     {"for", WORD_FOR},
+                 {"key", WORD_KEY},         {"only", WORD_ONLY},     {"table", WORD_TABLE},
+                 {"execute", WORD_EXECUTE}, {"create", WORD_CREATE}, {"refresh", WORD_REFRESH},
+                 {"commit", WORD_COMMIT},   {"do", WORD_DO}};
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (memcmp(words[i].text, &name, sizeof(name)) == 0)
+            return words[i].id;
+    return WORD_NONE;
 }
 
 static bool is_name(const struct lex_token *t)
@@ -49,10 +83,10 @@ static void advance(struct scanner *s)
     lex_next_to(&s->lexer, &s->next);
     if (!is_name(&s->token))
         return;
-    if (!lex_name(&s->token, s->buffer, &s->name))
+    if (!lex_name_words(&s->token, s->lexer.end, s->name_words, &s->name.n))
         s->facts |= MENTIONS_OPAQUE;
-    else if (s->token.kind == LEX_IDENT && !s->behind_dot)
-        s->word = word_find(s->name).id;
+    else if (s->token.kind == LEX_IDENT && !s->behind_dot && s->name.n < 8)
+        s->word = find_word(s->name_words[0]);
 }
 
 /* Is the token the last word in front of a target? */
@@ -85,7 +119,7 @@ static void skip_to_view(struct scanner *s)
 
 static void report_name(struct scanner *s, bool first)
 {
-    const uint64_t key = mentions_key(s->name);
+    const uint64_t key = key_of_name(s);
     s->sink.on_name(s->sink.arg, key, MENTION_USE);
     if (s->expects_target) {
         s->expects_target = s->word == WORD_ONLY || lex_is_punct(&s->next, '.');
@@ -94,7 +128,7 @@ static void report_name(struct scanner *s, bool first)
         return;
     }
     if (lex_is_punct(&s->next, '('))
-        s->sink.on_name(s->sink.arg, add_byte(key, '('), MENTION_USE);
+        s->sink.on_name(s->sink.arg, key ^ FUNCTION_BITS, MENTION_USE);
     s->expects_target = precedes_target(s, first);
     const bool select_into =
         s->word == WORD_INTO && !s->expects_target && s->language == MENTIONS_SQL;
@@ -188,6 +222,7 @@ unsigned mentions_scan(struct slice text, enum mentions_language language, bool 
 {
     BUG_ON(!sink.on_name);
     struct scanner s = {.language = language, .sink = sink};
+    s.name.p = (const char *)s.name_words;
     lex_init(&s.lexer, text, backslash);
     s.next = lex_next(&s.lexer);
     advance(&s);

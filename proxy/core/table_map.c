@@ -13,7 +13,7 @@ enum {
 };
 _Static_assert(SLOTS_NR == 1 << SLOT_BITS, "an entry holds a slot");
 
-/* FNV leaves the high bits of short names poorly mixed. */
+/* The filters and entries use other bits than the slot does. */
 static uint64_t spread_bits(uint64_t key)
 {
     key = (key ^ key >> 32) * UINT64_C(0xff51afd7ed558ccd);

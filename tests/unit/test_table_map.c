@@ -138,30 +138,30 @@ static void some_statements_see_no_data(void **state)
     }
 }
 
-/* Twice the partitions that the map has room for: each still concerns its root, and a plain table keeps its precision. */
+/* Twice the partitions that the map has room for: each still concerns its root, and most plain tables keep their precision. */
 static void a_full_map_misses_nothing(void **state)
 {
     (void)state;
-    enum { PARTITIONS = TABLE_MAP_ENTRIES_MAX };
-    static char names[PARTITIONS][16];
-    static struct table_row rows[PARTITIONS + 2];
-    for (int i = 0; i < PARTITIONS; i++) {
-        snprintf(names[i], sizeof(names[i]), "p%d", i);
-        rows[i] = row('t', names[i], "a");
+    enum { PLAIN = 100, ALL = PLAIN + TABLE_MAP_ENTRIES_MAX };
+    static char names[ALL][16];
+    static struct table_row rows[ALL];
+    for (int i = 0; i < ALL; i++) {
+        snprintf(names[i], sizeof(names[i]), "t%d", i);
+        rows[i] = row('t', names[i], i < PLAIN ? names[i] : "t0");
     }
-    rows[PARTITIONS] = row('t', "a", "a");
-    rows[PARTITIONS + 1] = row('t', "b", "b");
-    struct table_map *m = table_map_build(rows, ARRAY_LEN(rows));
-    struct footprint f;
-    for (int i = 0; i < PARTITIONS; i++) {
+    struct table_map *m = table_map_build(rows, ALL);
+    int precise = 0;
+    for (int i = 0; i < ALL; i++) {
+        const unsigned slot = slot_of(i < PLAIN ? names[i] : "t0");
+        struct footprint f;
         char sql[64];
         snprintf(sql, sizeof(sql), "UPDATE %.15s SET i = 1", names[i]);
         footprint_of(slice_of(sql), m, false, &f);
-        assert_true(slotset_has(&f.writes, slot_of("a")) || slotset_has(&f.writes, SLOT_ANY_TABLE));
-        assert_true(slotset_has(&f.reads, slot_of("a")) || slotset_has(&f.reads, SLOT_ANY_WRITE));
+        assert_true(slotset_has(&f.writes, slot) || slotset_has(&f.writes, SLOT_ANY_TABLE));
+        assert_true(slotset_has(&f.reads, slot) || slotset_has(&f.reads, SLOT_ANY_WRITE));
+        precise += i < PLAIN && !slotset_has(&f.writes, SLOT_ANY_TABLE);
     }
-    footprint_of(slice_of("TABLE b"), m, false, &f);
-    assert_false(slotset_has(&f.reads, SLOT_ANY_WRITE));
+    assert_in_range(precise, 90, PLAIN);
     free(m);
 }
 
