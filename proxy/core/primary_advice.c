@@ -17,28 +17,30 @@ static const struct {
     const char *advice;
     bool has_name;
 } by_class[REASON_NR] = {
-    [REASON_DML] = {NOTHING},
-    [REASON_LOCKING] = {"Remove FOR UPDATE or FOR SHARE if the rows need no lock."},
-    [REASON_INTO] = {NOTHING},
+    [REASON_DML] = {NOTHING, false},
+    [REASON_LOCKING] = {"Remove FOR UPDATE or FOR SHARE if the rows need no lock.", false},
+    [REASON_INTO] = {NOTHING, false},
     [REASON_VOLATILE_FUNCTION] = {DECLARE_STABLE, true},
     [REASON_UNKNOWN_FUNCTION] =
         {"Check that the function exists. A new one is known after a moment.", true},
     [REASON_OPERATOR] = {"If the operator only reads, declare its function STABLE.", true},
     [REASON_HIDDEN] =
-        {"Declare the functions of casts and operator classes STABLE if they only read."},
+        {"Declare the functions of casts and operator classes STABLE if they only read.", false},
     [REASON_PRIMARY_RELATION] = {"Make an unlogged table LOGGED. Sequences, statistics and views "
                                  "with volatile functions stay on the primary.",
                                  true},
-    [REASON_TEMP] = {"Use an ordinary table or a WITH query instead of the temporary object."},
-    [REASON_COPY] = {NOTHING},
-    [REASON_UTILITY] = {NOTHING},
-    [REASON_TRANSACTION] = {"If the transaction only reads, begin it READ ONLY."},
-    [REASON_SESSION] =
-        {"Give settings in the connection string or with ALTER ROLE instead of SET."},
-    [REASON_CURSOR] = {"Use the cursor in a READ ONLY transaction."},
-    [REASON_PREPARED] = {"Use the driver's prepared statements instead of PREPARE and EXECUTE."},
+    [REASON_TEMP] = {"Use an ordinary table or a WITH query instead of the temporary object.",
+                     false},
+    [REASON_COPY] = {NOTHING, false},
+    [REASON_UTILITY] = {NOTHING, false},
+    [REASON_TRANSACTION] = {"If the transaction only reads, begin it READ ONLY.", false},
+    [REASON_SESSION] = {"Give settings in the connection string or with ALTER ROLE instead of SET.",
+                        false},
+    [REASON_CURSOR] = {"Use the cursor in a READ ONLY transaction.", false},
+    [REASON_PREPARED] = {"Use the driver's prepared statements instead of PREPARE and EXECUTE.",
+                         false},
     [REASON_NO_CATALOG] =
-        {"Nothing to change, unless it lasts: then check the log for catalog errors."},
+        {"Nothing to change, unless it lasts: then check the log for catalog errors.", false},
 };
 
 static const struct {
