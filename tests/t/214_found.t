@@ -166,11 +166,10 @@ $plain->same('EXPLAIN of a write, and a write behind a comment', Q('EXPLAIN (cos
 
 # As soon as the catalog is known to have such a rule, a Query that writes is sent as it is. A reading that is under way may lack it:
 # the function tells which one has it.
-sub functions { return (($t->events('catalog.loaded'))[-1]{msg} =~ /(\d+) function names/)[0] }
-my $known = functions();
+sub knows_function { return ($t->cli('explain', '-d', 'app', 'SELECT behind_the_rule()'))[1] =~ /^class\s+read/m }
 $c->sql('pg1', 'CREATE TABLE ruled (id int); CREATE RULE tells AS ON INSERT TO ruled DO ALSO SELECT NEW.id AS told; GRANT ALL ON ruled TO app', 'app');
 $c->sql('pg1', 'CREATE FUNCTION behind_the_rule() RETURNS int IMMUTABLE LANGUAGE sql AS $$SELECT 1$$', 'app');
-eventually_ok(sub { functions() > $known && $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }, 'a rule returns rows');
+eventually_ok(sub { knows_function() && $other->query('INSERT INTO ruled VALUES (1)')->{types} =~ /T/ }, 'a rule returns rows');
 $plain->same('what a rule returns', Q('INSERT INTO ruled VALUES (7)'));
 
 $other->terminate;

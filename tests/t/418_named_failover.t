@@ -23,7 +23,7 @@ my $mark = $t->log_offset;
 $c->kill9('pg1');
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'down-manual'), 'the primary is down');
 $c->start('pg3');
-eventually_ok(sub { (node_row('pg3')->{state} // '') ne 'down' }, 'pg3 is back, and behind') or diag(explain(node_row('pg3')));
+eventually_ok(sub { (node_row('pg3')->{state} // '') eq 'ok' }, 'pg3 is back, and behind') or diag(explain(node_row('pg3')));
 my ($rc, $out, $err) = $t->cli('failover', '--to', 'pg3', '--yes');
 is($rc, 0, 'it is promoted') or diag("$out$err");
 like($out, qr/^pg3 is the primary/, 'it is the writer');
