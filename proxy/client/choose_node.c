@@ -238,16 +238,16 @@ bool client_route_waits(struct client *c, usec_t now)
     return in.topo && route_waits(&in);
 }
 
-bool client_route_still_fresh(const struct client *c)
+bool client_route_stays(struct client *c)
 {
-    const struct topology *t = worker_topo(c->w, c->group->cluster);
-    const int node = c->session.server->pool->node;
-    BUG_ON(!c->on_replica);
-    if (UNLIKELY(c->batch->ruled) && (c->batch->facts & BATCH_PRIMARY))
-        return false;
-    if (client_route_level(c) != CONSISTENCY_ACKNOWLEDGED)
-        return true;
-    return t && node < t->n_nodes && route_has(&t->nodes[node], track_writes_need(c, worker_now()));
+    BUG_ON(!c->on_replica || !c->session.server);
+    const usec_t now = worker_now();
+    struct route_in in = input(c, now);
+    in.read = true;
+    in.began = now;
+    in.need =
+        in.level == CONSISTENCY_ACKNOWLEDGED ? track_writes_need(c, now) : (struct route_need){0};
+    return in.topo && route_stays(&in, c->session.server->pool->node);
 }
 
 struct route_out client_route(struct client *c)
@@ -259,6 +259,7 @@ struct route_out client_route(struct client *c)
     if (!in.topo)
         return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
     const struct route_out out = route_decide(&in);
+    c->session.floor.met = out.reason == RR_READ && in.level >= CONSISTENCY_SESSION;
     if (UNLIKELY((c->session.floor.lost | c->session.floor.lost_xid) != 0))
         tell_lost(c);
     if (UNLIKELY(out.reason == RR_BACK))

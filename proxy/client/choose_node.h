@@ -22,8 +22,8 @@ enum consistency client_route_level(const struct client *c);
 int client_route_mode(const struct client *c); /* enum route_mode */
 /* Would client_route return ROUTE_WAIT again? For a batch that waits. */
 bool client_route_waits(struct client *c, usec_t now);
-/* May the linked replica also serve what has been added to the batch since it was routed? */
-bool client_route_still_fresh(const struct client *c);
+/* May the linked replica serve the reads that have arrived since it was chosen? */
+bool client_route_stays(struct client *c);
 
 /* The server that was linked: may the batch be sent there? A connection may be newer than all that is known of its server; then
  * the client has let go of it and waits, or chooses again. */

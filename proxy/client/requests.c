@@ -167,7 +167,7 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
     if (client_batch_reads(c))
         return type == MSG_F_BIND && (c->batch->facts & BATCH_FLUSH) &&
                !(before & BEGIN_BEFORE_PORTALS) && client_route_mode(c) != ROUTE_REPLICA &&
-               !client_route_still_fresh(c);
+               !client_route_stays(c);
     /* An isolation that comes too late is refused by a replica as well. */
     return (c->batch->bits & CLASS_TX) != CLASS_TX_BEGIN ||
            c->batch->tx.isolation == ISOLATION_UNSPECIFIED;

@@ -173,27 +173,6 @@ static bool may_leave(const struct client *c)
            client_route_mode(c) != ROUTE_REPLICA && c->group->conf.pool_mode == POOL_TRANSACTION;
 }
 
-/* Routes the batch as the first read of its transaction, for the linked replica only. True: that may serve it without a wait. */
-static bool replica_serves(struct client *c)
-{
-    struct batch *b = c->batch;
-    const int node = c->session.server->pool->node;
-    const int8_t hint = b->to_node;
-    const bool read = b->read, deferred = c->session.deferred;
-    if (is_promoted(c) || (hint && hint != node + 1))
-        return false;
-    b->to_node = (int8_t)(node + 1);
-    b->read = c->session.deferred = true;
-    const struct route_out r = client_route(c);
-    c->session.deferred = deferred;
-    b->to_node = hint;
-    b->read = read;
-    /* The transaction is among those that max_in_flight counts already. */
-    if (r.kind == ROUTE_QUEUE)
-        return r.wanted >> node & 1;
-    return r.kind == ROUTE_TO_NODE && r.node == node;
-}
-
 /* True if the batch reads, the transaction can begin again, and its replica may not answer. */
 static bool is_stale(struct client *c, const struct txnode_in *in)
 {
@@ -201,7 +180,9 @@ static bool is_stale(struct client *c, const struct txnode_in *in)
     if (!((b->each | b->parsed_bits) & CLASS_READ) || in->snapshot || in->tied ||
         (in->failed && !(b->first & CLASS_TX_EXIT)) || (c->begin.told_time && !in->mobile))
         return false;
-    return (begin_lasts(&c->begin) && may_strand(c)) || table_locks_wanted(c) || !replica_serves(c);
+    /* Level global needs a sample that is newer than the statement. */
+    return (begin_lasts(&c->begin) && may_strand(c)) || table_locks_wanted(c) ||
+           client_route_level(c) == CONSISTENCY_GLOBAL || !client_route_stays(c);
 }
 
 /* The transaction begins again with its next batch. touches: the session's before that batch was inspected. */

@@ -32,6 +32,7 @@ void freshness_primary(struct freshness *f, bool async, usec_t now)
     f->dirty = true;
     f->dirty_async |= async || f->async_commit;
     f->dirty_since = now;
+    f->met = false;
     f->open = false; /* the primary has all that replicas have */
 }
 
@@ -254,6 +255,7 @@ int freshness_take_token(struct freshness *f, const char *text)
     if (f->lsn == 0 || tli > f->timeline || (tli == f->timeline && lsn > f->lsn)) {
         f->timeline = (uint32_t)tli;
         f->margin = 0;
+        f->met = false;
         f->lsn = f->seen = lsn; /* the other session may have seen it on a replica */
     }
     return 0;

@@ -53,6 +53,8 @@ struct freshness {
     /* dirty: by a notification, whose sender may have committed without a flush. */
     bool notified;
     bool open;
+    /* The replica that was chosen last had the floor, and only reads there have raised it since. */
+    bool met;
     int16_t node;        /* open: of the read */
     int64_t incarnation; /* open: of the server that it ran on; 0: not known */
     usec_t dirty_since;  /* moment of the last answer of the primary */

@@ -331,6 +331,20 @@ struct route_out route_decide(const struct route_in *in)
     return why != RR_NONE ? read_on_primary(in, why) : read_decide(in);
 }
 
+bool route_stays(const struct route_in *in, int node)
+{
+    BUG_ON(node < 0 || node >= TOPO_NODES_MAX);
+    const uint64_t bit = UINT64_C(1) << node;
+    if (needs_primary(in) != RR_NONE || (in->only && !(in->only & bit)))
+        return false;
+    struct route_in one = *in;
+    one.only = bit;
+    /* A connection shows no less than it has shown, though the floor that bounds its reads may be the primary's position. */
+    if (in->fresh->met)
+        one.level = CONSISTENCY_EVENTUAL;
+    return survey(&one).fresh != 0;
+}
+
 void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now)
 {
     if (out->kind != ROUTE_TO_NODE)

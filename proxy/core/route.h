@@ -137,6 +137,9 @@ struct route_out route_decide(const struct route_in *in);
 /* Would route_decide give ROUTE_WAIT again? For reads that wait already; leaves no trace in the balance. */
 bool route_waits(const struct route_in *in);
 
+/* May a further read use the session's open connection to that node, without a wait? Leaves no trace in the balance. */
+bool route_stays(const struct route_in *in, int node);
+
 /* Each read on the primary raises the session's floor. While others write, a busy session would never find a lagging replica that
  * has it. So a session that has been on the primary for this reason alone, for some time, waits longer once.
  *

@@ -504,6 +504,42 @@ static void test_turns(void **state)
     assert_int_equal(route_decide(&in).node, at);
 }
 
+/* The primary's position closes a read that no sample of its replica covers. The replica may never have had as much. */
+static void test_stays(void **state)
+{
+    (void)state;
+    static struct topology t;
+    t = (struct topology){.n_nodes = 3, .writer = 0, .timeline = 2};
+    make_replica(&t.nodes[1], REP_BEHIND);
+    make_replica(&t.nodes[2], REP_AHEAD);
+    struct freshness f = {.met = true};
+    struct route_in in = {
+        .topo = &t, .fresh = &f, .read = true, .split = true, .level = CONSISTENCY_SESSION};
+
+    freshness_replica(&f, 1, 0, 50);
+    assert_true(route_stays(&in, 1));
+    t.sample = (struct topo_sample){.sent_at = 60, .flush_lsn = FLOOR};
+    assert_true(route_stays(&in, 1));
+    assert_int_equal(f.lsn, FLOOR);
+    assert_false(route_stays(&in, t.writer));
+
+    in.only = 1 << 2;
+    assert_false(route_stays(&in, 1));
+    in.only = 0;
+    in.need.flushed_at = 70;
+    assert_false(route_stays(&in, 1));
+    in.need.flushed_at = 0;
+    t.nodes[1].unreadable = READ_LAG_TIME;
+    assert_false(route_stays(&in, 1));
+    t.nodes[1].unreadable = READ_OK;
+
+    assert_int_equal(freshness_take_token(&f, "2/0/FFFF"), 0);
+    assert_false(route_stays(&in, 1));
+    f.met = true;
+    freshness_notified(&f, 80);
+    assert_false(route_stays(&in, 1));
+}
+
 /* Waiting: only while there is time, and only for replicas that are near. */
 static void test_waits(void **state)
 {
@@ -748,6 +784,7 @@ int main(void)
         cmocka_unit_test(test_rules),
         cmocka_unit_test(test_turns),
         cmocka_unit_test(test_waits),
+        cmocka_unit_test(test_stays),
         cmocka_unit_test(test_catch_up),
         cmocka_unit_test(test_own_lag),
         cmocka_unit_test(test_silent_writer),
