@@ -71,6 +71,7 @@ struct cluster_runs {
 
 struct cluster_run {
     usec_t detected_at, held_at, drained_at, promote_sent_at, promoted_at, announced_at;
+    usec_t step_down_at; /* demote = sql: the old primary was told to restart */
     uint64_t lost_bytes;
     lsn_t lost_from, lost_to;
     bool lost_known;

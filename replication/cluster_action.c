@@ -53,15 +53,13 @@ static void log_action(const struct cluster *c, const struct pending *p, const s
                                 {"action", failover_effect_name(p->kind)},
                                 {"took_ms", took},
                                 {"sqlstate", e->sqlstate[0] ? e->sqlstate : NULL}};
-    if (e->code)
+    const bool shuts_down = p->kind == FX_STEP_DOWN && strcmp(e->sqlstate, "57P01") == 0;
+    if (e->code && !shuts_down)
         log_event(LOG_WARNING, "failover.action.failed", kv, 5, "%s on %s: %s",
                   failover_effect_name(p->kind), p->node, e->text);
     else if (p->kind == FX_DEMOTE)
         log_event(LOG_NOTICE, "switchover.demoted", kv, 4, "demote_command for %s ended well",
                   p->node);
-    else if (p->kind == FX_STEP_DOWN)
-        log_event(LOG_NOTICE, "switchover.demoted", kv, 4, "%s restarts as a replica of %s",
-                  p->node, p->to);
     else if (p->kind == FX_REJOIN)
         log_event(LOG_NOTICE, "rejoin.done", kv, 4, "rejoin_command for %s ended well", p->node);
     else if (p->kind == FX_REPOINT)

@@ -286,6 +286,8 @@ static void do_action(struct cluster *c, const struct failover_effect *fx)
     usec_t timeout = fx->deadline - clock_now(c->clock);
     if (fx->kind == FX_CHECKPOINT)
         timeout = CHECKPOINT_TIMEOUT;
+    if (fx->kind == FX_STEP_DOWN)
+        c->run.step_down_at = clock_now(c->clock);
     if (fx->kind == FX_PROMOTE) {
         c->run.promote_sent_at = clock_now(c->clock);
         if (c->failover.kind == FAILOVER_UNPLANNED)
@@ -384,6 +386,14 @@ static void log_progress(struct cluster *c, enum failover_state was)
                          {"missing_bytes", missing}),
                   3, "%s is the most advanced of %d candidates", cluster_node_name(c, f->candidate),
                   f->candidates.n);
+    } else if (now == FAILOVER_PROMOTING && f->stepped_down) {
+        /* Not at the answer to the restart's statement, which the restart may cut off. */
+        char took[24];
+        log_event(LOG_NOTICE, "switchover.demoted",
+                  LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, f->old_writer)},
+                         {"action", failover_effect_name(FX_STEP_DOWN)},
+                         {"took_ms", ms_between(c->run.step_down_at, clock_now(c->clock), took)}),
+                  4, "%s has restarted as a replica", cluster_node_name(c, f->old_writer));
     } else if (now == FAILOVER_ANNOUNCING && !c->run.promoted_at) {
         c->run.promoted_at = clock_now(c->clock);
         log_event(LOG_NOTICE, "failover.promoted",
