@@ -16,6 +16,7 @@ package TanistCluster;
 use strict;
 use warnings;
 use TestEnv qw($shared poll_until);
+use Carp ();
 use Digest::MD5 qw(md5_hex);
 use Fcntl qw(F_SETLEASE F_WRLCK LOCK_EX);
 use File::Path qw(remove_tree);
@@ -25,6 +26,7 @@ use PostgreSQL::Test::Utils;
 use Relay;
 use Test::More;
 use Time::HiRes ();
+use Wire;
 
 my %frozen;    # postmaster pid -> all pids
 
@@ -200,12 +202,27 @@ sub replicas
 sub in_recovery
 {
     my ($self, $name) = @_;
-    my ($rc, $out) = $self->node($name)->psql('postgres', 'SELECT pg_is_in_recovery()');
-    return ($rc == 0 ? $out eq 't' : 1);
+    return (eval { $self->sql($name, 'SELECT pg_is_in_recovery()') } // 't') eq 't';
 }
 
-# SQL on a node, as postgres, over the Unix socket.
-sub sql { my ($self, $name, $sql, $db) = @_; return $self->node($name)->safe_psql($db // 'postgres', $sql) }
+# SQL on a node, as postgres, over the Unix socket. Returns the rows as psql -At prints them; dies on an error.
+# Starting psql costs more than most statements, so it runs only scripts and COPY.
+sub sql
+{
+    my ($self, $name, $sql, $db) = @_;
+    my $n = $self->node($name);
+    $db //= 'postgres';
+    return $n->safe_psql($db, $sql) if $sql =~ /[;\\]|\bCOPY\b/i || $ENV{PGCLIENTENCODING};
+    my $w = Wire->connect(host => $n->host, port => $n->port, user => 'postgres', database => $db,
+        parameters => { application_name => $ENV{PGAPPNAME} // 'psql' });
+    my $r = $w->query($sql);
+    # The server closes last, so the next statement does not see this backend.
+    $w->send_message('X');
+    $w->closed_in;
+    $w->close;
+    Carp::croak("$sql: $r->{error}{S}:  $r->{error}{M}") if $r->{error};
+    return join "\n", map { join '|', map { $_ // '' } @$_ } @{ $r->{rows} };
+}
 
 # Runs by itself, for a minute at most; returns the process, whose end the caller sees to.
 sub background_sql
@@ -223,13 +240,8 @@ sub background_sql
 sub poll_sql
 {
     my ($self, $name, $sql, $expected, $seconds) = @_;
-    return poll_until(
-        sub {
-            # Cluster's psql dies when its connection ends, as it does on a primary that is being fenced.
-            my ($rc, $out) = eval { $self->node($name)->psql('postgres', $sql) };
-            return defined $rc && $rc == 0 && $out eq ($expected // 't');
-        },
-        $seconds);
+    # Errors are no end: a server may be starting, or end the connection while it is fenced.
+    return poll_until(sub { my $out = eval { $self->sql($name, $sql) }; defined $out && $out eq ($expected // 't') }, $seconds);
 }
 
 # True if the node streams directly from that primary, and its replay is neither paused nor delayed.
@@ -238,9 +250,9 @@ sub replays
     my ($self, $name, $primary) = @_;
     return 0 if grep { !$self->running($_) || $frozen{ $self->node($_)->{_pid} } } $name, $primary;
     my $port = $self->node($primary)->port;
-    my (undef, $out) = eval {
-        $self->node($name)->psql('postgres', "SELECT NOT pg_is_wal_replay_paused() AND current_setting('recovery_min_apply_delay') = '0' "
-            . "FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = $port", timeout => $TestEnv::timeout);
+    my $out = eval {
+        $self->sql($name, "SELECT NOT pg_is_wal_replay_paused() AND current_setting('recovery_min_apply_delay') = '0' "
+            . "FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = $port");
     };
     return ($out // '') eq 't';
 }
@@ -257,7 +269,7 @@ sub wait_streaming
 sub wait_catchup
 {
     my ($self) = @_;
-    my $lsn = $self->primary->safe_psql('postgres', 'SELECT pg_current_wal_flush_lsn()');
+    my $lsn = $self->sql($self->primary, 'SELECT pg_current_wal_flush_lsn()');
     for my $r ($self->replicas) {
         $self->poll_sql($r, "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
     }

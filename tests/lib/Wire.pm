@@ -14,6 +14,7 @@ use Digest::MD5 qw(md5_hex);
 use Digest::SHA qw(sha256 hmac_sha256);
 use IO::Select;
 use IO::Socket::INET;
+use IO::Socket::UNIX;
 use MIME::Base64 qw(encode_base64 decode_base64);
 use Socket qw(IPPROTO_TCP TCP_NODELAY SOL_SOCKET SO_LINGER);
 use Time::HiRes qw(time);
@@ -33,10 +34,12 @@ sub cstr { return $_[0] . "\0" }
 sub open
 {
     my ($class, $host, $port) = @_;
-    my $s = IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Proto => 'tcp', Timeout => $timeout)
-        or die "connect $host:$port: $!\n";
+    my $unix = $host =~ m{^/};
+    my $s = $unix ? IO::Socket::UNIX->new(Peer => "$host/.s.PGSQL.$port")
+        : IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Proto => 'tcp', Timeout => $timeout);
+    $s or die "connect $host:$port: $!\n";
     $s->blocking(0);
-    setsockopt $s, IPPROTO_TCP, TCP_NODELAY, 1;
+    setsockopt $s, IPPROTO_TCP, TCP_NODELAY, 1 unless $unix;
     return bless { socket => $s, host => $host, port => $port, in => '', parameters => {}, notices => [] }, $class;
 }
 
