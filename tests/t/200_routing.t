@@ -135,12 +135,14 @@ $w->terminate;
 # ---- Functions of one name ----
 
 $c->sql('pg1', <<'SQL', 'app');
+BEGIN;
 CREATE SCHEMA old;
 GRANT USAGE ON SCHEMA old TO app;
 CREATE FUNCTION many() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE FUNCTION many(int) RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE FUNCTION many(int, int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT inet_server_port()';
 CREATE FUNCTION old.many(int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT inet_server_port()';
+COMMIT;
 SQL
 $w = $t->wire;
 eventually_ok(sub { node_of($w, 'SELECT many()') ne 'pg1' }, 'volatile with two arguments, stable without: a read');
@@ -318,6 +320,9 @@ for my $asked (['standby', 'a replica'], ['read-only', 'a replica'], ['read-writ
 
 # ---- Read your writes ----
 
+# Paused replicas are waited for in vain.
+$t->set('routing', freshness_wait => '200ms');
+$t->reload;
 $c->pause_replay($_) for 'pg2', 'pg3';
 my ($wrong, $stale) = (0, 0);
 for my $i (1 .. 30) {
@@ -341,11 +346,14 @@ for my $i (1 .. 30) {
 }
 is($wrong, 0, 'with replay paused everywhere, 30 sessions see their own writes at once');
 my $reader = $t->wire;
-is(replica(node_of($reader, 'SELECT here()')), 'a replica', 'a session that wrote nothing still reads from replicas (no lag limit here)');
-is($reader->value('SELECT count(*) FROM t WHERE a > 1000'), '0', 'and sees their past');
+my ($read_at, $new_rows) = @{ $reader->query('SELECT here(), count(*) FROM t WHERE a > 1000')->{rows}[0] };
+is(replica($name{$read_at}), 'a replica', 'a session that wrote nothing still reads from replicas (no lag limit here)');
+is($new_rows, '0', 'and sees their past');
 my $writer = $t->wire;
 $writer->query(q(INSERT INTO t VALUES (2000, 'x')));
 is(node_of($writer, 'SELECT here()'), 'pg1', 'one that wrote reads from the primary');
+$t->set('routing', freshness_wait => '10s');
+$t->reload;
 $c->resume_replay($_) for 'pg2', 'pg3';
 eventually_ok(sub { node_of($writer, 'SELECT here()') ne 'pg1' }, 'and from replicas again once they have replayed it');
 is($writer->value('SELECT b FROM t WHERE a = 2000'), 'x', 'which is there');
@@ -362,7 +370,7 @@ $_->terminate for $reader, $writer;
 
 # ---- Lag ----
 
-$t->set('routing', max_lag => '300ms', max_lag_bytes => '16MB');
+$t->set('routing', max_lag => '1s', max_lag_bytes => '16MB');
 is(($t->reload)[0], 0, 'reload: max_lag');
 $c->wait_catchup;
 $w = $t->wire;
@@ -375,6 +383,9 @@ eventually_ok(sub { my ($n) = grep { $_->{node} eq 'pg2' } $t->console('SHOW LAG
 my ($lag) = grep { $_->{node} eq 'pg2' } $t->console('SHOW LAG');
 like($lag->{reason}, qr/max_lag/, 'with the reason');
 is($lag->{paused}, 't', 'and that it is paused');
+# The worker of a new session has the topology that the console has shown.
+$w->terminate;
+$w = $t->wire;
 %seen = ();
 $seen{ node_of($w, 'SELECT here()') }++ for 1 .. 30;
 ok($seen{pg3} && !$seen{pg2}, 'it gets no reads, the other one does') or diag(explain(\%seen));

@@ -50,6 +50,7 @@ sub runs
     runs('ALTER DATABASE "a b" SET TABLESPACE pg_default');
     used('a b');
     runs('ALTER DATABASE "a b" RENAME TO other');
+    $c->wait_catchup;    # until then the name is the old database on the replica
     create('a b', 2);
     my @w = map { $t->wire('a b', @super) } 1 .. 6;
     is(join(' ', map { $_->value('SELECT a FROM t') } @w), '2 2 2 2 2 2', 'the name is another database now');
@@ -100,7 +101,7 @@ like($err, qr/there is no database "nowhere"/, 'says why');
 # Our own question for the catalog is no session that is in the way, nor does it go on when nobody waits for its answer.
 sub asked { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE datname = 'slow' AND usename = 'tanist' AND query ~ '^SELECT [*].*WITH RECURSIVE' AND state = 'active'") }
 $c->sql('pg1', 'CREATE DATABASE slow');
-$c->sql('pg2', 'SELECT pg_wal_replay_pause()'); # the primary is asked, then
+$c->pause_replay('pg2'); # the primary is asked, then
 my $lock = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'slow', user => 'tanist', password => 'tanist-secret');
 $lock->query($_) for 'BEGIN', 'LOCK pg_catalog.pg_policy IN ACCESS EXCLUSIVE MODE';
 my $w = $t->wire('slow');

@@ -11,7 +11,7 @@ use IO::Select;
 use Time::HiRes qw(time);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2);
+my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int, b text); GRANT ALL ON t TO app; GRANT ALL ON SCHEMA public TO app;
 CREATE SCHEMA one; CREATE SCHEMA two;
@@ -26,7 +26,7 @@ my $t = Tanist->new(
     settings => {
         tanist           => { workers => 4 },
         'pool *'         => { pool_mode => 'transaction', pool_size => 2 },
-        'pool app.other' => { pool_mode => 'session', pool_size => 2, query_wait_timeout => '300ms' },
+        'pool app.other' => { pool_mode => 'session', pool_size => 2 },
     });
 $t->start;
 
@@ -81,6 +81,9 @@ my @pid = map { $_->value('SELECT pg_backend_pid()') } @s[ 0, 1 ];
 is($s[0]->value('SELECT pg_backend_pid()'), $pid[0], 'session mode: always the same server') for 1 .. 3;
 $s[0]->query(q(SET application_name = 'mine'));
 is($s[0]->value('SHOW application_name'), 'mine', 'which keeps its settings');
+# Only now: the first two have waited for logins, which may take longer.
+$t->set('pool app.other', query_wait_timeout => '300ms');
+$t->reload;
 my $idle = time;
 my $r = $s[2]->query('SELECT 1');
 is($r->{error}{C}, '53300', 'a third one waits for query_wait_timeout only') or diag(explain($r->{error}));
@@ -96,6 +99,7 @@ $s[0]->terminate;
 eventually_ok(sub { my $r = $s[2]->query('SHOW application_name'); !$r->{error} && ($r->{rows}[0][0] eq '' || diag(explain($r->{rows})) || 1) }, 'the next one gets the server');
 is($s[2]->value('SHOW application_name'), '', 'and nothing of the last session is left');
 $_->terminate for @s[ 1, 2 ];
+poll_until(sub { !grep { $_->{user} eq 'other' } $t->console('SHOW CLIENTS') });
 
 # ---- Pins ----
 

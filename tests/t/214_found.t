@@ -17,7 +17,7 @@ CREATE TABLE t (id int PRIMARY KEY, v text); GRANT ALL ON t TO app;
 CREATE ROLE helper; GRANT helper TO app; CREATE SCHEMA closed; CREATE TABLE closed.t (id int); GRANT USAGE ON SCHEMA closed TO app;
 SQL
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 }, routing => { max_lag => 'off' } });
 $t->start;
 
 # Both sides begin with these start-up parameters.

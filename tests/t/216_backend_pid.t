@@ -12,11 +12,12 @@ use IPC::Run ();
 use POSIX ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY); INSERT INTO t VALUES (1), (2); GRANT ALL ON t TO app', 'app');
+$c->wait_catchup;
 my $t = Tanist->new(
     cluster  => $c,
     settings => { tanist => { workers => 3 }, 'pool *' => { pool_size => 4, backend_pid => 'server' }, failover => { mode => 'manual' } });
@@ -87,6 +88,8 @@ eventually_ok(sub {
     $w->terminate;
     return $good;
 }, 'homes of sessions that ended are given again');
+# All but $victim have left, on every worker.
+poll_until(sub { 1 == grep { $_->{database} eq 'app' } $t->console('SHOW CLIENTS') });
 my ($a, $b) = map { $t->wire } 1 .. 2;
 my $ended = qr/FATAL.*57P01.*terminating connection due to administrator command/s;
 is($b->value("SELECT pg_terminate_backend($a->{backend_pid})"), 't', 'the home of an idle session is terminated');

@@ -157,6 +157,7 @@ is(pins(), '', 'and nobody was pinned');
     };
     cmp_ok($said->('LISTEN many_more'), '<=', 2, 'the others are not sent again');    # with the one that tanist listens by
     cmp_ok($said->('UNLISTEN many_500'), '<=', 3, 'nor when it ends');
+    $w->value('SELECT 1');    # its answer waits for the connection that listens, which has then run its UNLISTEN
     is($said->('UNLISTEN nothing'), 0, 'a channel that it has not got');
     is($w->value('SELECT count(*) FROM pg_listening_channels()'), 1000, 'it has all of them');
     $other{port}->query(qq(NOTIFY many_$_, 'x')) for 500, 501;

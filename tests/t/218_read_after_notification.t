@@ -12,7 +12,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 1, conf => 'wal_writer_delay = 10s');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 }, routing => { max_lag => 'off' } });
 $t->start;
 $t->wait_ready(catalog => 'app');
 

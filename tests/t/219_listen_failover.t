@@ -39,6 +39,7 @@ sub start_switchover
     my $mark = $t->log_offset;
     $console->send_message('Q', Wire::cstr("SWITCHOVER TO $to"));
     $t->wait_for_event('failover.held', $mark);
+    $t->console('SHOW CLIENTS');    # each worker answers after it has adopted the hold
     return;
 }
 

@@ -78,13 +78,15 @@ sub count_ends
     return $n;
 }
 
-# The same script on both, from the same state of the tables.
+# The same script on both. One that names table w finds it empty, on every node.
 sub same
 {
     my ($what, @steps) = @_;
     my @got;
+    my $uses_w = grep { (ref $_ ? $_->[0] : $_) =~ / w\b/ } @steps;
     for my $open (\&direct, sub { $t->wire }) {
-        $c->sql('pg1', 'TRUNCATE w', 'app');
+        $c->sql('pg1', 'TRUNCATE w', 'app') if $uses_w;
+        $c->wait_catchup if $uses_w && @got;
         my $w = $open->()->report_like_15(@got ? 'port' : 'direct');
         my $out = eval { run_script($w, @steps) } // ["died: $@"];
         push @got, $out;
@@ -267,9 +269,18 @@ $w->send_raw(P('here', 'SELECT here()') . S());
 $w->result;
 my %seen;
 my @replicas = map { $c->node($_)->port } 'pg2', 'pg3';
-eventually_ok(sub { $w->send_raw(B('', 'here') . E('') . S()); $seen{ $w->result->{rows}[0][0] }++; $seen{$_} || return 0 for @replicas; 1 }, 'one statement runs on both replicas');
+# A session changes its replica after a number of reads, not after a time.
+eventually_ok(
+    sub {
+        for (1 .. 50) {
+            $w->send_raw(B('', 'here') . E('') . S());
+            $seen{ $w->result->{rows}[0][0] }++;
+        }
+        return !grep { !$seen{$_} } @replicas;
+    }, 'one statement runs on both replicas');
 # Servers that are gone are replaced, names stay.
 $c->sql($_, q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app')) for $c->names;
+$c->poll_sql($_, q(SELECT count(*) = 0 FROM pg_stat_activity WHERE usename = 'app')) for $c->names;
 $w->send_raw(B('', 'm3', 39) . E('') . S());
 is($w->result->{rows}[0][0], '42', 'a named statement outlives its servers');
 $_->terminate for @w;

@@ -33,7 +33,7 @@ $t->start;
 
 sub direct { return Wire->connect(port => $direct_port, user => 'app', database => 'app', password => 'app-secret', @_) }
 
-# Every script begins with the same tables.
+# Every script that names table w or d begins with the same tables.
 sub fresh
 {
     $c->sql('pg1', 'TRUNCATE w; DROP TABLE IF EXISTS d; CREATE TABLE d (x int, y text); INSERT INTO d VALUES (1, \'one\'), (2, \'two\'); GRANT ALL ON d TO app', 'app');
@@ -56,8 +56,16 @@ sub other_servers
     };
 }
 
-my $cmp = Compare->new(direct => \&direct, port => sub { $t->wire }, before => \&fresh);
-sub same { return $cmp->same(@_) }
+my %sides = (direct => \&direct, port => sub { $t->wire });
+my $from_fresh = Compare->new(%sides, before => \&fresh);
+my $as_is = Compare->new(%sides);
+
+sub same
+{
+    my ($what, @steps) = @_;
+    my $uses_tables = grep { (ref $_ eq 'ARRAY' ? $_->[0] : $_) =~ / [wd]\b/ } @steps;
+    return ($uses_tables ? $from_fresh : $as_is)->same($what, @steps);
+}
 
 # ---- Requests that are skipped ----
 
@@ -128,10 +136,7 @@ same('a table of a transaction that is rolled back', Q('BEGIN'), Q('CREATE TABLE
     my $w = $t->wire;
     run_script($w, 'port', P('s', 'SELECT * FROM d') . B('', 's') . E('') . S());
     ddl('ALTER TABLE d ADD z int')->();
-    my $before = $cmp->{before};
-    $cmp->{before} = sub { };
-    same('another session had the text before the change', P('s', 'SELECT * FROM d ORDER BY x') . D('S', 's') . S(), B('', 's') . E('') . S(), D('S', 's') . B('', 's') . E('') . S());
-    $cmp->{before} = $before;
+    $as_is->same('another session had the text before the change', P('s', 'SELECT * FROM d ORDER BY x') . D('S', 's') . S(), B('', 's') . E('') . S(), D('S', 's') . B('', 's') . E('') . S());
     my $out = run_script($w, 'port', B('', 's') . E('') . S());
     like("@$out", qr/cached plan must not change/, 'and for that session it has changed');
     $w->terminate;

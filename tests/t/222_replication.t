@@ -31,6 +31,9 @@ sub program
     return ($? >> 8, $out . $err);
 }
 
+# A walsender keeps its slot for a moment after its client has ended.
+sub wait_released { my ($slot) = @_; return $c->poll_sql('pg1', "SELECT NOT active FROM pg_replication_slots WHERE slot_name = '$slot'") }
+
 sub replication { my ($how, %o) = @_; return $t->wire(delete $o{database} // 'app', user => 'replicator', parameters => { replication => $how, %{ delete $o{parameters} // {} } }, %o) }
 
 # ---- Commands ----
@@ -91,6 +94,7 @@ $c->sql('pg1', 'INSERT INTO t SELECT generate_series(101, 20000); SELECT pg_swit
 eventually_ok(sub { $receive->pump_nb; grep { !/partial/ } glob "$dir/wal/*" }, 'a whole segment has arrived') or diag $out;
 $receive->signal('INT');
 ok($receive->finish, 'it ends as it should') or diag $out;
+wait_released('through');
 ($rc, $out) = program('pg_receivewal', '--drop-slot', '--slot', 'through');
 is($rc, 0, 'pg_receivewal --drop-slot') or diag $out;
 
@@ -103,13 +107,15 @@ is($rc, 0, 'pg_recvlogical up to a position') or diag $out;
 is(scalar(() = $out =~ /INSERT: a\[integer\]:3\d{4}$/mg), 3000, 'every row was decoded');
 
 # A stream that stays: rows arrive as they are committed.
+wait_released('logical');
 my $stream = '';
 my $h = IPC::Run::start([ 'pg_recvlogical', '-h', $t->host, '-p', $t->port, '-U', 'replicator', '-d', 'app', '--start', '--slot', 'logical', '-f', '-', '--no-loop' ], '<', \undef, '>', \$stream, '2>', \$out,
     IPC::Run::timeout($TestEnv::timeout));
 $c->sql('pg1', 'INSERT INTO t VALUES (40001)', 'app');
 eventually_ok(sub { $h->pump_nb; $stream =~ /40001/ }, 'a row arrives at once');
 $c->sql('pg1', 'INSERT INTO t SELECT generate_series(50001, 90000)', 'app');
-eventually_ok(sub { $h->pump_nb; $stream =~ /:90000$/m }, 'and many of them');
+$h->pump while $h->pumpable && $stream !~ /:90000$/m;
+ok(scalar($stream =~ /:90000$/m), 'and many of them');
 
 # ---- Who must wait ----
 
@@ -154,13 +160,13 @@ sub client_called { my ($r) = grep { $_->{application_name} eq $_[0] } $t->conso
     $c->sql('pg1', q(CREATE TABLE wide AS SELECT repeat('x', 50000000) AS a), 'postgres');
     my $sender = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE application_name = 'cut'));
     $x->send_message('Q', Wire::cstr('START_REPLICATION SLOT cut LOGICAL 0/0'));
-    my $got = '';
-    eventually_ok(sub { sysread $x->{socket}, $got, 1 << 16, length $got; length $got > 1_000_000 }, 'a part of the message is there');
+    ok($x->fill(1_000_000), 'a part of the message is there');
+    $x->{in} = '';
     kill 'STOP', $sender; # it waits for us to read
     sysread $x->{socket}, my $skipped, 1 << 20 until $x->silent_for(0.3);
     $t->console('KILL_CLIENT ' . client_called('cut'));
     ok($x->closed_in($TestEnv::timeout), 'the connection ends');
-    is($x->{in}, '', 'without another word');
+    is($x->{in} =~ tr/x//dr, '', 'without another word'); # more of the value may have been under way
     kill 'CONT', $sender;
 }
 
@@ -168,6 +174,7 @@ sub client_called { my ($r) = grep { $_->{application_name} eq $_[0] } $t->conso
 
 my $wr = replication('true');
 $wr->query('IDENTIFY_SYSTEM');
+$c->wait_catchup;    # or no replica is within failover_max_lag
 $c->kill9('pg1');
 ok($wr->closed_in($TestEnv::timeout), 'the primary dies: its replication connections end');
 eventually_ok(sub { $h->pump_nb; !$h->pumpable }, 'streams, too');
