@@ -68,11 +68,12 @@ Wire->open($t->host, $t->port)->reset;
 $c->primary->command_ok([ 'pgbench', '-i', '-q', '-s', '1', '-U', 'postgres', 'app' ], 'pgbench tables');
 $c->sql('pg1', 'GRANT ALL ON ALL TABLES IN SCHEMA public TO app', 'app');
 $c->wait_catchup;
+$t->wait_ready(catalog => 'app');
 for my $mode (qw(simple extended prepared)) {
     for my $script ('-S', '-N') {
         my ($out, $err) = ('', '');
         IPC::Run::run(
-            [ 'pgbench', '-n', $script, '-M', $mode, '-c', 8, '-j', 2, '-T', 2, $t->conninfo('app') ],
+            [ 'pgbench', '-n', $script, '-M', $mode, '-c', 8, '-j', 2, '-t', $script eq '-S' ? 500 : 100, $t->conninfo('app') ],
             '>', \$out, '2>', \$err, IPC::Run::timeout($TestEnv::timeout));
         is($?, 0, "pgbench $script -M $mode: exit code") or diag($err);
         like($out, qr/number of failed transactions: 0 /, "pgbench $script -M $mode: nothing failed");
@@ -83,6 +84,8 @@ cmp_ok($reads{$_}{reads}, '>', 0, "$_ served reads") for qw(pg2 pg3);
 is($reads{$_}{writes}, 0, "$_ got no writes") for qw(pg2 pg3);
 
 # A planned change under a session that stays.
+$c->wait_catchup;
+$t->wait_ready;
 my $mark = $t->log_offset;
 my ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg2', '--yes');
 is($rc, 0, 'switchover') or diag($out, $err);
@@ -93,6 +96,9 @@ is($w->query("INSERT INTO t VALUES (3, 'three')")->{tags}[0], 'INSERT 0 1', 'the
 eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == 2 } $t->console('SHOW NODES') },
     'the other replica follows the new primary');
 eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_possible} eq 't' }, 'and can take over from it');
+# Replication is asynchronous: a row that has not arrived would be lost.
+my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
+$c->poll_sql('pg3', "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
 $mark = $t->log_offset;
 $c->kill9('pg2');
 my $e = $t->wait_for_event('failover.done', $mark);

@@ -299,6 +299,7 @@ $w->terminate;
 
 is_quiet('at the end');
 $witness->terminate;
+$t->console('RECONNECT');    # the number of pooled connections depends on timing
 eventually_ok(sub { $t->fds <= $fds + 12 }, 'no descriptors leaked') or diag("$fds before, " . $t->fds . ' now');
 $t->stop;
 done_testing();

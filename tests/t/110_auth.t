@@ -126,6 +126,8 @@ is($t->safe_psql('app', 'SELECT 1', user => 'old'), '1', 'psql with md5');
 
 # ---- Roles that change ----
 
+sub end_backends { return $c->poll_sql('pg1', q(SELECT count(pg_terminate_backend(pid)) = 0 FROM pg_stat_activity WHERE usename = 'moving')) }
+
 $w = try_login('app', user => 'moving');
 ok(!$w->{error}, 'moving logs in');
 $c->sql('pg1', q(ALTER ROLE moving PASSWORD 'second'));
@@ -137,14 +139,13 @@ isnt($w->{error} && $w->{error}{C}, '28P01', 'the new password is not refused');
 poll_until(sub { $w = try_login('app', user => 'moving', password => 'second'); !$w->{error} || $w->{error}{C} ne '57P03' }, 5);
 is_in($w, 'the new password is accepted when the client connects again');
 # The servers of the pool are gone: new ones log in with the new key.
-$c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'moving'));
+end_backends();
 is_in(try_login('app', user => 'moving', password => 'second'), 'and new servers log in with it');
 is_out(try_login('app', user => 'moving', password => 'moving-secret'), '28P01', qr/"moving"/, 'the old one is not');
 # The same password with another salt: keys of the old one are worth nothing, and what was cached must not keep anybody out.
 $w = try_login('app', user => 'moving', password => 'second');
 $c->sql('pg1', q(ALTER ROLE moving PASSWORD 'second'));
-$c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'moving'));
-poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'moving')) eq '0' });
+end_backends();
 my $refused = $w->query('SELECT txid_current()')->{error};
 is("$refused->{S} $refused->{C}", 'FATAL 28P01', 'a session without a server is ended, so that its driver connects again');
 is_in(try_login('app', user => 'moving', password => 'second'), 'and gets in');
@@ -178,6 +179,7 @@ $w->terminate;
 # Wrong passwords in a loop cause few queries.
 $c->sql('pg1', q(ALTER SYSTEM SET log_statement = 'all'));
 $c->node('pg1')->reload;
+$c->poll_sql('pg1', 'SHOW log_statement', 'all');
 my @wrong = map { Wire->open($t->host, $t->port) } 1 .. 40;
 $_->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $_->{user} = 'old', database => 'app')) for @wrong;
 $_->fill(1) for @wrong;

@@ -49,7 +49,7 @@ warm('app');
 my ($idle, $busy) = map { $t->wire } 1 .. 2;
 $idle->query('SELECT 1');
 $busy->query('BEGIN; UPDATE salaries SET eur = 101');
-$c->sql('pg1', q(ALTER ROLE app RENAME TO app_old; CREATE ROLE app LOGIN PASSWORD 'app-secret'));
+$c->sql('pg1', q(BEGIN; ALTER ROLE app RENAME TO app_old; CREATE ROLE app LOGIN PASSWORD 'app-secret'; COMMIT));
 $c->wait_catchup;
 my $denied = qr/^42501 permission denied for table salaries/;
 becomes(sub { once('UPDATE salaries SET eur = 999 WHERE false', 'app') }, $denied, 'the new role may not write what only the old one may');
@@ -71,13 +71,13 @@ $c->sql('pg1', <<'SQL');
 CREATE ROLE short LOGIN PASSWORD 'short-secret'; CREATE ROLE fired LOGIN PASSWORD 'fired-secret';
 CREATE ROLE tenant LOGIN PASSWORD 'tenant-secret'; CREATE ROLE guest LOGIN PASSWORD 'guest-secret';
 CREATE ROLE full LOGIN PASSWORD 'full-secret'; CREATE ROLE calm LOGIN PASSWORD 'calm-secret'; CREATE DATABASE rented;
+CREATE ROLE shrunk LOGIN PASSWORD 'shrunk-secret';
 SQL
 $c->wait_catchup;
 warm($_) for qw(short fired guest full calm);
 warm('tenant', db => 'rented');
 my %w = map { $_ => $t->wire($_ eq 'tenant' ? 'rented' : 'app', user => $_) } qw(short fired tenant guest full calm);
 $_->query('SELECT txid_current()') for values %w;
-my @calm = sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE usename = 'calm'));
 my $pw = qr/^28P01 password authentication failed for user/;
 # Nothing in the catalogs changes when the time is over.
 $c->sql('pg1', q(DO $$ BEGIN EXECUTE format('ALTER ROLE short VALID UNTIL %L', clock_timestamp() + '2 s'); END $$));
@@ -117,26 +117,29 @@ while (@full) {
 is($served, 5, 'and are served in their turn');
 
 # The pool shrinks while a login must be proven: its idle servers make room.
-$_->query('SELECT txid_current()') for my @shrinks = map { $t->wire('app', user => 'calm') } 1 .. 4;
+$_->query('SELECT txid_current()') for my @shrinks = map { $t->wire('app', user => 'shrunk') } 1 .. 4;
 $_->send_message('Q', Wire::cstr('SELECT txid_current() FROM pg_sleep(0.2)')) for @shrinks;
 $_->result for @shrinks;
-$t->set('pool *', pool_size => 1);
+my $mark = $t->log_offset;
 $c->sql('pg1', 'SELECT pg_reload_conf()');
+$t->wait_for_event('roles.changed', $mark, user => 'shrunk');
+$t->set('pool *.shrunk', pool_mode => 'transaction', pool_size => 1);
 $t->reload;
-becomes(sub { once('SELECT 1', 'calm') }, qr/^1$/, 'a login to a pool that is too big now');
-$t->set('pool *', pool_size => 5);
-$t->reload;
+becomes(sub { once('SELECT 1', 'shrunk') }, qr/^1$/, 'a login to a pool that is too big now');
 $_->terminate for @shrinks;
-@calm = sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE usename = 'calm'));
+my @calm = sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE usename = 'calm'));
 
 # ---- Defaults ----
 
 $c->sql('pg1', q(ALTER ROLE calm IN DATABASE postgres SET work_mem = '7MB'));
 my $admin = $t->wire('postgres', user => 'tanist');
 is($admin->query(q(ALTER ROLE guest SET work_mem = '8MB'))->{error}, undef, 'ALTER ROLE SET through the port');
+# A connection to a replica gets the defaults that the replica has replayed.
+$c->wait_catchup;
 is(once('SHOW work_mem', 'guest'), '8MB', 'is known at once');
 $admin->terminate;
 $c->sql('pg1', q(ALTER ROLE guest SET timezone = 'Asia/Tokyo'; ALTER ROLE guest SET work_mem = '23MB'));
+$c->wait_catchup;
 becomes(sub { once('SHOW work_mem', 'guest') }, qr/^23MB$/, 'ALTER ROLE SET: new sessions have the new defaults');
 my $tokyo = try_login('guest');
 is($tokyo->{parameters}{TimeZone}, 'Asia/Tokyo', 'and are told so at login');
@@ -149,7 +152,7 @@ is(join(' ', sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity 
 sub pids { my ($user, $node) = @_; return $c->sql($node // 'pg1', "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = '$user'") }
 $c->sql('pg1', q(CREATE ROLE rotated LOGIN PASSWORD 'rotated-secret'));
 $c->wait_catchup;
-my $mark = $t->log_offset;
+$mark = $t->log_offset;
 my @old = map { $t->wire('app', user => 'rotated') } 1 .. 6; # on both workers
 is($_->value('SELECT 1 FROM txid_current()'), '1', 'a client is connected') for @old;
 is($old[0]->value('SELECT 1'), '1', 'and reads');
@@ -181,7 +184,7 @@ $t = $open;
 is(once('SELECT current_user', 'calm'), 'calm', 'a role logs in');
 ok($open->find_event('roles.partly', 0), 'the log says what is not noticed');
 my $calm = $t->wire('app', user => 'calm');
-$c->sql('pg1', 'ALTER ROLE calm RENAME TO storm; CREATE ROLE calm LOGIN');
+$c->sql('pg1', 'BEGIN; ALTER ROLE calm RENAME TO storm; CREATE ROLE calm LOGIN; COMMIT');
 is(told($calm->result), '57P01 terminating connection because "calm" is another role now', 'that the name belongs to another role is');
 $open->stop;
 done_testing();

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use POSIX ();
@@ -39,6 +39,7 @@ my $w = through("PROXY TCP4 192.0.2.7 10.0.0.1 56324 6432\r\n");
 is($w && $w->value('SELECT 5'), '5', 'version 1');
 is(addresses(), '192.0.2.7:56324', 'SHOW CLIENTS has the address of the client');
 $w->terminate;
+poll_until(sub { addresses() eq '' });
 $w = through("\r\n\r\n\0\r\nQUIT\n" . pack('CCn', 0x21, 0x21, 36) . pack('H*', '20010db8' . '0' x 23 . '7') . "\0" x 16 . pack('nn', 56324, 6432));
 is($w && $w->value('SELECT 5'), '5', 'version 2');
 is(addresses(), '[2001:db8::7]:56324', 'of IPv6');
@@ -68,6 +69,7 @@ SKIP: {
     for my $i (0 .. 2) {
         eventually_ok(sub { ($t->psql('app', 'SELECT 7', port => $front[$i], sslmode => 'require'))[1] eq '7' }, "$how[$i], with TLS behind it");
     }
+    poll_until(sub { addresses() eq '' });
     my $far = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $front[1], LocalAddr => '127.0.0.9') or die $!;
     my $port = $far->sockport;
     my $known = Wire->open('127.0.0.1', $front[1]);

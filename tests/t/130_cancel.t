@@ -11,7 +11,9 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app; GRANT CREATE ON SCHEMA public TO app', 'app');
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 3 }, 'pool *' => { pool_size => 2 } });
+my $t = Tanist->new(
+    cluster  => $c,
+    settings => { tanist => { workers => 3 }, 'pool *' => { pool_size => 2 }, routing => { max_lag => 'off', freshness_wait => '20s' } });
 $t->start;
 
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
@@ -27,6 +29,7 @@ sub sleeps
 # ---- One ----
 
 my $w = $t->wire;
+$t->wait_for_event('catalog.loaded');
 ok($w->{backend_pid} > 0 && $w->{backend_pid} < 2**31, 'a pid that every driver takes for one');
 isnt($w->{secret}, "\0\0\0\0", 'and a secret');
 send_query($w, sleeper('one'));
@@ -123,9 +126,10 @@ $other->query('INSERT INTO t VALUES (7)');
 my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
 $locker->query('BEGIN; LOCK pg_proc');
 send_query($tuned, sleeper('tuned'));
-ok($c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE query LIKE '%set_config%work_mem%' AND wait_event_type = 'Lock')),
-    'the settings are on their way, and the query behind them');
+my $blocked = q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%set_config%work_mem%' AND wait_event_type = 'Lock');
+ok($c->poll_sql('pg1', $blocked, 1), 'the settings are on their way, and the query behind them');
 $tuned->cancel;
+$c->poll_sql('pg1', $blocked, 0);
 ok(poll_until(sub { !grep { $_->{sv_active_cancel} } $t->console('SHOW POOLS') }), 'no cancel is on its way');
 $locker->terminate;
 $r = $tuned->result;

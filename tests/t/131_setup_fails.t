@@ -182,9 +182,10 @@ subtest 'pg_cancel_backend() hits setup on a connection that the session must ke
 };
 
 subtest 'a timeout hits the setup' => sub {
-    for my $case ([ 'statement_timeout', '57014' ], [ 'lock_timeout', '55P03' ]) {
-        my ($timeout, $sqlstate) = @$case;
-        my $w = must($t->wire, 'PREPARE p AS SELECT count(*) FROM named', "SET $timeout = '300ms'", 'BEGIN');
+    # statement_timeout also applies to the statements that must succeed.
+    for my $case ([ 'statement_timeout', '1s', '57014' ], [ 'lock_timeout', '50ms', '55P03' ]) {
+        my ($timeout, $limit, $sqlstate) = @$case;
+        my $w = must($t->wire, 'PREPARE p AS SELECT count(*) FROM named', "SET $timeout = '$limit'", 'BEGIN');
         hand_over();
         must($locker, 'BEGIN', 'LOCK named');
         is(outcome($w->query(insert($timeout) . '; COMMIT')), "$sqlstate E", "$timeout: the request gets the error of the last attempt");

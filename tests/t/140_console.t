@@ -16,7 +16,7 @@ CREATE TABLE t (a int); GRANT ALL ON t TO app; CREATE SEQUENCE s;
 CREATE FUNCTION vol() RETURNS int LANGUAGE sql VOLATILE AS 'SELECT 1';
 CREATE FUNCTION sta() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';
 SQL
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 2 }, routing => { max_lag => 'off' } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 2 }, routing => { max_lag => 'off', freshness_wait => '20s' } });
 $t->start;
 my $w = $t->wire('tanist', user => 'tanist');
 
@@ -91,6 +91,7 @@ sub stats { my ($r) = grep { $_->{database} eq 'app' } $t->console('SHOW STATS')
 sub node { my ($n) = @_; my ($r) = grep { $_->{node} eq $n } $t->console('SHOW NODES'); return $r }
 
 my $app = $t->wire('app', parameters => { application_name => 'counter' });
+$t->wait_for_event('catalog.loaded', 0);
 eventually_ok(sub { $app->value('SELECT 1'); node('pg2')->{reads} > 0 }, 'reads go to the replica');
 $c->wait_catchup;
 my ($s0, $p0, $r0) = (stats(), node('pg1'), node('pg2'));

@@ -15,7 +15,11 @@ $c->sql('pg1', q(CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELE
 $c->wait_catchup;
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { tanist => { workers => 1 }, routing => { max_lag => 'off', read_functions => 'pg_sleep' }, failover => { mode => 'manual' } });
+    settings => {
+        tanist   => { workers => 1 },
+        routing  => { max_lag => 'off', freshness_wait => '20s', read_functions => 'pg_sleep' },
+        failover => { mode    => 'manual' },
+    });
 $t->start;
 
 sub direct { my ($node, $user) = @_; return Wire->connect(port => $c->node($node)->port, user => $user, password => "$user-secret", database => 'app') }
@@ -85,9 +89,9 @@ is_ended($suicide, 'a session that terminates itself');
 
 # The stopped daemon finds the request first, and links the connection before it reads the error.
 $bystander->value('UPDATE t SET a = 0');
-kill STOP => $t->pid;
+TestEnv::suspend($t->pid);
 send_query($bystander, 'UPDATE t SET a = a + 1');
-terminate('pg1', 'true') while backend('pg1', 'true');
+$c->poll_sql('pg1', q(SELECT count(pg_terminate_backend(pid)) = 0 FROM pg_stat_activity WHERE usename = 'app'));
 kill CONT => $t->pid;
 is_deeply($bystander->result->{tags}, ['UPDATE 1'], 'a request that meets a connection terminated while idle runs on another one');
 is($operator{pg1}->value('SELECT a FROM t'), 1, 'once');
@@ -98,10 +102,13 @@ $locker->value('BEGIN; LOCK t');
 send_query($bystander, '/* tanist: primary */ SELECT a FROM t');
 poll_until(sub { backend('pg1', $waits) });
 $operator{pg1}->value($_) for 'ALTER SYSTEM SET default_transaction_read_only = on', 'SELECT pg_reload_conf()';
+$c->poll_sql('pg1', 'SHOW default_transaction_read_only', 'on');
 terminate('pg1', $waits);
 $locker->value('ROLLBACK');
 is_deeply($bystander->result->{rows}, [ [1] ], 'a read on a fenced primary runs again');
 $operator{pg1}->value($_) for 'ALTER SYSTEM RESET default_transaction_read_only', 'SELECT pg_reload_conf()';
+$c->poll_sql('pg1', 'SHOW default_transaction_read_only', 'off');
+$t->wait_ready;
 
 # ---- A shutdown ----
 

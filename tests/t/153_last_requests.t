@@ -25,7 +25,7 @@ my $goodbye = Wire::message('X', '');
 sub last_bytes
 {
     my ($w, $bytes, $how) = @_;
-    kill STOP => $t->pid;
+    TestEnv::suspend($t->pid);
     $w->send_raw($bytes);
     $w->$how;
     kill CONT => $t->pid;

@@ -36,6 +36,7 @@ is($rc, 1, 'an unknown format');
 
 $t->start;
 eventually_ok(sub { (grep { $_->{readable} eq 't' } $t->console('SHOW NODES')) == 3 }, 'three nodes are readable');
+$t->wait_ready;
 ($rc, $out, $err) = $t->cli('status');
 is($rc, 0, 'status');
 like($out, qr/^prod\s+pg1\s.*\byes\b/m, 'a failover is possible');

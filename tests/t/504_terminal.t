@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw($binary eventually_ok);
+use TestEnv qw($binary eventually_ok poll_until);
 use IO::Pty;
 use IPC::Run;
 use Test::More;
@@ -90,6 +90,7 @@ eventually_ok(sub { $lines->pump_nb; $json =~ /daemon\.ready/ }, 'also as JSON')
 $t->restart;
 eventually_ok(sub { (() = text(more($follow)) =~ /daemon\.ready/g) == 2 }, 'and goes on with the next daemon');
 eventually_ok(sub { $lines->pump_nb; (() = $json =~ /"event": "daemon\.ready"/g) == 2 }, 'as JSON, too');
+poll_until(sub { $lines->pump_nb; $json =~ /\n\z/ });
 is(scalar(grep { !/^\{.*\}$/ } split /\n/, $json), 0, 'an object on each line');
 my @seen = $json =~ /"id": "?(\d+)/g;
 is(scalar(grep { $seen[$_] <= $seen[ $_ - 1 ] } 1 .. $#seen), 0, 'none twice');

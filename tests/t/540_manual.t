@@ -120,7 +120,7 @@ my @elsewhere = (
     [ qr/^systemctl stop postgresql/, sub { $c->stop('pg1'); $saved = slurp_file($c->node('pg1')->data_dir . '/postgresql.conf') } ],
     [ qr/^-u postgres \S+pg_rewind/, sub { my ($rc, $out) = run((here($_[0]) =~ s/^-u postgres //r) . ' --no-sync'); diag($out) if $rc; $rc == 0 } ],
     # pg_rewind brings the other server's postgresql.conf; on Debian that is not in the data directory.
-    [ qr/^systemctl start postgresql/, sub { write_file($c->node('pg1')->data_dir . '/postgresql.conf', $saved); $c->start('pg1'); all_well() } ],
+    [ qr/^systemctl start postgresql/, sub { write_file($c->node('pg1')->data_dir . '/postgresql.conf', $saved); $c->start('pg1'); all_well() && could_switch('--to pg1') } ],
 );
 
 # ---- The pages ----
@@ -137,6 +137,7 @@ sub home
         my ($rc, $out) = run('tanist switchover --to pg1 --yes');
         is($rc, 0, 'a switchover back to pg1') or diag($out);
     }
+    could_switch("--to $_") for qw(pg2 pg3);
     ok(all_well() && !$c->in_recovery('pg1'), 'pg1 is the primary, with two replicas') or BAIL_OUT((run('tanist topology'))[1]);
     return;
 }
@@ -158,6 +159,7 @@ sub command
     $real =~ s/^curl /curl -fsS /;
     my ($rc, $out) = run($real);
     is($rc, 0, "$page: $line") or diag($out);
+    $c->wait_catchup if $line =~ /CREATE ROLE/;
     return $out;
 }
 
