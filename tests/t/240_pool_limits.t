@@ -20,6 +20,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         tanist   => { workers => 3, max_db_connections => 0 },
+        routing  => { freshness_wait => '10s' },
         'pool *' => { pool_mode => 'transaction', pool_size => 4, query_wait_timeout => '60s' },
     });
 $t->start;
@@ -47,6 +48,16 @@ sub settings
     $t->set(tanist => max_db_connections => 0, max_user_connections => 0, node_headroom => 5, %{ $tanist // {} });
     my ($rc, $out, $err) = $t->reload;
     is($rc, 0, 'reload: ' . join ' ', %{ $pool // {} }, %{ $tanist // {} }) or diag($err);
+    $t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
+}
+
+# Until so many transactions have begun; then the limits that other clients wait for.
+sub limits_awaited
+{
+    my ($running) = @_;
+    poll_until(sub { backends(q(state = 'idle in transaction')) >= $running });
+    my %for = map { $_->{waits_for} => 1 } grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
+    return join ',', sort keys %for;
 }
 
 # ---- min_pool_size ----
@@ -55,13 +66,14 @@ settings({ min_pool_size => 3 });
 my $w = $t->wire;
 eventually_ok(sub { backends(q(usename = 'app')) == 3 && backends(q(usename = 'app'), 'pg2') == 3 }, 'min_pool_size: 3 servers on each node that it may use, for a client that asked for nothing');
 is(row('DATABASES', name => 'app')->{min_pool_size}, 3, 'SHOW DATABASES: min_pool_size') if $w->value('SELECT 1');
-$c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' LIMIT 2));
+my $ended = $c->sql('pg1', q(SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' LIMIT 2));
+poll_until(sub { backends('pid IN (' . join(',', $ended =~ /\d+/g) . ')') == 0 });
 eventually_ok(sub { backends(q(usename = 'app')) == 3 }, 'and again 3 when some are gone');
 settings({ min_pool_size => 3, server_idle_timeout => '100ms' });
 my $mark = $t->log_offset;
 my @w = map { $t->wire } 1 .. 4;
 $_->query('BEGIN; INSERT INTO t VALUES (1)') for @w;
-is(backends(q(usename = 'app')), 4, 'more when needed');
+is(open_servers(), 4, 'more when needed');
 $_->query('ROLLBACK') for @w;
 eventually_ok(sub { backends(q(usename = 'app')) == 3 }, 'server_idle_timeout closes what is above min_pool_size');
 $w->value('SELECT 1') for 1 .. 20;
@@ -108,10 +120,11 @@ eventually_ok(sub { backends(q(usename = 'app')) <= 2 }, 'a smaller pool_size cl
 
 # ---- query_wait_notify, query_wait_timeout ----
 
-settings({ pool_size => 1, query_wait_notify => '100ms', query_wait_timeout => '600ms' });
+settings({ pool_size => 1 });
 eventually_ok(sub { backends(q(usename = 'app')) <= 1 }, 'one server at most');
 @w = map { $t->wire } 1 .. 2;
 $w[0]->query('BEGIN; INSERT INTO t VALUES (1)');
+settings({ pool_size => 1, query_wait_notify => '100ms', query_wait_timeout => '1500ms' });
 send_query($w[1], 'INSERT INTO t VALUES (2)');
 my $m = $w[1]->read_message;
 is($m->[0], 'N', 'query_wait_notify: a NOTICE');
@@ -176,8 +189,7 @@ eventually_ok(sub { backends(q(datname = 'app')) <= 1 }, 'a smaller limit') or d
     my @busy = map { $t->wire } 1 .. 4;
     my $one = "SELECT 1 FROM (SELECT pg_sleep(0.005)) s, txid_current() x";
     send_query($_, $one) for @busy;
-    send_query($o, q(SELECT 'newcomer' FROM txid_current()));
-    my ($rounds, $got) = (0);
+    my ($rounds, $asked, $got) = (0);
     my $select = IO::Select->new(map { $_->{socket} } @busy, $o);
     my $until = time + $TestEnv::timeout;
     while (!$got && time < $until) {
@@ -186,6 +198,7 @@ eventually_ok(sub { backends(q(datname = 'app')) <= 1 }, 'a smaller limit') or d
             if ($b) { $rounds++ unless $b->result->{error}; send_query($b, $one) }
             else { $got = $o->result }
         }
+        send_query($o, q(SELECT 'newcomer' FROM txid_current())) if $rounds > 0 && !$asked++;
     }
     is($got && $got->{rows}[0][0], 'newcomer', 'a newcomer among clients that never rest is served') or diag(explain($got));
     cmp_ok($rounds, '>', 0, "who were served, too ($rounds times)");
@@ -204,10 +217,9 @@ $most = 0;
 is($bad, 0, 'max_user_connections = 2, two databases: all are served');
 @w = (map({ $t->wire('app') } 1 .. 3), map { $t->wire('second') } 1 .. 3);
 send_query($_, 'BEGIN; SELECT txid_current()') for @w;
+eventually_ok(sub { limits_awaited(2) eq 'max_user_connections' }, 'transactions wait for max_user_connections');
 eventually_ok(sub { waiting() == 4 }, 'of 6 transactions of the user, 2 run');
-is(backends(q(usename = 'app')), 2, 'on 2 servers');
-my %for = map { $_->{waits_for} => 1 } grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
-is(join(',', keys %for), 'max_user_connections', 'the others wait for max_user_connections');
+eventually_ok(sub { backends(q(usename = 'app')) == 2 }, 'on 2 servers');
 my @served;
 for (1 .. 6) {
     my ($s) = poll_until(sub { my ($x) = grep { $_->{socket} && !$_->{served} && IO::Select->new($_->{socket})->can_read(0) } @w; $x });
@@ -232,10 +244,9 @@ my $max = $c->sql('pg1', q(SELECT current_setting('max_connections')::int - curr
 settings({ pool_size => 100 }, { node_headroom => $max - 6 });
 @w = (map({ $t->wire } 1 .. 5), map { $t->wire('app', user => 'other') } 1 .. 5);
 send_query($_, 'BEGIN; SELECT txid_current()') for @w;
+eventually_ok(sub { limits_awaited(6) eq 'node_headroom' }, 'transactions wait for the node');
 eventually_ok(sub { waiting() == 4 }, 'node_headroom: of 10 transactions 6 run') or diag(waiting());
-is(backends('true'), 6, 'on 6 servers');
-%for = map { $_->{waits_for} => 1 } grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS');
-is(join(',', keys %for), 'node_headroom', 'the others wait for the node');
+eventually_ok(sub { backends('true') == 6 }, 'on 6 servers');
 $_->close for @w;
 ok(idle(), 'all is released');
 settings({ pool_size => 100 });
@@ -276,12 +287,13 @@ $w->terminate;
 
 # ---- What the node says when it refuses a login is passed on ----
 
-settings({ query_wait_timeout => '1s' }, { client_login_timeout => '20s' });
+settings({ query_wait_timeout => '2s' }, { client_login_timeout => '20s' });
 sub refusal { my ($w) = @_; return $w->{error} ? "$w->{error}{S} $w->{error}{C} $w->{error}{M}" : 'none' }
 my $role = qr/too many connections for role "third"/;
 $w = $t->wire('app', user => 'third');
 $w->query('INSERT INTO t VALUES (5)');
 $c->sql('pg1', q(ALTER ROLE third CONNECTION LIMIT 0; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'third'));
+poll_until(sub { backends(q(usename = 'third')) == 0 });
 $c->wait_catchup;
 like(refusal($t->wire('second', user => 'third', fail_ok => 1)), qr/^FATAL 53300 $role/, 'CONNECTION LIMIT 0: a login');
 like(refusal($t->wire('app', user => 'third', fail_ok => 1, parameters => { work_mem => '5MB' })), qr/^FATAL 53300 .*$role/, 'one whose parameters are to be tried');
@@ -331,12 +343,16 @@ settings({}, { client_login_timeout => undef });
 
 # ---- Clients of a database and of a user ----
 
+sub clients_are { my ($n) = @_; return poll_until(sub { $n == grep { $_->{database} ne 'tanist' } $t->console('SHOW CLIENTS') }) }
+
 # What a login gets: nothing, or the error.
 sub refused { my ($db, $user) = @_; my ($rc, $out, $err) = $t->psql($db, 'SELECT 1', user => $user); return $rc == 0 ? '' : $err }
+clients_are(0);
 $t->set('user other', max_user_connections => undef, max_user_client_connections => 1);
 settings({}, { max_db_client_connections => 3, max_user_client_connections => 2 });
 @w = map { $t->wire } 1 .. 2;
 like(refused('app', 'app'), qr/too many clients of user "app" \(max_user_client_connections = 2\)/, 'max_user_client_connections: the third is refused');
+clients_are(2);
 push @w, $t->wire('app', user => 'other');
 like(refused('app', 'third'), qr/too many clients of database "app" \(max_db_client_connections = 3\)/, 'max_db_client_connections: the fourth is refused');
 like(refused('postgres', 'other'), qr/too many clients of user "other" \(max_user_client_connections = 1\)/, '[user NAME] has its own limit');

@@ -21,13 +21,14 @@ $t->start;
 
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
 sub pids { my ($where, $node) = @_; return $c->sql($node // 'pg1', "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename = 'app' AND $where") }
-sub runs { my ($like) = @_; return $c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE usename = 'app' AND state = 'active' AND query LIKE '%$like%'") }
+sub runs { my ($like) = @_; return $c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'PgSleep' AND query LIKE '%$like%'") }
 sub settings
 {
     my (%pool) = @_;
     $t->{sets}{'pool *'} = { pool_mode => 'transaction', pool_size => 1, %pool };
     my ($rc, $out, $err) = $t->reload;
     is($rc, 0, 'reload: ' . join ' ', map { "$_ = $pool{$_}" } sort keys %pool) or diag($err);
+    $t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
 }
 # What a client hears that is disconnected: its error, and that the connection ends.
 sub ends
@@ -98,7 +99,7 @@ $w->terminate;
 
 # ---- query_timeout ----
 
-settings(query_timeout => '300ms');
+settings(query_timeout => '1s');
 $w = $t->wire;
 send_query($w, 'SELECT pg_sleep(600) FROM txid_current()');
 my $r = $w->result;
@@ -125,27 +126,29 @@ $c->thaw('pg1');
 is("$r->{error}{S} $r->{error}{C}", 'FATAL 57014', 'a query that a frozen node does not cancel ends the session');
 like($r->{error}{M}, qr/did not end after query_timeout/, 'the message says that the cancel had no effect');
 $w->close;
+# The backend may still run the INSERT.
+$c->poll_sql('pg1', "SELECT count(*) = 0 FROM pg_stat_activity WHERE pid = $pid");
 $c->wait_streaming;
 $c->sql('pg1', 'DELETE FROM t', 'app');
 
 # ---- client_idle_timeout ----
 
-settings(client_idle_timeout => '400ms');
+settings(client_idle_timeout => '1s');
 $w = $t->wire;
 $w->value('SELECT 1') for 1 .. 3;
 ends($w, '57P05', qr/client_idle_timeout/, 'client_idle_timeout');
 $w = $t->wire;
-is($w->query('SELECT pg_sleep(0.8)')->{error}, undef, 'a query is not idleness');
+is($w->query('SELECT pg_sleep(1.3)')->{error}, undef, 'a query is not idleness');
 $w->query('BEGIN; SELECT txid_current()');
-ok($w->silent_for(0.8), 'nor is a transaction');
+ok($w->silent_for(1.3), 'nor is a transaction');
 is($w->query('COMMIT')->{error}, undef, 'which goes on');
 # Who commits is not idle, however long it takes, nor ended by any other time limit.
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE slow (a int); GRANT ALL ON slow TO app;
-CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.9); RETURN NULL; END';
+CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1.3); RETURN NULL; END';
 CREATE CONSTRAINT TRIGGER t AFTER INSERT ON slow DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION slow();
 SQL
-settings(client_idle_timeout => '400ms', transaction_timeout => '600ms', idle_transaction_timeout => '500ms');
+settings(client_idle_timeout => '1s', transaction_timeout => '1s', idle_transaction_timeout => '1s');
 $w = $t->wire; # the other one has been idle meanwhile
 is($w->query('INSERT INTO slow VALUES (1)')->{error}, undef, 'a write that commits for long');
 $w->query('BEGIN; INSERT INTO slow VALUES (2)');
@@ -200,8 +203,8 @@ for my $how (qw(close reset)) {
     my $next = $t->wire;
     isnt($next->value('SHOW work_mem'), '9MB', "$how: settings are discarded");
     $next->terminate;
-    is($c->sql('pg1', q(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory')), 0, "$how: and locks");
     reused($pid, "$how with session state");
+    is($c->sql('pg1', q(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory')), 0, "$how: locks are released");
     # Rows on their way to it are swallowed.
     $w = $t->wire;
     send_query($w, q(SELECT repeat('x', 100000) FROM generate_series(1, 1000), txid_current()));
@@ -227,8 +230,9 @@ replaced('a client that vanishes in COPY FROM STDIN');
 is($c->sql('pg1', 'SELECT count(*) FROM big', 'app'), 0, 'whose data is not there');
 $w = $t->wire;
 $w->query("BEGIN; $held");
-my $half = Wire::message('Q', Wire::cstr("SELECT '" . 'x' x 3_000_000 . "'"));
-$w->send_raw(substr $half, 0, 2_000_000);
+# More than the sockets hold: when it is sent, the server has a part of it.
+my $half = Wire::message('Q', Wire::cstr("SELECT '" . 'x' x 32_000_000 . "'"));
+$w->send_raw(substr $half, 0, 16_000_000);
 eventually_ok(sub { my ($cl) = grep { $_->{state} eq 'active' && $_->{database} eq 'app' } $t->console('SHOW CLIENTS'); $cl }, 'half a message is sent');
 $w->reset;
 replaced('a client that vanishes in the middle of a message');
@@ -260,7 +264,7 @@ waitpid $_, 0 for @children;
 is($bad, 0, 'beside 12 clients that are killed in their transactions, another one works');
 is($c->sql('pg1', q(SELECT count(*), count(*) FILTER (WHERE b = 'good') FROM t), 'app'), '60|60', 'none of theirs is committed');
 eventually_ok(sub { !grep { $_->{cl_waiting} || $_->{sv_active} || $_->{sv_login} || $_->{sv_tested} || $_->{sv_being_canceled} } grep { $_->{database} eq 'app' } $t->console('SHOW POOLS') }, 'no server is left in use');
-is($c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state LIKE 'idle in%')), 0, 'nor in a transaction');
+eventually_ok(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state LIKE 'idle in%')) == 0 }, 'nor in a transaction');
 $_->terminate for $good, $server;
 $t->stop;
 done_testing();

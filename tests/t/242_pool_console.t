@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use IO::Select;
 use POSIX ();
 use Test::More;
@@ -27,7 +27,17 @@ my $t = Tanist->new(
 $t->start;
 
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
-sub servers { my ($where) = @_; return join '+', map { $c->sql($_, "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename IN ('app', 'other') AND $where") } $c->names }
+
+# Connections that tanist has not closed, node by node. A backend outlives its connection for a moment, so the kernel is asked too.
+sub servers
+{
+    my ($where) = @_;
+    my %ports = map { $_ => [ split /\n/, $c->sql($_, "SELECT client_port FROM pg_stat_activity WHERE usename IN ('app', 'other') AND $where") ] } $c->names;
+    my $sockets = PostgreSQL::Test::Utils::slurp_file('/proc/net/tcp');
+    my $is_open = sub { my $line = sprintf ':%04X [0-9A-F]+:%04X 01 ', @_; return $sockets =~ /$line/ };
+    return join '+', map { my $to = $c->node($_)->port; scalar grep { $is_open->($_, $to) } @{ $ports{$_} } } $c->names;
+}
+
 sub row { my ($what, %k) = @_; my ($r) = grep { my $r = $_; !grep { $r->{$_} ne $k{$_} } keys %k } $t->console("SHOW $what"); return $r }
 sub console { return $t->wire('tanist', user => 'tanist') }
 my $admin = console();
@@ -145,9 +155,12 @@ is($?, 0, 'and the new one is served');
 is($rc, 0, 'tanist pause app');
 is(row('DATABASES', name => 'app')->{paused}, 1, 'paused');
 # query_wait_timeout holds meanwhile.
-$t->set('pool *', query_wait_timeout => '200ms', query_wait_notify => '50ms');
+$t->set('pool *', query_wait_notify => '50ms');
 is(($t->reload)[0], 0, 'reload');
 send_query($w[0], $write);
+$w[0]->read_until('N');
+$t->set('pool *', query_wait_timeout => '200ms');
+is(($t->reload)[0], 0, 'reload');
 my $r = $w[0]->result;
 is($r->{error}{C}, '53300', 'query_wait_timeout goes on');
 like($r->{error}{M}, qr/is paused/, 'and says that it is paused');
@@ -181,12 +194,15 @@ $_->terminate for $waiter, $waiter2;
 # Nobody waits for the orders of consoles that are gone, and those that wait leave room for others.
 $w[0]->query("BEGIN; $write");
 ordered('RECONNECT app');
-my @waiters = map { console() } 1 .. 64;
+my @waiters = map { console() } 1 .. 65;
 send_query($_, 'WAIT_CLOSE app') for @waiters;
 sub no_room { my $x = console(); send_query($x, 'WAIT_CLOSE app'); my $refused = IO::Select->new($x->{socket})->can_read(0.2); $x->close; return $refused }
-eventually_ok(\&no_room, '64 wait, and no more may');
+my @refused;
+poll_until(sub { @refused = grep { answered($_) } @waiters });
+is(join(',', map { $_->result->{error}{M} } @refused), '64 orders are under way already', '64 wait, and no more may');
 ordered($_) for 'PAUSE second', 'RESUME second';
 $_->close for @waiters;
+poll_until(sub { 32 > grep { $_->{database} eq 'tanist' } $t->console('SHOW CLIENTS') });
 eventually_ok(sub { !no_room() }, 'until they have left');
 $w[0]->query('COMMIT');
 ordered('WAIT_CLOSE app');
@@ -197,12 +213,15 @@ $c->sql('pg1', 'CREATE TABLE n (a serial); GRANT ALL ON n, n_a_seq TO app', 'sec
 my @n = map { $t->wire('second') } 1 .. 3;
 my $keeps = 'INSERT INTO n DEFAULT VALUES';
 sub keepers { return scalar grep { $_->{pin} eq 'sequence' } $t->console('SHOW CLIENTS') }
+# A session that waits for a login may take the server of an idle one, so all get theirs before any is idle.
+sub all_write { $_->query("BEGIN; $keeps") for @n; $_->query('COMMIT') for @n; return }
+all_write();
 for my $w (@n) { $w->query($_) for $keeps, "SELECT currval('n_a_seq')", $keeps }
 is(keepers(), 3, 'sessions that keep their servers for currval()');
 ordered('PAUSE second');
 is(servers(q(datname = 'second')), '0+0', 'PAUSE does not wait for them');
 ordered('RESUME second');
-$_->query($keeps) for @n;
+all_write();
 is(keepers(), 3, 'they do again');
 ordered('RECONNECT second');
 ordered('WAIT_CLOSE second');
@@ -226,8 +245,9 @@ is(row('DATABASES', name => 'app')->{disabled}, 0, 'ENABLE app');
 
 $w[0]->query("BEGIN; $write");
 $kept = $w[0]->value('SELECT pg_backend_pid()');
-my %id = map { $_->{id} => 1 } $t->console('SHOW CLIENTS');
-is(scalar(keys %id), scalar(my @all = $t->console('SHOW CLIENTS')) - 1 + 1, 'ids of clients are unique');
+my @all = $t->console('SHOW CLIENTS');
+my %id = map { $_->{id} => 1 } @all;
+is(scalar(keys %id), scalar @all, 'ids of clients are unique');
 my ($cl) = grep { $_->{state} eq 'active' && $_->{database} eq 'app' } @all;
 ordered("KILL_CLIENT $cl->{id}");
 $r = $w[0]->result;

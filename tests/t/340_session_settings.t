@@ -21,7 +21,8 @@ my %name = map { $c->node($_)->port => $_ } $c->names;
 my $t = Tanist->new(
     cluster  => $c,
     settings => {
-        routing           => { max_lag  => '0', max_lag_bytes => '0', freshness_wait => '100ms' },
+        routing           => { max_lag  => '0', max_lag_bytes => '0', freshness_wait => '10s' },
+        'cluster prod'    => { check_timeout => '1min' },
         'pool app.other'  => { consistency => 'primary' },
     });
 $t->start;
@@ -105,6 +106,8 @@ my $floor = $w->value('SHOW tanist.floor');
 like($floor, qr{^1/[0-9A-F]+/[0-9A-F]+$}, 'a session that wrote has a floor');
 is($reader->value('SELECT v FROM kv WHERE k = 1'), '0', 'the other session has none so high');
 is($reader->value('SHOW tanist.node'), 'pg2', 'and reads on the replica that is behind');
+$t->set(routing => freshness_wait => '100ms');
+is(($t->reload)[0], 0, 'a short freshness_wait: from here on reads wait for the replica in vain');
 is_deeply($reader->query("SET tanist.floor = '$floor'")->{tags}, ['SET'], 'until it takes over the token');
 is($reader->value('SELECT v FROM kv WHERE k = 1'), '42', 'then it sees what the other one wrote');
 is($reader->value('SHOW tanist.node'), 'pg1', 'on the primary');
