@@ -145,7 +145,7 @@ sub one
     my $decider = decider();
     ($t) = grep { $_ != $decider } @all if $kind eq 'decider';
     my @idle = idle_sessions();
-    my $readers = Load->new(tanist => $t, readers => 4);
+    my $readers = Load->new(tanist => $t, readers => 4, pace => 0.005);
     $readers->wait_acks(5) or die "nobody reads\n";
     my ($pid, $r) = client();
     lines_until($r, sub { $_[2] eq 'ok' }) for 1 .. 20;

@@ -7,6 +7,7 @@
 #
 # Each client is a process with one connection; it never connects again. A writer inserts one row by one statement, with
 # a key of its own; a `txn` inserts two in a block; a reader counts. pace is the pause between two statements.
+# Without it, the pause is 5 ms during wait_acks and for a second after it, when tests cause their faults, and else 50 ms.
 # The table load.rows has (client, seq), and each insert has its key only once.
 package Load;
 
@@ -16,7 +17,7 @@ use TestEnv qw(poll_until);
 use POSIX ();
 use PostgreSQL::Test::Utils;
 use Test::More;
-use Time::HiRes qw(time sleep);
+use Time::HiRes qw(time sleep stat);
 use Wire;
 
 my @all;
@@ -40,7 +41,7 @@ sub new
         tanist => $o{tanist},
         dir    => PostgreSQL::Test::Utils::tempdir_short(),
         round  => ++$count,
-        pace   => $o{pace} // 0.005,
+        pace   => $o{pace},
         clients => {},
         owner  => $$,
     }, $class;
@@ -109,9 +110,17 @@ sub _run
         } else {
             $note->('ok', $t0, $lsn // '');
         }
-        sleep $self->{pace};
+        sleep $self->_pause;
     }
     $w->terminate;
+}
+
+sub _pause
+{
+    my ($self) = @_;
+    return $self->{pace} if defined $self->{pace};
+    my $awaited_at = (stat "$self->{dir}/awaited")[9] // 0;
+    return time - $awaited_at < 1 ? 0.005 : 0.05;
 }
 
 # The diary of a client so far.
@@ -123,10 +132,17 @@ sub _read
             what => $what, seq => $seq, at => $at, took => $took, more => $more // '' } } grep { /\n$/ } <$in>;
 }
 
+# The number of good answers of each client. The clients run at full speed for the next second.
 sub _acks
 {
     my ($self) = @_;
-    return { map { my $n = $_; $n => scalar grep { $_->{what} eq 'ok' } $self->_read($n) } keys %{ $self->{clients} } };
+    append_to_file("$self->{dir}/awaited", '.');
+    my %acks;
+    for my $name (keys %{ $self->{clients} }) {
+        my $file = $self->{clients}{$name}{file};
+        $acks{$name} = () = (-e $file ? slurp_file($file) : '') =~ /^ok /mg;
+    }
+    return \%acks;
 }
 
 # Waits until every client (of a kind) has $n more good answers than now. False if it does not come to that.
