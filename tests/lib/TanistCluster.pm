@@ -18,7 +18,7 @@ use warnings;
 use TestEnv qw($shared poll_until);
 use Carp ();
 use Digest::MD5 qw(md5_hex);
-use Fcntl qw(F_SETLEASE F_WRLCK LOCK_EX);
+use Fcntl qw(F_GETLEASE F_SETLEASE F_WRLCK LOCK_EX);
 use File::Path qw(remove_tree);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
@@ -410,7 +410,11 @@ sub hang_wal
     open my $segment, '>>', $path or die "$path: $!\n";
     truncate $segment, 16 * 1024 * 1024 or die "$path: $!\n";
     fcntl $segment, F_SETLEASE, F_WRLCK or die "lease on $path: $!\n";
-    $self->sql($name, 'SELECT pg_switch_wal()');
+    # The switch itself hangs if its flush takes a later record along. The lease then shows that a process waits for it.
+    my $w = Wire->connect(host => $self->node($name)->host, port => $self->node($name)->port, user => 'postgres');
+    $w->send_message('Q', Wire::cstr('SELECT pg_switch_wal()'));
+    poll_until(sub { !$w->silent_for(0) || fcntl($segment, F_GETLEASE, 0) != F_WRLCK });
+    $w->close;
     return $segment;
 }
 
