@@ -90,7 +90,8 @@ sub failover
     my ($other) = grep { $_ ne $new } @others;
     ok($c->poll_sql($new, "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '$other'"),
         "$how: $other streams from $new");
-    is($c->sql($new, "SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'physical'"), '1', "$how: by a slot");
+    # A walsender releases its slot between two timelines.
+    ok($c->poll_sql($new, "SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'physical'", '1'), "$how: by a slot");
     eventually_ok(sub { (node_row($other) // {})->{readable} eq 't' }, "$how: $other is readable");
 
     # The old one returns as a primary.
@@ -99,10 +100,12 @@ sub failover
     ok($t->wait_for_event('node.up', $return, node => $old), "$how: $old is back");
     ok($c->poll_sql($old, 'SELECT pg_is_in_recovery()', 'f'), "$how: it takes itself for a primary");
     eventually_ok(sub { (node_row($old) // {})->{reason} =~ /old primary/ }, "$how: it is fenced") or diag(explain(node_row($old)));
+    # The fence ends every session, also those of the queries below.
+    $t->wait_for_event('fence.soft', $return, node => $old);
     ok($load->wait_acks(10), "$how: the load goes on beside it");
     is(node_row($old)->{readable}, 'f', "$how: no reads go there");
     is(writer(), $new, "$how: the writer stays");
-    is(pool_connections($old), '0', "$how: no server connection to $old");
+    eventually_ok(sub { pool_connections($old) eq '0' }, "$how: no server connection to $old");
     is($c->sql($old, "SELECT count(*) FROM load.rows WHERE client = 'block.$how' AND seq = 3", 'app'), '0', "$how: it got no write");
     is($c->sql($old, "SELECT count(*) FROM load.rows WHERE client = 'long.$how'", 'app'), '0', "$how: nor what was on its way");
 

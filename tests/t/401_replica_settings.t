@@ -16,8 +16,9 @@ sub set_on { my ($name, $setting) = @_; $c->sql($name, "ALTER SYSTEM SET $settin
 
 # pg2 and pg3 keep what pg_basebackup wrote.
 my $uri = 'postgresql://replicator:replicator%2Dsecret@127.0.0.1:' . $c->node('pg1')->port . '?application_name=pg4';
+my $receiver = $c->sql('pg4', 'SELECT pid FROM pg_stat_wal_receiver');
 set_on('pg4', "primary_conninfo = '$uri'");
-$c->poll_sql('pg4', 'SHOW primary_conninfo', $uri);
+$c->poll_sql('pg4', "SELECT pid <> $receiver AND status = 'streaming' FROM pg_stat_wal_receiver");
 $c->wait_streaming;
 
 my $t = Tanist->new(cluster => $c, settings => { 'node pg2' => { priority => 1 } });

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use Wire;
 use Test::More;
 
@@ -47,6 +47,8 @@ eventually_ok(sub { (cluster_row()->{failover_possible} // '') eq 't' }, 'a fail
 # A replica that cannot catch up in time: the switchover ends with the old writer, and clients go on there.
 $t->set(failover => catchup_timeout => '1s');
 is(($t->reload)[0], 0, 'catchup_timeout = 1s');
+# A replica is readable before it streams, if it lacks nothing.
+poll_until(sub { grep { $_->{node} eq 'pg3' && $_->{streaming} eq 't' } $t->console('SHOW LAG') });
 $c->pause_replay('pg3');
 my $slow = Load->new(tanist => $t, writers => 2, readers => 1);
 ok($slow->wait_acks(5), 'a load runs');
@@ -217,7 +219,7 @@ is(($t->reload)[0], 0, 'drain_timeout as before');
 
 # Without demote_command it is fenced: its last checkpoints are WAL beyond the fork, so it cannot follow without a rewind.
 eventually_ok(sub { node_row('pg1')->{reason} =~ /old primary/ }, 'pg1 may not serve') or diag(explain(node_row('pg1')));
-is($c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'"), '0', 'and has no connections of clients');
+ok($c->poll_sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'", '0'), 'and has no connections of clients');
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'on', 'and refuses writes');
 
 # What an operator, or demote_command, does with it.
@@ -229,14 +231,17 @@ esac
 exec >>"$0.log" 2>&1
 pg_ctl stop -w -s -m fast -D "$data"
 cp "$data/postgresql.conf" "$0.conf"
-pg_rewind -D "$data" --source-server="host=127.0.0.1 port=$port user=tanist password=tanist-secret dbname=postgres"
+primary="host=127.0.0.1 port=$port user=tanist password=tanist-secret dbname=postgres"
+# Until its first checkpoint, the new primary's control file has the old timeline, and pg_rewind would do nothing.
+psql -qAtX "$primary" -c CHECKPOINT
+PGOPTIONS='-c jit=off' pg_rewind -D "$data" --source-server="$primary"
 cp "$0.conf" "$data/postgresql.conf"
 cat >>"$data/postgresql.auto.conf" <<CONF
 primary_conninfo = 'host=127.0.0.1 port=$port user=replicator password=replicator-secret application_name=$node'
 primary_slot_name = '$node'
 CONF
 touch "$data/standby.signal"
-psql -qAtX "host=127.0.0.1 port=$port user=tanist password=tanist-secret dbname=postgres" \
+psql -qAtX "$primary" \
     -c "SELECT pg_create_physical_replication_slot('$node') WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '$node')"
 pg_ctl start -w -s -D "$data" -l "$log"
 END

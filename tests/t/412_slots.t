@@ -17,6 +17,7 @@ sub slots { my ($node) = @_; return $c->sql($node, q(SELECT string_agg(slot_name
 # As if pg2 had been the primary of pg1 and pg3; pg3 is configured and away, pg9 is not configured.
 $c->sql('pg2', sprintf $idle, 'tanist_pg1,tanist_pg3,mine,other_tanist_pg1');
 $c->stop('pg3');
+$c->poll_sql('pg1', q(SELECT NOT active FROM pg_replication_slots WHERE slot_name = 'pg3'));
 $c->sql('pg1', sprintf $idle, 'tanist_pg3,tanist_pg9,mine');
 my $others = slots('pg1') =~ s/tanist_\S+ ?//gr;
 $t->start;

@@ -40,7 +40,8 @@ sub switchover
     ok(readable($from), "$how: $from serves reads") or diag(explain(node_row($from)));
     is($c->sql($from, 'SHOW default_transaction_read_only'), 'off', "$how: and is not fenced");
     is(scalar $t->events(qr/^rejoin\./, $mark), 0, "$how: nothing had to be rewound");
-    is($c->sql($to, 'SELECT count(*) FROM pg_replication_slots WHERE NOT active AND slot_name ~ \'^tanist_\''), '0', "$how: each slot is used");
+    # A walsender releases its slot between two timelines.
+    ok($c->poll_sql($to, q(SELECT count(*) FROM pg_replication_slots WHERE active AND slot_name ~ '^tanist_'), '2'), "$how: each slot is used");
 }
 
 my ($rc, $out) = $t->cli('switchover', '--dry-run');

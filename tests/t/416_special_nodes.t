@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 4, conf => "wal_level = logical\nwal_receiver_timeout = 2s");
@@ -14,7 +14,7 @@ my $other = TanistCluster->new(name => 'other', replicas => 1);
 $_->sql('pg1', 'CREATE TABLE t(i int PRIMARY KEY); ALTER TABLE t OWNER TO app', 'app') for $c, $other;
 
 my $t = Tanist->new(cluster => $c);
-$t->set('cluster second', monitor => $t->{sets}{'cluster prod'}{monitor}, check_interval => '200ms');
+$t->set('cluster second', %{ $t->{sets}{'cluster prod'} });
 $t->set("node two$_", cluster => 'second', host => '127.0.0.1', port => $other->node("pg$_")->port) for 1, 2;
 $t->set('database second', cluster => 'second', dbname => 'app');
 $t->set('node pg2', priority => 10);
@@ -28,7 +28,7 @@ $c->sql('pg3', 'SELECT pg_reload_conf()');
 $c->sql('pg2', "SELECT pg_create_physical_replication_slot('pg5')");
 $c->sql('pg5', "ALTER SYSTEM SET primary_conninfo = '" . $c->replication_conninfo('pg5', 'pg2') . "'");
 $c->sql('pg5', 'SELECT pg_reload_conf()');
-ok($c->poll_sql('pg2', 'SELECT count(*) = 1 FROM pg_stat_replication'), 'pg5 follows pg2');
+ok($c->poll_sql('pg5', q(SELECT sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming'), $c->node('pg2')->port), 'pg5 follows pg2');
 $c->sql('pg1', "SELECT pg_create_physical_replication_slot('backup', true), pg_create_logical_replication_slot('feed', 'test_decoding')");
 $t->start;
 
@@ -58,10 +58,12 @@ for my $name (qw(pg3 pg4)) {
 
 # ---- A failover of one cluster ----
 
+# The epoch rises when a replica becomes readable.
+poll_until(sub { node_row('two2')->{readable} eq 't' });
 my $epoch = cluster_row('second')->{epoch};
 my $mark = $t->log_offset;
-$c->wait_catchup;    # who has more than pg2 could not follow it
-$c->kill9('pg1');
+# A replica that has more than pg2 could not follow it. Only a clean stop gives each of them the last heartbeat.
+$c->stop('pg1');
 ok($t->wait_for_event('failover.done', $mark, cluster => 'prod', node => 'pg2'), 'pg2 takes over');
 for my $name (qw(pg3 pg4 pg5)) {
     ok(follows($name, 'pg2', $c), "$name follows it");

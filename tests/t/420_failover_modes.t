@@ -14,16 +14,24 @@ my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);
 # tanist reaches the first primary through a relay; the replicas reach it directly.
 my $relay = Relay->new(port => $c->node('pg1')->port);
-my $t = Tanist->new(cluster => $c);
+my $t = Tanist->new(cluster => $c, settings => { failover => { min_interval => 0 } });
 $t->set('node pg1', port => $relay->port);
 $t->start;
 
 sub cluster_row { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub writer { return cluster_row()->{writer} // '' }
-sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row // {} }
-sub readable { my ($name) = @_; return poll_until(sub { (node_row($name)->{readable} // '') eq 't' }) }
 sub reload_ok { my ($what) = @_; my ($rc, $out, $err) = $t->reload; is($rc, 0, $what) or diag($err) }
 sub promoted { my ($mark) = @_; return scalar $t->events('failover.promote.sent', $mark) }
+
+# A replica that does not stream is readable only until the primary writes.
+sub readable
+{
+    my ($name) = @_;
+    return poll_until(sub { grep { $_->{node} eq $name && $_->{eligible} eq 't' && $_->{streaming} eq 't' } $t->console('SHOW LAG') });
+}
+
+# Only changes are logged, so the next failure has its events only if the end of this one was seen.
+sub wait_steady { return poll_until(sub { cluster_row()->{verdict} eq 'steady' }) }
 
 sub verdict
 {
@@ -89,6 +97,7 @@ my $w0 = waiting_write('refused');
 $relay->set(mode => 'pass');
 is($w0->result->{error}, undef, 'refused: healed, the write is done');
 is(promoted($mark), 0, 'refused: nothing was promoted');
+wait_steady();
 my $epoch = cluster_row()->{epoch};
 $mark = $t->log_offset;
 $relay->set(mode => 'drop');
@@ -105,6 +114,7 @@ is(promoted($mark), 0, 'nothing was promoted');
 is(writer(), 'pg1', 'the writer is as before');
 $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'DO %LOOP%' AND pid <> pg_backend_pid()));
 waitpid $beat, 0;
+wait_steady();
 
 # ---- Maintenance ----
 
@@ -195,6 +205,8 @@ is((grep { $c->running($_) && !$c->in_recovery($_) } $c->names), 1, 'one node wa
 ($other) = grep { $_ ne $writer && $_ ne $new } 'pg2', 'pg3', $third;
 ok($c->poll_sql($writer, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$other' AND state = 'streaming'"),
     "$other follows $writer");
+# A reload is refused until the failover has ended.
+wait_steady();
 my $dead = $new;
 $third = replace_node($dead);
 ok(readable($other), "$other is readable");

@@ -22,7 +22,7 @@ $grants =~ s/'\.\.\.'/'guard-secret'/;
 $c->sql('pg1', $grants);
 Load->prepare($c);
 
-my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum' } });
+my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0 } });
 my $pass = $t->dir . '/guard.pgpass';
 append_to_file($pass, "*:*:*:guard:guard-secret\n");
 chmod 0600, $pass;
@@ -39,11 +39,11 @@ ok($c->poll_sql($_, 'SHOW wal_receiver_timeout', '2s'), "$_ tells of a silent pr
 # Twice, as only the second primary has a history.
 for my $round (1, 2) {
     my $old = cluster()->{writer};
+    eventually_ok(sub { cluster()->{failover_safe} eq 't' }, "round $round: the quorum has settled");
     my $load = Load->new(tanist => $t, writers => 2, readers => 1);
     ok($load->wait_acks(5), "round $round: clients are at work");
     # Before that, each statement is followed by a question, and who loses its server then is disconnected.
     ok($t->wait_for_event('catalog.loaded', 0), "round $round: the catalog is loaded");
-    eventually_ok(sub { cluster()->{failover_safe} eq 't' }, "round $round: the quorum has settled");
     my $mark = $t->log_offset;
     $c->kill9($old);
     my $new = $t->wait_for_event('failover.done', $mark);

@@ -48,7 +48,9 @@ for my $node (qw(pg1 pg2)) {
     like($err, qr/another tanist is now the leader: its term is 2, ours was 1/, "$node: with the reason");
     is(set_to($node), '11000', "$node: and not done");
 
-    $c->sql($node, q(SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2));
+    my $pid = $c->sql($node, q(SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND objid = 2));
+    $c->sql($node, "SELECT pg_terminate_backend($pid)");
+    $c->poll_sql($node, "SELECT count(*) = 0 FROM pg_locks WHERE pid = $pid");
     eventually_ok(sub { terms($node) eq '2' }, "$node: term 2 takes it again after its connection was lost");
 
     # An old decider in the middle of an act, when another one comes.

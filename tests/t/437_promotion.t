@@ -27,7 +27,7 @@ ok($c->poll_sql('pg2', q(SELECT status = 'streaming' FROM pg_stat_wal_receiver))
 # The startup process finds both in one wake-up.
 my $startup = pid_of('startup');
 $c->poll_sql('pg2', "SELECT wait_event = 'RecoveryWalStream' FROM pg_stat_activity WHERE pid = $startup");
-kill 'STOP', $startup;
+TestEnv::suspend($startup);
 ok(end_receiver(), 'its receiver ends again');
 my $promote = start([ "$build/terms", $n->host, $n->port, 0, 'promote' ], '<', \undef);
 eventually_ok(sub { PostgreSQL::Test::Utils::slurp_file("/proc/$startup/status") =~ /^ShdPnd:\s*\w*[89a-f]\w\w$/m },

@@ -20,8 +20,9 @@ sub safe { return cluster()->{failover_safe} eq 't' }
 sub quorum { return cluster()->{quorum} // '' }
 
 # ---- forming ----
+# The quorum may settle with one member before the other joins.
+eventually_ok(sub { quorum() eq 'any 1 of pg2, pg3' }, 'both replicas are members') or diag(explain(cluster()));
 eventually_ok(\&safe, 'a failover is without loss after a moment') or diag(explain(cluster()));
-is(quorum(), 'any 1 of pg2, pg3', 'both replicas are members');
 my $names = $c->sql('pg1', 'SHOW synchronous_standby_names');
 like($names, qr/^ANY 1 \(tanist_[0-9a-f]{12}_[0-9a-f]{8}, tanist_[0-9a-f]{12}_[0-9a-f]{8}\)$/, 'the primary waits for names that nobody can guess');
 is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"), '2', 'and both count');

@@ -115,8 +115,7 @@ is(does($w, 'SELECT lower_it()', $insert, 'RESET synchronous_commit', $insert), 
 my $bound = $t->wire;
 is(does($bound, 'CREATE TEMP TABLE mine (a int)', 'SET synchronous_commit = off', 'INSERT INTO mine VALUES (1)', 'SELECT count(*) FROM mine'), 'ok 55000 ok ok',
     'a session with a temporary table keeps it');
-$n = counted() - 1; # lower_it() itself
-is($n - (counted() - 1), 0, 'none of these was acknowledged below on');
+counts(1, 'none of these but lower_it() itself was acknowledged below on');
 cmp_ok(refused() - $no, '>', 10, 'and they are counted');
 
 # ---- allow ----

@@ -44,7 +44,8 @@ ok($load->wait_acks(5), 'the load runs');
 $c->kill9('pg1');
 ok($t->wait_for_event('failover.aborted', $mark), 'pre_promote_command says no: nothing is promoted');
 like(seen('asked'), qr/^pg[23]$/m, 'it was asked about the candidate');
-like(seen('fenced'), qr/^fence-hook pg1$/m, 'fence_command was told whom to fence');
+# In quorum mode the failover does not wait for this command.
+eventually_ok(sub { seen('fenced') =~ /^fence-hook pg1$/m }, 'fence_command was told whom to fence');
 eventually_ok(sub { seen('notified') =~ /^notify gave-up pg1 at 0$/m }, 'notify_command was told how it ended');
 is($c->in_recovery('pg2'), 1, 'pg2 is a replica still') if $c->can('in_recovery');
 unlink "$dir/veto";
