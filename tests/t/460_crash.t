@@ -18,8 +18,24 @@ my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automati
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub safe { return cluster()->{failover_safe} eq 't' }
 
+# A quorum that lacks a replica is safe too, but only until the change that adds this replica begins.
+sub safe_with_all
+{
+    my $row = cluster();
+    return $row->{failover_safe} eq 't' && 3 == (() = $row->{quorum} =~ /\bpg\d+/g);
+}
+
 my ($key, @acked) = (0);
-sub write_some { for (1 .. 5) { $t->safe_psql('app', 'INSERT INTO acked VALUES (' . ++$key . ')'); push @acked, $key } }
+
+sub write_some
+{
+    my $w = $t->wire;
+    for (1 .. 5) {
+        $w->value('INSERT INTO acked VALUES (' . ++$key . ')');
+        push @acked, $key;
+    }
+    $w->terminate;
+}
 
 sub start_to_crash
 {
@@ -32,7 +48,7 @@ sub start_to_crash
 my $primary = 'pg1';
 for my $step (@steps) {
     start_to_crash($step);
-    eventually_ok(\&safe, "$step: a failover is without loss") or diag(explain(cluster()));
+    eventually_ok(\&safe_with_all, "$step: a failover is without loss") or diag(explain(cluster()));
     write_some();
     # The primary freezes: it may go on later, and must not acknowledge anything then.
     $c->freeze($primary);
@@ -59,7 +75,8 @@ $t->set(failover => demote => 'sql');
 for my $step (qw(holding hold drain fence catchup stop-receiver step-down promoting promote announcing announce create-slot notify)) {
     my $how = "switchover, $step";
     start_to_crash($step);
-    eventually_ok(\&safe, "$how: all is well") or diag(explain(cluster())), last;
+    eventually_ok(\&safe_with_all, "$how: all is well") or diag(explain(cluster())), last;
+    $t->wait_ready;
     write_some();
     isnt(($t->cli('switchover', '--yes'))[0], 0, "$how: no answer");
     ok($t->wait_exit, "$how: the daemon dies there");

@@ -23,7 +23,9 @@ sub ready { return HTTP::Tiny->new->get("http://127.0.0.1:$http/readyz")->{statu
 my ($idle, $busy, $late) = map { $t->wire } 1 .. 3;
 $idle->value('SELECT 1');
 is($busy->query('BEGIN; INSERT INTO t VALUES (1)')->{status}, 'T', 'a transaction is open');
-$late->send_message('Q', Wire::cstr('SELECT 5, pg_sleep(1)'));
+my $lock = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
+$lock->value('SELECT pg_advisory_lock(1)');
+$late->send_message('Q', Wire::cstr('SELECT 5, pg_advisory_xact_lock(1)'));
 is(ready(), 200, 'ready for clients');
 eventually_ok(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT 5%' AND state = 'active' AND pid <> pg_backend_pid())) }, 'a statement runs');
 kill TERM => $t->{pid};
@@ -33,6 +35,7 @@ my ($rc, $out, $err) = $t->psql('app', 'SELECT 1');
 like($err, qr/tanist is shutting down/, 'a new client is refused');
 my $there = $c->node('pg1')->port;
 is(($t->psql('app', 'SELECT inet_server_port()', host => '127.0.0.1,127.0.0.1', port => $t->port . ",$there"))[1], $there, 'and goes on to the next host by itself');
+$lock->terminate;
 is($late->result->{rows}[0][0], '5', 'the statement that ran is answered');
 is(told($late), '57P01', 'before its session ends');
 is($busy->query('INSERT INTO t VALUES (2)')->{tags}[0], 'INSERT 0 1', 'the transaction goes on');

@@ -8,14 +8,35 @@ use Tanist;
 use Wire;
 use HTTP::Tiny;
 use IPC::Run ();
-use TestEnv qw(poll_until);
+use TestEnv qw(poll_until true_within);
 use PostgreSQL::Test::Cluster;
 use Test::More;
+use Time::HiRes qw(time);
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $http = PostgreSQL::Test::Cluster::get_free_port();
 my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http }, routing => { max_lag => 'off' } });
+
+my $takeover_mark;
+
+# Returns the pid of the old process, when that accepts no connection any more.
+sub takeover
+{
+    $takeover_mark = $t->log_offset;
+    my $pid = $t->takeover;
+    $t->wait_for_event('takeover.leaving', $takeover_mark);
+    return $pid;
+}
+
+# Returns the wait status of the old process, when the new one has noticed its end. Until then that refuses another takeover.
+sub ended
+{
+    my ($pid) = @_;
+    my $status = $t->ended($pid) // return 'it still runs';
+    $t->wait_for_event(qr/^takeover\.(?:done|parted)$/, $takeover_mark);
+    return $status;
+}
 
 is(($t->cli('serve', '--takeover'))[0], 3, 'there is nobody to take over from');
 $t->start;
@@ -24,7 +45,7 @@ $t->start;
 my $busy = $t->wire;
 is($busy->query('BEGIN; INSERT INTO t VALUES (1)')->{status}, 'T', 'a transaction is open');
 my $mark = $t->log_offset;
-my $old = $t->takeover;
+my $old = takeover();
 isnt($old, $t->pid, 'another process serves');
 ok($t->wait_for_event('takeover.leaving', $mark), 'the old one has given way');
 is($t->safe_psql('app', 'SELECT 1'), '1', 'the port is open');
@@ -37,7 +58,7 @@ my ($rc, undef, $err) = $t->cli('serve', '--takeover');
 is($rc, 4, 'a third one is refused as long as the first has clients');
 like($err, qr/still serves clients/, 'and told why');
 is($busy->query('INSERT INTO t VALUES (2); COMMIT')->{tags}[1], 'COMMIT', 'the transaction ends well');
-is($t->ended($old), 0, 'the old process ends when nobody is left');
+is(ended($old), 0, 'the old process ends when nobody is left');
 is($busy->value('SELECT 7'), 7, 'and the session goes on in the new one');
 is($t->safe_psql('app', 'SELECT sum(a) FROM t'), 3, 'all of it is there');
 
@@ -54,8 +75,8 @@ $c->pause_replay('pg2');
 my $wrote = $t->wire;
 $wrote->value('INSERT INTO t VALUES (5)');
 my $before = $s->{backend_pid};
-$old = $t->takeover;
-is($t->ended($old), 0, 'a process with an idle session ends soon');
+$old = takeover();
+is(ended($old), 0, 'a process with an idle session ends soon');
 my $count = 'SELECT count(*) FROM t WHERE a = 5';
 poll_until(sub { $t->safe_psql('app', $count) eq '0' });
 is($wrote->value($count), '1', 'a session reads its own write, while new sessions read from a replica that lacks it');
@@ -102,16 +123,28 @@ sub pgbench
 {
     my ($mode, $out, $err) = @_;
     local @ENV{qw(PGHOST PGPORT PGUSER PGPASSWORD PGSSLMODE)} = ($t->host, $t->port, 'app', 'app-secret', 'disable');
-    my @command = ('pgbench', '-n', '-f', $script, '-M', $mode, '-c', $clients, '-T', 4 + 2 * $rounds, 'app');
+    my @command = ('pgbench', '-n', '-f', $script, '-M', $mode, '-c', $clients, '-T', $TestEnv::test_max, 'app');
     return IPC::Run::start(\@command, '<', \'', '>', $out, '2>', $err, IPC::Run::timeout(3 * $TestEnv::timeout + 3 * $rounds));
+}
+
+# Waits for more commits than there are clients, so some of them began after this call.
+sub load_goes_on
+{
+    my $rows = 'FROM t WHERE a = 0';
+    my $wanted = $c->sql('pg1', "SELECT count(*) $rows", 'app') + 2 * $clients;
+    return true_within(sub { $c->sql('pg1', "SELECT count(*) $rows", 'app') >= $wanted });
 }
 
 for my $mode (qw(simple prepared)) {
     my ($out, $err) = ('', '');
     my $h = pgbench($mode, \$out, \$err);
-    ok($c->poll_sql('pg1', q(SELECT count(*) > 0 FROM pg_stat_activity WHERE query LIKE 'INSERT INTO t VALUES (0)%')), "pgbench runs ($mode)");
-    is($t->ended($t->takeover), 0, "takeover $_") for 1 .. $rounds;
-    ok($h->pumpable, 'all of them while it ran');
+    ok(load_goes_on(), "pgbench runs ($mode)");
+    for my $round (1 .. $rounds) {
+        is(ended(takeover()), 0, "takeover $round");
+        ok(load_goes_on(), 'while it ran');
+    }
+    # pgbench takes this for the end of its time.
+    $h->signal('ALRM');
     $h->finish;
     is($? >> 8, 0, 'no connection was lost') or diag($err);
     like($out, qr/number of failed transactions: 0 /, 'and no transaction failed') or diag("$out\n$err");
@@ -119,15 +152,16 @@ for my $mode (qw(simple prepared)) {
 }
 
 # What is bound to a server stays with the old process, and ends with it.
-$t->set(tanist => stop_timeout => '2s');
+$t->set(tanist => stop_timeout => '1s');
 $t->reload;
 my $bound = $t->wire;
 $bound->query('CREATE TEMP TABLE mine AS SELECT 8 AS a');
-$old = $t->takeover;
-is($bound->value('SELECT a FROM mine'), 8, 'a session with a temporary table goes on');
+my $began = time;
+$old = takeover();
 my $last = $bound->read_message;
-is(Wire::fields($last->[1])->{C}, '57P01', 'until stop_timeout is over');
-is($t->ended($old), 0, 'and so does the old process');
+is(Wire::fields($last->[1])->{C}, '57P01', 'a session with a temporary table ends');
+cmp_ok(time - $began, '>=', 1, 'when stop_timeout is over');
+is(ended($old), 0, 'and so does the old process');
 
 # One that fails before it is ready changes nothing.
 $mark = $t->log_offset;
@@ -156,10 +190,11 @@ $t->set(tanist => stop_timeout => '600s');
 $t->reload;
 $bound = $t->wire;
 $bound->query('CREATE TEMP TABLE mine AS SELECT 9 AS a');
-$old = $t->takeover;
-is($bound->value('SELECT a FROM mine'), 9, 'the old process has a client');
+$old = takeover();
+is($bound->value('SELECT a FROM mine'), 9, 'a session with a temporary table goes on in the old process');
+$t->wait_ready;
 is(($t->cli('switchover', '--yes'))[0], 0, 'the new one changes the primary');
-is($t->ended($old), 0, 'for which the old one has ended');
+is(ended($old), 0, 'for which the old one has ended');
 is(Wire::fields($bound->read_message->[1])->{C}, '57P01', 'and its client was told');
 is($t->safe_psql('app', 'INSERT INTO t VALUES (4) RETURNING a'), 4, 'and writes go there');
 done_testing();

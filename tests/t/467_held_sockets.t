@@ -39,6 +39,8 @@ sub stop_and_start
     my $idle = $t->wire;
     kill TERM => $t->pid;
     is(Wire::fields($idle->read_message->[1])->{C}, '57P01', 'the stop has begun');
+    # The manager tells one worker after the other, and answers this command when it has told all.
+    $t->cli('status');
     my $new = Wire->open($t->host, $t->port);
     $new->{user} = 'app';
     $new->send_raw(Wire::startup_packet(Wire::PROTOCOL_30(), user => 'app', database => 'app'));

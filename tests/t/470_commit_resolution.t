@@ -13,6 +13,8 @@ my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (k text PRIMARY KEY, n int DEFAULT 0); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', quorum => 1, commit_resolution => 'on' } });
+# Otherwise a replica leaves a walsender that this test stops for 2 s, and connects to a new one that runs.
+$t->set(failover => receiver_timeout => 0);
 $t->start;
 
 sub safe { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{failover_safe} eq 't' }
@@ -126,6 +128,7 @@ is($stats->{total_in_doubt}, '0', 'no outcome stayed unknown');
     release_commits();
     is($w->value('SELECT 1'), '1', 'the session goes on');
     $w->terminate;
+    $c->poll_sql('pg1', "SELECT count(*) = 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
     $t->set(failover => client_hold => '30s');
     $t->reload;
     eventually_ok(\&safe, 'the quorum is whole again');
@@ -151,7 +154,13 @@ sub dies
     my $n = @which;
     ok($c->poll_sql($old, "SELECT count(*) = $n FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = 'app'"), "$what: $n commits wait");
     my $admin = $t->wire('tanist', user => 'tanist');
-    send_query($admin, 'PAUSE app') if !$replicated;
+    if ($replicated) {
+        my $commits = $c->sql($old, 'SELECT pg_current_wal_flush_lsn()');
+        $c->poll_sql($old, "SELECT count(*) = 2 FROM pg_stat_replication WHERE sent_lsn >= '$commits'");
+    } else {
+        send_query($admin, 'PAUSE app');
+        $t->wait_for_event('console.command', $mark, command => 'PAUSE');
+    }
     is(came($admin), '', "$what: the console waits for them, too");
     $c->kill9($old);
     if ($replicated) {

@@ -6,17 +6,17 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok);
+use File::Path qw(remove_tree);
 use POSIX ();
 use Test::More;
 
-# PostgreSQL brings its translations; the locales that they want are made here.
+# PostgreSQL brings its translations, and selects them by the name of the locale alone. So both are the locale C, which compiles quickly.
 my @languages = qw(ru_RU de_DE);
 my $locales   = "$ENV{TESTDIR}/locales";
+remove_tree($locales);
 mkdir $locales;
-for my $l (@languages) {
-    system('localedef', '-i', $l, '-f', 'UTF-8', "$locales/$l.UTF-8") <= 256 && -e "$locales/$l.UTF-8/LC_MESSAGES"
-        or BAIL_OUT("no locale $l: run 'make deps'");
-}
+system('localedef', '-i', 'C', '-f', 'UTF-8', "$locales/any") <= 256 && -e "$locales/any/LC_MESSAGES" or BAIL_OUT("no locale: run 'make deps'");
+symlink 'any', "$locales/$_.UTF-8" or die "symlink: $!\n" for @languages;
 $ENV{LOCPATH} = $locales;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -39,6 +39,8 @@ for my $l (@languages) {
     $c->sql('pg1', "ALTER SYSTEM SET lc_messages = '$l.UTF-8'");
     is(($t->cli('maintenance', 'on'))[0], 0, "$l: maintenance");
     $c->stop('pg1');
+    # The shutdown has the same SQLSTATE, and only a change of the reason is logged.
+    eventually_ok(sub { node_row()->{reason} =~ /refuses connections/ }, "$l: the server is stopped") or diag(explain(node_row()));
 
     # The start-up process reads the statistics of the last run. From a pipe it waits for them, until somebody writes.
     my $held = $c->node('pg1')->data_dir . '/pg_stat/pgstat.stat';

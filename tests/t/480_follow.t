@@ -40,6 +40,7 @@ ok($load->wait_acks(5), 'clients are at work');
 my $mark = $t->log_offset;
 $c->kill9('pg1');
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'down-manual'), 'the primary is down');
+$c->gone('pg1');
 my $client = $t->wire;
 $client->send_message('Q', Wire::cstr("INSERT INTO load.rows VALUES ('main', 1)"));
 eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a write waits');
@@ -50,15 +51,19 @@ is($rc, 4, 'a command to do it is refused');
 like($err, qr/follow/, 'with the reason') or diag("$out$err");
 is_deeply({ map { $_ => auto_conf($_) } $c->names }, \%before, 'no node was changed');
 
+# A replica that has more WAL than the promoted one could not follow it.
+$c->poll_sql($_, q(SELECT count(*) = 0 FROM pg_stat_wal_receiver WHERE status = 'streaming')) for qw(pg2 pg3);
+my %received = map { $_ => Load::lsn($c->sql($_, 'SELECT pg_last_wal_receive_lsn()')) } qw(pg2 pg3);
+my ($second, $third) = $received{pg2} >= $received{pg3} ? qw(pg2 pg3) : qw(pg3 pg2);
 $mark = $t->log_offset;
-$c->promote('pg2');
+$c->promote($second);
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'succeeded'), 'the new primary is taken');
 is($client->result->{error}, undef, 'the write that waited is done');
-is(writer(), 'pg2', 'pg2 is the writer');
-my $is = auto_conf('pg3');
-is($is, $before{pg3}, 'the other replica is not touched');
-point('pg3', 'pg2');
-ok(readable('pg3'), 'which serves reads when its manager has pointed it');
+is(writer(), $second, "$second is the writer");
+my $is = auto_conf($third);
+is($is, $before{$third}, 'the other replica is not touched');
+point($third, $second);
+ok(readable($third), 'which serves reads when its manager has pointed it');
 ok($load->wait_acks(5), 'clients go on');
 
 # ---- The old primary comes back as one: it gets no client, and is left alone ----
@@ -66,7 +71,7 @@ ok($load->wait_acks(5), 'clients go on');
 $c->start('pg1');
 eventually_ok(sub { node_row('pg1')->{reason} =~ /old primary/ }, 'the old primary gets no reads') or diag(explain(node_row('pg1')));
 ok($load->wait_acks(5), 'clients go on beside it');
-is(writer(), 'pg2', 'the writer stays');
+is(writer(), $second, 'the writer stays');
 is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'it is not fenced');
 is(auto_conf('pg1'), $before{pg1}, 'nor changed in any other way');
 $c->stop('pg1');
@@ -79,20 +84,20 @@ is(Load::describe(@{ $s->{closed} }, @{ $s->{died} }), '', 'no client was thrown
 $load = Load->new(tanist => $t, writers => 3, readers => 2);
 ok($load->wait_acks(5), 'clients are at work again');
 $mark = $t->log_offset;
-$c->stop('pg2');
-$c->promote('pg3');
+$c->stop($second);
+$c->promote($third);
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'succeeded'), 'the new primary is taken');
-is(writer(), 'pg3', 'pg3 is the writer');
-$c->sql('pg3', q(SELECT pg_create_physical_replication_slot('pg2')));
-$c->follow('pg2', 'pg3');
-$c->start('pg2');
-ok(readable('pg2'), 'the old primary is a replica and serves reads');
+eventually_ok(sub { writer() eq $third }, "$third is the writer");
+$c->sql($third, "SELECT pg_create_physical_replication_slot('$second')");
+$c->follow($second, $third);
+$c->start($second);
+ok(readable($second), 'the old primary is a replica and serves reads');
 ok($load->wait_acks(5), 'clients go on');
 $s = $load->stop;
 is_deeply($s->{hung}, [], 'no client hangs');
 is(Load::describe(@{ $s->{closed} }, @{ $s->{died} }), '', 'no client was thrown out');
 is(Load::describe(grep { $_->{kind} eq 'reader' } @{ $s->{errors} }), '', 'readers fail never');
-is(join(', ', $load->missing($s, $c->node('pg3'))), '', 'every acknowledged row is there');
+is(join(', ', $load->missing($s, $c->node($third))), '', 'every acknowledged row is there');
 
 # ---- A manager that shows: automatic is not what it says ----
 
@@ -102,8 +107,8 @@ $t->set(failover => mode => 'automatic');
 is(($t->reload)[0], 0, 'failover.mode = automatic');
 is(mode(), 'automatic', 'nobody is seen');
 $mark = $t->log_offset;
-$c->node('pg3')->append_conf('postgresql.conf', "cnpg.config_sha256 = 'x'");
-$c->sql('pg3', 'SELECT pg_reload_conf()');
+$c->node($third)->append_conf('postgresql.conf', "cnpg.config_sha256 = 'x'");
+$c->sql($third, 'SELECT pg_reload_conf()');
 is($t->wait_for_event('cluster.managed', $mark)->{manager}, 'CloudNativePG', 'a manager shows');
 is(mode(), 'follow', 'tanist only follows');
 $t->set(failover => ignore_manager => 'on');

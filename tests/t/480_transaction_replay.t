@@ -37,7 +37,8 @@ my %cases = (
     running => [ sub {
             my ($w) = @_;
             well($w, "INSERT INTO t VALUES ('running')");
-            send_query($w, 'SELECT pg_sleep(2), 7');
+            # It ends only on the next primary.
+            send_query($w, 'SELECT pg_sleep(CASE inet_server_port() WHEN ' . $c->node('pg1')->port . ' THEN 600 ELSE 0 END), 7');
             ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"), 'running: a statement is under way');
         }, 1, 'TDCZ' ],
     empty => [ sub { }, 1 ],

@@ -93,6 +93,7 @@ SKIP: {
 
         $t->stop;
         $patroni->kill9('pg1');
+        $c->poll_sql('pg1', q(SELECT count(*) = 0 FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'));
         $t->set('cluster prod', monitor => "'user=watcher password=watcher-secret dbname=postgres'");
         $mark = $t->log_offset;
         $t->start;
