@@ -44,4 +44,11 @@ sub wait_lookups
     return poll_until(sub { $count->() >= $wanted });
 }
 
+# Until a lookup hangs. None follows it, so counting from now could miss the last one.
+sub wait_silent
+{
+    my ($self, $name) = @_;
+    return poll_until(sub { -e "$self->{dir}/$name.silent" });
+}
+
 1;

@@ -58,6 +58,7 @@ like($e->{reason}, qr/^\S+$/, 'and why there');
 $mark = $t->log_offset;
 $t->set('pool app.*', log_slower_than => '300ms', log_values => 'on');
 is(($t->reload)[0], 0, 'log_values = on');
+$t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
 $w->query("SELECT pg_sleep(0.35), 'secret'");
 is($t->wait_for_event('statement.slow', $mark)->{msg}, "SELECT pg_sleep(0.35), 'secret'", 'with values');
 $mark = $t->log_offset;

@@ -50,7 +50,7 @@ for my $case (
 is(scalar $t->events('node.unresolved', $mark), 1, 'the failed lookups are logged once');
 
 $hosts->set('one.test', 'silent');
-$hosts->wait_lookups('one.test', 1);
+$hosts->wait_silent('one.test');
 my $probes = node_row('pg1')->{probes};
 end_probes();
 eventually_ok(sub { my $row = node_row('pg1'); $row->{probes} > $probes + 3 && $row->{state} eq 'ok' },

@@ -98,7 +98,7 @@ write_kb(400);
 ok(lag_is('pg2', 0), 'over max_lag_bytes: not eligible');
 my $row = lag_row('pg2');
 like($row->{reason}, qr/max_lag_bytes/, 'the reason is max_lag_bytes');
-is($row->{paused}, 't', 'and the pause is shown');
+eventually_ok(sub { lag_row('pg2')->{paused} eq 't' }, 'and the pause is shown');
 cmp_ok($row->{lag_bytes}, '>', 256 * 1024, 'the bytes are shown');
 is($row->{max_lag_bytes}, 256 * 1024, 'beside the limit');
 my $on = landings(100);
@@ -121,6 +121,9 @@ ok(gets_reads('pg2'), 'and gets reads');
 $c->pause_replay('pg2');
 write_kb(400);
 ok(lag_is('pg2', 0), 'over the limit again');
+# The limits below derive from the lag, so it must not be that of a sample from the middle of the write.
+my ($written, $replayed) = ($c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()'), $c->sql('pg2', 'SELECT pg_last_wal_replay_lsn()'));
+poll_until(sub { $row = lag_row('pg2'); $row->{replay_lsn} eq $replayed && $c->sql('pg1', "SELECT '$row->{writer_lsn}'::pg_lsn >= '$written'") eq 't' });
 $t->set(routing => max_lag_bytes => sprintf('%dB', lag_row('pg2')->{lag_bytes} * 10 / 9));
 is(($t->reload)[0], 0, 'the limit is raised until the lag is 90 % of it');
 eventually_ok(sub { lag_row('pg2')->{max_lag_bytes} > lag_row('pg2')->{lag_bytes} }, 'the new limit is in force');
@@ -216,7 +219,7 @@ ok($c->poll_sql('pg2', 'SELECT count(*) = 0 FROM pg_stat_wal_receiver'), 'the re
 write_kb(50);
 ok(lag_is('pg2', 0), 'a replica that does not stream and is behind: not eligible');
 is(landings(60)->{ $port{pg2} }, undef, 'no read lands there');
-is(lag_row('pg2')->{streaming}, 'f', 'shown as not streaming');
+eventually_ok(sub { lag_row('pg2')->{streaming} eq 'f' }, 'shown as not streaming');
 $rw->value('UPDATE kv SET v = 1000 WHERE k = 1 RETURNING v');
 is($rw->value('SELECT v FROM kv WHERE k = 1'), '1000', 'who wrote sees it');
 $c->sql('pg2', $_) for "ALTER SYSTEM SET primary_conninfo = \$\$$conninfo\$\$", 'SELECT pg_reload_conf()';

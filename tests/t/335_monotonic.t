@@ -21,7 +21,11 @@ my %port = map { $_ => $c->node($_)->port } $c->names;
 
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { routing => { max_lag => '0', max_lag_bytes => '0', monotonic_wait => '1min', freshness_wait => '10s' }, 'pool *' => { transaction_reads => 'primary' } });
+    settings => {
+        routing  => { max_lag => '0', max_lag_bytes => '0', monotonic_wait => '1min', freshness_wait => '10s' },
+        'pool *' => { transaction_reads => 'primary' },
+        failover => { mode => 'manual' },
+    });
 $t->start;
 $t->console('DRAIN pg3');    # it is there to be waited for
 

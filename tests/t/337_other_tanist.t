@@ -45,6 +45,7 @@ $c->wait_catchup;
 
 # ---- A failover ----
 
+$one->wait_ready;
 my $before = $w->value('SHOW tanist.floor');
 my @marks = map { $_->log_offset } $one, $other;
 $c->kill9('pg1');

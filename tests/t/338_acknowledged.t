@@ -141,10 +141,18 @@ sub sees_write
 
 is($t->wire->value('SHOW tanist.consistency'), 'acknowledged', 'the default level');
 
+# Each read that the paused replica cannot serve waits this long. One that it can serve needs more, if its server connection is new.
+sub freshness_wait
+{
+    $t->set(routing => freshness_wait => $_[0]);
+    return is(($t->reload)[0], 0, "freshness_wait = $_[0]");
+}
+
 # ---- Writes whose tables are known ----
 
 settle_and_pause();
 sees_write($_) for @precise;
+freshness_wait('10s');
 is(node_of('SELECT count(*) FROM quiet'), 'pg2', 'a table that none of them has written is still read on the replica');
 my ($recent) = grep { $_->{reason} eq 'recent-write' } $t->console('SHOW ROUTES');
 cmp_ok($recent->{count}, '>=', scalar @precise, 'SHOW ROUTES says why the others ran on the primary');
@@ -154,6 +162,7 @@ $s->query($_) for 'BEGIN', 'INSERT INTO quiet VALUES (1)';
 is(node_of('SELECT count(*) FROM quiet'), 'pg2', 'an open transaction concerns no read');
 $s->query($_) for 'ROLLBACK', 'INSERT INTO busy SELECT i FROM quiet', 'SELECT * FROM quiet FOR UPDATE';
 is(node_of('SELECT count(*) FROM quiet'), 'pg2', 'nor do a rollback, a write that only reads the table, and a lock');
+freshness_wait('1ms');
 $s = $t->wire;
 $s->query(q(SET tanist.consistency = 'session'));
 is($s->value('SELECT count(*) FROM t_plain'), 0, 'at level session the same read is stale');
