@@ -10,7 +10,7 @@ use IPC::Run ();
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
-my $t = Tanist->new(cluster => $c, settings => { tanist => { log_level => 'info' }, 'pool *' => { pool_size => 10 }, routing => { max_lag => '30s' } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { log_level => 'info' }, 'pool *' => { pool_size => 10 }, routing => { max_lag => '30s', freshness_wait => '10s' } });
 $t->start;
 
 sub pgbench
@@ -30,24 +30,19 @@ $c->wait_catchup;
 sub committed
 {
     my %n;
-    my $before = '';
     $t->console('RECONNECT');
-    poll_until(
-        sub {
-            my $calm = poll_until(
-                sub { !grep { $c->sql($_, q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app')) } $c->names });
-            %n = map { my $r = $c->sql($_, q(SELECT xact_commit || ' ' || tup_fetched + tup_returned || ' ' || tup_updated + tup_inserted
-                FROM pg_stat_database WHERE datname = 'app')); $_ => [ split / /, $r ] } $c->names;
-            my $now = join ' ', map { "@{ $n{$_} }" } sort keys %n;
-            my $same = $now eq $before;
-            $before = $now;
-            return $same;
-        });
+    for my $name ($c->names) {
+        $c->poll_sql($name, q(SELECT count(*) = 0 FROM pg_stat_activity WHERE usename = 'app'));
+        # Before PostgreSQL 15, statistics come from a file that may be half a second old.
+        my $ended = $c->sql($name, 'SELECT now()');
+        $c->poll_sql($name, "SELECT coalesce(pg_stat_get_snapshot_timestamp() > '$ended', true)");
+        $n{$name} = $c->sql($name, q(SELECT xact_commit FROM pg_stat_database WHERE datname = 'app'));
+    }
     return \%n;
 }
 
 my $w = $t->wire;
-poll_until(sub { (grep { $_->{reads} > 0 && $_->{role} eq 'replica' } $t->console('SHOW NODES')) || !$w->query('SELECT abalance FROM pgbench_accounts WHERE aid = 1') });
+poll_until(sub { $w->value('SELECT abalance FROM pgbench_accounts WHERE aid = 1'); $w->value('SHOW tanist.node') ne 'pg1' });
 $w->terminate;
 
 sub nodes { return { map { $_->{node} => $_ } $t->console('SHOW NODES') } }
@@ -58,7 +53,7 @@ my $share = 0.9;
 for my $mode (qw(simple extended prepared)) {
     $c->wait_catchup;
     my $before = nodes();
-    ($rc, $out, $err) = pgbench('-n', '-S', '-M', $mode, '-c', 16, '-j', 2, '-T', 3);
+    ($rc, $out, $err) = pgbench('-n', '-S', '-M', $mode, '-c', 16, '-j', 2, '-t', 400);
     is($rc, 0, "-S -M $mode: exit code") or diag($err);
     is($err =~ s/^pgbench \(.*\n//mr, '', "-S -M $mode: nothing on stderr");
     like($out, qr/number of failed transactions: 0 /, "-S -M $mode: no failures");
@@ -75,7 +70,7 @@ for my $mode (qw(simple extended prepared)) {
 
     $before = nodes();
     my $history = $c->sql('pg1', 'SELECT count(*) FROM pgbench_history', 'app');
-    ($rc, $out, $err) = pgbench('-n', '-M', $mode, '-c', 16, '-j', 2, '-T', 3);
+    ($rc, $out, $err) = pgbench('-n', '-M', $mode, '-c', 16, '-j', 2, '-t', 50);
     is($rc, 0, "-M $mode: exit code") or diag($err);
     is($err =~ s/^pgbench \(.*\n//mr, '', "-M $mode: nothing on stderr");
     like($out, qr/number of failed transactions: 0 /, "-M $mode: no failures");
@@ -92,9 +87,9 @@ my $n = committed();
 ($rc, $out) = pgbench('-n', '-S', '-M', 'prepared', '-c', 8, '-t', 500);
 is($rc, 0, 'a last -S run of 4000 transactions');
 my $m;
-my $fetched = sub { my $k = committed(); $m = $k; return $k->{pg2}[0] + $k->{pg3}[0] - $n->{pg2}[0] - $n->{pg3}[0] };
+my $fetched = sub { my $k = committed(); $m = $k; return $k->{pg2} + $k->{pg3} - $n->{pg2} - $n->{pg3} };
 eventually_ok(sub { $fetched->() >= $share * 4000 }, 'pg_stat_database of the replicas has them') or diag(explain([ $n, $m ]));
-cmp_ok($m->{pg1}[0] - $n->{pg1}[0], '<', (1 - $share) * 4000, 'the primary had next to none, the tests\' own questions included');
+cmp_ok($m->{pg1} - $n->{pg1}, '<', (1 - $share) * 4000, 'the primary had next to none, the tests\' own questions included');
 
 # New connections all the time.
 ($rc, $out, $err) = pgbench('-n', '-S', '-C', '-c', 4, '-t', 50);

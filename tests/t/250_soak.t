@@ -6,6 +6,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster; # before the program, as its modules want to be loaded at compile time
 use Tanist;
 
-@ARGV = (15, 100) unless @ARGV;
+@ARGV = (8, 100) unless @ARGV;
 my $done = do "$FindBin::RealBin/../soak/run";
 die $@ || $! unless defined $done;

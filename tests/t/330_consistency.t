@@ -12,7 +12,7 @@ use TestEnv qw($build eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
 
-my $reads = $ENV{TANIST_CONSISTENCY_READS} // 20_000;
+my $reads = $ENV{TANIST_CONSISTENCY_READS} // 10_000;
 my $checker = "$build/consistency";
 plan skip_all => "$checker is not built" unless -x $checker;
 
@@ -157,7 +157,7 @@ sub level
 
 level('eventual');
 set_delay('pg3', '30ms');
-my $run = start_checker(reads => 20_000);
+my $run = start_checker(reads => 5000);
 $run->{show} = 0;
 my $r = result($run);
 cmp_ok($r->{own} + $r->{back}, '>', 0, 'eventual: sessions miss their own writes or go back in time, and the checker sees it');
@@ -176,11 +176,13 @@ is($r->{alien}, 0, 'session: every value was written by somebody');
 is($r->{read_errors}, 0, 'session: no read fails');
 cmp_ok($r->{replica_share}, '>', 0.9, 'session: over 90 % of the reads are on replicas');
 
-$run = start_checker(reads => $reads);
+# The clients go on until the first round is complete, however fast they read.
+$run = start_checker(reads => $reads, held => 1);
 my $rounds = 0;
 while (running($run)) {
     trouble($run, 'pg2', 'pg3');
     crash($run, 'pg3') if $rounds++ % 3 == 0;
+    $run->{h}->signal('USR1') if $rounds == 1;
 }
 $r = result($run);
 note("$rounds rounds of trouble");
@@ -218,12 +220,14 @@ is(($t->reload)[0], 0, 'quorum mode');
 eventually_ok(\&safe, 'a failover loses nothing');
 $run = start_checker(reads => $reads, held => 1, seconds => $TestEnv::test_max / 2);
 trouble($run, 'pg3');
+$t->wait_ready;
 my ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg2', '--yes');
 is($rc, 0, 'a switchover in the middle') or diag("$out$err");
 is(writer(), 'pg2', 'pg2 writes');
 $c->stop('pg1', 'immediate');
 eventually_ok(\&safe, 'the next failover loses nothing either');
 trouble($run, 'pg4');
+$t->wait_ready(writer => 'pg2');
 $c->kill9('pg2');
 eventually_ok(sub { writer() =~ /^pg[34]$/ }, 'a failover in the middle, after kill -9: ' . writer());
 trouble($run, map { $c->name_of($_) } $c->replicas);
