@@ -72,7 +72,7 @@ sub start
         '--listen-client-urls', $self->url($name) . ($tls ? ",https://127.0.0.1:$m->{tls}" : ''), '--advertise-client-urls', $self->url($name),
         '--listen-peer-urls', $peer->($name), '--initial-advertise-peer-urls', $peer->($name),
         '--initial-cluster', join(',', map { "$_=" . $peer->($_) } $self->names),
-        '--initial-cluster-token', "test-$$-$self->{number}", '--logger', 'zap', @tls, @{ $self->{args} });
+        '--initial-cluster-token', "test-$$-$self->{number}", '--logger', 'zap', '--bcrypt-cost', 4, @tls, @{ $self->{args} });
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
         $SIG{$_} = 'DEFAULT' for qw(TERM INT ALRM);
@@ -155,12 +155,22 @@ sub leader
     return defined $leader ? $name_of{$leader} : undef;
 }
 
-# Every member that runs answers a reading that needs the majority.
+# Returns true if root could log in at that member. The methods above use the new token.
+sub _log_in
+{
+    my ($self, $name) = @_;
+    # etcd refuses even a login that carries a void token.
+    my $r = do { local $self->{token} = undef; $self->ask($name, '/v3/auth/authenticate', { name => 'root', password => 'root' }, 1) } or return 0;
+    $self->{token} = $r->{token};
+    return 1;
+}
+
+# Every member that runs answers a request that needs the majority. With authentication that is a login, because a restart voids tokens.
 sub wait_ready
 {
     my ($self) = @_;
     for my $name (grep { $self->running($_) } $self->names) {
-        poll_until(sub { $self->ask($name, '/v3/kv/range', { key => 'eA==' }, 1) }) or die "etcd $name does not serve: $self->{error}\n";
+        poll_until(sub { $self->{token} ? $self->_log_in($name) : $self->ask($name, '/v3/kv/range', { key => 'eA==' }, 1) });
     }
     return;
 }
@@ -178,7 +188,7 @@ sub auth
                 perm => { permType => 'READWRITE', key => encode_base64($prefix, ''), range_end => encode_base64($end, '') } } ],
         [ 'user/grant', { user => $user, role => 'test' } ], [ 'enable', {} ]);
     $self->_ask_any("/v3/auth/$_->[0]", $_->[1]) for @steps;
-    $self->{token} = $self->_ask_any('/v3/auth/authenticate', { name => 'root', password => 'root' })->{token};
+    poll_until(sub { $self->_log_in($_) }) for grep { $self->running($_) } $self->names;
     return;
 }
 

@@ -6,6 +6,7 @@ package Http;
 
 use strict;
 use warnings;
+use TestEnv qw(poll_until);
 use HTTP::Tiny;
 use JSON::PP ();
 
@@ -34,6 +35,27 @@ sub post
 {
     my ($self, $path, $arguments, %o) = @_;
     return $self->request('POST', $path, content => JSON::PP::encode_json($arguments // {}), %o);
+}
+
+# Waits until the process has accepted these connections. Returns a function that counts how many of them it still holds.
+# The number of all its descriptors would change with its connections to the nodes.
+sub held_by
+{
+    my ($pid, @sockets) = @_;
+    my %wanted = map { sprintf('%04X %04X', $_->peerport, $_->sockport) => 1 } @sockets;
+    my %accepted;
+    poll_until(
+        sub {
+            open my $in, '<', "/proc/$pid/net/tcp" or die "/proc/$pid/net/tcp: $!\n";
+            my @rows = map { [split] } <$in>;
+            close $in;
+            for my $row (@rows) {
+                my $ports = join ' ', map { s/.*://r } @$row[ 1, 2 ];
+                $accepted{"socket:[$row->[9]]"} = 1 if $wanted{$ports} && $row->[9];
+            }
+            return keys %accepted == @sockets;
+        });
+    return sub { return scalar grep { $accepted{ readlink($_) // '' } } glob "/proc/$pid/fd/*" };
 }
 
 1;

@@ -120,6 +120,7 @@ is((grep { $_->{node} eq 'pg2' } $t->console('SHOW NODES'))[0]{drained}, 't', 'd
 is($h->post('/api/v1/undrain', { node => 'pg2' })->{status}, 200, 'undrain');
 $r = $h->post('/api/v1/drain', { node => "pg2' CLUSTER x" });
 is($r->{status}, 400, 'a name with a quote is only a name') or diag($r->{content});
+$t->wait_ready;
 $r = $h->post('/api/v1/switchover', { to => 'pg3', dry_run => JSON::PP::true });
 is($r->{status}, 200, 'switchover, a dry run');
 like(join("\n", map { $_->{report} } @{ $r->{json} }), qr/would promote: pg3/, 'says what it would do');
@@ -194,26 +195,34 @@ is(raw("GET /api/v1 HTTP/1.1\r\nHost: tanist.example:$port\r\n\r\n", 10), 200, '
 
 is(raw("GET / HTTP/1.1\r\nHost: localhost\r\nX: " . 'x' x 100_000 . "\r\n\r\n", 10), 431, 'a head that is too long');
 is(raw("POST /api/v1/drain HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99999999\r\n\r\n", 10), 413, 'a body that is too long');
-is($h->post('/api/v1/explain-route', { sql => 'SELECT ' . '1,' x 200_000 })->{status}, 413, 'the same, sent');
+# The answer may come before the body is sent, and HTTP::Tiny does not read after a failed write.
+my $body = encode_json({ sql => 'SELECT ' . '1,' x 200_000 });
+is(raw("POST /api/v1/explain-route HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${\ length $body}\r\n\r\n$body", 10), 413, 'the same, sent');
 is(raw("nonsense\r\n\r\n", 10) =~ /^(?:400|closed)$/ ? 1 : 0, 1, 'no HTTP');
-my $fds = $t->fds;
 my @slow = map { IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) } 1 .. 150;
 print $_ "GET /api/v1 HTTP/1.1\r\n" for @slow;
+my $held = Http::held_by($t->pid, @slow);
+is($held->(), 150, 'slow clients are connected');
 is($h->get('/api/v1/nodes')->{status}, 200, 'many slow clients do not keep others out');
 undef @slow;
-eventually_ok(sub { $t->fds <= $fds + 1 }, 'and their descriptors are given back');
+eventually_ok(sub { $held->() == 0 }, 'and their descriptors are given back');
 
 # ---- Other addresses of the same port ----
 
 sub opens { my ($address) = @_; return IO::Socket::INET->new(PeerAddr => $address, PeerPort => $port) ? 1 : 0 }
 ok(!opens('127.0.0.2'), 'one address');
+$mark = $t->log_offset;
 $t->set('http', address => '*');
 is(join(' ', ($t->reload)[ 0, 2 ]), "0 done\n", 'all addresses, while the port is in use by us');
-eventually_ok(sub { opens('127.0.0.2') }, 'another one answers');
+# The old socket and its connections are closed after the reload has answered.
+$t->wait_for_event('http.listening', $mark);
+ok(opens('127.0.0.2'), 'another one answers');
 is($h->get('/api/v1/nodes')->{status}, 200, 'and the first');
+$mark = $t->log_offset;
 $t->set('http', address => '127.0.0.1');
 is(($t->reload)[0], 0, 'back');
-eventually_ok(sub { !opens('127.0.0.2') }, 'to one address');
+$t->wait_for_event('http.listening', $mark);
+ok(!opens('127.0.0.2'), 'to one address');
 is($h->get('/api/v1/nodes')->{status}, 200, 'which answers');
 
 # ---- Reading needs the token, another port, the end ----

@@ -79,13 +79,17 @@ cmp_ok((next_event($new) // { id => 0 })->{id}, '>', $missed->{id}, 'and after a
 eventually_ok(sub { more($f); $f->{closed} }, 'the old stream has ended');
 
 # Bounded, and given back.
-my $fds = $t->fds;
 my @many = map { follow('/api/v1/stream') } 1 .. 31;
+my $held = Http::held_by($t->pid, map { $_->{socket} } @many);
 is($h->get('/api/v1/stream')->{status}, 503, 'one too many');
 is($h->get('/api/v1/nodes')->{status}, 200, 'does not harm others');
 close $_->{socket} for @many;
-is(($t->cli('drain', 'pg2'))[0], 0, 'with the next event');
-eventually_ok(sub { $t->fds <= $fds + 1 }, 'who has gone is found out');
+# The first write to a closed connection succeeds, the second fails.
+for my $command (qw(drain undrain)) {
+    is(($t->cli($command, 'pg2'))[0], 0, "with the next events: $command");
+    1 until (next_event($new) // die "the stream has ended\n")->{event} eq "node.${command}ed";
+}
+eventually_ok(sub { $held->() == 0 }, 'who has gone is found out');
 like(follow('/api/v1/stream')->{head}, qr/ 200 /, 'and there is room again');
 $t->set('http', reading => 'token', token_file => undef);
 isnt(($t->reload)[0], 0, 'reading by token without a token is refused');

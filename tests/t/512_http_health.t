@@ -218,6 +218,7 @@ sub reaches
 }
 
 reaches('pg1', 'pg2', 'pg3');
+$t->wait_ready;
 is(($t->cli('switchover', '--to', 'pg3', '--yes'))[0], 0, 'a switchover');
 reaches('pg3', 'pg2');
 is($h->get('/replica')->{status}, 503, 'the old primary is fenced, so nobody reads there') or diag($h->get('/replica')->{content});

@@ -20,8 +20,9 @@ $t->start;
 my $h = Http->new(port => $port);
 my $text;
 
-# Two that take their time; what becomes of them is looked at in the end.
-my ($slow, $dripping) = map { IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) // die "connect: $@\n" } 1, 2;
+# Three that take their time; what becomes of them is looked at in the end.
+my ($slow, $dripping, $gone) = map { IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) // die "connect: $@\n" } 1 .. 3;
+print $gone "GET /api/v1/stream HTTP/1.0\r\n\r\n";
 print $_ "GET /metrics HTTP/1.1\r\nHost: localhost\r\nX: " for $slow, $dripping;
 
 # Name with labels => value.
@@ -70,6 +71,7 @@ cmp_ok($routed, '>=', 11, 'each request has a route; who waits has another one a
 
 # On a busy machine tanist may have to look at the cluster for a while first.
 eventually_ok(sub { scrape()->{'tanist_cluster_healthy{cluster="prod"}'} == 1 }, 'all is well');
+$t->wait_ready;
 is(($t->cli('switchover', '--to', 'pg2', '--yes'))[0], 0, 'a switchover');
 $m = scrape();
 is($m->{'tanist_failovers_total{cluster="prod",kind="switchover",result="done"}'}, 1, 'counts');
@@ -89,6 +91,7 @@ $client->terminate;
 # ---- Names may hold anything ----
 
 $c->node('pg2')->safe_psql('postgres', qq{CREATE DATABASE "q""uo\\te\n{a=1} ü"; GRANT ALL ON DATABASE "q""uo\\te\n{a=1} ü" TO app});
+$c->poll_sql('pg3', q{SELECT count(*) = 1 FROM pg_database WHERE datname LIKE 'q%'});
 is($t->safe_psql("q\"uo\\te\n{a=1} ü", 'SELECT 1'), '1', 'a database with an odd name');
 ok(exists scrape()->{'tanist_statements_total{database="q\"uo\\\\te\n{a=1} ü"}'}, 'is a label') or diag($text);
 
@@ -126,8 +129,13 @@ sub closed
     vec($ready, fileno $socket, 1) = 1;
     return select($ready, undef, undef, 0) && !sysread $socket, my $text, 1000;
 }
-eventually_ok(sub { closed($slow) }, 'half a request is not waited for');
+
+# Unread data makes this close a reset, so the next heartbeat fails.
+my $held = Http::held_by($t->pid, $gone);
+close $gone;
 local $SIG{PIPE} = 'IGNORE';
+eventually_ok(sub { syswrite $dripping, 'x'; closed($slow) }, 'half a request is not waited for');
 eventually_ok(sub { syswrite $dripping, 'x'; closed($dripping) || $!{EPIPE} || $!{ECONNRESET} }, 'nor does it help to send a byte now and then');
-is($h->get('/metrics')->{status}, 200, 'others are served');
+eventually_ok(sub { $held->() == 0 }, 'a stream whose client is gone is closed without any event');
+is(Http->new(port => $port)->get('/metrics')->{status}, 200, 'others are served');
 done_testing();

@@ -46,9 +46,6 @@ subtest 'tags' => sub {
 };
 
 subtest 'a synchronous standby that an operator or Patroni has named' => sub {
-    $c->node('pg3')->append_conf('postgresql.auto.conf',
-        "primary_conninfo = 'host=127.0.0.1 port=" . $c->node('pg1')->port . " user=replicator password=replicator-secret application_name=pg3'");
-    $c->node('pg3')->reload;
     $c->sql('pg1', q{ALTER SYSTEM SET synchronous_standby_names = 'pg3'; SELECT pg_reload_conf()});
     passed_by($_,               'pg3') for qw(sync synchronous);
     passed_by('async',          'pg2');

@@ -27,6 +27,7 @@ $t->start;
 # Users choose names; here one that would be a program if it were taken for HTML.
 my $evil = '<img src=x onerror=alert(1)>';
 $c->sql('pg1', qq{CREATE DATABASE "$evil" OWNER app});
+$c->wait_catchup;
 is($t->safe_psql($evil, "SET application_name = '$evil'; SELECT 1"), '1', 'a database with a name like HTML');
 
 $t->safe_psql('app', qq{SELECT txid_current() AS "$evil"});
@@ -81,6 +82,7 @@ $c->pause_replay('pg3');
 $t->safe_psql('app', 'INSERT INTO written DEFAULT VALUES');
 shows('figure:has-text("Lag of the replicas") b:text-matches("[0-9] s$")', 's', 'the chart of lag shows a replica that falls behind');
 $c->resume_replay('pg3');
+$t->wait_ready;
 shows('#verdict', 'All is well', 'the replica has caught up');
 
 # ---- What the first line says ----
@@ -209,7 +211,7 @@ for my $try ([ "not-$token", 'That was not the token' ], [ $token, "$replica is 
 
 # ---- After a failover ----
 
-$c->node($replica)->start;
+$c->start($replica);
 $t->wait_candidates($replica);
 # The reloaded page marks only what comes after the first point of its charts.
 eventually_ok(sub { $b->run(q{return await page.evaluate(async () => (await import('/page/state.js')).series.length)}) }, 'the charts have begun');

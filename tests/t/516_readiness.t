@@ -65,6 +65,7 @@ subtest 'it hangs, and its connection stays open' => sub {
 
 subtest 'the primary is dead, and a failover needs a command' => sub {
     $c->wait_catchup;
+    $t->wait_ready;
     $c->kill9('pg1');
     Readiness::says($t, 'no-primary: status 6, readyz 503, login ok, metric 0', 'clients cannot write');
     ok(Readiness::cluster($t)->{failover_possible}, 'a failover would work');

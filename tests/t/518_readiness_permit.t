@@ -17,7 +17,7 @@ my $c    = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my ($leader, $other) = map {
     Readiness::daemon(cluster => $c, name => "t$_", settings => {
-            failover     => { drain_timeout => '60s', client_hold => '90s' },
+            failover     => { drain_timeout => '60s', client_hold => '90s', min_interval => 0 },
             coordination => { etcd => $etcd->urls, name => "t$_", decide => $_ == 1 ? 'on' : 'off' } })
 } 1 .. 2;
 $_->start for $leader, $other;

@@ -10,7 +10,7 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c    = TanistCluster->new(replicas => 0);
+my $c    = TanistCluster->new(replicas => 0, conf => 'log_temp_files = 0');
 my $node = $c->node('pg1');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $t = Readiness::daemon(cluster => $c, settings => { failover => { stall_timeout => '1h' } });
@@ -26,10 +26,9 @@ subtest 'the primary is read-only by default' => sub {
 };
 
 subtest 'a client raises 53100 by itself' => sub {
-    $node->append_conf('postgresql.conf', 'log_temp_files = 0');
-    $node->reload;
+    my $mark = -s $node->logfile;
     is($t->wire->query(q{DO $$BEGIN RAISE SQLSTATE '53100'; END$$})->{error}{C}, '53100', 'the error');
-    eventually_ok(sub { slurp_file($node->logfile) =~ /temporary file.*\n.*temp_tablespaces/ }, 'makes tanist check the disk');
+    eventually_ok(sub { slurp_file($node->logfile, $mark) =~ /temporary file.*\n.*temp_tablespaces/ }, 'makes tanist check the disk');
     is(Readiness::summary($t), $Readiness::WELL, 'which has room');
 };
 

@@ -134,6 +134,7 @@ $r = txn($c, 'prod');
 is($r->{outcome} . keys %{ $r->{rows} }, 'unknown0', 'nor does it show what it has');
 $e->start($_) for @m[ 1, 2 ];
 eventually_ok(sub { txn($c, 'prod + state eight')->{outcome} eq 'done' }, 'two of three serve again');
+$e->wait_ready;
 ok(close_client($other), 'a client ends');
 
 # ---- A kept connection ends without an answer: the request is not sent again by itself ----
@@ -173,6 +174,7 @@ is(txn($c, 'prod')->{outcome}, 'unknown', 'no member is there');
 system_or_bail('cp', '-a', $e->member($_)->{dir} . '/data', $e->member($_)->{dir} . '/backup') for $e->names;
 $e->start($_) for $e->names;
 eventually_ok(sub { $r = txn($c, 'prod'); $r->{outcome} eq 'done' }, 'the store is back');
+$e->wait_ready;
 is("$r->{store} $r->{rows}{state}[1]", "$seen->{store} nine", 'it is the same, with all that it had');
 $seen = txn($c, 'prod + state ten');
 $e->stop($_) for $e->names;
@@ -205,6 +207,7 @@ line($a, qr/ring prod\n/);
 $e->stop($_) for $e->names;
 $e->start($_) for $e->names;
 eventually_ok(sub { txn($a, 'prod + state again')->{outcome} eq 'done' }, 'its members have forgotten the login: there is another');
+$e->wait_ready;
 $a->{out} = '';
 is(txn($a, 'prod + state bell')->{outcome}, 'done', 'a change');
 ok(line($a, qr/ring prod\n/), 'and the bell rings again');

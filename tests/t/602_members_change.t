@@ -17,6 +17,7 @@ my $c    = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my @t = map { Tanist->new(cluster => $c, name => "t$_", settings => { coordination => { etcd => $etcd->urls, name => "t$_" } }) } 1 .. 3;
 $_->drop_section('node pg3')->start(topology => 0) for @t;
+$_->wait_ready(at_start => 1) for @t;
 
 sub recorded { return $etcd->get('/tanist/prod/settings') // '' }
 sub rows { my ($t) = @_; return grep { $_->{state} ne 'left' } $t->console('SHOW MEMBERS') }

@@ -22,6 +22,7 @@ my @t    = map {
 } 1 .. 3;
 $_->start(wait => 0) for @t;
 ok($_->wait_topology(0), "$_->{name} serves") for @t;
+$_->wait_ready(at_start => 1) for @t;
 
 sub members { my ($t) = @_; return { map { $_->{member} => $_ } $t->console('SHOW MEMBERS') } }
 sub decider { my ($t) = @_; return join ' ', sort map { $_->{member} } grep { $_->{decides} eq 't' } values %{ members($t) } }
@@ -61,6 +62,7 @@ is(($others[0]->cli('maintenance', 'on'))[0], 0, 'maintenance');
 eventually_ok(sub { 3 == grep { cluster_row($_)->{mode} eq 'maintenance' } @t }, 'for all');
 is(($others[0]->cli('maintenance', 'off'))[0], 0, 'and its end');
 
+$decider->wait_ready(writer => 'pg1');
 my $at = time;
 ($rc, $out, $err) = $others[0]->cli('switchover', '--yes', '--to', 'pg2');
 note sprintf "%.0f ms\n%s", 1000 * (time - $at), $out;

@@ -17,7 +17,7 @@ plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
 my $rounds    = $ENV{ROUNDS} || 2;
 my $n_clients = 9;
-my $etcd      = EtcdCluster->new(members => 3);
+my $etcd      = EtcdCluster->new(members => 1);
 my $c         = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (client int, n int, PRIMARY KEY (client, n)); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;
@@ -36,6 +36,7 @@ sub client
     pipe(my $r, my $w) or die "pipe: $!\n";
     my $pid = fork() // die "fork: $!\n";
     return [ $pid, $r ] if $pid;
+    srand $id;
     my ($stop, $n, $retries, $at, $wire, $shown) = (0, 0, 0, $id, undef, '');
     $SIG{TERM} = sub { $stop = 1 };
     $SIG{INT}  = 'DEFAULT';
@@ -50,6 +51,7 @@ sub client
         for my $sql ($i % 2 ? "INSERT INTO t VALUES ($id, $i)" : ('BEGIN', "INSERT INTO t VALUES ($id, $i)", 'COMMIT')) {
             $a = eval { $wire->query($sql, 60) } // { closed => 1 };
             last if $a->{error} || $a->{closed};
+            sleep rand 0.04;    # also within a transaction, so that each stop meets open ones
         }
         if (!$a->{error} && !$a->{closed}) {
             $n = $i;
@@ -59,7 +61,6 @@ sub client
         } else {
             $shown = $a->{error} ? "$a->{error}{C}: $a->{error}{M}" : 'the connection went without a word';
         }
-        sleep 0.002;
     }
     print $w "$n $retries $shown\n";
     close $w;
@@ -137,11 +138,12 @@ is($moved, 0, 'no client had to move');
 
 # Without etcd a new process would know no primary.
 my $idle = $t[0]->wire;
-$etcd->kill9($_) for qw(m1 m2);
+$etcd->kill9('m1');
 is($t[0]->takeover(fail_ok => 1, topology => 0), 0, 'nobody takes over while etcd is away');
 is($idle->value('SELECT 1'), 1, 'the old process has its clients');
 is($t[0]->safe_psql('app', 'SELECT 2'), 2, 'and takes new ones');
-$etcd->start($_) for qw(m1 m2);
+$etcd->start('m1');
+$etcd->wait_ready;
 is($idle->query('INSERT INTO t VALUES (0, 0)', 60)->{error}, undef, 'which write when etcd is back');
 $_->stop for @t;
 done_testing();
