@@ -57,6 +57,7 @@ struct console_call {
     struct console_req req; /* texts owned by the call */
     struct console_parsed parsed;
     const struct console_command *command;
+    char needs_restart[256]; /* RELOAD: the settings that kept their old value */
 };
 
 struct averages *console_averages(struct console *c);

@@ -13,22 +13,36 @@
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */
 
+static const char *const reload_columns[] = {"report"};
+
+static void no_rows(struct worker *w, struct table *t)
+{
+    (void)w;
+    (void)t;
+}
+
+static void on_adopted(void *arg, struct table *t)
+{
+    struct console_call *call = arg;
+    if (!*call->needs_restart) {
+        table_free(t);
+        console_answer_tag(call, "RELOAD");
+        return;
+    }
+    if (t)
+        table_cellf(t, "reloaded, but a change of %s needs a restart; the old value stays",
+                    call->needs_restart);
+    console_answer_report(call, t);
+}
+
 void settings_reload(struct console_call *call)
 {
-    static const char *const columns[] = {"report"};
     struct err e = {0};
-    char names[256] = "";
     struct strbuf restart;
-    strbuf_init(&restart, names, sizeof names);
-    const int rc = reload(call->proxy, &restart, &e);
-    if (rc == 0 && !restart.n) {
-        console_answer_tag(call, "RELOAD");
-    } else if (rc == 0) {
-        struct table *t = table_new(columns, 1);
-        if (t)
-            table_cellf(t, "reloaded, but a change of %s needs a restart; the old value stays",
-                        names);
-        console_answer_report(call, t);
+    strbuf_init(&restart, call->needs_restart, sizeof call->needs_restart);
+    if (reload(call->proxy, &restart, &e) == 0) {
+        /* A worker adopts the configuration before it runs a later message, so the answer means that all have. */
+        proxy_gather(call->proxy, reload_columns, 1, no_rows, on_adopted, call);
     } else if (e.code == ERR_INVALID) {
         console_answer_error(
             call, ERRRESP_CONFIG_FILE_ERROR, e.text,
