@@ -54,17 +54,22 @@ void worker_learn(struct worker *w, struct slice sql)
 /* -- mailbox ---------------------------------------------------------------------------------------------------------- */
 
 /* Who is in a transaction leaves at its end. Closing one client may close any other, so they are found by slot. */
+static void end_moved_clients(struct worker *w)
+{
+    for (uint32_t i = 0; i < w->n_slots; i++) {
+        struct client *c = w->slots[i];
+        if (c && c->group && c->group->moved)
+            (void)client_leaves_moved(c);
+    }
+}
+
 static void end_moved(struct worker *w)
 {
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->groups, g, tmp)
     if (g->moved)
         pool_group_reconnect(g, worker_now());
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
-        if (c && c->group && c->group->moved)
-            (void)client_leaves_moved(c);
-    }
+    end_moved_clients(w);
 }
 
 static void adopt_config(struct worker *w, struct config *c)
@@ -306,10 +311,15 @@ static void on_leave(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     struct pool_group *g, *tmp;
     free(m);
+    const bool first = !w->leaving;
     w->leaving = true;
     HASH_ITER(hh, w->groups, g, tmp)
     g->moved = true;
-    end_moved(w);
+    /* This message repeats. Each reconnect would discard the logins that waiting clients need. */
+    if (first)
+        end_moved(w);
+    else
+        end_moved_clients(w);
 }
 
 void worker_leave(struct worker *w)

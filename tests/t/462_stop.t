@@ -4,6 +4,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
+use Relay;
 use Tanist;
 use HTTP::Tiny;
 use TestEnv qw(eventually_ok);
@@ -58,4 +59,16 @@ $busy = $t->wire;
 $busy->query('BEGIN');
 kill INT => $t->{pid};
 is($t->wait_exit, 0, 'SIGINT does not wait');
+
+subtest 'a transaction has no server connection yet, and a login to the node is slow' => sub {
+    my $relay = Relay->new(port => $there);
+    $t->set('node pg1', port => $relay->port)->start;
+    my ($begun, $other) = map { $t->wire } 1 .. 2;
+    is($begun->query('BEGIN')->{status}, 'T', 'it has begun');
+    $relay->set(delay => 0.03);
+    kill TERM => $t->{pid};
+    is(told($other), '57P01', 'so has the stop');
+    is($begun->query('INSERT INTO t VALUES (4); COMMIT')->{error}, undef, 'the transaction commits');
+    is($t->wait_exit, 0, 'and the daemon ends');
+};
 done_testing();
