@@ -103,6 +103,7 @@ enum council_ask {
     COUNCIL_TAKE,   /* the office */
     COUNCIL_RECORD, /* the state */
     COUNCIL_LEAVE,
+    COUNCIL_EXTEND, /* the office alone, while our workers drain and no permit is to be had */
     COUNCIL_ASK_NR
 };
 

@@ -183,6 +183,9 @@ static enum council_ask choose(const struct council *c, usec_t now)
     const bool due = now >= c->renew_at || (c->risk && now >= c->renewed_at + RISK_RENEW);
     if ((due || news) && c->followed == c->state_revision)
         return COUNCIL_RENEW;
+    if (c->followed != c->state_revision && holds_office(c, now) && !gives_up_office(c) &&
+        now >= c->office_until - c->policy.office + c->policy.renew / 2)
+        return COUNCIL_EXTEND;
     return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
 }
 
@@ -207,6 +210,11 @@ bool council_next(struct council *c, usec_t now, uint64_t random, struct registe
         put_office(c, t, &o);
         if (!put_settings(c, t))
             compare(t, "settings", c->agreement.revision);
+        break;
+    }
+    case COUNCIL_EXTEND: {
+        const struct council_office o = our_office(c, c->term, now);
+        put_office(c, t, &o);
         break;
     }
     case COUNCIL_RECORD:

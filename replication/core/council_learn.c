@@ -172,7 +172,8 @@ static void learn_rights(struct council *c, enum council_ask asked, bool done)
         c->office_until = 0;
     if (!done)
         return;
-    if (asked == COUNCIL_TAKE || asked == COUNCIL_RECORD || (asked == COUNCIL_RENEW && ours))
+    if (asked == COUNCIL_TAKE || asked == COUNCIL_RECORD || asked == COUNCIL_EXTEND ||
+        (asked == COUNCIL_RENEW && ours))
         c->office_until = c->sent_at + c->policy.office;
     if (asked == COUNCIL_TAKE) {
         c->wished = false; /* of an earlier time in office: others have decided since */

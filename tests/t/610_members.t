@@ -6,7 +6,9 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use IPC::Run ();
+use MIME::Base64 qw(decode_base64 encode_base64);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -37,14 +39,28 @@ sub insert
 }
 is(insert($_), undef, "writes through $_->{name}") for @t;
 
+# The leader's key in etcd, now or at a past revision.
+sub leader_key
+{
+    my (%at) = @_;
+    return poll_until(sub { $etcd->ask('m1', '/v3/kv/range', { key => encode_base64('/tanist/prod/decider', ''), %at }) })->{kvs}[0];
+}
+
 # ---- Switchover ----
 
 my @wires = map { $_->wire } @t;
 $decider->wait_ready(writer => 'pg1');
-my ($rc, $out, $err) = $decider->cli('switchover', '--yes', '--to', 'pg2');
-is($rc, 0, 'a switchover') or diag($out, $err);
+my $open = $decider->wire;
+$open->value('BEGIN; SELECT txid_current()');
+my $mark = $decider->log_offset;
+my $switchover = IPC::Run::start([ $TestEnv::binary, qw(switchover --yes --to pg2 -c), $decider->conf_file ], '>', \my $out, '2>&1');
+$decider->wait_for_event('epoch.published', $mark, writer => 'none');
+my $version = leader_key()->{version};
+eventually_ok(sub { leader_key()->{version} > $version }, 'the leader renews its lease while it waits for a transaction of its own');
+is($open->query('COMMIT')->{error}, undef, 'which commits');
+ok($switchover->finish, 'a switchover') or diag($out);
 is($_->query('INSERT INTO t VALUES (2)')->{error}, undef, 'the same sessions write on') for @wires;
-is($c->sql('pg2', 'SELECT count(*) FROM t', 'app'), 6, 'to the new primary') if $rc == 0;
+is($c->sql('pg2', 'SELECT count(*) FROM t', 'app'), 6, 'to the new primary');
 eventually_ok(sub { $c->running('pg1') && $c->in_recovery('pg1') }, 'the old one is a replica') or diag('it is not');
 
 # ---- Failover ----
@@ -69,10 +85,12 @@ is(insert($_), undef, "$_->{name} writes") for @others;
 
 ($decider) = deciders();
 my ($last) = grep { $_ != $decider } @others;
-$at = time;
 $decider->stop;
 eventually_ok(sub { grep { $_ == $last } deciders() }, 'the last one decides');
-cmp_ok(time - $at, '<', 3 * $TestEnv::slow, 'at once');
+my $key = leader_key();
+my ($name) = decode_base64($key->{value}) =~ /^(decider .*\n)/;
+$key = leader_key(revision => $key->{mod_revision} - 1) while index(decode_base64($key->{value}), $name) == 0;
+like(decode_base64($key->{value}), qr/^decider $/m, 'it did not wait for a lease to expire: the key was free');
 is(insert($last), undef, 'and writes');
 
 $last->stop;

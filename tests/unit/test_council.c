@@ -188,6 +188,28 @@ static void test_lapsed(void **state)
     assert_int_equal(w->c[0].term, 2);
 }
 
+/* A transaction on the old primary keeps the leader from following its own state. */
+static void test_leader_drains(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    struct council *leader = &w->c[0];
+    settle(w, 0);
+    record(w, 0, "pg1");
+    pass(w, 2 * SEC, 7);
+    const int64_t followed = leader->followed;
+    record(w, 0, "");
+    const usec_t permit = council_permit(leader);
+    for (int i = 0; i < 100; i++) {
+        leader->followed = followed;
+        (void)ask(w, 0);
+        council_ring(&w->c[1]);
+        pass(w, 100 * MS, 6);
+        assert_int_equal(council_term_held(leader, w->now), 1);
+    }
+    assert_int_equal(council_permit(leader), permit);
+}
+
 /* What a decider wanted is forgotten with its office. */
 static void test_old_wish(void **state)
 {
@@ -645,6 +667,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_office),
         cmocka_unit_test(test_lapsed),
+        cmocka_unit_test(test_leader_drains),
         cmocka_unit_test(test_old_wish),
         cmocka_unit_test(test_permit_and_barrier),
         cmocka_unit_test(test_vanished),
