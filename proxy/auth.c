@@ -450,4 +450,6 @@ void auth_fetch_fresh(struct client *c, int cluster)
 void auth_forget(struct worker *w, int cluster, const char *user)
 {
     ask(w, cluster, user, (struct question){.forget = true});
+    /* The refused client may connect again, to any worker, before the manager has run. */
+    forget_known(w->proxy->auth);
 }
