@@ -248,7 +248,8 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
     if (strcmp(e->sqlstate, "53300") == 0)
         l->crowded_until = clock_now(l->service->m->clock) + CROWDED;
     /* A database or a login that the server refuses will not come by waiting; who wants a replica has another choice. */
-    const bool final = fail == PGCONN_AUTH || strcmp(e->sqlstate, "3D000") == 0 || l->on_replica;
+    const bool final = fail == PGCONN_AUTH || strcmp(e->sqlstate, "3D000") == 0 ||
+                       strcmp(e->sqlstate, "42501") == 0 || l->on_replica;
     while (final && !list_empty(&l->waiting)) {
         struct request *q = request_pop(&l->waiting);
         request_end(l, q, NULL, &l->last_error);

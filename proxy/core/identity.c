@@ -44,7 +44,7 @@ const char identity_sql[] = QUESTION("(SELECT *, xmin::text AS version FROM pg_a
 const char identity_sql_plain[] = QUESTION(
     "(SELECT oid, rolname, rolcanlogin, rolsuper, rolpassword, rolconnlimit, rolvaliduntil,"
     " concat_ws(' ', rolname, rolcanlogin, rolsuper, rolconnlimit, rolvaliduntil) AS version"
-    " FROM pg_roles)");
+    " FROM pg_roles)") " WHERE NOT has_table_privilege('pg_authid', 'SELECT')";
 
 unsigned identity_compare(const struct identity *was, const struct identity *is)
 {

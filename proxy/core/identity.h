@@ -46,7 +46,7 @@ int identity_ends(const struct identity *is, uint32_t role, struct identity_name
 
 /* The question. $1 and $2: arrays of database and user names (raw_name.h) of the same length, which may be empty. Each row of the answer
  * begins with the fingerprint of all catalogs that matter ('1:...' from a replica), and goes on with one pair (NULL if there are none). The second is for
- * who may not read pg_authid: it does not see passwords. */
+ * who may not read pg_authid: it does not see passwords, and has no rows if pg_authid may be read. */
 extern const char identity_sql[], identity_sql_plain[];
 
 enum {

@@ -28,6 +28,7 @@ struct watch {
     bool busy, again;
     bool all;             /* it is about every pool */
     bool plain;           /* pg_authid may not be read */
+    bool upgraded;        /* this question has gone back to pg_authid, which it does once at most */
     char seen[SEEN_MAX];  /* the last fingerprint; empty: none yet */
     struct table *wanted; /* databases and users that are to be asked about; NULL: none */
     struct table *asking; /* the same of the question */
@@ -120,7 +121,7 @@ static void finish(struct watch *k, const struct query_result *r, const struct e
     }
     table_free(k->asking);
     k->asking = NULL;
-    k->busy = k->all = false;
+    k->busy = k->all = k->upgraded = false;
     if (k->again)
         look(k);
 }
@@ -207,6 +208,13 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
         k->plain = true;
         log_warning("roles.partly", "changed passwords are not noticed before a login fails: %s",
                     err->text);
+        ask(k);
+        return;
+    }
+    /* No row: pg_authid is readable. The right was granted, or the refusal was about another table. */
+    if (k->plain && !k->upgraded && err->code == 0 && query_n_rows(r) == 0) {
+        k->plain = false;
+        k->upgraded = true;
         ask(k);
         return;
     }

@@ -52,6 +52,10 @@ subtest 'the query on roles fails' => sub {
     $c->sql('pg1', 'GRANT SELECT ON pg_db_role_setting TO PUBLIC');
     ok($t->wait_for_event('check.recovered', $mark, check => 'roles'), 'the recovery is logged');
     is(failing(), '', 'the console shows no failure');
+
+    $mark = $t->log_offset;
+    $c->sql('pg1', q(ALTER ROLE leaver PASSWORD 'changed'));
+    ok($t->wait_for_event('roles.changed', $mark, user => 'leaver'), 'a changed password is noticed again');
 };
 
 subtest 'auth_query fails' => sub {
@@ -74,6 +78,8 @@ GRANT SELECT ON sets TO app;
 SQL
     eventually_ok(sub { $app->query('SELECT no_such_function()'); $t->find_event('check.failed', $mark, check => 'catalog', database => 'app') }, 'the error is logged');
     is(failing(), 'catalog', 'the console shows it');
+    my $refusals = () = PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile) =~ /permission denied for database/g;
+    is($refusals, 1, 'the refused login is not repeated at once');
     $app->value('SELECT * FROM sets');
     is($t->wire->value(q(SELECT setting FROM pg_settings WHERE name = 'work_mem')), 4096, 'what unknown code sets does not reach another session');
     is($app->value('SHOW work_mem'), '7MB', 'it follows its own session');
