@@ -9,7 +9,7 @@
 #include "../../replication/base/bytes.h"
 #include "setup.h"
 
-enum { ANSWER_MS = 20000, QUIET_MS = 5, SETTLE_MS = 3000, PAIRS = 32, POLLS = 20000 };
+enum { ANSWER_MS = 20000, QUIET_MS = 5, SETTLE_MS = 3000, PAIRS = 32, AWAIT_MS = 60000 };
 
 static int64_t now_ms(void)
 {
@@ -25,6 +25,16 @@ static void pause_us(long us)
 }
 
 /* -- waiting ------------------------------------------------------------------------------------------------------- */
+
+/* Pauses between two looks at what must become true. Ends the run if that has taken too long. */
+static void await_more(int64_t began, long us, const char *what)
+{
+    if (now_ms() - began > AWAIT_MS) {
+        fprintf(stderr, "a wait timed out: %s\n", what);
+        exit(3);
+    }
+    pause_us(us);
+}
 
 static bool poll_both(struct link *a, struct link *b, int ms)
 {
@@ -178,8 +188,8 @@ static void wait_gone(struct tester *t, int client)
     snprintf(one, sizeof(one), "%d", client);
     snprintf(text, sizeof(text), sql, client < 0 ? "_" : one, client < 0 ? "_" : one);
     for (int i = 0; i < 2; i++)
-        for (int n = 0; n < POLLS && strcmp(link_value(both[i], text), "0") != 0; n++)
-            pause_us(500);
+        for (const int64_t began = now_ms(); strcmp(link_value(both[i], text), "0") != 0;)
+            await_more(began, 500, "locks of closed sessions are released");
 }
 
 static void set_paused(struct tester *t, bool paused)
@@ -203,8 +213,8 @@ static void wait_replayed(struct tester *t)
     snprintf(lsn, sizeof(lsn), "%s", link_value(&t->primary, "SELECT pg_current_wal_flush_lsn()"));
     snprintf(sql, sizeof(sql), "SELECT pg_last_wal_replay_lsn() >= '%s'", lsn);
     for (int i = 0; i < t->o.n_replicas; i++)
-        for (int n = 0; n < POLLS && strcmp(link_value(&t->replicas[i], sql), "t") != 0; n++)
-            pause_us(300);
+        for (const int64_t began = now_ms(); strcmp(link_value(&t->replicas[i], sql), "t") != 0;)
+            await_more(began, 300, "replicas have replayed all");
 }
 
 static void open_pair(struct tester *t, int client, const char *const *pairs, int rc[2])
@@ -389,8 +399,8 @@ void tester_open(struct tester *t, const struct tester_options *o)
         .host = "127.0.0.1", .port = o->port, .database = "tanist", .password = "tanist-secret"};
     open_own(&t->console, &console, "tanist");
     link_value(&t->console, "RELOAD");
-    for (int n = 0; n < POLLS && o->n_replicas && !catalog_loaded(t); n++)
-        pause_us(2000);
+    for (const int64_t began = now_ms(); o->n_replicas && !catalog_loaded(t);)
+        await_more(began, 2000, "the catalog is loaded");
     if (o->sequences)
         ask_sequences(t);
 }

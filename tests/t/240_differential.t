@@ -9,6 +9,7 @@ use TestEnv qw($build);
 use TanistCluster;
 use Tanist;
 use IPC::Run ();
+use List::Util qw(sum0);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
@@ -42,18 +43,21 @@ my @world = (
     '--twin-host', $twin->node('pg1')->host, '--twin', $twin->node('pg1')->port,
     '--port', $t->port);
 
+# By tanist's count: the transactions that the replicas count include the tester's own.
+sub replica_reads { return sum0 map { $_->{reads} } grep { $_->{role} eq 'replica' } $t->console('SHOW NODES') }
+
 # Output goes to the test's log as it comes: a long run tells how far it is.
 sub run_diff
 {
     my ($what, @o) = @_;
     my $out = '';
+    my $before = replica_reads();
     my $show = sub { $out .= $_[0]; (my $text = $_[0]) =~ s/^(?!#)/# /mg; print STDERR $text };
     my $done = IPC::Run::run([ "$build/diff", @world, @o ], '<', '/dev/null', '>', $show, '2>', $show,
         IPC::Run::timeout($seconds));
     ok($done, $what) or diag($out);
     note($1) if $out =~ /(\d+ statements in .*)/;
-    my ($replicas) = $out =~ /(\d+) transactions on replicas/;
-    cmp_ok($replicas // 0, '>', 0, "$what: replicas took part");
+    cmp_ok(replica_reads(), '>', $before, "$what: replicas took part");
 }
 
 # All features (tests/diff/grammar.h), if no list of some is given; tests/diff/README tells what is not asked.
