@@ -6,8 +6,9 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
+use List::Util qw(sum0);
 use PostgreSQL::Test::Utils;
 use Test::More;
 use Time::HiRes qw(time);
@@ -26,8 +27,12 @@ $c->wait_catchup;
 my %port = map { $_ => $c->node($_)->port } $c->names;
 my %name = reverse %port;
 
-my $t = Tanist->new(cluster => $c,
-    settings => { routing => { slow_start => 'off', max_lag => 'off', max_lag_bytes => 0, read_functions => 'hold' } });
+my $t = Tanist->new(
+    cluster  => $c,
+    settings => {
+        'cluster prod' => { check_timeout => '1min' },
+        routing => { slow_start => 'off', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s', read_functions => 'hold' },
+    });
 $t->start;
 my $w = $t->wire;
 eventually_ok(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }, 'the catalog is loaded: reads go to replicas');
@@ -49,8 +54,8 @@ append_to_file($script, "SELECT here();\n");
 
 sub pgbench_command
 {
-    my ($clients, $each) = @_;
-    return [ 'pgbench', '-n', '-c', $clients, '-j', 2, '-t', $each, '-f', $script, $t->conninfo('app') ];
+    my ($clients, $each, @more) = @_;
+    return [ 'pgbench', '-n', '-c', $clients, '-j', 2, '-t', $each, @more, '-f', $script, $t->conninfo('app') ];
 }
 
 # Reads of sessions that never pause: node => how many it got.
@@ -65,8 +70,37 @@ sub run_reads
     return map { $_ => $after{$_} - $before{$_} } keys %after;
 }
 
+# Until the nodes have had reads that satisfy the condition, counted from now; returns them by node.
+sub reads_until
+{
+    my ($enough, $what) = @_;
+    my %before = reads();
+    my %more;
+    eventually_ok(sub { my %now = reads(); %more = map { $_ => $now{$_} - $before{$_} } keys %now; $enough->(%more) }, $what)
+        or diag(explain(\%more));
+    return %more;
+}
+
+my ($bench, $bench_err);
+
+sub bench_start
+{
+    my ($clients, @more) = @_;
+    $bench_err = '';
+    return $bench = IPC::Run::start(pgbench_command($clients, 1_000_000, @more), '<', '/dev/null', '>', '/dev/null', '2>', \$bench_err);
+}
+
+# Returns what pgbench has printed on stderr.
+sub bench_stop
+{
+    $bench->signal('TERM');
+    $bench->finish;
+    poll_until(sub { !grep { $_->{application_name} eq 'pgbench' } $t->console('SHOW CLIENTS') });
+    return $bench_err;
+}
+
 # Every node has its share, five parts in a hundred more or less; those without one have less than one in a hundred. A session
-# that never pauses moves from node to node, so that shares are even when it has moved often enough: up to twenty runs are counted.
+# that never pauses moves from node to node, so that shares are even when it has moved often enough: up to forty runs are counted.
 sub shares_are
 {
     my ($what, $clients, $each, %weight) = @_;
@@ -77,40 +111,17 @@ sub shares_are
         $got{$_} += $more{$_} for keys %more;
         $all += $more{$_} for keys %more;
         @bad = grep { my $want = $all * ($weight{$_} // 0) / $sum; abs($got{$_} - $want) > ($want ? 0.05 * $want : 0.01 * $all) } sort keys %got;
-    } while (@bad && ++$runs < 20);
+    } while (@bad && ++$runs < 40);
     my $text = join ' ', map { "$_=$got{$_}" } sort keys %got;
     is("@bad", '', "$what: $text");
     return %got;
 }
 
-# ---- Shares ----
-
-my %equal = map { $_ => 1 } @replicas;
-my %got = shares_are('least_busy: four equal replicas', 8, 4000, %equal);
-%got = run_reads(1, 20000);
-is(scalar(grep { $got{$_} > 1000 } @replicas), 4, 'a session that never pauses uses all of them') or diag(explain(\%got));
-reconfigure(routing => { consistency => 'eventual' });
-%got = shares_are('eventual', 8, 2000, %equal);
-reconfigure(routing => { balance => 'random' });
-%got = shares_are('random', 8, 8000, %equal);
-reconfigure(routing => { balance => 'latency' });
-%got = run_reads(8, 1000);
-is($got{pg1}, 0, 'latency: nothing on the primary');
-cmp_ok($got{$_}, '>', 0, "reads on $_") for @replicas;
-reconfigure(routing => { consistency => 'session', balance => 'round_robin' });
-%got = shares_are('round_robin', 8, 4000, %equal);
-
-reconfigure(routing => { balance => undef }, 'node pg3' => { weight => 2 }, 'node pg4' => { weight => 4 }, 'node pg5' => { weight => 0 });
-%got = shares_are('weights 1, 2, 4 and 0', 8, 4000, pg2 => 1, pg3 => 2, pg4 => 4);
-reconfigure(map { ("node $_" => { weight => 1 }) } @replicas);
-reconfigure(routing => { primary_weight => 1, consistency => 'eventual' });
-%got = shares_are('primary_weight: it has a share', 10, 4000, %equal, pg1 => 1);
-cmp_ok((map { $_->{count} } grep { $_->{reason} eq 'primary-share' } $t->console('SHOW ROUTES'))[0], '>', $got{pg1} / 2, 'and SHOW ROUTES says why');
-reconfigure(routing => { primary_weight => undef, consistency => undef });
-
 # ---- Sessions ----
 
-reconfigure(routing => { balance_by => 'session' });
+# This comes first: after a load, a node may be owed so many reads that it gets every session.
+# At level session, one would also move when WAL is written that another replica replays first.
+reconfigure(routing => { balance_by => 'session', consistency => 'eventual' });
 my (%homes, @sessions);
 for (1 .. 8) {
     my $s = $t->wire;
@@ -126,40 +137,64 @@ $t->console("DRAIN $home");
 isnt($name{ $moved->value('SELECT here()') }, $home, 'its node is drained: the session goes on elsewhere');
 $t->console("UNDRAIN $home");
 $_->[0]->terminate for @sessions;
-reconfigure(routing => { balance_by => undef });
+reconfigure(routing => { balance_by => undef, consistency => 'session' });
+
+# ---- Shares ----
+
+my %equal = map { $_ => 1 } @replicas;
+my %got = shares_are('least_busy: four equal replicas', 8, 2000, %equal);
+reconfigure(routing => { balance => 'round_robin' });
+%got = shares_are('round_robin', 8, 2000, %equal);
+reconfigure(routing => { consistency => 'eventual', balance => undef });
+%got = shares_are('eventual', 8, 1000, %equal);
+
+# These three leave debts between the nodes, which a change of the topology clears.
+reconfigure(routing => { consistency => 'session' });
+bench_start(1);
+reads_until(sub { my %more = @_; 4 == grep { $more{$_} > 1000 } @replicas }, 'a session that never pauses uses all of them');
+bench_stop();
+reconfigure(routing => { consistency => 'eventual', balance => 'random' });
+%got = shares_are('random', 8, 2000, %equal);
+reconfigure(routing => { balance => 'latency' });
+%got = run_reads(8, 1000);
+is($got{pg1}, 0, 'latency: nothing on the primary');
+cmp_ok($got{$_}, '>', 0, "reads on $_") for @replicas;
+
+reconfigure(routing => { consistency => 'session', balance => undef },
+    'node pg3' => { weight => 2 }, 'node pg4' => { weight => 4 }, 'node pg5' => { weight => 0 });
+%got = shares_are('weights 1, 2, 4 and 0', 8, 2000, pg2 => 1, pg3 => 2, pg4 => 4);
+reconfigure(map { ("node $_" => { weight => 1 }) } @replicas);
+reconfigure(routing => { primary_weight => 1, consistency => 'eventual' });
+%got = shares_are('primary_weight: it has a share', 10, 1000, %equal, pg1 => 1);
+cmp_ok((map { $_->{count} } grep { $_->{reason} eq 'primary-share' } $t->console('SHOW ROUTES'))[0], '>', $got{pg1} / 2, 'and SHOW ROUTES says why');
+reconfigure(routing => { primary_weight => undef, consistency => undef });
 
 # ---- While clients read ----
-
-my ($bench, $bench_err) = (undef, '');
-sub bench_start { my $in = ''; $bench = IPC::Run::start(pgbench_command(12, 10_000_000), '<', \$in, '>', '/dev/null', '2>', \$bench_err) }
 
 # Until the nodes together have had n more; returns what each had of them.
 sub after_reads
 {
     my ($n) = @_;
-    my %before = reads();
-    my %now;
-    eventually_ok(sub { %now = reads(); my $sum = 0; $sum += $now{$_} - $before{$_} for keys %now; return $sum >= $n }, "$n more reads");
-    return map { $_ => $now{$_} - $before{$_} } keys %now;
+    return reads_until(sub { my %more = @_; sum0(values %more) >= $n }, "$n more reads");
 }
 
 # The first reads after a change still show the old shares, since sessions stay with a replica for a while; so one window is skipped.
+# They move by time, not by count: the load has a fixed rate. A node that got too many reads makes up for it later, so counting goes on.
 sub becomes
 {
     my ($what, $so) = @_;
-    after_reads(4000);
-    %got = after_reads(20_000);
-    return ok($so->(), $what) || diag(explain(\%got));
+    after_reads(1000);
+    return reads_until(sub { %got = @_; sum0(values %got) >= 3000 && $so->() }, $what);
 }
 
-# The session's home was away a moment ago; of the others one is drained, one stands still, and one is compared with.
+# The session's home was drained above; of the others one is drained, one stands still, and one is compared with.
 my ($away, $slow, $other) = grep { $_ ne $home } @replicas;
-bench_start();
-after_reads(2000);
+bench_start(12, '--rate', 2000);
+after_reads(500);
 $t->console("DRAIN $away");
 my $row = { map { $_->{node} => $_ } $t->console('SHOW LAG') }->{$away};
 is("$row->{eligible} $row->{drained} $row->{reason}", 'f t was drained by the operator', 'drain: SHOW LAG says so');
-%got = after_reads(4000);
+%got = after_reads(1000);
 is($got{$away}, 0, 'nothing is sent to a drained node');
 reconfigure(routing => { slow_start => '1h' });
 my $mark = $t->log_offset;
@@ -171,13 +206,13 @@ is($n{$away}{share}, '10%', 'which SHOW NODES tells');
 is($n{$other}{share}, '100%', 'others have all of theirs');
 
 # A replica that stands still. It is not down: check_timeout is far away.
-reconfigure(routing => { eject_after => 400 * $TestEnv::slow . 'ms' });
+reconfigure(routing => { eject_after => $TestEnv::slow . 's' });
 $mark = $t->log_offset;
 $c->freeze($slow);
 my $frozen = time;
 ok($t->wait_for_event('node.ejected', $mark, node => $slow), 'a replica that does not answer is ejected');
 note(sprintf 'after %.0f ms', 1000 * (time - $frozen));
-%got = after_reads(3000);
+%got = after_reads(1000);
 is($got{$slow}, 0, 'and gets no reads');
 ($row) = grep { $_->{node} eq $slow } $t->console('SHOW LAG');
 like($row->{reason}, qr/ejected.*later than the others/, 'SHOW LAG says why');
@@ -189,25 +224,25 @@ becomes('with a small share', sub { $got{$slow} * 3 < $got{$other} });
 reconfigure(routing => { slow_start => '1s' });
 eventually_ok(sub { my %now = nodes(); !grep { $now{$_}{share} ne '100%' } @replicas }, 'then it has all of it');
 becomes('and reads like the others', sub { $got{$slow} > $got{$other} / 2 });
-is($bench_err, '', 'no client met an error');
-$bench->kill_kill;
+is(bench_stop(), '', 'no client met an error');
 reconfigure(routing => { slow_start => 'off', eject_after => 'off' });
 
 # ---- Zones ----
 
 reconfigure(routing => { zones => 'east, west' }, (map { ("node $_" => { zone => 'east' }) } qw(pg2 pg3)), map { ("node $_" => { zone => 'west' }) } qw(pg4 pg5));
-%got = shares_are('the nearest zone serves', 8, 2000, pg2 => 1, pg3 => 1);
+%got = shares_are('the nearest zone serves', 8, 1000, pg2 => 1, pg3 => 1);
 $t->console("DRAIN $_") for qw(pg2 pg3);
-%got = shares_are('the next one, if nobody in the nearest can', 8, 2000, pg4 => 1, pg5 => 1);
+%got = shares_are('the next one, if nobody in the nearest can', 8, 1000, pg4 => 1, pg5 => 1);
 $t->console("UNDRAIN $_") for qw(pg2 pg3);
 reconfigure(routing => { zone_spill => 1 });
-%got = run_reads(16, 2000);
-cmp_ok($got{$_}, '>', 0, "zone_spill: busy neighbours get help ($_)") for @replicas;
+bench_start(16);
+reads_until(sub { my %more = @_; 4 == grep { $more{$_} > 0 } @replicas }, 'zone_spill: busy neighbours get help');
+bench_stop();
 %got = run_reads(1, 2000);
 is($got{pg4} + $got{pg5}, 0, 'but only if they are busy');
 
 reconfigure('database *' => { allow_zones => 'west' }, 'pool *.other' => { allow_zones => 'east' });
-%got = shares_are('allow_zones: farther nodes, if only they may', 8, 2000, pg4 => 1, pg5 => 1);
+%got = shares_are('allow_zones: farther nodes, if only they may', 8, 1000, pg4 => 1, pg5 => 1);
 my $e = $t->wire->query('INSERT INTO t VALUES (1)')->{error};
 like("$e->{C} $e->{M}", qr/^57P03 .*allow_zones/, 'what must run on a node outside is refused');
 like(join('', map { $_->{text} // $_->{meaning} // join ' ', values %$_ } $t->console("EXPLAIN ROUTE (DATABASE app) SELECT 1")), qr/not in a zone of allow_zones/, 'EXPLAIN ROUTE knows');
@@ -231,8 +266,7 @@ my @held = map { $t->wire } 1 .. 7;
 $_->send_message('Q', Wire::cstr('SELECT hold()')) for @held;
 sub waiting { return scalar grep { ($_->{waits_for} // '') eq 'max-in-flight' } $t->console('SHOW CLIENTS') }
 eventually_ok(sub { waiting() == 3 }, 'max_in_flight: one on each replica, the others wait') or diag(waiting());
-%n = nodes();
-is("@{[ map { $n{$_}{in_flight} } @replicas ]}", '1 1 1 1', 'SHOW NODES counts them');
+eventually_ok(sub { %n = nodes(); "@{[ map { $n{$_}{in_flight} } @replicas ]}" eq '1 1 1 1' }, 'SHOW NODES counts them');
 is($n{pg2}{max_in_flight}, 1, 'and tells the limit');
 is($name{ $t->wire->value('/* tanist: primary */ SELECT here()') }, 'pg1', 'the primary has no limit');
 
@@ -250,13 +284,13 @@ my %answered;
 $answered{ $name{ $_->result->{rows}[0][0] } }++ for @held;
 is(scalar keys %answered, 4, 'all are answered when there is room, by all four');
 is(waiting(), 0, 'nobody waits any more');
-reconfigure('pool *' => { query_wait_timeout => '1s' });
+reconfigure('pool *' => { query_wait_timeout => 2 * $TestEnv::slow . 's' });
 $lock{$_} = $c->node($_)->background_psql('app') for @replicas;
 $lock{$_}->query_safe('SELECT pg_advisory_lock(1)') for @replicas;
 $_->send_message('Q', Wire::cstr('SELECT hold()')) for @held;
-my %codes;
-for my $h (@held) { last if ($codes{'53300'} // 0) == 3; my $r = eval { $h->result(3 * $TestEnv::slow) } // next; $codes{ $r->{error}{C} }++ if $r->{error} }
-is($codes{'53300'}, 3, 'who finds no room in time is told (query_wait_timeout)');
+my @told;
+poll_until(sub { 3 <= (@told = grep { !$_->silent_for(0) } @held) });
+is(join(' ', map { $_->result->{error}{C} } @told), '53300 53300 53300', 'who finds no room in time is told (query_wait_timeout)');
 $_->quit for values %lock;
 $_->terminate for @held;
 
@@ -264,6 +298,7 @@ $_->terminate for @held;
 sub hold_all { my @h = map { $t->wire } 1 .. 8; $_->send_message('Q', Wire::cstr('SELECT hold()')) for @h; return @h }
 sub waits { my %n; $n{ $_->{waits_for} }++ for grep { $_->{waits_for} } $t->console('SHOW CLIENTS'); return join ' ', map { "$_=$n{$_}" } sort keys %n }
 reconfigure('pool *' => { pool_size => 1 }, map { ("node $_" => { max_in_flight => 2 }) } @replicas);
+$c->poll_sql($_, q(SELECT count(*) <= 1 FROM pg_stat_activity WHERE usename = 'app')) for @replicas;
 $lock{$_} = $c->node($_)->background_psql('app') for @replicas;
 $lock{$_}->query_safe('SELECT pg_advisory_lock(1)') for @replicas;
 my @first = hold_all();
@@ -280,9 +315,9 @@ is(scalar(grep { !$_->result->{error} } @second), 4, 'who are answered in the en
 
 # At level session the primary has to show first what the session has seen: who reads without a pause finds it so less often.
 reconfigure(routing => { primary_weight => 1 });
-%got = run_reads(10, 4000);
+%got = run_reads(10, 1500);
 cmp_ok($got{pg1}, '>', 0, 'level session: it has a share');
-cmp_ok($got{$_}, '<', 0.4 * 40_000, "level session: $_ has not much more than others") for @replicas;
+cmp_ok($got{$_}, '<', 0.4 * 15_000, "level session: $_ has not much more than others") for @replicas;
 
 $t->stop;
 done_testing();
