@@ -134,12 +134,9 @@ my @calm = sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WH
 $c->sql('pg1', q(ALTER ROLE calm IN DATABASE postgres SET work_mem = '7MB'));
 my $admin = $t->wire('postgres', user => 'tanist');
 is($admin->query(q(ALTER ROLE guest SET work_mem = '8MB'))->{error}, undef, 'ALTER ROLE SET through the port');
-# A connection to a replica gets the defaults that the replica has replayed.
-$c->wait_catchup;
 is(once('SHOW work_mem', 'guest'), '8MB', 'is known at once');
 $admin->terminate;
 $c->sql('pg1', q(ALTER ROLE guest SET timezone = 'Asia/Tokyo'; ALTER ROLE guest SET work_mem = '23MB'));
-$c->wait_catchup;
 becomes(sub { once('SHOW work_mem', 'guest') }, qr/^23MB$/, 'ALTER ROLE SET: new sessions have the new defaults');
 my $tokyo = try_login('guest');
 is($tokyo->{parameters}{TimeZone}, 'Asia/Tokyo', 'and are told so at login');
