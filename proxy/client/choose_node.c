@@ -22,6 +22,9 @@
 /* A session that was on the primary so lately will go there again: it is likely to need a fresh sample next. */
 static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
 
+/* A read that only replicas may serve asks again for a sample after this time. */
+static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
+
 enum consistency client_route_level(const struct client *c)
 {
     if (c->own.level)
@@ -330,12 +333,14 @@ bool client_route_linked(struct client *c)
     }
     const usec_t now = worker_now();
     const usec_t wait = c->group->rules.freshness_wait;
-    const usec_t until = c->wait.until ? c->wait.until : now + wait;
+    usec_t until = c->wait.until ? c->wait.until : now + wait;
+    if (client_route_mode(c) == ROUTE_REPLICA) /* the primary is no way out */
+        until = now + SAMPLE_WAIT;
     manager_want_sample(c->w->proxy->manager, c->group->cluster);
     client_let_go(c);
     if (c->state == CLIENT_CLOSED)
         return false;
-    if (now < until && wait > 0) {
+    if (now < until) {
         c->wait.until = until;
         client_route_wait(c, RR_NEW);
         return false;

@@ -318,6 +318,15 @@ for my $asked (['standby', 'a replica'], ['read-only', 'a replica'], ['read-writ
     is(replica($node), $asked->[1], "target_session_attrs = $asked->[0] finds the port that serves it");
 }
 
+# A connection that is newer than the last sample of its replica is waited for.
+$t->set('routing', freshness_wait => 0, consistency => 'acknowledged');
+$t->reload;
+for my $round (1 .. 3) {
+    $t->console('RECONNECT');
+    is(replica(node_of($t->wire('app', port => $to_replica), 'SELECT here()')), 'a replica', "route = replica, new connection $round: never the primary");
+}
+$t->set('routing', consistency => 'session');
+
 # ---- Read your writes ----
 
 # Paused replicas are waited for in vain.
