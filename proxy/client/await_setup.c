@@ -234,7 +234,10 @@ void await_setup_on_done(struct client *c)
 {
     struct server *s = c->session.server;
     BUG_ON(s->setups == 0);
-    if (--s->setups == 0 && c->batch->retained_for_setup) {
+    if (--s->setups > 0)
+        return;
+    table_locks_on_setup(c);
+    if (c->batch->retained_for_setup) {
         c->batch->retained_for_setup = false;
         client_retain_end(c);
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "../../replication/base/bug.h"
 #include "../core/lone_command.h"
 #include "../core/sqllex.h"
 #include "../pool/catalogs.h"
@@ -16,14 +17,18 @@
 #include "../session/setup.h"
 #include "../wire/decode.h"
 #include "../wire/encode.h"
+#include "../wire/errresp.h"
 #include "../wire/frame.h"
 #include "../wire/msgtype.h"
 #include "../worker.h"
+#include "await_setup.h"
+#include "batch_begin.h"
 #include "choose_node.h"
 #include "client.h"
 #include "kept_request.h"
 #include "local_statements.h"
 #include "notifications.h"
+#include "own_answers.h"
 #include "table_locks.h"
 #include "transaction_node.h"
 #include "transaction_replay.h"
@@ -269,8 +274,47 @@ bool client_begin_send(struct client *c)
         strbuf_adds(&s, b->text->sql);
     if (b->read)
         strbuf_adds(&s, "\n;SELECT");
-    return !s.truncated && setup_send(&c->session, sql) && local_send(c) &&
+    return !s.truncated && setup_send(&c->session, sql) && local_send(c) && table_locks_send(c) &&
            (!must_fail(c) || server_hide_as(c->session.server, fails, TAG_FAILS));
+}
+
+/* A lone Sync stands in for the request, so the move is routed, queued and set up like any batch. Only the setup is sent. */
+static void send_idle_setup(struct client *c)
+{
+    static const uint8_t sync[] = {MSG_F_SYNC, 0, 0, 0, 4};
+    const uint8_t *const view = c->view;
+    const size_t view_n = c->view_n;
+    size_t answered = 0;
+    c->view = sync;
+    c->view_n = sizeof(sync);
+    if (c->session.server ? client_batch_resume(c) : client_batch_begin(c, &answered)) {
+        client_retain_end(c);
+        if (await_setup(c) != SETUP_AWAITED)
+            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to move the transaction", NULL);
+    }
+    c->view = view;
+    c->view_n = view_n;
+    c->inspected = 0;
+}
+
+bool client_begin_idle(struct client *c)
+{
+    BUG_ON(!c->begin.moves_idle || !c->session.deferred);
+    if (!c->session.server || c->batch->setup == BATCH_SETUP_OPEN) {
+        send_idle_setup(c);
+        return false;
+    }
+    c->begin.moves_idle = c->session.deferred = false;
+    client_batch_reset(c, false);
+    return true;
+}
+
+void client_begin_idle_failed(struct client *c)
+{
+    c->begin.moves_idle = false;
+    table_locks_uncount(c);
+    client_batch_reset(c, false);
+    client_process(c);
 }
 
 /* True if the batch may have taken a snapshot. Analysing a query takes one too. */

@@ -11,6 +11,7 @@
 #include "../../replication/base/str.h"
 #include "../core/classify.h"
 #include "../core/slotset.h"
+#include "../core/table_names.h"
 
 struct client;
 struct local_statements;
@@ -31,6 +32,8 @@ struct begin {
     bool bound;
     /* text->tables is not empty. */
     bool holds_tables;
+    /* It is beginning again on the primary without a request of the client (client_begin_idle). */
+    bool moves_idle;
     /* Its first statement has run. */
     bool has_run;
     uint16_t len;
@@ -45,6 +48,9 @@ struct begin_text {
     /* table_locks.h: what the transaction has read on replicas, and in which database. */
     struct slotset tables;
     uint32_t database;
+    /* The first names_held bytes of names are of reads that were sent to a replica. */
+    uint16_t names_held;
+    struct table_names names;
     char sql[BEGIN_TEXT_MAX]; /* BEGIN with its options, SET TRANSACTION behind it */
 };
 
@@ -63,6 +69,11 @@ void client_begin_forget(struct client *c);
 void client_begin_note(struct client *c, struct slice sql, const struct classification *k);
 /* In front of the first statement, in the same packet. False: no room. */
 bool client_begin_send(struct client *c) MUST_CHECK;
+
+/* Takes the next step for begin.moves_idle. True: the transaction is on the primary, and the client's requests go on. */
+bool client_begin_idle(struct client *c) MUST_CHECK;
+/* That move has failed. The client is not told: its transaction is still deferred. */
+void client_begin_idle_failed(struct client *c);
 
 /* The server of a transaction is to be left or is lost: begin again at the next statement, if that is possible. */
 void client_begin_again(struct client *c);

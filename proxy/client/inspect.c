@@ -20,6 +20,7 @@
 #include "own_answers.h"
 #include "rules.h"
 #include "statement_costs.h"
+#include "table_locks.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
 
@@ -194,6 +195,8 @@ static void inspect_sql(struct client *c, struct slice sql)
         vacate_begin(c, sql);
     if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
         k = local_note_query(c, sql, k, &fresh);
+    if (c->begin.text && (k->each & CLASS_READ))
+        table_locks_note(c, sql, opts.backslash);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add(c, k);
@@ -341,6 +344,8 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         const struct classification *k = &st->cls;
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
+        if (c->begin.text && (k->each & CLASS_READ))
+            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
         batch_add(c, k);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)

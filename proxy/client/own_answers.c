@@ -163,6 +163,10 @@ void client_error(struct client *c, int code, const char *message, const char *h
         return;
     }
     c->session.lease.asked_at = 0;
+    if (UNLIKELY(c->begin.moves_idle)) {
+        client_begin_idle_failed(c);
+        return;
+    }
     c->ready_at = worker_now();
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
     if (c->session.deferred) /* as any error in a block, it stays failed until the client ends it */

@@ -359,7 +359,8 @@ static size_t step(struct client *c)
 {
     struct frame f = {0};
     if (c->state != CLIENT_READY || c->session.lease.in || c->session.then || c->doubt ||
-        c->view_n == 0 || UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
+        (UNLIKELY(c->begin.moves_idle) && !client_begin_idle(c)) || c->view_n == 0 ||
+        UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
         return 0;
     if (c->forward_left > 0)
         return forward_rest(c);

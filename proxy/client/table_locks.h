@@ -1,25 +1,43 @@
-/* A table is not altered under a transaction that has read it on a replica and may still write: the client's side of
- * pool/read_locks.h. Worker's thread.
+/* A transaction that has read a table on a replica and may still write holds that table as it would on one server. Worker's thread.
  *
- * ALTER TABLE and the like wait for such transactions, at most table_lock_wait, since PostgreSQL cannot see a deadlock with them.
- * Meanwhile new transactions read the table on the primary, where they take real locks. */
+ * While it is on replicas, it is only counted (pool/read_locks.h). When it begins again on the primary, it takes real locks there.
+ * ALTER TABLE and the like ask the counted transactions to do that at once, wait until they have, and are then sent. So the waiting
+ * for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's. A transaction cannot move in the middle of a statement;
+ * table_lock_wait bounds the wait for that. */
 #ifndef TANIST_CLIENT_TABLE_LOCKS_H
 #define TANIST_CLIENT_TABLE_LOCKS_H
 
 #include <stdbool.h>
 
 #include "../../replication/base/attrs.h"
+#include "../../replication/base/str.h"
 
 struct client;
+
+/* Notes the relations of a read that is being inspected. */
+void table_locks_note(struct client *c, struct slice sql, bool backslash);
 
 /* The batch runs on a replica: its transaction holds the tables that it reads. */
 void table_locks_take(struct client *c);
 
+/* Collects the real locks as setup, behind the BEGIN on the primary. False: no memory. */
+bool table_locks_send(struct client *c) MUST_CHECK;
+
+/* The setup of the linked server connection has succeeded. On the primary, the transaction is no longer counted. */
+void table_locks_on_setup(struct client *c);
+
+/* The transaction is no longer waited for, until it next reads on a replica. */
+void table_locks_uncount(struct client *c);
+
 /* The transaction has ended. */
 void table_locks_release(struct client *c);
 
-/* True if the batch must read on the primary, because one of its tables is about to be altered. */
+/* True if the transaction must go on on the primary, because a table that it holds or that its batch reads is about to be altered. */
 bool table_locks_wanted(const struct client *c);
+
+/* Called by the janitor. Sets begin.moves_idle for an idle transaction that is waited for, and renews the request of a running
+ * ALTER TABLE. */
+void table_locks_tick(struct client *c);
 
 /* Called with a linked server before the first message of a batch. If the batch must wait, a short sleep is collected as a Query
  * of ours, and await_setup calls again after its answer. That way a cancel, a time-out and a lost server need no code of their own.

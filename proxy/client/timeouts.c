@@ -17,6 +17,7 @@
 #include "commit_xid.h"
 #include "own_answers.h"
 #include "rules.h"
+#include "table_locks.h"
 #include "transaction_node.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
@@ -211,6 +212,8 @@ static void look(struct client *c, usec_t now)
             stream_expect_any(&c->session.server->st);
         txn_release_idle(c, now);
         send_unfinished(c);
+        if (c->state == CLIENT_READY)
+            table_locks_tick(c);
         return;
     }
 }

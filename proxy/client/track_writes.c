@@ -96,14 +96,21 @@ void track_writes_finish(struct client *c, uint8_t status)
         t->state = TRACKED_NOTHING;
 }
 
+struct slotset track_writes_reads(const struct client *c)
+{
+    struct slotset reads = c->batch->footprint.reads;
+    if (is_outdated(c, map_as_of(c)))
+        slotset_add(&reads, SLOT_ANY_WRITE);
+    return reads;
+}
+
 struct route_need track_writes_need(const struct client *c, usec_t began)
 {
     const bool in_block =
         c->session.deferred || c->session.tx != 'I' || (c->batch->each & CLASS_TX_BEGIN);
-    struct slotset reads = c->batch->footprint.reads;
+    struct slotset reads = track_writes_reads(c);
     /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
-    if ((in_block && c->begin.isolation >= ISOLATION_REPEATABLE_READ) ||
-        is_outdated(c, map_as_of(c)))
+    if (in_block && c->begin.isolation >= ISOLATION_REPEATABLE_READ)
         slotset_add(&reads, SLOT_ANY_WRITE);
     return last_writes_need(c->group->last_writes, &reads, began);
 }

@@ -30,6 +30,8 @@ struct tracked_writes {
 void track_writes_send(struct client *c);
 /* The batch is over, and its client has not been told yet. status: that of ReadyForQuery. */
 void track_writes_finish(struct client *c, uint8_t status);
+/* Returns the slots that the present batch may read. */
+struct slotset track_writes_reads(const struct client *c);
 /* Returns what a replica must have for the present batch, which arrived at `began`. */
 struct route_need track_writes_need(const struct client *c, usec_t began);
 

@@ -277,10 +277,16 @@ bool client_begin_strands(struct client *c)
 
 void txn_release_idle(struct client *c, usec_t now)
 {
+    if (now - c->ready_at >= IDLE_MAX)
+        txn_release_replica(c);
+}
+
+void txn_release_replica(struct client *c)
+{
     const struct begin *b = &c->begin;
     const struct session *ss = &c->session;
     if (c->state != CLIENT_READY || ss->tx != 'T' || ss->deferred || b->read_only || b->bound ||
-        b->tied || now - c->ready_at < IDLE_MAX || !may_leave(c))
+        b->tied || !may_leave(c))
         return;
     if (batch_opened(c->batch) || c->batch->started || c->in.n > 0 || ss->then || !b->text ||
         ss->pin != PIN_NONE)

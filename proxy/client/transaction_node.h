@@ -46,5 +46,7 @@ void txn_learn(struct client *c, uint8_t status);
 /* Gives back the replica connection of a transaction that has been idle for a second, unless it is READ ONLY. Its locks would
  * stall the replay of schema changes. Called by the janitor. */
 void txn_release_idle(struct client *c, usec_t now);
+/* The same, however briefly it has been idle. */
+void txn_release_replica(struct client *c);
 
 #endif

@@ -36,6 +36,8 @@ enum batch_fact {
     BATCH_FETCHES =
         FACT_NEXT << 9, /* takes a limited number of rows from one, so it may do so again */
     BATCH_FLUSH = FACT_NEXT << 10, /* was looked at as far as a Flush only */
+    /* It wants batch.locks (client/table_locks.h). */
+    BATCH_LOCKS = FACT_NEXT << 12,
     BATCH_TIES =
         FACT_NEXT << 11 /* leaves something on its replica that keeps the transaction there */
 };
@@ -136,6 +138,8 @@ struct batch {
     struct made made[BATCH_MADE_MAX];       /* named statements that it parses */
     struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
     uint8_t held[BATCH_HELD_MAX];           /* a CommandComplete that waits for its commit */
+    /* Valid with BATCH_LOCKS. */
+    struct slotset locks;
 };
 
 static inline void batch_move(struct batch *b, enum batch_phase to)

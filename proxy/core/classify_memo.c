@@ -70,6 +70,8 @@ static bool shape_string(struct shaping *s)
     if (close - open < SCAN_SETTING_MAX &&
         scan_names_sync_commit((struct slice){open, (size_t)(close - open)}))
         return false;
+    if (scan_is_time_literal((struct slice){open, (size_t)(close + 1 - open)}))
+        return false;
     *s->to++ = '\'';
     s->p = close + 1;
     return true;

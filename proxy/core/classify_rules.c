@@ -25,6 +25,12 @@ bool scan_names_sync_commit(struct slice s)
     return false;
 }
 
+bool scan_is_time_literal(struct slice s)
+{
+    return slice_ieq(s, "'now'") || slice_ieq(s, "'today'") || slice_ieq(s, "'tomorrow'") ||
+           slice_ieq(s, "'yesterday'");
+}
+
 enum classify_commit classify_commit_value(struct slice value)
 {
     static const char *const low[] = {"local", "remote_write", "off", "false", "no", "0"};

@@ -333,6 +333,8 @@ static ALWAYS_INLINE void query_token(struct scan *sc)
     } else if (UNLIKELY(kind == LEX_OP)) {
         if (sc->cat && (sc->cat->operators_n || sc->cat->any_operator))
             scan_rule_operator(sc);
+    } else if (kind == LEX_STRING) {
+        sc->v.facts |= scan_is_time_literal(t->lex.text) ? FACT_TELLS_TIME : 0U;
     } else if (UNLIKELY(kind == LEX_SEMI)) { /* not at the end: within parentheses */
         scan_deny(sc, CLASS_UNKNOWN, REASON_SYNTAX, t->lex.text);
     }

@@ -124,6 +124,8 @@ void scan_deny(struct scan *sc, unsigned bits, enum classify_reason reason, stru
 bool scan_names_sync_commit(struct slice s);
 /* cur does, in SET: what is it set to? */
 void scan_sync_commit(struct scan *sc);
+/* True for a string, with its quotes, that date and time types compute from the start of the transaction. */
+bool scan_is_time_literal(struct slice s);
 void scan_touch(struct scan *sc, unsigned touches);
 /* Notes that the statement asks for this setting, which a module may define. name is a part of the text. */
 void scan_module(struct scan *sc, struct slice name);

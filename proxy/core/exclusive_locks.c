@@ -26,9 +26,9 @@ static bool accept_punct(struct parser *p, char c)
 }
 
 /* [ONLY] [schema.]name [*], ... */
-static struct slotset parse_names(struct parser *p)
+static struct slotset parse_names(struct parser *p, const struct table_map *map)
 {
-    struct slotset tables = {0};
+    struct footprint named = {0};
     do {
         char buf[LEX_NAME_MAX + 1];
         struct slice name;
@@ -36,43 +36,56 @@ static struct slotset parse_names(struct parser *p)
         do {
             if ((p->at.kind != LEX_IDENT && p->at.kind != LEX_QIDENT) ||
                 !lex_name(&p->at, buf, &name))
-                return tables;
+                return named.reads;
             p->at = lex_next(&p->lx);
         } while (accept_punct(p, '.'));
-        slotset_add(&tables, slot_of_key(mentions_key(name)));
+        slotset_add(&named.reads, slot_of_key(mentions_key(name)));
+        footprint_add_name(&named, map, mentions_key(name));
         if (p->at.kind == LEX_OP)
             p->at = lex_next(&p->lx);
     } while (accept_punct(p, ','));
-    return tables;
+    return named.reads;
 }
 
-/* True if the rest of a LOCK asks for the strongest mode and is willing to wait. */
-static bool waits_for_readers(struct parser *p)
+/* True if the rest of a LOCK asks for the strongest mode. */
+static bool excludes_readers(struct parser *p)
 {
-    if (accept_word(p, "in") &&
-        !(accept_word(p, "access") && accept_word(p, "exclusive") && accept_word(p, "mode")))
-        return false;
-    return !accept_word(p, "nowait");
+    return !accept_word(p, "in") || (accept_word(p, "access") && accept_word(p, "exclusive"));
+}
+
+/* The words between the command and its names. True if they say that the names are relations. */
+static bool accept_relation(struct parser *p)
+{
+    (void)(accept_word(p, "materialized") || accept_word(p, "foreign"));
+    const bool found = accept_word(p, "table") || accept_word(p, "view");
+    (void)(accept_word(p, "if") && accept_word(p, "exists"));
+    (void)accept_word(p, "concurrently");
+    return found;
+}
+
+static bool at_statement_end(const struct parser *p)
+{
+    return p->at.kind == LEX_SEMI || p->at.kind == LEX_END || p->at.kind == LEX_ERROR;
 }
 
 static void parse_statement(struct parser *p, struct exclusive_locks *out)
 {
-    const bool locks = accept_word(p, "lock");
-    if (locks || accept_word(p, "truncate")) {
-        (void)accept_word(p, "table");
-    } else if (accept_word(p, "alter") || accept_word(p, "drop")) {
-        (void)accept_word(p, "materialized");
-        if (!accept_word(p, "table") && !accept_word(p, "view"))
+    const bool locks = accept_word(p, "lock"), drops = !locks && accept_word(p, "drop");
+    const bool truncates = !locks && !drops && accept_word(p, "truncate");
+    const bool names_follow = locks || truncates || accept_word(p, "cluster");
+    if (!names_follow && !drops && !accept_word(p, "alter") && !accept_word(p, "reindex") &&
+        !accept_word(p, "refresh"))
+        return;
+    if (accept_relation(p) || names_follow) {
+        const struct slotset tables = parse_names(p, out->map);
+        if (locks && !excludes_readers(p))
             return;
-        (void)(accept_word(p, "if") && accept_word(p, "exists"));
-    } else {
-        return;
+        slotset_merge(&out->tables, &tables);
+        out->by_lock |= locks;
     }
-    const struct slotset tables = parse_names(p);
-    if (locks && !waits_for_readers(p))
-        return;
-    slotset_merge(&out->tables, &tables);
-    out->by_lock |= locks;
+    for (; (drops || truncates) && !at_statement_end(p); p->at = lex_next(&p->lx))
+        if (lex_is(&p->at, "cascade"))
+            slotset_add(&out->tables, SLOT_ANY_TABLE);
 }
 
 void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, bool backslash)
@@ -83,7 +96,7 @@ void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, bool bac
     do {
         p.at = lex_next(&p.lx);
         parse_statement(&p, out);
-        while (p.at.kind != LEX_SEMI && p.at.kind != LEX_END && p.at.kind != LEX_ERROR)
+        while (!at_statement_end(&p))
             p.at = lex_next(&p.lx);
     } while (p.at.kind == LEX_SEMI);
 }

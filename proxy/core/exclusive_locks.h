@@ -1,15 +1,18 @@
-/* The tables that a text locks against readers: those of ALTER TABLE, DROP TABLE, TRUNCATE and LOCK, and views likewise. Pure.
+/* The tables whose readers a text waits for: those of ALTER, DROP, TRUNCATE, LOCK, REINDEX, CLUSTER and REFRESH. Pure.
  *
- * Every form of ALTER TABLE counts. Tables that are reached by CASCADE or as partitions do not. */
+ * A table too many only moves its readers to the primary, so every form of ALTER TABLE counts. */
 #ifndef TANIST_CORE_EXCLUSIVE_LOCKS_H
 #define TANIST_CORE_EXCLUSIVE_LOCKS_H
 
 #include <stdbool.h>
 
 #include "../../replication/base/str.h"
-#include "slotset.h"
+#include "table_map.h"
 
 struct exclusive_locks {
+    /* Set by the caller, or NULL. It leads from a partition to its root. */
+    const struct table_map *map;
+    /* SLOT_ANY_TABLE: it reaches tables that it does not name. */
     struct slotset tables;
     /* A LOCK is among the statements. Unlike the others it takes no snapshot. */
     bool by_lock;

@@ -123,6 +123,11 @@ static void on_name(void *arg, uint64_t key, enum mention how)
     }
 }
 
+void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key)
+{
+    on_name(&(struct lookup){m, f}, key, MENTION_USE);
+}
+
 void footprint_add_all(struct footprint *f)
 {
     slotset_add(&f->reads, SLOT_ANY_WRITE);

@@ -63,6 +63,8 @@ struct footprint {
 /* Finds the footprint of SQL text. Without a map (NULL), a text that sees data reads and writes every table. */
 void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
                   struct footprint *out);
+/* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL. */
+void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key);
 /* Widens f to every table. */
 void footprint_add_all(struct footprint *f);
 /* Adds `more` to f. */

@@ -30,13 +30,13 @@ void read_locks_release(struct read_locks *l, uint32_t database, const struct sl
 }
 
 bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                     const struct slotset *own, usec_t until)
+                     usec_t until)
 {
     bool held = false;
     SLOTSET_FOR_EACH (slot, tables) {
         struct read_lock *e = entry(l, database, slot);
         atomic_store_explicit(&e->wanted_until, until, memory_order_relaxed);
-        held |= load(&e->holders) - slotset_has(own, slot) > load(&e->overdue);
+        held |= load(&e->holders) > load(&e->overdue);
     }
     return held;
 }

@@ -1,5 +1,5 @@
 /* Stand-ins for the ACCESS SHARE locks that transactions would hold on the primary if they had not read on a replica. All workers
- * share one table, without a lock. Tables that share an entry only cause a needless, bounded wait. */
+ * share one table, without a lock. Tables that share an entry only cause a needless move to the primary. */
 #ifndef TANIST_POOL_READ_LOCKS_H
 #define TANIST_POOL_READ_LOCKS_H
 
@@ -27,13 +27,13 @@ struct read_locks {
 /* A transaction has read these tables, which it does not hold yet. */
 void read_locks_take(struct read_locks *l, uint32_t database, const struct slotset *tables);
 
-/* It has ended. It must have taken each of them. */
+/* It has ended, or has real locks. It must have taken each of them. */
 void read_locks_release(struct read_locks *l, uint32_t database, const struct slotset *tables);
 
-/* Asks for exclusive locks: until `until`, new readers are to use the primary. True: a holder other than the caller, which holds
- * `own`, is left and not overdue. */
+/* Asks for exclusive locks: until `until`, holders and new readers are to use the primary. True: a holder is left that is not
+ * overdue. */
 bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                     const struct slotset *own, usec_t until);
+                     usec_t until);
 
 /* Stops waiting for the present holders, so that the next statement of a migration does not wait for them again. */
 void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables);

@@ -151,6 +151,8 @@ subtest 'level acknowledged looks at the tables of each read' => sub {
     eventually_ok(sub { at($l) eq 'replica' }, 'the session reads on the replica');
     my $snapshot = run($t->wire, 'SET tanist.consistency = acknowledged', 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', q(SET LOCAL work_mem = '7MB'));
     run($l, 'BEGIN', 'SELECT count(*) FROM t');
+    # An unexecuted Bind keeps the connection. A new one could not be checked within 10 ms.
+    batch($l, Wire::parse('', 'SELECT 1'), Wire::bind('', ''));
     freshness_wait('10ms');
     $c->pause_replay('pg2');
     run($writer, 'INSERT INTO t VALUES (4)');
@@ -174,7 +176,8 @@ subtest 'one now()' => sub {
     }
     run($w, 'RESET tanist.consistency');
 
-    for my $hidden ('TABLE began', 'TABLE began_nested', 'TABLE began_keyword', 'SELECT began_at()') {
+    run($w, q(SELECT '2000-01-01'::timestamptz));
+    for my $hidden ('TABLE began', 'TABLE began_nested', 'TABLE began_keyword', 'SELECT began_at()', q(SELECT 'now'::timestamptz)) {
         my $now = run($w, 'BEGIN')->value($hidden);
         is(run($w, 'DELETE FROM t WHERE false')->value('SELECT now()'), $now, $hidden);
         run($w, 'COMMIT');

@@ -1,6 +1,7 @@
-# A table is not altered under a transaction that has read it on a replica and may still write.
+# A transaction that has read a table on a replica and may still write holds that table as it would on one server.
 use strict;
 use warnings;
+use feature 'state';
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
@@ -9,10 +10,11 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 1);
+my $c = TanistCluster->new(replicas => 1, conf => "deadlock_timeout = 50ms\n");
 $c->sql('pg1', <<'SQL', 'app');
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 GRANT CREATE ON SCHEMA public TO app;
+GRANT CREATE ON DATABASE app TO app;
 SET ROLE app;
 CREATE TABLE altered (a int, b int);
 CREATE TABLE dropped (a int, b int);
@@ -21,76 +23,63 @@ CREATE TABLE locked (a int, b int);
 CREATE TABLE kept (a int, b int);
 CREATE TABLE other (a int);
 CREATE VIEW of_emptied AS TABLE emptied;
+CREATE TABLE parent (a int, b int) PARTITION BY LIST (a);
+CREATE TABLE part PARTITION OF parent DEFAULT;
+CREATE TABLE "odd$$'" (a int, b int);
+CREATE SCHEMA one CREATE TABLE same (a int, b int);
+CREATE SCHEMA two CREATE TABLE same (a int, b int);
+RESET ROLE;
+CREATE TABLE partly (a int, secret int);
+GRANT SELECT (a) ON partly TO app;
 SQL
 $c->wait_catchup;
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { routing => { transaction_reads => 'replica', table_lock_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
+    settings => { routing => { table_lock_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
 $t->start;
 my $replica = $c->node('pg2')->port;
 my $monitor = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');
 
-# A session whose open transaction has read the relation on the replica.
+# A session whose open transaction has run the statements and read the relation on the replica. Each such transaction is of a
+# new kind, or tanist would learn that they write.
 sub reader_of
 {
-    my ($relation) = @_;
+    my ($relation, @before) = @_;
+    state $kind = 0;
     my $w = $t->wire;
+    $c->wait_catchup;
+    $kind++;
     poll_until(
         sub {
-            $w->query($_) for 'ROLLBACK', 'BEGIN';
-            $w->value("SELECT here(), count(*) FROM $relation") == $replica;
+            $w->query($_) for 'ROLLBACK', 'BEGIN', @before;
+            $w->value("SELECT here(), count(*) AS kind$kind FROM $relation") == $replica;
         }) or die "no read of $relation on the replica\n";
     return $w;
 }
 
-sub waits
+sub lock_is_awaited
 {
     my ($what) = @_;
-    return eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ 'table_lock[_]wait')) }, $what);
+    return eventually_ok(sub { $monitor->value('SELECT count(*) FROM pg_locks WHERE NOT granted') }, $what);
+}
+
+sub change_sleeps
+{
+    my ($what) = @_;
+    return eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE query ~ 'table_lock[_]wait')) }, $what);
+}
+
+# The number of idle transactions that hold the relation on the primary.
+sub holders_of
+{
+    my ($relation) = @_;
+    return $monitor->value(
+        "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE relation = '$relation'::regclass AND state = 'idle in transaction'");
 }
 
 sub query_message { my ($sql) = @_; return Wire::message('Q', Wire::cstr($sql)) }
 sub extended_messages { my ($sql) = @_; return Wire::parse('', $sql) . Wire::bind('', '') . Wire::execute('') . Wire::sync() }
-
-# What is read, what is written, the change, and what goes ahead of the change.
-for my $case (
-    [ 'altered',    'altered', query_message('ALTER TABLE altered DROP b') ],
-    [ 'dropped',    'dropped', extended_messages('DROP TABLE dropped'), 'BEGIN', 'INSERT INTO other VALUES (1)' ],
-    [ 'of_emptied', 'emptied', extended_messages('TRUNCATE emptied') ],
-    [ 'locked',     'locked',  query_message('LOCK TABLE locked'), 'BEGIN' ])
-{
-    my ($read, $table, $change, @before) = @$case;
-    my ($reader, $changer, $late) = (reader_of($read), $t->wire, $t->wire);
-    $changer->value($_) for @before;
-    $changer->send_raw($change);
-    waits("$table: the change waits");
-    $late->query('BEGIN');
-    isnt($late->value("SELECT here(), count(*) FROM $table"), $replica, 'a later transaction reads the table on the primary');
-    $late->terminate;
-    is($reader->query("INSERT INTO $table (a, b) VALUES (1, 2)")->{error}, undef, 'the transaction writes to the table as it has read it');
-    $reader->value('COMMIT');
-    is($changer->result->{error}, undef, 'then the change is made');
-    $changer->query('COMMIT');
-    $_->terminate for $reader, $changer;
-}
-
-my ($reader, $changer) = (reader_of('kept'), $t->wire);
-is($changer->query('ALTER TABLE other ADD b int')->{error}, undef, 'a change of another table does not wait');
-is($changer->query('BEGIN; LOCK kept IN EXCLUSIVE MODE; COMMIT')->{error}, undef, 'nor does a weaker lock');
-is($reader->query('ALTER TABLE kept ADD c int')->{error}, undef, 'nor does a transaction wait for itself');
-$reader->value('COMMIT');
-
-$reader = reader_of('kept');
-$changer->send_raw(query_message('DROP TABLE kept'));
-waits('a DROP TABLE waits');
-$changer->cancel;
-is($changer->result->{error}{C}, '57014', 'and can be cancelled');
-is($monitor->value(q(SELECT to_regclass('kept'))), 'kept', 'then it has not run');
-
-$changer->send_raw(query_message('ALTER TABLE kept ADD d int'));
-waits('the next change waits');
-$reader->close;
-is($changer->result->{error}, undef, 'until the reader disconnects');
+sub sqlstate { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none' }
 
 sub table_lock_wait
 {
@@ -99,12 +88,131 @@ sub table_lock_wait
     $t->reload;
     return;
 }
-$reader = reader_of('kept');
-table_lock_wait('50ms');
-is($changer->query('ALTER TABLE kept ADD e int')->{error}, undef, 'table_lock_wait ends the wait');
-table_lock_wait('1h');
-is($changer->query('ALTER TABLE kept ADD f int')->{error}, undef, 'and the same transaction is not waited for again');
 
-$_->terminate for $reader, $changer, $monitor;
+# What is read and written, the change, and what goes ahead of the change.
+for my $case (
+    [ 'altered',    query_message('ALTER TABLE altered DROP b') ],
+    [ 'dropped',    extended_messages('DROP TABLE dropped'), 'BEGIN', 'INSERT INTO other VALUES (1)' ],
+    [ 'of_emptied', extended_messages('TRUNCATE emptied') ],
+    [ 'parent',     query_message('TRUNCATE part') ],
+    [ q("odd$$'"),  query_message(q(TRUNCATE "odd$$'")) ],
+    [ 'locked',     query_message('LOCK TABLE locked'), 'BEGIN' ])
+{
+    my ($relation, $change,  @before) = @$case;
+    my ($reader,   $changer) = (reader_of($relation), $t->wire);
+    $changer->value($_) for @before;
+    $changer->send_raw($change);
+    lock_is_awaited("$relation: the change waits on the primary");
+    is(sqlstate($reader->query("INSERT INTO $relation (a, b) VALUES (1, 2)")), 'none', 'the transaction writes to the table as it has read it');
+    $reader->value('COMMIT');
+    is(sqlstate($changer->result), 'none', 'then the change is made');
+    $changer->query('COMMIT');
+    $_->terminate for $reader, $changer;
+}
+
+my $changer = $t->wire;
+
+subtest 'lock_timeout and NOWAIT' => sub {
+    my $reader = reader_of('kept', q(SET LOCAL work_mem = '7MB'));
+    $reader->send_raw(Wire::parse('', 'SELECT 7') . Wire::sync());
+    $reader->result;
+    is(sqlstate($changer->query('BEGIN; LOCK kept NOWAIT')), '55P03', 'NOWAIT fails');
+    $changer->value('ROLLBACK');
+    $reader->send_raw(Wire::bind('', '') . Wire::execute('') . Wire::sync());
+    is_deeply($reader->result->{rows}, [ [7] ], 'the reader was sent nothing, and has its unnamed statement');
+    is($reader->value('SHOW work_mem'), '7MB', 'and its setting');
+    $reader->terminate;
+
+    $reader = reader_of('kept');
+    is(sqlstate($changer->query(q(SET LOCAL lock_timeout = '10ms'; ALTER TABLE kept DROP b))), '55P03', 'lock_timeout ends the wait');
+    $reader->terminate;
+};
+
+subtest 'what does not wait' => sub {
+    my $reader = reader_of('same', 'SET LOCAL search_path = one, public');
+    is(sqlstate($changer->query('ALTER TABLE other ADD b int')), 'none', 'a change of another table');
+    is(sqlstate($changer->query('BEGIN; LOCK one.same IN EXCLUSIVE MODE; COMMIT')), 'none', 'a weaker lock');
+    is(sqlstate($changer->query('TRUNCATE two.same')), 'none', 'a table of the same name in another schema');
+    eventually_ok(sub { holders_of('one.same') == 1 }, 'though the reader has moved for it');
+    $reader->terminate;
+
+    $reader = reader_of('kept');
+    is(sqlstate($reader->query('ALTER TABLE kept ADD c int')), 'none', 'the reader itself');
+    $reader->value('COMMIT');
+    $reader = reader_of('kept');
+    $reader->query('SELECT 1 / 0');
+    is(sqlstate($changer->query('ALTER TABLE kept DROP c')), 'none', 'a change behind a transaction that has failed');
+    $reader->terminate;
+};
+
+subtest 'a write takes the locks along' => sub {
+    my $reader = reader_of('kept, partly', 'WITH missing AS (SELECT) TABLE missing');
+    $reader->value('INSERT INTO other VALUES (2)');
+    is(holders_of($_), 1, $_) for qw(kept partly);
+    $reader->value('COMMIT');
+};
+
+subtest 'deadlocks' => sub {
+    my $reader = reader_of('kept');
+    $changer->value('BEGIN; LOCK other IN EXCLUSIVE MODE');
+    $reader->send_raw(query_message('INSERT INTO other VALUES (3)'));
+    lock_is_awaited('the reader waits for a migration');
+    $changer->send_raw(query_message('LOCK kept'));
+    is_deeply([ sort map { sqlstate($_->result) } $reader, $changer ], [qw(40P01 none)], 'which then wants its table');
+    $_->value('ROLLBACK') for $reader, $changer;
+
+    my @readers = map { reader_of('kept') } 1, 2;
+    $_->send_raw(query_message('LOCK kept')) for @readers;
+    is_deeply([ sort map { sqlstate($_->result) } @readers ], [qw(40P01 none)], 'two readers lock their table');
+    $_->value('ROLLBACK') for @readers;
+};
+
+subtest 'a reader that cannot move' => sub {
+    my $bound_reader = sub {
+        my $w = reader_of('kept');
+        $w->send_raw(Wire::parse('', 'SELECT 1') . Wire::bind('', '') . Wire::flush());
+        $w->read_until('2');
+        return $w;
+    };
+    my $reader = $bound_reader->();
+    $changer->send_raw(query_message('DROP TABLE kept'));
+    change_sleeps('a DROP TABLE waits in tanist');
+    my $late = $t->wire;
+    $late->value('BEGIN');
+    isnt($late->value('SELECT here(), count(*) FROM kept'), $replica, 'a later transaction reads the table on the primary');
+    $late->value('COMMIT');
+    $changer->cancel;
+    is(sqlstate($changer->result), '57014', 'it can be cancelled');
+    is($monitor->value(q(SELECT to_regclass('kept'))), 'kept', 'then it has not run');
+    $changer->send_raw(query_message('ALTER TABLE kept ADD d int'));
+    $reader->close;
+    is(sqlstate($changer->result), 'none', 'a reader that disconnects is not waited for');
+
+    $reader = $bound_reader->();
+    table_lock_wait('50ms');
+    is(sqlstate($changer->query('ALTER TABLE kept ADD e int')), 'none', 'table_lock_wait ends the wait');
+    table_lock_wait('1h');
+    is(sqlstate($changer->query('ALTER TABLE kept ADD f int')), 'none', 'and the same transaction is not waited for again');
+    $reader->close;
+};
+
+subtest 'the move of an idle reader fails' => sub {
+    $c->sql('pg1', 'CREATE ROLE gone; GRANT gone TO app; GRANT SELECT ON kept TO gone', 'app');
+    my $reader = reader_of('kept', 'SET LOCAL ROLE gone');
+    $c->sql('pg1', 'REVOKE gone FROM app', 'app');
+    is(sqlstate($changer->query('TRUNCATE kept')), 'none', 'the change is made');
+    is(sqlstate($reader->query('SELECT 1 FROM kept')), '42501', 'the reader gets the error with its next statement');
+    is_deeply($reader->query('ROLLBACK')->{tags}, ['ROLLBACK'], 'and only then');
+    $reader->terminate;
+};
+
+subtest 'a role without PL/pgSQL' => sub {
+    $c->sql('pg1', 'REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC', 'app');
+    my $reader = reader_of('kept');
+    is(sqlstate($reader->query('INSERT INTO kept VALUES (4)')), 'none', 'its transaction moves without the locks');
+    $reader->value('COMMIT');
+};
+
+$_->terminate for $changer, $monitor;
 $t->stop;
 done_testing;

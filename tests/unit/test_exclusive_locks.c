@@ -10,20 +10,23 @@
 #include "../../proxy/core/exclusive_locks.h"
 #include "../../proxy/core/mentions.h"
 
-/* tables: one letter for each. */
+/* tables: one letter for each; * for any table. */
 static const struct {
     const char *sql, *tables;
     bool by_lock;
 } texts[] = {
     {"ALTER TABLE a ADD b int REFERENCES c", "a", false},
     {"alter table if exists only s.\"A\" rename to b", "A", false},
-    {"DROP MATERIALIZED VIEW IF EXISTS a, s.b CASCADE", "ab", false},
+    {"DROP MATERIALIZED VIEW IF EXISTS a, s.b CASCADE", "ab*", false},
     {"TRUNCATE a *, ONLY B", "ab", false},
     {"BEGIN; SELECT 'DROP TABLE c;'; LOCK a; DROP VIEW b", "ab", true},
     {"LOCK TABLE a IN ACCESS EXCLUSIVE MODE", "a", true},
     {"LOCK TABLE a IN EXCLUSIVE MODE", "", false},
     {"LOCK TABLE a IN ACCESS SHARE MODE", "", false},
-    {"LOCK a NOWAIT", "", false},
+    {"LOCK a NOWAIT", "a", true},
+    {"DROP SCHEMA a CASCADE", "*", false},
+    {"ALTER FOREIGN TABLE a DROP c; REINDEX TABLE CONCURRENTLY b", "ab", false},
+    {"CLUSTER a USING c; REFRESH MATERIALIZED VIEW b", "ab", false},
     {"CREATE INDEX ON a (b); ALTER ROLE a; DROP INDEX a", "", false},
     {"DROP TABLE", "", false},
     {"TRUNCATE a, 'open", "a", false},
@@ -37,7 +40,8 @@ static void test_texts(void **state)
         struct exclusive_locks found = {0};
         struct slotset expected = {0};
         for (const char *p = texts[i].tables; *p; p++)
-            slotset_add(&expected, slot_of_key(mentions_key((struct slice){p, 1})));
+            slotset_add(&expected, *p == '*' ? SLOT_ANY_TABLE
+                                             : slot_of_key(mentions_key((struct slice){p, 1})));
         exclusive_locks_add(&found, slice_of(texts[i].sql), false);
         if (memcmp(&found.tables, &expected, sizeof(expected)) != 0 ||
             found.by_lock != texts[i].by_lock)

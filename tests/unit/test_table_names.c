@@ -1,0 +1,62 @@
+/* Which relations a query names, and the statement that locks them. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "../../proxy/core/table_names.h"
+
+/* names: each with a space behind it. */
+static const struct {
+    const char *sql, *names;
+} texts[] = {
+    {"SELECT x, y FROM a, s . \"B\" AS b, a WHERE f(x, y) ORDER BY x, y", "a s.\"B\" "},
+    {"SELECT 1 FROM (a JOIN ONLY b USING (x, y)) LEFT JOIN c ON ARRAY[x, y] = z, d", "a b c d "},
+    {"SELECT 1 FROM (SELECT x, y FROM a GROUP BY x, y) s, LATERAL f(x, y), b", "a b "},
+    {"SELECT (SELECT 1 FROM a), x FROM b UNION SELECT x, y FROM c", "a b c "},
+    {"SELECT x IS DISTINCT FROM y, z FROM (VALUES (x, y), (z, z)) v", ""},
+    {"TABLE a; SELECT 'FROM c', x; TABLE b", "a b "},
+    {"SELECT ))) FROM a, 'open", "a "},
+    {"SELECT FROM", ""},
+};
+
+static void test_texts(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++) {
+        struct table_names found = {0};
+        table_names_add(&found, slice_of(texts[i].sql), false);
+        for (size_t k = 0; k < found.len; k++)
+            if (found.text[k] == 0)
+                found.text[k] = ' ';
+        assert_string_equal(found.text, texts[i].names);
+    }
+}
+
+static void test_full_list(void **state)
+{
+    (void)state;
+    struct table_names names = {0};
+    char sql[TABLE_NAMES_SQL_MAX];
+    struct strbuf out;
+    for (int i = 0; i < TABLE_NAMES_MAX; i++) {
+        snprintf(sql, sizeof(sql), "TABLE \"$$'%060d\"", i);
+        table_names_add(&names, slice_of(sql), false);
+    }
+    assert_true(names.overflowed);
+    strbuf_init(&out, sql, sizeof(sql));
+    table_names_lock_sql(&names, names.len, &out);
+    assert_false(out.truncated);
+    assert_null(strstr(sql, "$$'"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_texts),
+                                       cmocka_unit_test(test_full_list)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
