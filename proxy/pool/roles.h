@@ -38,6 +38,7 @@ struct group_role {
     struct identity now; /* if known */
     usec_t made;         /* older server connections are of another role */
     usec_t since;        /* those have other defaults, and are not used if there can be new ones */
+    usec_t altered_at;   /* the last change of the role or its defaults was learned then; 0: none */
     usec_t prove_after;  /* only a younger one can tell the welcome; 0: any */
     usec_t proven;       /* the one that told it connected then */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */

@@ -73,8 +73,10 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
         g->role.since = g->role.made = moved_at;
     if (change == 0)
         return first;
-    if (change & (IDENTITY_ROLE | IDENTITY_DEFAULTS))
+    if (change & (IDENTITY_ROLE | IDENTITY_DEFAULTS)) {
         renew(g);
+        g->role.altered_at = g->role.since;
+    }
     if (change & IDENTITY_ROLE)
         g->role.made = g->role.since;
     role_key_doubt(g);

@@ -196,6 +196,7 @@ struct server *server_open(struct pool *p, struct err *e)
     s->knew = KNEW_ALL;
     s->role_since = t->nodes[p->node].role_since;
     s->server = t->nodes[p->node].server;
+    s->fresh_at = p->node == t->writer ? USEC_NEVER : t->nodes[p->node].fresh_at;
     s->defaults = atomic_load_explicit(&w->proxy->defaults, memory_order_relaxed);
     s->connected_at = s->last_used = worker_now();
     s->deadline = s->connected_at + (p->group->conf.server_connect_timeout
@@ -334,10 +335,18 @@ bool server_permitted(const struct server *s)
     return server_current(s) && node != t->writer && t->nodes[node].role == ROLE_REPLICA;
 }
 
+/* A login to a replica gets the defaults that were replayed by then. It is repeated when that would give newer ones. */
+static bool has_old_defaults(const struct server *s)
+{
+    const struct pool_group *g = s->pool->group;
+    return UNLIKELY(s->fresh_at < g->role.altered_at) &&
+           worker_topo(s->w, g->cluster)->nodes[s->pool->node].fresh_at >= g->role.altered_at;
+}
+
 bool server_usable(const struct server *s)
 {
     const struct pool_group *g = s->pool->group;
-    return server_current(s) && s->connected_at >= g->role.since &&
+    return server_current(s) && s->connected_at >= g->role.since && !has_old_defaults(s) &&
            (LIKELY(s->defaults ==
                    atomic_load_explicit(&s->w->proxy->defaults, memory_order_relaxed)) ||
             roles_settled(g));

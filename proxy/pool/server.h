@@ -78,6 +78,7 @@ struct server {
     uint16_t cancels;    /* cancel requests under way for it */
     uint64_t role_since; /* of its node at login */
     int64_t server;      /* likewise: topo_node.server */
+    usec_t fresh_at;     /* likewise, of a replica; USEC_NEVER: it was the primary */
     enum server_identity identity;
     uint8_t misses;  /* logins that reached another server */
     uint32_t key_no; /* of the key that it logged in with: struct group_role */

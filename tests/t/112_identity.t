@@ -14,7 +14,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE salaries AS SELECT 100 AS eur; GRANT ALL ON salaries TO app', 'app');
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { auth => { auth_cache_ttl => '1h' }, 'pool *' => { pool_size => 5 } });
+my $t = Tanist->new(cluster => $c, settings => { auth => { auth_cache_ttl => '1h' }, 'pool *' => { pool_size => 5 }, routing => { max_lag => 'off' } });
 $t->start;
 
 sub try_login { my ($user, %o) = @_; return $t->wire($o{db}, user => $user, fail_ok => 1, %o) }
@@ -143,6 +143,20 @@ is($tokyo->{parameters}{TimeZone}, 'Asia/Tokyo', 'and are told so at login');
 $tokyo->terminate;
 is(join(' ', sort split /\n/, $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE usename = 'calm'))), "@calm",
     'none of this made servers of another role log in again');
+
+# A connection that is opened on a lagging replica has the defaults of before.
+$c->wait_catchup;
+my $lagging = $t->wire('app', user => 'guest');
+$lagging->value($_) for 'SET tanist.consistency = eventual', q(SET tanist.route = 'replica');
+$c->pause_replay('pg2');
+$mark = $t->log_offset;
+$c->sql('pg1', q(ALTER ROLE guest SET work_mem = '24MB'));
+$t->wait_for_event('roles.changed', $mark, user => 'guest');
+my $default = q(SELECT pg_is_in_recovery() || ' ' || current_setting('work_mem'));
+is($lagging->value($default), 'true 23MB', 'a replica that has not replayed ALTER ROLE SET has the old default');
+$c->resume_replay('pg2');
+becomes(sub { $lagging->value($default) }, qr/^true 24MB$/, 'its connections are replaced when it has');
+$lagging->terminate;
 
 # ---- A password is changed while clients are connected ----
 
