@@ -11,6 +11,7 @@ use Cwd qw(abs_path);
 use Exporter 'import';
 use File::Basename qw(basename dirname);
 use File::Temp ();
+use IPC::Run ();
 use POSIX ();
 use Scalar::Util qw(looks_like_number);
 use Test::Builder ();
@@ -161,6 +162,12 @@ INIT {
     # A file that cannot go on must not end the files that run beside it.
     no warnings 'redefine';    ## no critic (ProhibitNoWarnings)
     *Test::Builder::BAIL_OUT = sub { die "$_[1]\n" };
+    # A program may end without reading its input, as psql does when it is refused. IPC::Run would die if that comes before its write.
+    my $write = \&IPC::Run::_write;    ## no critic (ProtectPrivateVars)
+    *IPC::Run::_write = sub {
+        local $@ = q();
+        return eval { $write->(@_) } // ($!{EPIPE} ? length $_[1] : die $@);
+    };
     # PostgreSQL's modules send stderr to a log file; the reason of a fatal error belongs in prove's output as well.
     $SIG{__DIE__} = sub { Test::Builder->new->diag("died: $_[0]") if defined $^S && !$^S };
     if ($0 =~ /\.t$/ && memory_has_room()) {

@@ -108,4 +108,9 @@ my $e = Tanist::parse_line('ts=2026-11-21T10:00:00.123Z level=info event=a.b.c n
 is($e->{event}, 'a.b.c', 'logfmt: token');
 is($e->{msg}, 'it said "no" \\ twice', 'logfmt: quoted value');
 
+{
+    my $input = 'x' x 1_000_000;
+    ok(IPC::Run::run(['true'], '<', \$input), 'a program need not read its input');
+}
+
 done_testing();

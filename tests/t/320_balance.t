@@ -31,7 +31,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         'cluster prod' => { check_timeout => '1min' },
-        routing => { slow_start => 'off', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s', read_functions => 'hold' },
+        routing => { slow_start => 'off', eject_after => 'off', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s', read_functions => 'hold' },
     });
 $t->start;
 my $w = $t->wire;

@@ -229,7 +229,8 @@ eventually_ok(\&safe, 'the next failover loses nothing either');
 trouble($run, 'pg4');
 $t->wait_ready(writer => 'pg2');
 $c->kill9('pg2');
-eventually_ok(sub { writer() =~ /^pg[34]$/ }, 'a failover in the middle, after kill -9: ' . writer());
+eventually_ok(sub { writer() =~ /^pg[34]$/ }, 'a failover in the middle, after kill -9');
+$t->wait_ready;    # a replica that is paused before it has reached the new timeline confirms no commit
 trouble($run, map { $c->name_of($_) } $c->replicas);
 ok(running($run), 'the clients have been there all the time');
 $run->{h}->signal('USR1');
