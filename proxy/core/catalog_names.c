@@ -145,6 +145,14 @@ static const char *const pinning_functions[] = {
 };
 /* clang-format on */
 
+/* Closes the previous member of the WITH clause, and leaves this one open. */
+static void write_list(struct strbuf *b, const char *member, const char *const *names, size_t n)
+{
+    strbuf_addf(b, "), %s(name) AS MATERIALIZED (VALUES ", member);
+    for (size_t i = 0; i < n; i++)
+        strbuf_addf(b, "%s('%s')", i ? "," : "", names[i]);
+}
+
 /* The names of our own lists hold letters, digits and underscores only. */
 void catalog_names_write_lists(struct strbuf *b)
 {
@@ -152,18 +160,10 @@ void catalog_names_write_lists(struct strbuf *b)
     for (size_t i = 0; i < ARRAY_LEN(node_functions); i++)
         strbuf_addf(b, "%s('%s', %s)", i ? "," : "", node_functions[i].name,
                     node_functions[i].loud ? "true" : "false");
-    strbuf_adds(b, "), harmless(name) AS MATERIALIZED (VALUES ");
-    for (size_t i = 0; i < ARRAY_LEN(harmless_functions); i++)
-        strbuf_addf(b, "%s('%s')", i ? "," : "", harmless_functions[i]);
-    strbuf_adds(b, "), shows(name) AS MATERIALIZED (VALUES ");
-    for (size_t i = 0; i < ARRAY_LEN(node_relations); i++)
-        strbuf_addf(b, "%s('%s')", i ? "," : "", node_relations[i]);
-    strbuf_adds(b, "), times(name) AS MATERIALIZED (VALUES ");
-    for (size_t i = 0; i < ARRAY_LEN(time_names); i++)
-        strbuf_addf(b, "%s('%s')", i ? "," : "", time_names[i]);
-    strbuf_adds(b, "), pinning(name) AS MATERIALIZED (VALUES ");
-    for (size_t i = 0; i < ARRAY_LEN(pinning_functions); i++)
-        strbuf_addf(b, "%s('%s')", i ? "," : "", pinning_functions[i]);
+    write_list(b, "harmless", harmless_functions, ARRAY_LEN(harmless_functions));
+    write_list(b, "shows", node_relations, ARRAY_LEN(node_relations));
+    write_list(b, "times", time_names, ARRAY_LEN(time_names));
+    write_list(b, "pinning", pinning_functions, ARRAY_LEN(pinning_functions));
     strbuf_adds(b, "), prefixes(names) AS (SELECT '^(");
     for (size_t i = 0; i < ARRAY_LEN(node_prefixes); i++)
         strbuf_addf(b, "%s%s", i ? "|" : "", node_prefixes[i].name);
