@@ -28,11 +28,13 @@
 
 /* Every function with what it is made of. prosqlbody came with version 14, hence the way by JSON. A function with an argument of
  * type internal supports an index, an aggregate or the planner and cannot be called from SQL. PostgreSQL ignores its volatility,
- * so extensions leave it at the default, VOLATILE. pgcrypto has a copy of gen_random_uuid(). */
+ * so extensions leave it at the default, VOLATILE. pgcrypto has a copy of gen_random_uuid(). An extension's word that a function is
+ * IMMUTABLE is trusted: its body is matched by names only, and would inherit from every overload of what it calls. */
 static const char sql_functions[] =
     "fn AS MATERIALIZED (SELECT p.oid, p.proname::text AS name, p.pronamespace, p.prokind, v.provolatile, p.prosrc, p.proargtypes,"
     " p.prorettype, p.proallargtypes, p.pronargs AS most, p.pronargs - p.pronargdefaults AS least, p.prokind = 'a' OR p.provariadic <> 0 AS more,"
     " l.lanname, p.probin, d.refobjid AS extension, p.oid IN (SELECT castfunc FROM pg_catalog.pg_cast) AS casts,"
+    " d.refobjid IS NOT NULL AND p.provolatile = 'i' AS trusted,"
     " CASE WHEN p.oid < 16384 THEN p.proname ELSE " FIRST_WORD("p.proname") " END AS word,"
     " CASE WHEN p.prosrc = '' THEN pg_catalog.to_jsonb(p) ->> 'prosqlbody' END AS tree,"
     " p.prokind = 'p' OR v.provolatile = 'v' AND p.prokind <> 'a' AND NOT (p.oid < 16384 AND p.proname IN (SELECT name FROM harmless))"
@@ -46,7 +48,7 @@ static const char sql_functions[] =
     " word AS MATERIALIZED (SELECT DISTINCT f.oid AS over, f.extension, f.provolatile = 'v' AS writes, n::name AS name, m[2] <> '' AS call"
     " FROM fn f, pg_catalog.regexp_matches(f.prosrc, '(" WORD ")\"?[[:space:]]*([(]?)', 'g') m,"
     " pg_catalog.unnest(ARRAY[m[1], pg_catalog.lower(m[1])]) n"
-    " WHERE f.oid >= 16384 AND f.lanname IN ('sql', 'plpgsql')),";
+    " WHERE f.oid >= 16384 AND f.lanname IN ('sql', 'plpgsql') AND NOT f.trusted),";
 
 /* The stored trees and what they refer to. Their owners are functions (f), reads of relations (r), writes (w), and the constraints
  * (t) and defaults (d) of domains. A materialized view is data. */
@@ -169,6 +171,7 @@ static const char sql_uses[] =
  * not volatile. A SET is looked for where a statement may begin, with comments and without (UPDATE has SET too). */
 static const char sql_loud[] =
     " loud(node) AS (SELECT f.oid::int8 FROM fn f WHERE CASE WHEN f.oid < 16384 THEN f.name IN (SELECT name FROM node WHERE loud)"
+    " WHEN f.trusted THEN false"
     " WHEN f.lanname IN ('sql', 'plpgsql') THEN f.prosrc ~* '\\m(reset|discard|listen|unlisten|load|prepare|deallocate|execute|"
     "temp|temporary|pg_temp|hold|create|drop|do[[:space:]]+(\\$|language)|dblink)\\M|pg_temp_|dblink_|\\mu&\"'"
     " OR f.prosrc ~* '(^|[;>*/'']|\\m(begin|then|else|loop|atomic)\\M)[[:space:]]*set\\M'"
@@ -188,13 +191,22 @@ static const char sql_loud[] =
     " UNION ALL SELECT node, 32 FROM timed UNION ALL SELECT oid::int8, 4 FROM bad UNION ALL SELECT oid::int8, 4 FROM badtype) e(node, bit) GROUP BY 1),";
 
 /* Every function as its calls may look. An aggregate may be called with fewer arguments than it has (WITHIN GROUP) and with
- * more commas (ORDER BY). */
+ * more commas (ORDER BY).
+ *
+ * An extension's overload of another one's function is left out if its first argument is of a bad type (ST_SRID of a topogeometry):
+ * whatever gives a statement such a value has the same effects already. */
 static const char sql_calls[] =
+    " covered(oid) AS MATERIALIZED (SELECT f.oid FROM fn f JOIN badtype b ON b.oid = f.proargtypes[0] JOIN pg_catalog.pg_type t ON t.oid = b.oid"
+    " WHERE f.least > 0 AND t.typtype IN ('b', 'c') AND t.typcategory <> 'A'"
+    " AND t.oid NOT IN (SELECT casttarget FROM pg_catalog.pg_cast WHERE castcontext = 'i')"
+    " AND (t.oid::int8 IN (SELECT node FROM loud) OR f.oid::int8 NOT IN (SELECT node FROM loud))"
+    " AND EXISTS (SELECT FROM fn g WHERE g.name = f.name AND g.extension <> f.extension AND g.oid NOT IN (SELECT oid FROM handles))),"
     " calls AS MATERIALIZED (SELECT f.name, s.nspname AS schema, CASE WHEN f.prokind = 'a' THEN 0 ELSE f.least END AS least,"
     " f.most, f.more, CASE WHEN n.oid IS NULL AND h.oid IS NULL THEN 1 ELSE 2 END + CASE WHEN l.node >= 16384 THEN 16 ELSE 0 END"
     " + CASE WHEN p.oid IS NULL THEN 0 ELSE 128 END AS bits"
     " FROM fn f JOIN pg_catalog.pg_namespace s ON s.oid = f.pronamespace LEFT JOIN nodal n ON n.oid = f.oid"
-    " LEFT JOIN loud l ON l.node = f.oid::int8 LEFT JOIN handles h ON h.oid = f.oid LEFT JOIN pins p ON p.oid = f.oid),"
+    " LEFT JOIN loud l ON l.node = f.oid::int8 LEFT JOIN handles h ON h.oid = f.oid LEFT JOIN pins p ON p.oid = f.oid"
+    " WHERE f.oid NOT IN (SELECT oid FROM covered)),"
     " mixed AS (SELECT name, pg_catalog.max(most) + 4 AS most FROM calls GROUP BY name HAVING pg_catalog.bit_or(bits) & 3 = 3)";
 
 /* Kinds: f function, r name that matters wherever it stands, k key that is no name, o operator, s custom setting, d the database.
@@ -217,6 +229,7 @@ static const char sql_answer[] =
     " UNION ALL SELECT 'r', f.name, CASE WHEN v.oid IS NULL THEN 0 ELSE 4 END + CASE WHEN l.node IS NULL THEN 0 ELSE 8 END"
     " FROM fn f LEFT JOIN vol v ON v.oid = f.oid LEFT JOIN loud l ON l.node = f.oid::int8 JOIN pg_catalog.pg_type t ON t.oid = f.proargtypes[0]"
     " WHERE t.typtype = 'c' AND f.least <= 1 AND f.oid >= 16384 AND NOT f.casts AND (v.oid IS NOT NULL OR l.node IS NOT NULL)"
+    " AND f.oid NOT IN (SELECT oid FROM covered)"
     " UNION ALL SELECT DISTINCT 'o', o.name, CASE WHEN v.oid IS NULL THEN 0 ELSE 2 END + CASE WHEN l.node IS NULL THEN 0 ELSE 16 END"
     " FROM op o LEFT JOIN (SELECT oid FROM vol UNION SELECT oid FROM badtype) v ON v.oid = o.part"
     " LEFT JOIN loud l ON l.node = o.part::int8"

@@ -17,11 +17,18 @@ my %uses = (
         "CREATE TABLE spot AS SELECT 1 AS id, $point AS geometry; CREATE INDEX ON spot USING gist (geometry)",
         map({ "SELECT $_ FROM spot s" } '*', 'ST_X(s.geometry)', 'ST_AsGeoJSON(s.*)', 'ST_AsText(ST_Transform(geometry, 3857))',
             'ST_Buffer(geometry::geography, 10)', 'ST_Union(geometry), ST_Collect(geometry), ST_MakeLine(geometry), ST_Extent(geometry)',
-            'geometry::geometry(Point, 4326)', 'ST_AsMVT(s)'),
+            'geometry::geometry(Point, 4326)', 'ST_AsMVT(s)',
+            # postgis_topology and postgis_raster overload these.
+            'ST_SRID(geometry), ST_GeometryType(geometry), GeometryType(geometry)', 'ST_Simplify(geometry, 1)', 'geometry(geometry::geography)',
+            'ST_Intersection(geometry, geometry), ST_Intersection(geometry, geometry, 1)'),
         map({ "SELECT id FROM spot $_" } "WHERE ST_DWithin(geometry, $point, 1)", "WHERE ST_Intersects(geometry, $point)",
             'WHERE geometry && ST_MakeEnvelope(0, 0, 2, 2, 4326)', "ORDER BY geometry <-> $point"),
         'SELECT * FROM geometry_columns'
     ],
+    postgis_raster => [
+        'CREATE TABLE tile AS SELECT ST_MakeEmptyRaster(1, 1, 0, 0, 1) AS r', 'SELECT ST_SRID(r), ST_Width(r) FROM tile WHERE ST_Intersects(r, r)'
+    ],
+    postgis_topology => ['CREATE TABLE parcel (g topology.topogeometry); GRANT USAGE ON SCHEMA topology TO app'],
     vector => [
         q(CREATE TABLE item AS SELECT '[1,2]'::vector(2) AS v; CREATE INDEX ON item USING hnsw (v vector_l2_ops)),
         q(SELECT * FROM item ORDER BY v <-> '[3,4]' LIMIT 1), q(SELECT avg(v), min(v <=> '[1,1]'::vector(2)) FROM item)
@@ -76,6 +83,10 @@ if ($has{postgis}) {
     is($w->value('SHOW postgis.enable_outdb_rasters'), 'off', 'a setting of the library postgis_raster');
     check("INSERT INTO spot VALUES (2, $point)", 'primary');
     is(role_of($w, q(SELECT AddGeometryColumn('none', 'g', 4326, 'POINT', 2) WHERE false)), 'primary', 'a function of PostGIS that writes');
+}
+if ($has{postgis_topology}) {
+    is(role_of($w, $_), 'primary', "a volatile overload: $_")
+        for 'SELECT topology.ST_SRID(g) FROM parcel', 'SELECT topology.ST_Simplify(NULL::topology.topogeometry, 1)';
 }
 is($w->value('SHOW hnsw.ef_search'), '40', 'a setting that is named after an index method') if $has{vector};
 
