@@ -6,6 +6,7 @@
 #include "../core/hint.h"
 #include "../pool/catalogs.h"
 #include "../pool/pool.h"
+#include "../session/modules.h"
 #include "../vacate.h"
 #include "../wire/decode.h"
 #include "../wire/errresp.h"
@@ -317,6 +318,8 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     /* Within a transaction, messages go as they come: names must be there before the first. */
     if (UNLIKELY(session_names_matter(&st->cls)))
         session_note_names(&c->session, &st->cls);
+    if (UNLIKELY(st->cls.touches & TOUCH_MODULE)) /* the Parse of a SHOW fails without it */
+        modules_note(&c->session, st->cls.modules);
     if (is_made(c, p.name)) /* the server has it, and refuses */
         note_made(c);
     if (p.name.n > 0)

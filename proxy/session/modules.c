@@ -7,8 +7,10 @@
 #include "../core/classify.h"
 #include "../core/look.h"
 #include "../core/sqllex.h"
+#include "../pool/catalogs.h"
 #include "../pool/pool.h"
-#include "session.h"
+#include "../worker.h"
+#include "session_private.h"
 
 static bool has_value(const struct session *ss, struct slice name)
 {
@@ -19,9 +21,18 @@ static bool has_value(const struct session *ss, struct slice name)
     return value && *value;
 }
 
+/* Loading takes a snapshot, which SHOW does not. So a transaction that is under way gets it only for a known module. */
+static bool may_load(const struct session *ss, struct slice name)
+{
+    const struct catalog_ref *ref = ss->group->catalog;
+    return ss->tx == 'I' || !ss->server ||
+           (ref && (catalog_setting(&ref->cat, name) & CATALOG_BIT_MODULE));
+}
+
 static void note_name(struct session *ss, struct slice name)
 {
-    if (name.n > LEX_NAME_MAX || !look_name_is_custom(name) || has_value(ss, name))
+    if (name.n > LEX_NAME_MAX || !look_name_is_custom(name) || has_value(ss, name) ||
+        !may_load(ss, name))
         return;
     if (!ss->modules)
         ss->modules = calloc(1, sizeof(*ss->modules));
@@ -49,9 +60,10 @@ void modules_note(struct session *ss, struct slice text)
 
 /* LOAD is for superusers. The validator of a C function loads its library as well, for any role that may call the function.
  * A prefix is the name of the library or its beginning (postgis_raster), or of an index method that the library has (hnsw). */
-void modules_add_load(const struct session *ss, struct strbuf *sql)
+void modules_add_load(struct session *ss, struct strbuf *sql)
 {
     BUG_ON(!(ss->asks & TOUCH_MODULE) || !ss->modules);
+    ss->asks &= ~(unsigned)TOUCH_MODULE;
     uint16_t at = 0;
     const char *prefix;
     strbuf_adds(sql, ";SELECT pg_catalog.fmgr_c_validator(pg_catalog.min(p.oid)) "
@@ -67,4 +79,15 @@ void modules_add_load(const struct session *ss, struct strbuf *sql)
                 "WHERE amname OPERATOR(pg_catalog.=) m)) "
                 "AND pg_catalog.has_language_privilege(p.prolang,'usage') "
                 "AND pg_catalog.has_function_privilege(p.oid,'execute') GROUP BY p.probin");
+}
+
+bool modules_load(struct session *ss)
+{
+    char sql[GATHER_SCRATCH / 4];
+    struct strbuf b;
+    if (session_failed(ss))
+        return true;
+    strbuf_init(&b, sql, sizeof(sql));
+    modules_add_load(ss, &b);
+    return !b.truncated && server_hide(ss->server, sql);
 }

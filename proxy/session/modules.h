@@ -6,6 +6,7 @@
 #ifndef TANIST_SESSION_MODULES_H
 #define TANIST_SESSION_MODULES_H
 
+#include "../../replication/base/attrs.h"
 #include "../../replication/base/str.h"
 
 struct session;
@@ -15,7 +16,10 @@ struct session;
 void modules_note(struct session *ss, struct slice text);
 
 /* Appends a statement that loads their modules, if the database has them, to the setup of a server connection. Requires
- * TOUCH_MODULE in ss->asks. */
-void modules_add_load(const struct session *ss, struct strbuf *sql);
+ * TOUCH_MODULE in ss->asks, and clears it. */
+void modules_add_load(struct session *ss, struct strbuf *sql);
+
+/* Sends that statement ahead of a batch on a server connection that the session has already. Returns false if there is no room. */
+bool modules_load(struct session *ss) MUST_CHECK;
 
 #endif

@@ -290,6 +290,8 @@ bool session_precede(struct session *ss, struct slice next)
 {
     if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && next.p[0] == MSG_F_QUERY && !ask_sequence(ss))
         return false;
+    if (UNLIKELY(ss->asks & TOUCH_MODULE) && !modules_load(ss))
+        return false;
     if (UNLIKELY(ss->subs.count > 0) && !session_replay_channels(ss, next, ss->tx != 'I'))
         return false;
     return LIKELY(!ss->sql->naming) || session_send_names(ss);

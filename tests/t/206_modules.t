@@ -36,17 +36,36 @@ sub close_server_connections
 my $name = 'pg_trgm.similarity_threshold';
 my $w = $t->wire;
 is(role_of($w, q(SELECT similarity('a', 'b'))), 'replica', 'a session uses a module on a replica');
+
+sub after_write
+{
+    my ($show) = @_;
+    $w->value($_) for 'BEGIN', 'SELECT txid_current()';
+    my $r = $show->();
+    $w->query('ROLLBACK');
+    return $r;
+}
 my %ways = (
     'SHOW'              => sub { $w->query("SHOW $name") },
     'SHOW, extended'    => sub { $w->extended(qq(SHOW "$name")) },
     'current_setting()' => sub { $w->query("SELECT current_setting('$name')") },
     'after BEGIN'       => sub { $w->query('BEGIN'); my $r = $w->query("SHOW $name"); $w->query('COMMIT'); $r },
+    'after a write'     => sub { after_write(sub { $w->query("SHOW $name") }) },
+    'the same, extended' => sub { after_write(sub { $w->extended("SHOW $name") }) },
+    'prepared apart'    => sub {
+        $w->send_raw(Wire::parse('s', "SHOW $name") . Wire::sync() . Wire::bind('', 's') . Wire::execute('') . Wire::sync());
+        my ($parsed, $r) = ($w->result, $w->result);
+        $parsed->{error} ? $parsed : $r;
+    },
     'a later statement' => sub { $w->query("SHOW plpgsql.variable_conflict; SHOW $name") });
 for my $way (sort keys %ways) {
     close_server_connections();
     my $r = $ways{$way}->();
     is($r->{error} ? $r->{error}{M} : $r->{rows}[-1][0], '0.3', "its setting is known on the primary: $way");
 }
+$w->value($_) for 'BEGIN', q(SET LOCAL my.own = 'a'), 'SHOW my.own';
+is($w->query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')->{error}, undef, 'SHOW of a custom setting takes no snapshot');
+$w->query('ROLLBACK');
 $w->query("SET $name = 0.5");
 close_server_connections();
 is($w->value("SHOW $name"), '0.5', 'the session\'s own value counts');
