@@ -196,7 +196,8 @@ bool setting_values_login(struct client *c, struct writer *w)
         }
         apply(c, name, startup);
     }
-    if (find_unknown(&c->session.base->p, params_said(NULL), message)) {
+    if (find_unknown(&c->session.base->p, params_said(NULL), message) ||
+        find_unknown(params_said(c->session.told), params_said(NULL), message)) {
         const struct errresp e = warning(ERRRESP_UNDEFINED_OBJECT, message, setting_values_hint);
         errresp_write(w, &e);
     }

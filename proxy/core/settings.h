@@ -28,6 +28,12 @@ enum { SETTINGS_LAST_WRITABLE = SETTINGS_FLOOR };
     "THEN pg_catalog.current_setting(n) END FROM (VALUES ('tanist.consistency'),"       \
     "('tanist.max_lag'),('tanist.route'),('tanist.floor')) s(n)"
 
+/* The same for any name that ALTER ROLE or ALTER DATABASE has set. No view lists a session's custom settings. */
+#define SETTINGS_DEFAULTS_SQL                                                                   \
+    "SELECT DISTINCT n,pg_catalog.current_setting(n) FROM pg_catalog.pg_db_role_setting,"       \
+    "pg_catalog.unnest(setconfig) v,pg_catalog.substring(v,'^(tanist[.][a-z0-9_.]{1,50})=') n " \
+    "WHERE pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.<>) '' LIMIT 8"
+
 /* Returns true if the name begins with "tanist.", in any case. */
 static inline bool settings_has_prefix(struct slice name)
 {

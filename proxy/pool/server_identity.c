@@ -16,9 +16,10 @@
 #include "reports.h"
 #include "server.h"
 
-/* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip. */
-static const char IDENTITY_SQL[] =
-    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL "; SELECT " TOPO_SERVER_SQL;
+/* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
+ * the last statement is the one that may be denied without harm. */
+static const char IDENTITY_SQL[] = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL
+                                   "; SELECT " TOPO_SERVER_SQL ";" SETTINGS_DEFAULTS_SQL;
 
 /* A physical replication connection runs no SQL. */
 static bool is_physical(const struct server *s)
@@ -68,12 +69,16 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
     else if (is_physical(s) ? is_same_history(s, &row.values)
                             : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;
+    else
+        s->identity = IDENTITY_OTHER;
 }
 
 bool server_identity_denied(struct server *s, const struct err *e)
 {
     if (s->identity == IDENTITY_NOT_ASKED || strcmp(e->sqlstate, "42501") != 0)
         return false;
+    if (s->identity != IDENTITY_UNCONFIRMED)
+        return true;
     LOG_AT(LOG_WARNING, "server.unverified",
            LOG_KV({"node", s->pool->name}, {"database", s->pool->group->dbname},
                   {"user", s->pool->group->user}),

@@ -11,9 +11,10 @@ struct server;
 
 enum server_identity {
     IDENTITY_NOT_ASKED = 0,
-    /* The query was sent. Still this state at its ReadyForQuery: the server is another one. */
+    /* The query was sent, and the server has not identified itself yet. */
     IDENTITY_UNCONFIRMED,
     IDENTITY_CONFIRMED,
+    IDENTITY_OTHER,
 };
 
 /* Sends the query. Call it at the first ReadyForQuery of the login. */

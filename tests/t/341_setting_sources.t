@@ -171,5 +171,21 @@ subtest 'precedence' => sub {
     eventually_ok(sub { ($t->psql('app', 'SELECT 1'))[2] =~ /WARNING: +tanist.consistency takes/ }, 'a wrong default gets a warning at login');
 };
 
+subtest 'an unknown name among the defaults' => sub {
+    my $warnings = sub { ($t->psql('app', 'SELECT 1', user => $_[0]))[2] };
+    $c->sql('pg1', q{ALTER ROLE app RESET ALL; ALTER ROLE other SET tanist.consistancy = 'global'});
+    $c->wait_catchup;
+    eventually_ok(sub { $warnings->('other') =~ /WARNING: +tanist.consistancy has no effect/ }, 'of the role');
+    eventually_ok(sub { $warnings->('app') eq '' }, 'not of another role');
+    $c->sql('pg1', q{ALTER DATABASE app SET tanist.node = 'pg1'});
+    $c->wait_catchup;
+    eventually_ok(sub { $warnings->('app') =~ /WARNING: +tanist.node has no effect/ }, 'of the database');
+
+    $c->sql('pg1', q{REVOKE SELECT ON pg_db_role_setting FROM PUBLIC; GRANT SELECT ON pg_db_role_setting TO tanist}, 'app');
+    $c->sql('pg1', q{ALTER ROLE app SET tanist.consistency = 'global'});
+    eventually_ok(sub { level($t->wire) eq 'global' }, 'a role that may not read the names has its defaults');
+    ok(!$t->find_event('server.unverified'), 'and its server connections are verified');
+};
+
 $t->stop;
 done_testing();
