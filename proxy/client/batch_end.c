@@ -132,6 +132,9 @@ void client_on_looked(struct session *ss)
         client_async_begin(c);
     if (UNLIKELY(ss->defines) && ss->server->tx == 'I')
         client_tell_defined(c);
+    /* Our own query has failed the transaction. Without an error, its COMMIT would pass for a success. */
+    if (UNLIKELY(ss->server->tx == 'E') && c->batch->error == BATCH_FINE)
+        client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
     if (UNLIKELY(c->notes.n > 0) && ss->server->tx == 'I')
         client_send_notes(c);

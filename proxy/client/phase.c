@@ -26,7 +26,9 @@ static enum client_phase phase_of(const struct client *c)
     if (c->tx_end != TX_KEPT)
         return PHASE_LOST;
     if (c->session.then)
-        return c->session.asking == ASKING_STATE ? PHASE_SETTLING : PHASE_PREPARING;
+        return c->session.asking == ASKING_STATE || c->session.asking == ASKING_LOCKS
+                   ? PHASE_SETTLING
+                   : PHASE_PREPARING;
     if (batch_opened(c->batch))
         return PHASE_SENT;
     return c->in.n > 0 || c->batch->started > 0 ? PHASE_READ : PHASE_IDLE;

@@ -26,6 +26,7 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
                        .on_replica = c->on_replica,
                        .answered = c->session.asking == ASKING_STATE || c->session.sync_in,
                        .changes = session_unread_changes(&c->session),
+                       .prepared = c->session.ran_prepare,
                        .aborted = aborted});
 }
 

@@ -105,6 +105,8 @@ enum {
     CATALOG_BIT_PORTABLE = 1024,
     /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
     CATALOG_BIT_MODULE = 2048,
+    /* It reaches code that takes a session-level advisory lock. */
+    CATALOG_BIT_LOCKS = 4096,
     CATALOG_BITS_MAX = UINT16_MAX,
 };
 

@@ -180,14 +180,17 @@ static const char sql_loud[] =
     " ELSE f.provolatile <> 'i' END"
     " UNION SELECT u.over FROM loud l JOIN uses u ON u.under = l.node),"
     " asks(node) AS (SELECT owner FROM asked WHERE name IS NULL OR name LIKE '%.%' UNION SELECT u.over FROM asks a JOIN uses u ON u.under = a.node),"
+    /* What takes a session-level advisory lock. The C names of the built-in functions match as well. */
+    " locks(node) AS (SELECT oid::int8 FROM fn WHERE prosrc ~* 'advisory_lock' UNION SELECT u.over FROM locks l JOIN uses u ON u.under = l.node),"
     /* What shows when the transaction began. The first nine SQL value functions are CURRENT_DATE and its like. */
     " timed(node) AS (SELECT over::int8 FROM word WHERE name IN (SELECT name FROM times) AND (call OR name <> 'age')"
     " UNION SELECT oid::int8 FROM fn WHERE oid < 16384 AND name IN (SELECT name FROM times)"
     " UNION SELECT owner FROM tree WHERE what IN ('f', 'r') AND body ~ 'SQLVALUEFUNCTION :op [0-8] '"
     " UNION SELECT u.over FROM timed t JOIN uses u ON u.under = t.node WHERE u.over > 0),"
-    /* CATALOG_BIT_SPEAKS and CATALOG_BIT_ASKS, or their like for a write; and CATALOG_BIT_TIME. */
+    /* CATALOG_BIT_SPEAKS and CATALOG_BIT_ASKS, or their like for a write; CATALOG_BIT_TIME and CATALOG_BIT_LOCKS. */
     " effects(oid, bits) AS MATERIALIZED (SELECT pg_catalog.abs(node)::oid, pg_catalog.bit_or(bit) FROM"
     " (SELECT node, CASE WHEN node > 0 THEN 8 ELSE 256 END FROM loud UNION ALL SELECT node, CASE WHEN node > 0 THEN 64 ELSE 512 END FROM asks"
+    " UNION ALL SELECT node, 4096 FROM locks"
     " UNION ALL SELECT node, 32 FROM timed UNION ALL SELECT oid::int8, 4 FROM bad UNION ALL SELECT oid::int8, 4 FROM badtype) e(node, bit) GROUP BY 1),";
 
 /* Every function as its calls may look. An aggregate may be called with fewer arguments than it has (WITHIN GROUP) and with
@@ -226,6 +229,7 @@ static const char sql_answer[] =
     " LATERAL (VALUES ('r', t.typname::text), ('k', pg_catalog.concat('#', t.oid))) x(kind, name)"
     " UNION ALL SELECT 'r', f.name, 32 FROM fn f JOIN timed t ON t.node = f.oid::int8 WHERE f.oid >= 16384"
     " UNION ALL SELECT 'r', f.name, 64 FROM fn f JOIN asks a ON a.node = f.oid::int8 WHERE f.oid >= 16384"
+    " UNION ALL SELECT 'r', f.name, 4096 FROM fn f JOIN locks l ON l.node = f.oid::int8 WHERE f.oid >= 16384"
     " UNION ALL SELECT 'r', f.name, CASE WHEN v.oid IS NULL THEN 0 ELSE 4 END + CASE WHEN l.node IS NULL THEN 0 ELSE 8 END"
     " FROM fn f LEFT JOIN vol v ON v.oid = f.oid LEFT JOIN loud l ON l.node = f.oid::int8 JOIN pg_catalog.pg_type t ON t.oid = f.proargtypes[0]"
     " WHERE t.typtype = 'c' AND f.least <= 1 AND f.oid >= 16384 AND NOT f.casts AND (v.oid IS NOT NULL OR l.node IS NOT NULL)"

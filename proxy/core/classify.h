@@ -77,8 +77,10 @@ enum classify_fact {
         1 << 11, /* DEALLOCATE ALL, DISCARD ALL: the server forgets protocol-level statements too */
     FACT_DEALLOCATES = 1 << 12,   /* DEALLOCATE of a name: see prepared */
     FACT_MORE_PREPARED = 1 << 13, /* several statements name prepared ones */
+    /* Names a function of session-level advisory locks, or reaches code that does. TOUCH_LOCKS alone may be a guess. */
+    FACT_LOCKS = 1 << 14,
     FACTS_OF_READS = FACT_NODAL | FACT_TELLS_TIME | FACT_BY_PATH | FACT_BY_VALUE,
-    FACT_NEXT = 1 << 14 /* from here on, others may add theirs */
+    FACT_NEXT = 1 << 15 /* from here on, others may add theirs */
 };
 
 enum { CLASSIFY_SETTINGS_MAX = 4 };

@@ -91,13 +91,19 @@ static bool is_definition(const struct lex_token *t)
     return lex_is_any(t, words, ARRAY_LEN(words));
 }
 
-static bool pins(const struct scan *sc, const struct lex_token *t)
+/* Notes what a name in a body leaves in the session that a rollback does not undo. */
+static void note_lasting(struct scan *sc, const struct lex_token *t)
 {
     char buf[LEX_NAME_MAX + 1];
     struct slice name;
     if ((t->kind != LEX_IDENT && t->kind != LEX_QIDENT) || !lex_name(t, buf, &name))
-        return false;
-    return sc->cat ? catalog_lookup(sc->cat, name) & CATALOG_BIT_PINS : catalog_names_pins(name);
+        return;
+    const unsigned bits = sc->cat ? catalog_lookup(sc->cat, name) : 0;
+    if (sc->cat ? (bits & CATALOG_BIT_PINS) != 0 : catalog_names_pins(name))
+        scan_touch(sc, TOUCH_FUNCTION);
+    if ((bits & CATALOG_BIT_LOCKS) || slice_starts(name, "pg_advisory_lock") ||
+        slice_starts(name, "pg_try_advisory_lock"))
+        sc->v.facts |= FACT_LOCKS;
 }
 
 /* What a body that is not quiet may define, and the custom settings that it names in calls: PostgreSQL does not list them. */
@@ -114,8 +120,7 @@ void scan_body(struct scan *sc)
     for (t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR; t = lex_next(&lx)) {
         if (is_definition(&t))
             sc->v.defines |= DEFINES_CODE;
-        if (pins(sc, &t))
-            scan_touch(sc, TOUCH_FUNCTION);
+        note_lasting(sc, &t);
         if (!lex_is(&t, "set_config") && !lex_is(&t, "current_setting"))
             continue;
         paren = lex_next(&lx);

@@ -174,9 +174,12 @@ static bool look_at_call(struct scan *sc)
         scan_touch(sc, TOUCH_ANY | TOUCH_SEED | TOUCH_FUNCTION);
         sc->v.facts |= FACT_ALL_SETTINGS | FACT_SYNC_COMMIT;
     } else if (slice_starts(t->name, "pg_advisory_") || slice_starts(t->name, "pg_try_advisory_")) {
+        if (memmem(t->name.p, t->name.n, "_xact_", 6))
+            return true;
+        sc->v.facts |= FACT_LOCKS;
         if (slice_starts(t->name, "pg_advisory_unlock"))
             sc->v.releases |= TOUCH_LOCKS;
-        else if (!memmem(t->name.p, t->name.n, "_xact_", 6))
+        else
             scan_touch(sc, TOUCH_LOCKS);
     } else if (name_is(t, "set_config")) {
         look_at_set_config(sc);
@@ -220,6 +223,8 @@ static void look_at_relation(struct scan *sc)
 {
     if (sc->cur->bits & CATALOG_BIT_SPEAKS)
         sc->v.loud = true;
+    if (sc->cur->bits & CATALOG_BIT_LOCKS)
+        sc->v.facts |= FACT_LOCKS;
     if (sc->cur->bits & CATALOG_BIT_ASKS)
         scan_touch(sc, TOUCH_CUSTOM);
     sc->v.if_written |= sc->cur->bits & (CATALOG_BIT_WRITE_SPEAKS | CATALOG_BIT_WRITE_ASKS);

@@ -21,17 +21,31 @@ bool loss_batch_done(const struct batch *b, uint8_t tx)
            (b->form != BATCH_EXTENDED && only(b, CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
 }
 
+static bool took_lock(const struct loss *l)
+{
+    return (l->batch->facts & FACT_LOCKS) && (l->changes & TOUCH_LOCKS);
+}
+
+/* An error withdraws only the last statement of a batch. Locks of earlier batches have pinned the session. */
+static bool was_told_of_lock(const struct loss *l)
+{
+    const struct batch *b = l->batch;
+    const unsigned begins = (b->each & CLASS_TX_BEGIN) != 0;
+    return took_lock(l) && b->delivered &&
+           (b->n_statements > begins + 1 || (b->facts & BATCH_FLUSH));
+}
+
 /* The transaction has ended, and what it changed in the session is lost. Success would promise a
  * lock or setting that the session lacks. An error in front of ReadyForQuery withdraws the last
  * statement and what a rollback undoes, but nothing else that the client was told. */
 static enum loss_verdict judge_lost_changes(const struct loss *l)
 {
-    const unsigned survive_rollback =
-        TOUCH_LOCKS | TOUCH_PREPARED | TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION;
+    const bool survives_rollback =
+        took_lock(l) || l->prepared || (l->changes & (TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION));
     const struct batch *b = l->batch;
     const bool failed = b->error != BATCH_FINE;
     const bool several = b->completed + failed > 1;
-    if ((l->changes & survive_rollback) && (l->tx != 'I' || several || (b->facts & BATCH_FLUSH)))
+    if (survives_rollback && (l->tx != 'I' || several || (b->facts & BATCH_FLUSH)))
         return LOSS_SESSION;
     if (failed)
         return several && (b->facts & BATCH_COMMITS) ? LOSS_SESSION : LOSS_DONE;
@@ -49,6 +63,8 @@ enum loss_verdict loss_judge(const struct loss *l)
 
     if (batch_opened(b) && l->answered)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
+    if (batch_opened(b) && was_told_of_lock(l))
+        return LOSS_SESSION;
     if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
         return LOSS_IN_DOUBT;
     if (!batch_opened(b))

@@ -23,6 +23,8 @@ struct loss {
     /* enum classify_touch: what the transaction may have changed in the session, if the server was
      * not asked about that yet. Those changes are gone with the server. */
     unsigned changes;
+    /* A PREPARE is among them. */
+    bool prepared;
 };
 
 enum loss_verdict {

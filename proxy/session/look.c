@@ -9,6 +9,7 @@
 #include "../wire/decode.h"
 #include "../wire/encode.h"
 #include "../worker.h"
+#include "advisory_locks.h"
 #include "listen.h"
 #include "session_private.h"
 
@@ -157,6 +158,8 @@ void session_look(struct session *ss)
     }
     if (UNLIKELY(ss->facts & FACT_ALL_SETTINGS))
         session_composes(s);
+    if (UNLIKELY(s->tx != 'I') && advisory_locks_settle(ss))
+        return;
     if (ss->refill && session_refills(ss, s->tx)) {
         refill(ss);
         return;

@@ -14,6 +14,7 @@
 #include "../wire/frame.h"
 #include "../wire/msgtype.h"
 #include "../worker.h"
+#include "advisory_locks.h"
 #include "expect.h"
 #include "listen.h"
 #include "modules.h"
@@ -124,7 +125,7 @@ void session_parsed(struct session *ss, const struct classification *k)
     struct session_prepared *p = &ss->prepared;
     p->touches |= k->touches & ~(unsigned)TOUCH_EXECUTE;
     p->releases |= k->releases;
-    p->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE | FACT_SYNC_COMMIT);
+    p->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE | FACT_SYNC_COMMIT | FACT_LOCKS);
     p->defines |= k->defines;
 }
 
@@ -167,8 +168,11 @@ void session_note(struct session *ss, const struct classification *k)
     if ((k->facts & FACT_RESETS) && ss->base->p.n > 0)
         ss->refill |= t & TOUCH_SETTINGS ? REFILL_SESSION : REFILL_LOCAL;
     ss->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE);
-    if (t & TOUCH_PREPARED)
+    if (t & TOUCH_PREPARED) {
         ss->prepared.touches |= t & ~(unsigned)(TOUCH_PREPARED | TOUCH_EXECUTE);
+        ss->prepared.facts |= k->prepared.n > 0 ? k->facts & FACT_LOCKS : 0U;
+        ss->ran_prepare |= k->prepared.n > 0 && (k->bits & CLASS_SESSION) && !(t & TOUCH_EXECUTE);
+    }
     ss->local_tanist_setting |= (t & TOUCH_LOCAL) && names_tanist_setting(k);
     if ((t & TOUCH_LOCAL) && (leaves_name(ss, k) || all || ss->local_tanist_setting))
         t |= TOUCH_SETTINGS;
@@ -206,7 +210,7 @@ void session_noticed_nothing(struct session *ss)
     ss->refill = REFILL_NOTHING;
     ss->replayed = REPLAYED_NOT;
     ss->undo = UNDO_NOT;
-    ss->unlistens = ss->local_tanist_setting = false;
+    ss->unlistens = ss->local_tanist_setting = ss->ran_prepare = false;
     if (UNLIKELY(ss->names != NULL)) {
         free(ss->names);
         ss->names = NULL;
@@ -235,6 +239,8 @@ void session_forget(struct session *ss)
 bool session_must_look(const struct session *ss, uint8_t status)
 {
     if (UNLIKELY(ss->refill) && session_refills(ss, status))
+        return true;
+    if (UNLIKELY(ss->batch->facts & FACT_LOCKS) && advisory_locks_changed(ss, status))
         return true;
     return status == 'I' &&
            UNLIKELY(ss->touches || (ss->releases & ss->pinned) || ss->subs.count > 0) &&

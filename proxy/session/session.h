@@ -47,6 +47,7 @@ enum session_then_what {
     ASKING_NOTHING = 0, /* or that is said elsewhere */
     ASKING_SETTINGS,    /* to take the session's */
     ASKING_AFRESH,      /* the same, having forgotten those of others */
+    ASKING_LOCKS,       /* whether its open transaction has advisory locks; ReadyForQuery waits */
     ASKING_STATE        /* what it has of the session; ReadyForQuery waits */
 };
 
@@ -137,6 +138,8 @@ struct session {
     uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
     /* A statement may have set tanist.* for the transaction only. */
     bool local_tanist_setting;
+    /* The text of a statement was PREPARE. TOUCH_PREPARED alone may be a guess. */
+    bool ran_prepare;
 
     /* Its channels (channels.c). */
     bool unlistens;       /* the transaction may do more with them than add some */

@@ -30,7 +30,9 @@ enum {
     SETS = 1 << 15,
     FAILED = 1 << 16,
     SECOND = 1 << 17,
-    FLUSHED = 1 << 18
+    FLUSHED = 1 << 18,
+    /* Code ran of which nothing is known. */
+    GUESSED = 1 << 19
 };
 
 enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
@@ -40,7 +42,8 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
     const struct batch b = {
         .bits = bits,
         .facts = (bits & COMMIT ? BATCH_COMMITS : 0U) | (how & PARTIAL ? BATCH_PARTIAL : 0U) |
-                 (how & FLUSHED ? BATCH_FLUSH : 0U),
+                 (how & FLUSHED ? BATCH_FLUSH : 0U) | (how & LOCKS ? FACT_LOCKS : 0U),
+        .n_statements = how & SECOND ? 2 : 1,
         .error = how & FAILED ? BATCH_FAILED : BATCH_FINE,
         .phase = how & UNSENT ? BATCH_RESTS : BATCH_WHOLE,
         .form = how & EXTENDED ? BATCH_EXTENDED : BATCH_SIMPLE,
@@ -59,7 +62,8 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
         .on_replica = how & REPLICA,
         .answered = how & ANSWERED,
         .aborted = how & FATAL,
-        .changes = (how & LOCKS ? TOUCH_LOCKS : 0U) | (how & SETS ? TOUCH_SETTINGS : 0U),
+        .changes = (how & LOCKS ? TOUCH_LOCKS : 0U) | (how & SETS ? TOUCH_SETTINGS : 0U) |
+                   (how & GUESSED ? TOUCH_ANY : 0U),
     });
 }
 
@@ -108,6 +112,11 @@ static void test_cases(void **state)
         {WRITE, LOCKS | FAILED | ANSWERED | SECOND, LOSS_SESSION},
         {COMMIT, LOCKS | IN_TX | COMPLETE, LOSS_SESSION},
         {CLASS_TX_ROLLBACK, LOCKS | IN_TX | COMPLETE | ANSWERED, LOSS_SESSION},
+        {COMMIT, GUESSED | IN_TX | COMPLETE | ANSWERED, LOSS_IN_DOUBT},
+        {WRITE, LOCKS | IN_TX | ROWS_TOLD, LOSS_TRANSACTION},
+        {WRITE, LOCKS | IN_TX | SECOND, LOSS_TRANSACTION},
+        {WRITE, LOCKS | IN_TX | ROWS_TOLD | SECOND, LOSS_SESSION},
+        {WRITE, LOCKS | ROWS_TOLD | FLUSHED, LOSS_SESSION},
         {READ, SETS | COMPLETE, LOSS_ABORTED},
         {CLASS_SESSION, SETS | COMPLETE | ANSWERED | SECOND, LOSS_ABORTED},
         {COMMIT, SETS | IN_TX | COMPLETE | ANSWERED, LOSS_IN_DOUBT},
