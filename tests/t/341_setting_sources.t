@@ -144,6 +144,7 @@ subtest 'wrong values' => sub {
 
 subtest 'precedence' => sub {
     $c->sql('pg1', q{ALTER DATABASE app SET tanist.consistency = 'primary'});
+    $c->wait_catchup;
     eventually_ok(sub { level($t->wire) eq 'primary' }, 'the database overrides the configuration');
     my $w = $t->wire;
     is_level($w, 'primary', 'ALTER DATABASE');

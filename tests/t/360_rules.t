@@ -26,7 +26,10 @@ my $t = Tanist->new(
     });
 $t->start;
 
-# The library writes sections in the order of their names. SHOW RULES returns when every worker has the new ones.
+# Every worker answers SHOW RULES, and has then received the configuration and the topology that were published before.
+sub wait_workers { $t->console('SHOW RULES'); return }
+
+# The library writes sections in the order of their names.
 sub rules
 {
     my (%rules) = @_;
@@ -34,7 +37,7 @@ sub rules
     $t->set("rule $_", %{ $rules{$_} }) for keys %rules;
     my ($rc, undef, $err) = $t->reload;
     die "reload: $err\n" if $rc;
-    $t->console('SHOW RULES');
+    wait_workers();
     return;
 }
 
@@ -101,6 +104,7 @@ subtest 'conditions' => sub {
     is(nodes_of($app), 'pg3', 'client_address');
     $t->set('listen second', proxy_protocol_from => '127.0.0.1');
     $t->reload;
+    wait_workers();
     my $forwarded = Wire->open('127.0.0.1', $second_port);
     $forwarded->send_raw("PROXY TCP4 10.9.3.4 127.0.0.1 5555 $second_port\r\n");
     $forwarded->{user} = 'app';
@@ -114,6 +118,7 @@ subtest 'order of preference' => sub {
     rules(a => { user => 'other', groups => 'reports, default' }, b => { groups => 'reports', when_no_replica => 'error' });
     is(nodes_of($other), 'pg3', 'the first group');
     $t->cli('drain', 'pg3');
+    wait_workers();
     is(nodes_of($other), 'pg2', 'the second, when the first has no replica');
     is(explained('USER other')->{route}, 'pg2', 'as EXPLAIN ROUTE says');
     is($app->query($READ)->{error}{C}, '57P03', 'when_no_replica of a rule keeps reads off the primary');
@@ -139,7 +144,9 @@ subtest 'a statement on a replica that lags' => sub {
     $c->pause_replay('pg3');
     $c->sql('pg1', q{SELECT pg_logical_emit_message(true, 'x', repeat('x', 2000000))});
     $app->value('UPDATE t SET a = 2');
+    poll_until(sub { $c->sql('pg2', 'SELECT a FROM t', 'app') == 2 });
     poll_until(sub { grep { $_->{node} eq 'pg3' && $_->{readable} eq 'f' } $t->console('SHOW NODES') });
+    $t->wait_ready(replicas => ['pg2']);
 
     rules(a => { statement => $id, groups => 'reports', consistency => 'eventual' });
     is($prepared->(), '2 pg1', 'the thresholds of the cluster hold without own ones');
@@ -232,7 +239,7 @@ subtest 'check' => sub {
     my $mark = $t->log_offset;
     rules(a => { user => 'app' }, b => { user => 'app', refuse => 'no' });
     is(($t->console('SHOW RULES'))[1]{shadowed_by}, 'a', 'SHOW RULES names the rule that shadows another');
-    ok($t->find_event('config.warning', $mark), 'and the reload logs it');
+    ok($t->wait_for_event('config.warning', $mark), 'and the reload logs it');
 };
 
 subtest 'a restart' => sub {

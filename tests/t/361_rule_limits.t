@@ -91,9 +91,10 @@ subtest 'refuse' => sub {
 
 subtest 'query_timeout' => sub {
     lock_gate();
-    rule(%bad, query_timeout => '200ms');
+    # PostgreSQL ignores a cancel that arrives before the backend has read the statement.
+    rule(%bad, query_timeout => '600ms');
     is(outcome(sent($run_bad)), '57014 I', 'cancels the statement');
-    is(outcome($w->query('SELECT pg_sleep(0.5)')), 'ok I', 'and no other');
+    is(outcome($w->query('SELECT pg_sleep(1)')), 'ok I', 'and no other');
     is(counts()->{timeouts}, 1, 'is counted');
     open_gate();
 };
@@ -117,6 +118,7 @@ subtest 'max_in_flight' => sub {
     is(outcome($w->result), '57014 E', 'also in a transaction');
     $w->value($_) for 'ROLLBACK', 'BEGIN', 'INSERT INTO t VALUES (1)';
     start($w, $BAD);
+    poll_until(sub { at_cap() eq '2 5' });
     $gone->reset;
     eventually_ok(sub { at_cap() eq '2 4' }, 'a client that is gone leaves the queue');
     rule(%bad, max_in_flight => 3, max_in_flight_wait => '10min');
@@ -150,7 +152,7 @@ subtest 'the wait is bounded' => sub {
     poll_until(sub { at_cap() eq '1 3' });
     $c->sql('pg1', "SELECT pg_terminate_backend($pid)");
     ok(pop(@waiting)->result->{error}, 'a transaction that loses its server gets an error');
-    is(at_cap(), '1 2', 'and leaves the queue');
+    eventually_ok(sub { at_cap() eq '1 2' }, 'and leaves the queue');
     rule(%bad, refuse => 'no');
     is(join(',', map { outcome($_->result) } @waiting), '42501 I,42501 E', 'a refusal ends the waits');
     $w->value('ROLLBACK');
