@@ -211,5 +211,17 @@ $s->query('/* tanist: primary */ SELECT count(*) FROM busy');
 isnt($s->value('SHOW tanist.floor'), '0', 'a read of a table on the primary does');
 eventually_ok(sub { grep { node_beside_writes($s) eq 'pg2' } 1 .. 50 }, 'a busy session that has read on the primary returns to the replica');
 
+# The replica never has all that is written: a read must wait only for what was written before it.
+freshness_wait('30s');
+my $steady = $c->background_sql('pg1',
+    'DO $$ BEGIN FOR i IN 1..6000 LOOP INSERT INTO busy VALUES (1); COMMIT; PERFORM pg_sleep(0.01); END LOOP; END $$', 'app');
+my $rows = $direct->value('SELECT count(*) FROM busy');
+poll_until(sub { $direct->value('SELECT count(*) FROM busy') > $rows });
+$s = $t->wire;
+$s->value('SET tanist.consistency = global');
+is(join(' ', map { node_of('SELECT count(*) FROM busy', $s) } 1 .. 5), 'pg2 pg2 pg2 pg2 pg2', 'level global reads on the replica under steady writes');
+kill 'INT', $steady;
+waitpid $steady, 0;
+
 $t->stop;
 done_testing();
