@@ -506,6 +506,9 @@ void listeners_commit(struct listeners *l)
         const struct open_sock *o = &l->next.s[i];
         if (o->door.listen_index >= 0 && !in_set(&l->now, o->sock))
             log_info("listener.ready", "listening on %s", o->sock->place);
+        /* `tanist stop` waits for the process that SO_PEERCRED names: the last one to call listen(). */
+        if (o->door.listen_index < 0)
+            (void)listen(o->sock->fd, BACKLOG);
     }
     l->now = l->next;
     l->next.n = 0;

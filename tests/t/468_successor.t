@@ -94,7 +94,7 @@ for my $program ("$dir/current/tanist", 'current/tanist', 'tanist') {
         is(readlink('/proc/' . restart() . '/exe'), "$dir/v2/tanist", 'the new process runs the file that the link leads to now');
         is($t->wait_exit, 0, 'the old process ends');
         is(($t->cli('stop', '--yes'))[0], 0, 'tanist stop');
-        poll_until(sub { has_ended($new) });
+        ok(has_ended($new), 'returns when the new process has ended');
     };
 }
 done_testing();
