@@ -6,6 +6,7 @@
 #include "../replication/base/bug.h"
 #include "../replication/base/log.h"
 #include "../replication/base/str.h"
+#include "../replication/base/table.h"
 #include "../replication/manager.h"
 #include "control.h"
 #include "http/http.h"
@@ -157,6 +158,22 @@ static int load_and_apply(struct proxy *p, struct strbuf *restart, struct err *e
     log_notice("config.reloaded", "configuration reloaded%s",
                restarts ? "; some changes need a restart" : "");
     return 0;
+}
+
+static void no_rows(struct worker *w, struct table *t)
+{
+    (void)w;
+    (void)t;
+}
+
+void reload_await(struct proxy *p, void (*done)(void *arg, struct table *t), void *arg)
+{
+    static const char *const columns[] = {"report"};
+    /* The reload may have come by the HTTP socket that it closes. */
+    if (http_moves(p->http))
+        done(arg, table_new(columns, 1));
+    else /* A worker adopts the configuration before it runs a later message. */
+        proxy_gather(p, columns, 1, no_rows, done, arg);
 }
 
 int reload(struct proxy *p, struct strbuf *restart, struct err *e)

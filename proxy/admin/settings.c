@@ -13,14 +13,6 @@
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */
 
-static const char *const reload_columns[] = {"report"};
-
-static void no_rows(struct worker *w, struct table *t)
-{
-    (void)w;
-    (void)t;
-}
-
 static void on_adopted(void *arg, struct table *t)
 {
     struct console_call *call = arg;
@@ -41,8 +33,7 @@ void settings_reload(struct console_call *call)
     struct strbuf restart;
     strbuf_init(&restart, call->needs_restart, sizeof call->needs_restart);
     if (reload(call->proxy, &restart, &e) == 0) {
-        /* A worker adopts the configuration before it runs a later message, so the answer means that all have. */
-        proxy_gather(call->proxy, reload_columns, 1, no_rows, on_adopted, call);
+        reload_await(call->proxy, on_adopted, call);
     } else if (e.code == ERR_INVALID) {
         console_answer_error(
             call, ERRRESP_CONFIG_FILE_ERROR, e.text,

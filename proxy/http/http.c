@@ -117,6 +117,11 @@ void http_commit(struct http *h)
         uv_timer_start(&h->move, http_on_move, 0, 0);
 }
 
+bool http_moves(const struct http *h)
+{
+    return uv_is_active((const uv_handle_t *)&h->move);
+}
+
 void http_abort(struct http *h)
 {
     crypto_wipe(&h->next.token, sizeof(h->next.token));

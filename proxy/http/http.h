@@ -5,6 +5,8 @@
 #ifndef TANIST_PROXY_HTTP_HTTP_H
 #define TANIST_PROXY_HTTP_HTTP_H
 
+#include <stdbool.h>
+
 #include "../../replication/base/err.h"
 
 struct config;
@@ -18,6 +20,8 @@ int http_new(struct proxy *p, struct http **out, struct err *e) MUST_CHECK;
 int http_prepare(struct http *h, const struct config *c, struct err *e) MUST_CHECK;
 void http_commit(struct http *h);
 void http_abort(struct http *h);
+/* True if the loop's next turn closes the present socket, with the requests that have no answer by then. */
+bool http_moves(const struct http *h);
 
 /* Its socket, for another process; -1: none. And: that one answers from now on. */
 int http_fd(const struct http *h);
