@@ -36,10 +36,10 @@ enum batch_fact {
     BATCH_FETCHES =
         FACT_NEXT << 9, /* takes a limited number of rows from one, so it may do so again */
     BATCH_FLUSH = FACT_NEXT << 10, /* was looked at as far as a Flush only */
+    /* It leaves something on its replica that keeps the transaction there. */
+    BATCH_TIES = FACT_NEXT << 11,
     /* It wants batch.locks (client/table_locks.h). */
-    BATCH_LOCKS = FACT_NEXT << 12,
-    BATCH_TIES =
-        FACT_NEXT << 11 /* leaves something on its replica that keeps the transaction there */
+    BATCH_LOCKS = FACT_NEXT << 12
 };
 
 enum batch_form {

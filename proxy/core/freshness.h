@@ -66,7 +66,7 @@ struct freshness {
     uint64_t xid;      /* of the last write that no position bounds yet; 0: none, or not known */
     usec_t xid_at;     /* it had been assigned then */
     uint64_t lost_xid; /* one that is lost, until the session was told; 0: none */
-    /* So many bytes of lsn are there only in case a notification's commit was not flushed. A
+    /* The bytes of lsn that are there only in case a notification's commit was not flushed. A
      * failover that drops no more than these is not reported as a loss. */
     lsn_t margin;
     uint64_t system_identifier; /* all of it is of that cluster; 0: not known yet */

@@ -10,7 +10,7 @@
 
 enum {
     TXKINDS_SLOTS = 1024,
-    /* A kind always writes after so many of its transactions in a row have written. */
+    /* A kind always writes after this many of its transactions in a row have written. */
     TXKINDS_RUN = 4,
 };
 

@@ -16,7 +16,7 @@ enum { READ_LOCKS_NR = 4096 };
 struct read_locks {
     struct read_lock {
         _Atomic int32_t holders;
-        /* So many of the holders were waited for in vain. */
+        /* The number of holders that were waited for in vain. */
         _Atomic int32_t overdue;
         _Atomic usec_t wanted_until;
     } entries[READ_LOCKS_NR];

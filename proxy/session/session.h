@@ -72,7 +72,7 @@ struct session_ops {
     void (*looked)(struct session *ss);
     /* These settings of its server become the session's next. The callee may correct them, and closes nothing. */
     void (*review_settings)(struct session *ss, struct params *seen);
-    /* Somebody notifies a channel that it listens to; and for so long some may have been missed. 0: while it moved here. */
+    /* A notification on one of its channels; and the time for which some may have been missed (0: during a takeover). */
     void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
     void (*missed)(struct session *ss, unsigned ms);
 };
