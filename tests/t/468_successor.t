@@ -11,7 +11,7 @@ use Cwd qw(abs_path);
 use File::Copy qw(cp);
 use IO::Socket::UNIX;
 use PostgreSQL::Test::Utils qw(slurp_file);
-use Socket qw(SOCK_DGRAM);
+use Socket qw(SOCK_DGRAM SOL_SOCKET SO_PEERCRED);
 use Test::More;
 
 my $c      = TanistCluster->new(replicas => 0);
@@ -93,6 +93,9 @@ for my $program ("$dir/current/tanist", 'current/tanist', 'tanist') {
         link_to('v2');
         is(readlink('/proc/' . restart() . '/exe'), "$dir/v2/tanist", 'the new process runs the file that the link leads to now');
         is($t->wait_exit, 0, 'the old process ends');
+        my $control = IO::Socket::UNIX->new(Peer => $t->dir . '/.s.PGSQL.' . $t->port) or die "the control socket: $!\n";
+        is(unpack('i', getsockopt($control, SOL_SOCKET, SO_PEERCRED)), $new, 'the control socket names the new process');
+        close $control;
         is(($t->cli('stop', '--yes'))[0], 0, 'tanist stop');
         ok(has_ended($new), 'returns when the new process has ended');
     };
