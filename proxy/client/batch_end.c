@@ -132,8 +132,10 @@ void client_on_looked(struct session *ss)
         client_async_begin(c);
     if (UNLIKELY(ss->defines) && ss->server->tx == 'I')
         client_tell_defined(c);
+    const uint8_t before = ss->tx, status = ss->server->tx;
+    const bool answers = !client_replay_runs(c);
     /* Our own query has failed the transaction. Without an error, its COMMIT would pass for a success. */
-    if (UNLIKELY(ss->server->tx == 'E') && c->batch->error == BATCH_FINE)
+    if (UNLIKELY(status == 'E') && c->batch->error == BATCH_FINE && answers)
         client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
     if (UNLIKELY(c->notes.n > 0) && ss->server->tx == 'I')
@@ -141,9 +143,11 @@ void client_on_looked(struct session *ss)
     if (ss->told != ss->server->reports)
         client_tell_reports(c, &w);
     stream_send(&c->st, out, w.n);
-    ss->tx = ss->server->tx;
-    client_send_ready(c);
-    client_on_ready(c, ss->tx);
+    ss->tx = status;
+    if (answers)
+        client_send_ready(c);
+    ss->tx = before; /* settle_batch compares the two */
+    client_on_ready(c, status);
 }
 
 void client_on_ready(struct client *c, uint8_t status)

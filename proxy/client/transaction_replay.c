@@ -207,6 +207,7 @@ bool client_replay_on_ready(struct client *c, uint8_t status)
 void client_replay_fail(struct client *c)
 {
     note(c, "another result");
+    session_set_pins(&c->session, 0); /* a lock that the replay took went with its server */
     forget_rest(c);
     client_replay_free(c);
     client_lose(c);

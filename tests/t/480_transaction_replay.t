@@ -41,6 +41,12 @@ my %cases = (
             send_query($w, 'SELECT pg_sleep(CASE inet_server_port() WHEN ' . $c->node('pg1')->port . ' THEN 600 ELSE 0 END), 7');
             ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"), 'running: a statement is under way');
         }, 1, 'TDCZ' ],
+    unlocked => [ sub {
+            my ($w) = @_;
+            well($w, $_) for 'SELECT pg_advisory_lock(1)', "INSERT INTO t VALUES ('unlocked')", 'SELECT pg_advisory_unlock(1)';
+        }, 1 ],
+    # The lock's holder is gone with the old primary, so the second attempt gets it.
+    unlucky => [ sub { my ($w) = @_; is($w->value('SELECT pg_try_advisory_lock(2)'), 'f', 'unlucky: the lock is taken') }, 0 ],
     empty => [ sub { }, 1 ],
     different => [ sub { my ($w) = @_; well($w, "INSERT INTO t VALUES ('different')"); well($w, 'SELECT pg_backend_pid()') }, 0 ],
     failed => [ sub {
@@ -54,6 +60,8 @@ my %cases = (
 
 well($t->wire, "INSERT INTO t VALUES ('base', 41)");
 $c->wait_catchup;
+my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
+$holder->value('SELECT pg_advisory_lock(2)');
 my %w = map { $_ => $t->wire } keys %cases;
 $w{extended}->send_raw(Wire::parse('before', 'INSERT INTO t VALUES ($1)') . Wire::sync());
 $w{extended}->result;
@@ -67,7 +75,7 @@ $c->kill9('pg1');
 ok($t->wait_for_event('failover.announced', $mark), 'pg2 takes over');
 # All of them, before one of them commits: what another has read would change.
 sub again { return scalar(grep { $_->{outcome} eq 'again' } $t->events('transaction.replayed', $mark)) }
-eventually_ok(sub { again() >= 5 }, 'transactions run again');
+eventually_ok(sub { again() >= 6 }, 'transactions run again');
 for my $name (sort keys %cases) {
     my ($w, $lives, $under_way) = ($w{$name}, @{ $cases{$name} }[ 1, 2 ]);
     if ($under_way) {
@@ -85,12 +93,13 @@ for my $name (sort keys %cases) {
         is($r->{error}{C}, '40001', "$name: is lost");
         is($r->{status}, 'E', "$name: and stays failed");
         $w->query('ROLLBACK');
+        is(scalar($t->console('SHOW PINS')), 0, "$name: and holds no lock") if $name eq 'unlucky';
     }
     is($w->value("SELECT count(*) FROM t WHERE k = 'after $name'"), $lives ? '1' : '0', "$name: the truth");
     is($w->value("SELECT count(*) FROM t WHERE k = '$name'"), $lives && $name ne 'empty' ? '1' : '0', "$name: also of what was before");
 }
 is($w{plain}->value("SELECT n FROM t WHERE k = 'base'"), '42', 'nothing was done twice');
-is(again(), 5, 'each of them once');
+is(again(), 6, 'each of them once');
 $_->terminate for values %w;
 
 $t->stop;
