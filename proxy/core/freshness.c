@@ -251,11 +251,12 @@ int freshness_take_token(struct freshness *f, const char *text)
     timeline[slash - text] = '\0';
     if (!str_to_u64(timeline, &tli) || tli == 0 || tli > UINT32_MAX || !lsn_parse(slash + 1, &lsn))
         return ERR_INVALID;
+    /* Even if the token is no higher: lsn may be the primary's position, which the replica lacks. */
+    f->met = false;
     /* Of two timelines the newer one wins: a position of the older one above the fork is lost anyway, one below is lower. */
     if (f->lsn == 0 || tli > f->timeline || (tli == f->timeline && lsn > f->lsn)) {
         f->timeline = (uint32_t)tli;
         f->margin = 0;
-        f->met = false;
         f->lsn = f->seen = lsn; /* the other session may have seen it on a replica */
     }
     return 0;

@@ -533,7 +533,7 @@ static void test_stays(void **state)
     assert_false(route_stays(&in, 1));
     t.nodes[1].unreadable = READ_OK;
 
-    assert_int_equal(freshness_take_token(&f, "2/0/FFFF"), 0);
+    assert_int_equal(freshness_take_token(&f, "2/0/3E8"), 0);
     assert_false(route_stays(&in, 1));
     f.met = true;
     freshness_notified(&f, 80);
