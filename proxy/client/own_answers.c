@@ -163,7 +163,8 @@ void client_error(struct client *c, int code, const char *message, const char *h
         return;
     }
     c->session.lease.asked_at = 0;
-    if (UNLIKELY(c->begin.moves_idle)) {
+    /* A cancel is meant for the request that waits behind the move. */
+    if (UNLIKELY(c->begin.moves_idle) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
         client_begin_idle_failed(c);
         return;
     }

@@ -6,6 +6,7 @@
 #include "../pool/pool.h"
 #include "../pool/read_locks.h"
 #include "../pool/server.h"
+#include "../pool/spread.h"
 #include "../proxy.h"
 #include "../session/setup.h"
 #include "../wire/decode.h"
@@ -15,6 +16,7 @@
 #include "../worker.h"
 #include "choose_node.h"
 #include "client.h"
+#include "kept_request.h"
 #include "local_statements.h"
 #include "transaction_node.h"
 
@@ -143,6 +145,17 @@ static void move_if_idle(struct client *c)
     client_process(c);
 }
 
+/* A move that waits for a connection must not hold up the client, whose COMMIT needs none. */
+static void give_up_move(struct client *c)
+{
+    client_wait_end(c);
+    spread_give(c->w, &c->session.lease);
+    c->session.lease.asked_at = 0;
+    c->begin.moves_idle = false;
+    client_batch_reset(c, false);
+    client_process(c);
+}
+
 /* -- changes ---------------------------------------------------------------------------------------------------------- */
 
 static bool want(const struct client *c)
@@ -155,6 +168,9 @@ void table_locks_tick(struct client *c)
 {
     if (UNLIKELY(c->batch->facts & BATCH_LOCKS))
         (void)want(c);
+    else if (UNLIKELY(c->begin.moves_idle) && c->session.lease.in &&
+             (c->in.n > 0 || stream_has_unread(&c->st) || !is_waited_for(c)))
+        give_up_move(c);
     else if (UNLIKELY(is_waited_for(c)))
         move_if_idle(c);
 }

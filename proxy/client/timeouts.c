@@ -190,7 +190,9 @@ static void look(struct client *c, usec_t now)
         on_wait_over(c);
         return;
     case POOLPOLICY_OVER_NOTIFY:
-        if (c->state == CLIENT_READY)
+        if (c->begin.moves_idle) /* the client has sent no request */
+            c->wait.notified = true;
+        else if (c->state == CLIENT_READY)
             notify(c);
         return;
     case POOLPOLICY_OVER_QUERY:

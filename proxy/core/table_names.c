@@ -92,11 +92,12 @@ void table_names_add(struct table_names *names, struct slice sql, bool backslash
 }
 
 /* Names go in hexadecimal, so that no quote or encoding can end the literal. LOCK needs the privilege for the whole table and refuses
- * materialized views; a query does neither, but cannot be told not to wait. Hundreds of partitions would fill the server's lock table. */
+ * materialized views; a query does neither, but has no NOWAIT. Hundreds of partitions would fill the server's lock table. */
 void table_names_lock_sql(const struct table_names *names, size_t len, struct strbuf *out)
 {
     BUG_ON(len == 0 || len > names->len || names->text[len - 1] != 0);
     strbuf_adds(out, "DO /* tanist: locks of reads on a replica */ $$DECLARE n text; r regclass;"
+                     " w text := pg_catalog.current_setting('lock_timeout');"
                      " BEGIN FOREACH n IN ARRAY '{");
     for (size_t i = 0; i + 1 < len; i++) {
         if (names->text[i])
@@ -111,7 +112,8 @@ void table_names_lock_sql(const struct table_names *names, size_t len, struct st
                      " n := CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = "
                      "r OFFSET 64) THEN 'ONLY ' ELSE '' END || r;"
                      " BEGIN EXECUTE 'LOCK ' || n || ' IN ACCESS SHARE MODE NOWAIT';"
-                     " EXCEPTION WHEN insufficient_privilege OR wrong_object_type THEN EXECUTE "
-                     "'SELECT FROM ' || n || ' LIMIT 0'; END;"
+                     " EXCEPTION WHEN insufficient_privilege OR wrong_object_type THEN"
+                     " SET LOCAL lock_timeout = 1; EXECUTE 'SELECT FROM ' || n || ' LIMIT 0';"
+                     " PERFORM pg_catalog.set_config('lock_timeout', w, true); END;"
                      " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP; END$$");
 }

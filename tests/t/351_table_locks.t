@@ -149,7 +149,17 @@ subtest 'a write takes the locks along' => sub {
     my $reader = reader_of('kept, partly', 'WITH missing AS (SELECT) TABLE missing');
     $reader->value('INSERT INTO other VALUES (2)');
     is(holders_of($_), 1, $_) for qw(kept partly);
+    is($reader->value('SHOW lock_timeout'), '0', 'and leaves no setting');
     $reader->value('COMMIT');
+
+    $reader = reader_of('partly');
+    my $direct = Wire->connect(port => $c->node('pg1')->port, database => 'app', user => 'tanist', password => 'tanist-secret');
+    $c->pause_replay('pg2');
+    $direct->value('BEGIN; LOCK partly');
+    is(sqlstate($reader->query('INSERT INTO other VALUES (2)')), 'none', 'but does not wait for a table that is locked already');
+    $reader->value('COMMIT');
+    $direct->terminate;
+    $c->resume_replay('pg2');
 };
 
 subtest 'deadlocks' => sub {
@@ -194,6 +204,21 @@ subtest 'a reader that cannot move' => sub {
     table_lock_wait('1h');
     is(sqlstate($changer->query('ALTER TABLE kept ADD f int')), 'none', 'and the same transaction is not waited for again');
     $reader->close;
+};
+
+subtest 'the move of an idle reader waits for a connection' => sub {
+    my $reader = reader_of('kept');
+    $changer->value('BEGIN; INSERT INTO other VALUES (4)');
+    $t->set('pool *', pool_size => 1, reserve_pool_size => 0, query_wait_timeout => 0, query_wait_notify => '1ms');
+    $t->reload;
+    $t->console('RECONNECT');    # closes the idle connections
+    $changer->send_raw(query_message('TRUNCATE kept'));
+    poll_until(sub { grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') });
+    is($reader->query('COMMIT')->{types}, 'CZ', 'its COMMIT is answered, and nothing else is sent');
+    is(sqlstate($changer->result), 'none', 'then the change is made');
+    $changer->value('COMMIT');
+    $t->set('pool *', pool_size => 20, map { $_ => undef } qw(reserve_pool_size query_wait_timeout query_wait_notify));
+    $t->reload;
 };
 
 subtest 'the move of an idle reader fails' => sub {
