@@ -339,8 +339,11 @@ bool server_permitted(const struct server *s)
 static bool has_old_defaults(const struct server *s)
 {
     const struct pool_group *g = s->pool->group;
-    return UNLIKELY(s->fresh_at < g->role.altered_at) &&
-           worker_topo(s->w, g->cluster)->nodes[s->pool->node].fresh_at >= g->role.altered_at;
+    if (LIKELY(s->fresh_at >= g->role.altered_at))
+        return false;
+    const struct topology *t = worker_topo(s->w, g->cluster);
+    BUG_ON(!t);
+    return t->nodes[s->pool->node].fresh_at >= g->role.altered_at;
 }
 
 bool server_usable(const struct server *s)
