@@ -209,7 +209,8 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
         close_read(f, t);
     if (f->seen_at && f->seen_upto == 0 && knows_read(f, t))
         f->seen_upto = t->nodes[f->node].replay_lsn;
-    if (f->seen_at < t->sample.visible_at ||
+    /* A replica that was promoted shows all that it has shown. */
+    if (f->seen_at < t->sample.visible_at || (f->read_at && f->node == t->writer) ||
         (f->seen_upto && f->seen_upto <= t->sample.visible_lsn))
         f->seen_at = 0;
     if (f->seen <= t->sample.visible_lsn)

@@ -540,6 +540,21 @@ static void test_stays(void **state)
     assert_false(route_stays(&in, 1));
 }
 
+/* Transactions that write may be open on the new primary for long, so no sample tells what it shows. */
+static void test_promoted_replica_shows(void **state)
+{
+    (void)state;
+    static struct topology t;
+    t = (struct topology){.n_nodes = 3, .writer = 2, .timeline = 2};
+    struct freshness f = {0};
+    freshness_replica(&f, 1, 0, 50);
+    freshness_update(&f, &t, 60);
+    assert_false(freshness_shown(&f));
+    t.writer = 1;
+    freshness_update(&f, &t, 60);
+    assert_true(freshness_shown(&f));
+}
+
 /* Waiting: only while there is time, and only for replicas that are near. */
 static void test_waits(void **state)
 {
@@ -785,6 +800,7 @@ int main(void)
         cmocka_unit_test(test_turns),
         cmocka_unit_test(test_waits),
         cmocka_unit_test(test_stays),
+        cmocka_unit_test(test_promoted_replica_shows),
         cmocka_unit_test(test_catch_up),
         cmocka_unit_test(test_own_lag),
         cmocka_unit_test(test_silent_writer),
