@@ -62,7 +62,7 @@ LTO := $(LTO)
 endif
 
 CFLAGS ?= -O2 -g
-ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
+ALL_CFLAGS := -std=c11 -D_GNU_SOURCE -iquote . $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
 ALL_LDFLAGS := $(LDFLAGS) $(if $(LTO),-fno-lto) $(if $(SAN),,$(LDHARDEN)) $(SANFLAGS) -pthread
 
 # V=1 shows the commands.
@@ -71,8 +71,10 @@ say = $(if $(V),,@printf '  %-5s %s\n' '$(1)' '$(2)')
 
 # ---- Sources ---------------------------------------------------------------------------------------------------
 
-PURE_SRC := $(wildcard replication/base/*.c replication/core/*.c proxy/wire/*.c proxy/core/*.c)
-SHELL_SRC := $(wildcard replication/*.c $(addprefix proxy/,*.c admin/*.c cli/*.c client/*.c conf/*.c http/*.c import/*.c net/*.c pool/*.c session/*.c))
+# The files with the ending $(2) in the folders $(1) and below.
+below = $(sort $(shell find $(1) -name '*.$(2)'))
+PURE_SRC := $(call below,replication/base replication/core proxy/wire proxy/core,c)
+SHELL_SRC := $(filter-out $(PURE_SRC),$(call below,replication proxy,c))
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
 
@@ -82,8 +84,8 @@ $(B)/tanist: $(call obj,$(SHELL_SRC) $(PURE_SRC))
 	$(call say,LINK,$@)
 	$(Q)$(CC) $(filter-out -fno-lto,$(ALL_LDFLAGS)) $(LTO) -o $@ $^ $(PKG_LIBS)
 
-$(call obj,$(wildcard replication/base/*.c replication/publish.c replication/core/topology.c proxy/worker.c \
-	$(addprefix proxy/,$(addsuffix /*.c,client conf core net pool session wire)))): ALL_CFLAGS += $(LTO)
+$(call obj,$(filter replication/base/% replication/publish.c replication/core/topology.c proxy/worker.c \
+	$(foreach d,client conf context core net pool session wire,proxy/$(d)/%),$(PURE_SRC) $(SHELL_SRC))): ALL_CFLAGS += $(LTO)
 
 $(B)/%.o: %.c | have-tools
 	@mkdir -p $(@D)

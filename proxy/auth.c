@@ -5,17 +5,17 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/base/str.h"
-#include "../replication/query.h"
-#include "client/client.h"
-#include "pool/failed_checks.h"
-#include "pool/roles.h"
-#include "conf/auth_file.h"
-#include "wire/crypto.h"
-#include "wire/md5auth.h"
-#include "wire/scram.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/query.h"
+#include "proxy/client/client.h"
+#include "proxy/pool/failed_checks.h"
+#include "proxy/pool/roles.h"
+#include "proxy/conf/auth_file.h"
+#include "proxy/wire/crypto.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
 #include "worker.h"
 
 enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct auth_store;
 struct client;

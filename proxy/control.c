@@ -3,17 +3,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/base/str.h"
-#include "../replication/manager.h"
-#include "client/own_answers.h"
-#include "pool/cancel.h"
-#include "client/client.h"
-#include "pool/limits.h"
-#include "pool/pool.h"
-#include "pool/server.h"
-#include "wire/errresp.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/manager.h"
+#include "proxy/client/own_answers.h"
+#include "proxy/pool/cancel.h"
+#include "proxy/client/client.h"
+#include "proxy/pool/limits.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
 #include "worker.h"
 
 enum { COUNT_MS = 20, ORDERS_MAX = 128, WAIT_CLOSES_MAX = 64 /* leave room for others */ };

@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../replication/base/err.h"
-#include "conf/proxy_conf.h"
+#include "replication/base/err.h"
+#include "proxy/conf/proxy_conf.h"
 
 struct control;
 struct pool_group;

@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "client/client.h"
-#include "client/server_lease.h"
-#include "client/route_wait.h"
-#include "pool/pool.h"
-#include "pool/server.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/client/client.h"
+#include "proxy/client/server_lease.h"
+#include "proxy/client/route_wait.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
 #include "worker.h"
 
 static const usec_t REST = 200 * USEC_PER_MS;

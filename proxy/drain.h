@@ -5,8 +5,8 @@
 #ifndef TANIST_PROXY_DRAIN_H
 #define TANIST_PROXY_DRAIN_H
 
-#include "../replication/base/clock.h"
-#include "../replication/publish.h"
+#include "replication/base/clock.h"
+#include "replication/publish.h"
 
 struct worker;
 

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../replication/base/map.h"
-#include "../replication/base/networks.h"
-#include "conf/routing_rules.h"
-#include "pool/catalogs.h"
-#include "core/classify.h"
-#include "core/freshness.h"
-#include "core/hint.h"
+#include "replication/base/map.h"
+#include "replication/base/networks.h"
+#include "proxy/conf/routing_rules.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/freshness.h"
+#include "proxy/core/hint.h"
 #include "proxy.h"
 #include "worker.h"
 

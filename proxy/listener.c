@@ -12,15 +12,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/base/networks.h"
-#include "../replication/base/str.h"
-#include "client/client.h"
-#include "net/inherited.h"
-#include "net/stream.h"
-#include "net/tls.h"
-#include "wire/errresp.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/networks.h"
+#include "replication/base/str.h"
+#include "proxy/client/client.h"
+#include "proxy/net/inherited.h"
+#include "proxy/net/stream.h"
+#include "proxy/net/tls.h"
+#include "proxy/wire/errresp.h"
 #include "worker.h"
 
 enum {

@@ -4,8 +4,8 @@
 #ifndef TANIST_PROXY_LISTENER_H
 #define TANIST_PROXY_LISTENER_H
 
-#include "../replication/base/err.h"
-#include "conf/proxy_conf.h"
+#include "replication/base/err.h"
+#include "proxy/conf/proxy_conf.h"
 
 struct config;
 struct listeners;

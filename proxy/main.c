@@ -1,5 +1,5 @@
-#include "cli/cli.h"
-#include "cli/cli_text.h"
+#include "proxy/cli/cli.h"
+#include "proxy/cli/cli_text.h"
 
 int main(int argc, char **argv)
 {

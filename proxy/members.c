@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../replication/base/list.h"
-#include "../replication/base/log.h"
-#include "../replication/base/str.h"
-#include "../replication/base/table.h"
-#include "core/cancel_key.h"
-#include "net/courier.h"
-#include "wire/startup.h"
+#include "replication/base/list.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "proxy/core/cancel_key.h"
+#include "proxy/net/courier.h"
+#include "proxy/wire/startup.h"
 
 enum { SENDERS_MAX = 256, PATIENCE_MS = 5000, ADDRESS_MAX = 256 };
 

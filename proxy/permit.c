@@ -1,9 +1,9 @@
 #include "permit.h"
 
-#include "client/client.h"
+#include "proxy/client/client.h"
 #include "drain.h"
-#include "pool/pool.h"
-#include "pool/server.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
 #include "worker.h"
 
 static void go_on(struct client *c)

@@ -7,13 +7,13 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "../replication/base/loop.h"
-#include "../replication/base/table.h"
-#include "conf/proxy_conf.h"
+#include "replication/base/loop.h"
+#include "replication/base/table.h"
+#include "proxy/conf/proxy_conf.h"
 #include "stop.h"
-#include "wire/crypto.h"
-#include "pool/failed_checks.h"
-#include "pool/read_locks.h"
+#include "proxy/wire/crypto.h"
+#include "proxy/pool/failed_checks.h"
+#include "proxy/pool/read_locks.h"
 
 struct auth_store;
 struct catalogs;

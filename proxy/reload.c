@@ -3,19 +3,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/base/str.h"
-#include "../replication/base/table.h"
-#include "../replication/manager.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/manager.h"
 #include "control.h"
-#include "http/http.h"
+#include "proxy/http/http.h"
 #include "listener.h"
 #include "proxy.h"
 #include "service.h"
 #include "successor.h"
 #include "takeover.h"
-#include "net/tls.h"
+#include "proxy/net/tls.h"
 #include "worker.h"
 
 /* The diagnostics go to the log, the first one to whoever asked. */

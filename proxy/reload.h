@@ -2,7 +2,7 @@
 #ifndef TANIST_PROXY_RELOAD_H
 #define TANIST_PROXY_RELOAD_H
 
-#include "../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct proxy;
 struct strbuf;

@@ -2,8 +2,8 @@
 
 #include <systemd/sd-daemon.h>
 
-#include "../replication/base/clock.h"
-#include "net/inherited.h"
+#include "replication/base/clock.h"
+#include "proxy/net/inherited.h"
 
 void service_sockets(struct inherited *in)
 {

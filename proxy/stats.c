@@ -4,13 +4,13 @@
 #include <string.h>
 #include <time.h>
 
-#include "../replication/base/attrs.h"
-#include "client/client.h"
-#include "client/phase.h"
-#include "client/server_lease.h"
-#include "pool/pool.h"
-#include "pool/server.h"
-#include "net/tls.h"
+#include "replication/base/attrs.h"
+#include "proxy/client/client.h"
+#include "proxy/client/phase.h"
+#include "proxy/client/server_lease.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/net/tls.h"
 #include "permit.h"
 #include "worker.h"
 

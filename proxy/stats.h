@@ -2,7 +2,7 @@
 #ifndef TANIST_PROXY_STATS_H
 #define TANIST_PROXY_STATS_H
 
-#include "../replication/base/table.h"
+#include "replication/base/table.h"
 
 struct worker;
 

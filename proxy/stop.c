@@ -1,14 +1,14 @@
 #include "stop.h"
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "listener.h"
 #include "members.h"
-#include "pool/limits.h"
+#include "proxy/pool/limits.h"
 #include "proxy.h"
 #include "successor.h"
 #include "takeover.h"
-#include "wire/startup.h"
+#include "proxy/wire/startup.h"
 #include "worker.h"
 
 enum { STEP_MS = 20 };

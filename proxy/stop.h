@@ -9,8 +9,8 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "../replication/base/clock.h"
-#include "../replication/base/loop.h"
+#include "replication/base/clock.h"
+#include "replication/base/loop.h"
 
 struct proxy;
 struct startup;

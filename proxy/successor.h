@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../replication/base/attrs.h"
-#include "../replication/base/err.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 
 struct proxy;
 struct successor;

@@ -6,14 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/publish.h"
-#include "core/cancel_key.h"
-#include "core/carried.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/publish.h"
+#include "proxy/core/cancel_key.h"
+#include "proxy/core/carried.h"
 #include "members.h"
-#include "net/inherited.h"
-#include "net/passage.h"
+#include "proxy/net/inherited.h"
+#include "proxy/net/passage.h"
 #include "proxy.h"
 #include "worker.h"
 

@@ -19,8 +19,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../replication/base/attrs.h"
-#include "../replication/base/err.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 
 struct config;
 struct inherited;

@@ -3,16 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../replication/base/bug.h"
-#include "../replication/base/log.h"
-#include "../replication/manager.h"
-#include "client/own_answers.h"
-#include "pool/catalogs.h"
-#include "client/client.h"
-#include "core/dbcommand.h"
-#include "pool/pool.h"
-#include "pool/server.h"
-#include "wire/errresp.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "proxy/client/own_answers.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/client/client.h"
+#include "proxy/core/dbcommand.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
 #include "worker.h"
 
 /* Replicas hear of a new name later than the primary: a server that logs in there meanwhile is in the wrong database. */

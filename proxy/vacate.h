@@ -5,8 +5,8 @@
 #ifndef TANIST_PROXY_VACATE_H
 #define TANIST_PROXY_VACATE_H
 
-#include "../replication/base/clock.h"
-#include "../replication/base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 struct client;
 struct worker;

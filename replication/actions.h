@@ -8,10 +8,10 @@
 
 #include <stdint.h>
 
-#include "base/clock.h"
-#include "base/err.h"
-#include "core/failover.h"
-#include "core/term.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
+#include "replication/core/failover.h"
+#include "replication/core/term.h"
 
 enum { ACTIONS_MAX = 256, ACTION_CONNINFO_MAX = 1024 };
 

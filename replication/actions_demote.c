@@ -1,7 +1,7 @@
 #include "actions_pg_private.h"
 
-#include "base/str.h"
-#include "core/conninfo.h"
+#include "replication/base/str.h"
+#include "replication/core/conninfo.h"
 
 /* demote = sql: the old primary of a switchover is asked, in SQL, to restart itself as a replica of the candidate. */
 

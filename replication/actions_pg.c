@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "actions_pg_private.h"
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "office.h"
 
 enum { POLL_MS = 10, LINGER_MS = 1000 };

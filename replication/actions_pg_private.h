@@ -4,7 +4,7 @@
 #define TANIST_ACTIONS_PG_PRIVATE_H
 
 #include "actions_pg.h"
-#include "base/list.h"
+#include "replication/base/list.h"
 #include "hook.h"
 #include "pgconn.h"
 

@@ -1,6 +1,6 @@
 #include "actions_pg_private.h"
 
-#include "base/str.h"
+#include "replication/base/str.h"
 
 /* Actions that keep replicas from receiving what the old primary of a switchover writes behind its fence. */
 

@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
-#include "base/bug.h"
-#include "base/str.h"
-#include "core/conninfo.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/conninfo.h"
 
 /* What each action says to the server, one statement after the other. */
 

@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "core/topology.h"
+#include "replication/base/clock.h"
+#include "replication/core/topology.h"
 
 struct pgconn;
 struct probe_target;

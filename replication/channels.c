@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/list.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "manager_private.h"
 #include "pgconn.h"
 

@@ -10,9 +10,9 @@
 #ifndef TANIST_CHANNELS_H
 #define TANIST_CHANNELS_H
 
-#include "base/attrs.h"
-#include "base/clock.h"
-#include "base/err.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
 
 struct manager;
 

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
-#include "core/slots.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/slots.h"
 
 /* Actions on nodes: those of a run, and the repairs between runs. */
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/log.h"
-#include "base/str.h"
-#include "core/adopt.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/adopt.h"
 
 /* Positions and transaction ids of the old cluster say nothing about the new one. */
 static void forget(struct cluster *c)

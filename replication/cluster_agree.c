@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/log.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "cluster.h"
 #include "store.h"
 

@@ -3,7 +3,7 @@
 #ifndef TANIST_CLUSTER_AGREE_H
 #define TANIST_CLUSTER_AGREE_H
 
-#include "core/council.h"
+#include "replication/core/council.h"
 #include "repl_conf.h"
 
 struct cluster;

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "cluster_errand.h"
 
 /* What operators command: runs with their reports, drained nodes, maintenance. */

@@ -1,8 +1,8 @@
 #include "cluster.h"
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 /* What a cluster takes from the configuration, at the start and at a reload: policies and nodes. */
 

@@ -2,13 +2,13 @@
 
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "cluster_agree.h"
 #include "cluster_errand.h"
-#include "core/assigned.h"
-#include "core/seats.h"
+#include "replication/core/assigned.h"
+#include "replication/core/seats.h"
 #include "store.h"
 
 /* One cluster's seat among several tanists: asks the store what core/council.h wants to know, publishes what the state says, and

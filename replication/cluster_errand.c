@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
-#include "core/errand.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/errand.h"
 #include "store.h"
 
 /* Commands that were given to a member that does not decide: carried to the decider, and its report back (core/errand.h). */

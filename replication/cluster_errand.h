@@ -3,7 +3,7 @@
 #define TANIST_CLUSTER_ERRAND_H
 
 #include "cluster.h"
-#include "core/registers.h"
+#include "replication/core/registers.h"
 
 struct cluster_errands *cluster_errands_new(void); /* freed by free */
 

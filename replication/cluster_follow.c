@@ -1,7 +1,7 @@
 /* Another manager: noticing it, and following what Patroni says (core/patroni.h). */
 #include "cluster.h"
 
-#include "base/log.h"
+#include "replication/base/log.h"
 
 /* For so long after the leader was last certain, Patroni is polled at every tick. */
 static const usec_t URGENT_FOR = 120 * USEC_PER_SEC;

@@ -1,7 +1,7 @@
 /* A node has moved to another address or server (node_address.h). */
 #include "cluster.h"
 
-#include "base/str.h"
+#include "replication/base/str.h"
 
 void cluster_node_moved(void *arg, struct node *node)
 {

@@ -1,8 +1,8 @@
 #include "cluster.h"
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 /* What comes in: probe results, samples, addresses, hints. All of it is only recorded here. */
 

@@ -1,4 +1,4 @@
-#include "base/log.h"
+#include "replication/base/log.h"
 #include "cluster.h"
 
 /* Replicas that answer worse than the others (core/outlier.h): what is asked and answered is told to each one's record, and a

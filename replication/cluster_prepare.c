@@ -1,8 +1,8 @@
 #include "cluster.h"
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 /* The shell of core/prepare.h: a switchover by command waits here, while decisions and repairs go on as usual. */
 

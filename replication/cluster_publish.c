@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/statefile.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/statefile.h"
+#include "replication/base/str.h"
 
 /* What leaves a decision: first the journal, then the snapshot. */
 

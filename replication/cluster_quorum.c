@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 /* Quorum mode in steady times: the cohort's next step, its intent in the journal first. */
 

@@ -3,8 +3,8 @@
 #ifndef TANIST_CLUSTER_READINESS_H
 #define TANIST_CLUSTER_READINESS_H
 
-#include "core/readiness.h"
-#include "core/sync_standbys.h"
+#include "replication/core/readiness.h"
+#include "replication/core/sync_standbys.h"
 #include "write_check.h"
 
 struct cluster;

@@ -4,8 +4,8 @@
 
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/statefile.h"
+#include "replication/base/log.h"
+#include "replication/base/statefile.h"
 
 int cluster_retire(struct cluster *c, struct err *e)
 {

@@ -1,7 +1,7 @@
 #include "cluster.h"
 
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 /* Slots that others made: what a change of the primary means for them is said before and after it. */
 

@@ -5,10 +5,10 @@
 #include <time.h>
 #include <uv.h>
 
-#include "base/bug.h"
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 enum { EVENT_NAME_LEN = 48, EVENT_LINE_LEN = 512, EVENT_FIELD_LEN = 400 };
 

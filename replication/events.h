@@ -3,7 +3,7 @@
 #ifndef TANIST_EVENTS_H
 #define TANIST_EVENTS_H
 
-#include "base/table.h"
+#include "replication/base/table.h"
 
 struct events;
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/bug.h"
+#include "replication/base/bug.h"
 
 /* How often a group that was told to end is looked at. A process that the kernel does not let go after SIGKILL runs no line of its program
  * any more: it is awaited for a while only. */

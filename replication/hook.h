@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/err.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
 
 struct hook;
 

@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/bug.h"
-#include "base/statefile.h"
-#include "base/str.h"
-#include "core/lines.h"
-#include "core/planned.h"
+#include "replication/base/bug.h"
+#include "replication/base/statefile.h"
+#include "replication/base/str.h"
+#include "replication/core/lines.h"
+#include "replication/core/planned.h"
 
 enum { JOURNAL_PATH_MAX = 1024, JOURNAL_FORMAT = 1 };
 

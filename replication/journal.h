@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
-#include "core/council.h"
-#include "core/decide.h"
+#include "replication/base/err.h"
+#include "replication/core/council.h"
+#include "replication/core/decide.h"
 
 enum { JOURNAL_TEXT_MAX = 16384 };
 

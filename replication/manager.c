@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "actions_pg.h"
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "manager_private.h"
 #include "store.h"
 

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
-#include "base/loop.h"
+#include "replication/base/err.h"
+#include "replication/base/loop.h"
 #include "publish.h"
 #include "repl_conf.h"
 

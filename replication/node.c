@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 static void run(struct node *n);
 

@@ -8,9 +8,9 @@
 #include <uv.h>
 
 #include "await.h"
-#include "base/clock.h"
-#include "base/err.h"
-#include "core/health.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
+#include "replication/core/health.h"
 #include "node_address.h"
 #include "office.h"
 #include "patroni_api.h"

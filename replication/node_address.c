@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 static const usec_t LOOKUP_INTERVAL = USEC_PER_SEC;
 static const usec_t CHECK_INTERVAL = 2 * USEC_PER_SEC;

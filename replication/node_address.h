@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "core/address.h"
+#include "replication/core/address.h"
 #include "probe.h"
 #include "repl_conf.h"
 #include "resolver.h"

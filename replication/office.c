@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "pgconn.h"
 #include "probe.h"
 

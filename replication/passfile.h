@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "base/attrs.h"
+#include "replication/base/attrs.h"
 
 /* What is wrong with the file, and what to do; NULL: nothing. The text is in out. */
 const char *passfile_problem(const char *path, char *out, size_t cap) MUST_CHECK;

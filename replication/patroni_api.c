@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/log.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "patroni_text.h"
 #include "store_http.h"
 

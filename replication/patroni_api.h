@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "core/patroni.h"
+#include "replication/core/patroni.h"
 #include "repl_conf.h"
 
 struct store_call;

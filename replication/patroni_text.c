@@ -2,7 +2,7 @@
 
 #include <jansson.h>
 
-#include "base/str.h"
+#include "replication/base/str.h"
 
 enum { HTTP_OK = 200, HTTP_UNAVAILABLE = 503, SECONDS_MAX = 24 * 3600 };
 

@@ -2,10 +2,10 @@
 
 #include <libpq-fe.h>
 
-#include "base/bug.h"
-#include "base/clock.h"
-#include "base/recall.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "replication/base/recall.h"
+#include "replication/base/str.h"
 #include "pgconn_private.h"
 
 /* A uv_poll_t is bound to one descriptor for life and lives until its close callback, but libpq may change its socket

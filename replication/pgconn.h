@@ -10,8 +10,8 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/err.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
 
 struct pgconn;
 struct pgresult; /* borrowed by a query's callback */

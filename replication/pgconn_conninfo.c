@@ -1,7 +1,7 @@
 #include <libpq-fe.h>
 #include <stdio.h>
 
-#include "base/bug.h"
+#include "replication/base/bug.h"
 #include "pgconn_private.h"
 
 enum { KEYWORDS_MAX = 12 };

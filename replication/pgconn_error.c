@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/str.h"
-#include "base/login_error.h"
+#include "replication/base/str.h"
+#include "replication/base/login_error.h"
 
 static const char *const fail_names[PGCONN_NR] = {
     [PGCONN_OK] = "ok",

@@ -1,8 +1,8 @@
 /* Which server a new connection has reached. */
 #include <string.h>
 
-#include "base/str.h"
-#include "core/topology.h"
+#include "replication/base/str.h"
+#include "replication/core/topology.h"
 #include "pgconn_private.h"
 
 /* The role's default isolation level may be one that a replica refuses. */

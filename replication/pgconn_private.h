@@ -5,7 +5,7 @@
 #include <libpq-fe.h>
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "replication/base/err.h"
 #include "pgconn.h"
 
 struct pgresult {

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 /* Cheap enough for every few milliseconds. The inner rows are made first, so that the next transaction id (what the age of
  * the oldest possible one tells) is of a moment behind the position; the snapshot is the statement's, of a moment before.

@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "core/observe.h"
-#include "core/timeline.h"
-#include "core/visible.h"
+#include "replication/core/observe.h"
+#include "replication/core/timeline.h"
+#include "replication/core/visible.h"
 #include "pgconn.h"
 
 enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };

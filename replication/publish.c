@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
+#include "replication/base/bug.h"
 
 struct publish_worker {
     struct loop *loop;

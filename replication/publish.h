@@ -13,9 +13,9 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "base/clock.h"
-#include "base/loop.h"
-#include "core/topology.h"
+#include "replication/base/clock.h"
+#include "replication/base/loop.h"
+#include "replication/core/topology.h"
 #include "repl_conf.h"
 
 struct topo_snapshot {

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/bug.h"
-#include "base/list.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
+#include "replication/base/str.h"
 #include "manager_private.h"
 #include "pgconn.h"
 

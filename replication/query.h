@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/clock.h"
-#include "base/err.h"
-#include "core/topology.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
+#include "replication/core/topology.h"
 
 struct manager;
 struct query_result; /* borrowed by the callback */

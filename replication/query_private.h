@@ -2,7 +2,7 @@
 #ifndef TANIST_QUERY_PRIVATE_H
 #define TANIST_QUERY_PRIVATE_H
 
-#include "base/loop.h"
+#include "replication/base/loop.h"
 
 struct manager;
 struct query_service;

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "passfile.h"
 #include "pgconn.h"
 #include "repl_conf_coordination.h"

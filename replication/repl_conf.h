@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
-#include "base/conf.h"
-#include "core/decide.h" /* enum failover_mode */
-#include "core/topology.h"
+#include "replication/base/clock.h"
+#include "replication/base/conf.h"
+#include "replication/core/decide.h" /* enum failover_mode */
+#include "replication/core/topology.h"
 
 enum { REPL_CLUSTERS_MAX = 16, REPL_CONNINFO_MAX = 1024, REPL_QUORUM = 2, REPL_DEMOTE_SQL = 2 };
 

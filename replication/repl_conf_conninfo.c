@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "pgconn.h"
 
 /* Zero configuration: a cluster from one connection string. */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/str.h"
+#include "replication/base/str.h"
 
 #define ROW(member)                                                        \
     .name = #member, .offset = offsetof(struct coordination_conf, member), \

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 /* Shared by the loop and one thread. The side that finishes last frees it. */
 struct resolver_job {

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/bug.h"
-#include "base/str.h"
-#include "core/advice.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/advice.h"
 #include "manager_private.h"
 
 static void cell_ms(struct table *t, usec_t v)

@@ -3,9 +3,9 @@
 #ifndef TANIST_STATUS_H
 #define TANIST_STATUS_H
 
-#include "base/table.h"
-#include "core/readiness.h"
-#include "core/sync_standbys.h"
+#include "replication/base/table.h"
+#include "replication/core/readiness.h"
+#include "replication/core/sync_standbys.h"
 
 struct manager;
 

@@ -1,5 +1,5 @@
 #include "cluster_agree.h"
-#include "core/seats.h"
+#include "replication/core/seats.h"
 #include "manager_private.h"
 #include "status.h"
 #include "store.h"

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/list.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
+#include "replication/base/str.h"
 #include "repl_conf_coordination.h"
 #include "store_http.h"
 #include "store_text.h"

@@ -7,8 +7,8 @@
 
 #include <uv.h>
 
-#include "base/err.h"
-#include "core/registers.h"
+#include "replication/base/err.h"
+#include "replication/core/registers.h"
 #include "repl_conf.h"
 
 struct store;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
+#include "replication/base/bug.h"
 #include "cluster_agree.h"
 #include "repl_conf_coordination.h"
 #include "store.h"

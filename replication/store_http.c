@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/list.h"
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
 #include "store_name.h"
 
 struct store_http {

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <uv.h>
 
-#include "base/err.h"
+#include "replication/base/err.h"
 
 struct store_http;
 struct store_call;

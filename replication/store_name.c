@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 /* The time between two lookups: while requests fail, and while they succeed. */
 enum { LOOKUP_GAP_MIN_MS = 1000, LOOKUP_GAP_MAX_MS = 60000 };

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/bug.h"
-#include "base/str.h"
+#include "replication/base/base64.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 /* ---- Base64, as the gateway wants all keys and values ----------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 
 #include <stddef.h>
 
-#include "core/registers.h"
+#include "replication/core/registers.h"
 
 /* Return owned (free). Keys are PREFIX/CLUSTER/KEY; both branches of a transaction end with a range over all of them. */
 char *store_text_txn(const char *prefix, const char *cluster, const struct register_txn *t);

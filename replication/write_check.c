@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/bug.h"
+#include "replication/base/bug.h"
 #include "manager_private.h"
 #include "query.h"
 

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "base/clock.h"
+#include "replication/base/clock.h"
 
 enum write_check_kind { WRITE_CHECK_DISK = 0, WRITE_CHECK_READ_ONLY, WRITE_CHECK_NR };
 

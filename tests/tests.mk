@@ -10,7 +10,7 @@ PROGRAMS := sim consistency diff soak chaos store terms
 UNIT_SRC := $(wildcard tests/unit/test_*.c)
 UNIT_HELP_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/unit/*.c))
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
-HEADERS := $(wildcard replication/*.h replication/*/*.h proxy/*.h proxy/*/*.h tests/*/*.h)
+HEADERS := $(call below,replication proxy,h) $(wildcard tests/*/*.h)
 C_FILES := $(PURE_SRC) $(SHELL_SRC) $(filter-out tests/bench/% tests/drivers/%,$(wildcard tests/*/*.c)) $(HEADERS)
 
 PROGRAM_BIN := $(addprefix $(B)/,$(PROGRAMS))
@@ -235,7 +235,7 @@ lint-includes: ## the dependency law of the folders
 	@tests/tools/lint-includes
 
 lint-headers: ## every header compiles alone
-	@CC="$(CC)" CFLAGS="-std=c11 -D_GNU_SOURCE $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
+	@CC="$(CC)" CFLAGS="-std=c11 -D_GNU_SOURCE -iquote . $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
 
 lint-size: ## limits of files and functions
 	@tests/tools/lint-size $(C_FILES)
@@ -244,7 +244,7 @@ lint-format: ## clang-format 14
 	@tests/tools/lint-format $(C_FILES)
 
 lint-new: ## clang-tidy, shellcheck and perlcritic for new files
-	@tests/tools/lint-new -std=c11 -D_GNU_SOURCE $(PKG_CFLAGS)
+	@tests/tools/lint-new -std=c11 -D_GNU_SOURCE -iquote . $(PKG_CFLAGS)
 
 lint-conf: $(if $(SHELL_SRC),$(B)/tanist) ## the committed sample file is the generated one
 	@tests/tools/lint-conf $(B)/tanist

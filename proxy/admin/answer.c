@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/table.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
+#include "replication/base/bug.h"
+#include "replication/base/table.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
 
 /* Upper bounds of what is not rows: message heads, the tag, ReadyForQuery. */
 enum { FIXED_MAX = 128, TAG_MAX = 64 };

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../wire/errresp.h"
+#include "replication/base/attrs.h"
+#include "proxy/wire/errresp.h"
 
 struct table;
 

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/table.h"
+#include "replication/base/bug.h"
+#include "replication/base/table.h"
 #include "merge.h"
 
 /* The average's column, its total, and the total it is divided by (NULL: by seconds). In pgbouncer's order. */

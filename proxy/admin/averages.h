@@ -6,8 +6,8 @@
 #ifndef TANIST_PROXY_ADMIN_AVERAGES_H
 #define TANIST_PROXY_ADMIN_AVERAGES_H
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
 
 struct table;
 

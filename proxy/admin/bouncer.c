@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../../replication/publish.h"
-#include "../conf/foreign.h"
-#include "../proxy.h"
-#include "../stats.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/publish.h"
+#include "proxy/conf/foreign.h"
+#include "proxy/proxy.h"
+#include "proxy/stats.h"
 #include "averages.h"
 #include "console.h"
 #include "merge.h"

@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
 
 struct averages;
 struct config;

@@ -3,14 +3,14 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../../replication/manager.h"
-#include "../control.h"
-#include "../explain.h"
-#include "../proxy.h"
-#include "../successor.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/manager.h"
+#include "proxy/control.h"
+#include "proxy/explain.h"
+#include "proxy/proxy.h"
+#include "proxy/successor.h"
 #include "console.h"
 #include "known.h"
 

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/table.h"
-#include "../proxy.h"
-#include "../version.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/table.h"
+#include "proxy/proxy.h"
+#include "proxy/version.h"
 #include "answer.h"
 #include "averages.h"
 #include "bouncer.h"

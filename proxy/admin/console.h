@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../wire/errresp.h"
+#include "replication/base/attrs.h"
+#include "proxy/wire/errresp.h"
 #include "answer.h"
 #include "console_parse.h"
 

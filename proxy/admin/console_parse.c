@@ -3,8 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static const struct console_command commands[CONSOLE_ID_NR] = {
 #define X(ID, words_, usage_, access_, args_, doc_) \

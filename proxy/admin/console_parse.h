@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 enum console_access {
     CONSOLE_NOISE = 1, /* what drivers send by themselves: anybody */

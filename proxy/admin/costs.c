@@ -1,9 +1,9 @@
 #include "costs.h"
 
-#include "../../replication/base/table.h"
-#include "../../replication/base/table_sort.h"
-#include "../proxy.h"
-#include "../stats.h"
+#include "replication/base/table.h"
+#include "replication/base/table_sort.h"
+#include "proxy/proxy.h"
+#include "proxy/stats.h"
 #include "console.h"
 #include "merge.h"
 

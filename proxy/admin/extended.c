@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
+#include "replication/base/str.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
 
 struct statement {
     char name[EXTENDED_NAME_MAX];

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/err.h"
-#include "../wire/errresp.h"
+#include "replication/base/err.h"
+#include "proxy/wire/errresp.h"
 #include "answer.h"
 
 enum {

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/manager.h"
-#include "../../replication/publish.h"
-#include "../../replication/query.h"
-#include "../pool/limits.h"
-#include "../proxy.h"
+#include "replication/manager.h"
+#include "replication/publish.h"
+#include "replication/query.h"
+#include "proxy/pool/limits.h"
+#include "proxy/proxy.h"
 
 static const usec_t TIMEOUT = 2 * USEC_PER_SEC;
 

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
 
 enum merge_how {
     MERGE_SUM = 1,

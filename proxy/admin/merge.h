@@ -5,7 +5,7 @@
 #ifndef TANIST_PROXY_ADMIN_MERGE_H
 #define TANIST_PROXY_ADMIN_MERGE_H
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct table;
 

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/map.h"
-#include "../../replication/base/table.h"
-#include "../conf/routing_rules.h"
-#include "../proxy.h"
-#include "../worker.h"
+#include "replication/base/map.h"
+#include "replication/base/table.h"
+#include "proxy/conf/routing_rules.h"
+#include "proxy/proxy.h"
+#include "proxy/worker.h"
 #include "console.h"
 
 #define COUNTER_COLUMNS \

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../core/look.h"
-#include "../proxy.h"
-#include "../reload.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "proxy/core/look.h"
+#include "proxy/proxy.h"
+#include "proxy/reload.h"
 #include "console.h"
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */

@@ -2,11 +2,11 @@
 
 #include <time.h>
 
-#include "../../replication/base/table.h"
-#include "../../replication/status.h"
-#include "../control.h"
-#include "../proxy.h"
-#include "../version.h"
+#include "replication/base/table.h"
+#include "replication/status.h"
+#include "proxy/control.h"
+#include "proxy/proxy.h"
+#include "proxy/version.h"
 #include "bouncer.h"
 #include "console.h"
 

@@ -3,13 +3,13 @@
 #include <malloc.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/clock.h"
-#include "../../replication/base/table.h"
-#include "../../replication/status.h"
-#include "../control.h"
-#include "../proxy.h"
-#include "../stats.h"
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "replication/base/table.h"
+#include "replication/status.h"
+#include "proxy/control.h"
+#include "proxy/proxy.h"
+#include "proxy/stats.h"
 #include "averages.h"
 #include "bouncer.h"
 #include "console.h"

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/crash_at.h"
-#include "../conf/system_paths.h"
-#include "../version.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/crash_at.h"
+#include "proxy/conf/system_paths.h"
+#include "proxy/version.h"
 #include "cli_screen.h"
 
 /* ---- Tables ------------------------------------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/conf.h"
+#include "replication/base/conf.h"
 #include "cli_print.h"
 
 enum cli_exit {

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_text.h"

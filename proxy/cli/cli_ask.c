@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../conf/proxy_conf.h"
+#include "proxy/conf/proxy_conf.h"
 #include "cli.h"
 #include "cli_conn.h"
 #include "cli_find.h"

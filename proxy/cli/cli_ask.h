@@ -3,7 +3,7 @@
 #ifndef TANIST_PROXY_CLI_ASK_H
 #define TANIST_PROXY_CLI_ASK_H
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct cli;
 struct cli_conn;

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 static const struct {
     const char *column, *text;

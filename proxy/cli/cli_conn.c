@@ -15,10 +15,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../../replication/base/login_error.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/base/login_error.h"
 
 enum { HINT_MAX = 1024, CANCEL_TIMEOUT_S = 10 };
 

@@ -3,7 +3,7 @@
 #ifndef TANIST_PROXY_CLI_CONN_H
 #define TANIST_PROXY_CLI_CONN_H
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct cli_conn;
 struct table;

@@ -8,19 +8,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../../replication/store_check.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/store_check.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
-#include "../conf/system_paths.h"
-#include "../proxy.h"
-#include "../service.h"
-#include "../successor.h"
-#include "../takeover.h"
-#include "../net/inherited.h"
-#include "../net/tls.h"
+#include "proxy/conf/system_paths.h"
+#include "proxy/proxy.h"
+#include "proxy/service.h"
+#include "proxy/successor.h"
+#include "proxy/takeover.h"
+#include "proxy/net/inherited.h"
+#include "proxy/net/tls.h"
 
 /* Commands that need no running daemon: serve, check, config. */
 

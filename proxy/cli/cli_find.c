@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
 #include "cli_conn.h"
-#include "../conf/proxy_conf.h"
+#include "proxy/conf/proxy_conf.h"
 
 /* The port of a control socket's name; 0: it is something else. */
 static int port_of(const char *name)

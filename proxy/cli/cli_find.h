@@ -5,7 +5,7 @@
 #ifndef TANIST_PROXY_CLI_FIND_H
 #define TANIST_PROXY_CLI_FIND_H
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct cli_conn;
 struct config;

@@ -7,11 +7,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
-#include "../conf/proxy_conf.h"
-#include "../import/import.h"
-#include "../net/tls.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/import/import.h"
+#include "proxy/net/tls.h"
 #include "cli.h"
 
 static bool write_all(int fd, const char *text)

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_screen.h"

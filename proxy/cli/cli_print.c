@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
 #include "cli_colour.h"
 #include "cli_text.h"
 

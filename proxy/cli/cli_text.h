@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 enum cli_text_form {
     /* Part of one line. */

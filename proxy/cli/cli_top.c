@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/table.h"
+#include "replication/base/clock.h"
+#include "replication/base/table.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_screen.h"

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/table.h"
-#include "../../replication/base/table_sort.h"
+#include "replication/base/attrs.h"
+#include "replication/base/table.h"
+#include "replication/base/table_sort.h"
 #include "cli_text.h"
 
 static const struct top_view_row rows[TOP_VIEW_NR] = {

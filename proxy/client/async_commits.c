@@ -1,7 +1,7 @@
 #include "async_commits.h"
 
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "client.h"
 
 static void count(struct worker *w, int cluster, int more)

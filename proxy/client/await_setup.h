@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct client;
 struct err;

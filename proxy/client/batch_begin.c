@@ -1,12 +1,12 @@
 /* A batch begins: it is looked at, gets a node and a server, and there what it needs. */
 #include "batch_begin.h"
 
-#include "../../replication/base/bug.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../session/setup.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "await_setup.h"
 #include "choose_node.h"
 #include "client.h"

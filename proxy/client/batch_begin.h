@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct client;
 

@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "../members.h"
-#include "../pool/cancel.h"
-#include "../pool/server.h"
-#include "../worker.h"
+#include "proxy/members.h"
+#include "proxy/pool/cancel.h"
+#include "proxy/pool/server.h"
+#include "proxy/worker.h"
 #include "await_setup.h"
 #include "client.h"
 #include "rules.h"

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../core/cancel_key.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/cancel_key.h"
 
 struct client;
 

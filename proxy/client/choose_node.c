@@ -2,14 +2,14 @@
 
 #include <stdio.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/manager.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "async_commits.h"
 #include "client.h"
 #include "own_answers.h"

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../core/route.h"
+#include "replication/base/clock.h"
+#include "proxy/core/route.h"
 
 struct client;
 struct server;

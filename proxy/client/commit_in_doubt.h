@@ -11,10 +11,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../core/doubt.h"
-#include "../core/pipeline.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "proxy/core/doubt.h"
+#include "proxy/core/pipeline.h"
 
 struct client;
 struct server;

@@ -1,18 +1,18 @@
 #include "commit_xid.h"
 
-#include "../session/prepare.h"
+#include "proxy/session/prepare.h"
 
 #include <string.h>
 
-#include "../pool/catalogs.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../session/expect.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
-#include "../wire/frame.h"
-#include "../worker.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/expect.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/frame.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "extended_protocol.h"
 

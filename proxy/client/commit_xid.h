@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct client;
 struct frame;

@@ -2,15 +2,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../admin/console.h"
-#include "../admin/extended.h"
-#include "../control.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/errresp.h"
-#include "../wire/frame.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/admin/console.h"
+#include "proxy/admin/extended.h"
+#include "proxy/control.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "../wire/errresp.h"
-#include "../wire/frame.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
 #include "batch_begin.h"
 #include "extended_protocol.h"
 #include "own_answers.h"

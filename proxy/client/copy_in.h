@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../pool/server.h"
+#include "proxy/pool/server.h"
 #include "client.h"
 
 struct frame;

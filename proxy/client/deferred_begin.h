@@ -7,11 +7,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
-#include "../core/classify.h"
-#include "../core/slotset.h"
-#include "../core/table_names.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/slotset.h"
+#include "proxy/core/table_names.h"
 
 struct client;
 struct local_statements;

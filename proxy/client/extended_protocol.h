@@ -6,9 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../core/pipeline.h"
-#include "../pool/prepared.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/pipeline.h"
+#include "proxy/pool/prepared.h"
 
 struct client;
 struct frame;

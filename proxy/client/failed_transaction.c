@@ -1,14 +1,14 @@
 /* A session without a server that must still answer: its transaction was lost with its server and stays failed until the
  * client ends it, as PostgreSQL's own failed transactions do; or an error was answered and everything up to Sync is skipped.
  * Source: protocol chapter, "Extended Query" (error recovery). */
-#include "../../replication/base/bug.h"
-#include "../pool/pool.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/errresp.h"
-#include "../wire/frame.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

@@ -1,11 +1,11 @@
 #include "hangup.h"
 
-#include "../../replication/base/bug.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../wire/frame.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "copy_in.h"
 

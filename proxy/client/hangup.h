@@ -5,7 +5,7 @@
 #ifndef TANIST_CLIENT_HANGUP_H
 #define TANIST_CLIENT_HANGUP_H
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 struct client;
 

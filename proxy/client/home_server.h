@@ -5,9 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../../replication/base/list.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "replication/base/list.h"
 
 struct client;
 struct server;

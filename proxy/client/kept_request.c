@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../pool/pool.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "own_answers.h"
 
 enum { RETAINED_MAX = 64 * 1024 };

@@ -3,16 +3,16 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "../../replication/base/bug.h"
-#include "../core/sqllex.h"
-#include "../core/txlocal.h"
-#include "../pool/pool.h"
-#include "../session/setup.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/frame.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/core/txlocal.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "transaction_node.h"
 

@@ -6,11 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../core/params.h"
-#include "../pool/pool.h"
-#include "../wire/encode.h"
-#include "../wire/md5auth.h"
-#include "../wire/scram.h"
+#include "proxy/core/params.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
 
 struct client;
 struct database_conf;

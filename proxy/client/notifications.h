@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 struct client;
 struct session;

@@ -1,8 +1,8 @@
 #include "phase.h"
 
-#include "../../replication/base/log.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
+#include "replication/base/log.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
 #include "client.h"
 
 enum client_phase {

@@ -1,8 +1,8 @@
 #include "role_changed.h"
 
-#include "../pool/pool.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

@@ -1,8 +1,8 @@
 #include "route_wait.h"
 
-#include "../../replication/manager.h"
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "replication/manager.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"

@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../core/route.h"
+#include "replication/base/clock.h"
+#include "proxy/core/route.h"
 
 struct client;
 struct worker;

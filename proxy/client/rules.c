@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../conf/routing_rules.h"
-#include "../pool/pool.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "proxy/conf/routing_rules.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "rules_private.h"
 

@@ -13,11 +13,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
-#include "../conf/proxy_conf.h"
-#include "../wire/errresp.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/wire/errresp.h"
 
 struct client;
 struct frame;

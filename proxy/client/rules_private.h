@@ -2,7 +2,7 @@
 #ifndef TANIST_CLIENT_RULES_PRIVATE_H
 #define TANIST_CLIENT_RULES_PRIVATE_H
 
-#include "../pool/rule_state.h"
+#include "proxy/pool/rule_state.h"
 #include "rules.h"
 
 enum rule_failure { FAILURE_REFUSED = 1, FAILURE_CAP, FAILURE_CANCELED };

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../pool/server.h"
-#include "../worker.h"
+#include "proxy/pool/server.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "transaction_replay.h"
 

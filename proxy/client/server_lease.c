@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../core/setup_retry.h"
-#include "../pool/pool.h"
-#include "../session/expect.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/core/setup_retry.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/expect.h"
+#include "proxy/worker.h"
 #include "commit_in_doubt.h"
 #include "notifications.h"
 #include "server_answers.h"

@@ -2,9 +2,9 @@
 #ifndef TANIST_CLIENT_SERVER_LEASE_H
 #define TANIST_CLIENT_SERVER_LEASE_H
 
-#include "../../replication/base/clock.h"
-#include "../pool/lease.h"
-#include "../pool/server.h"
+#include "replication/base/clock.h"
+#include "proxy/pool/lease.h"
+#include "proxy/pool/server.h"
 #include "client.h"
 
 extern const struct lease_ops client_lease_ops;

@@ -2,13 +2,13 @@
  * hears what is certain. core/loss.h judges. */
 #include <stdio.h>
 
-#include "../../replication/base/log.h"
-#include "../core/loss.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../session/listen.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "replication/base/log.h"
+#include "proxy/core/loss.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/listen.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "kept_request.h"

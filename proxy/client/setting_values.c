@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/errresp.h"
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
 #include "client.h"
 #include "own_answers.h"
 

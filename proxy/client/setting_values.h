@@ -9,8 +9,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
-#include "../core/settings.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/settings.h"
 
 struct client;
 struct params;

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/log.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/decode.h"
-#include "../worker.h"
+#include "replication/base/log.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/decode.h"
+#include "proxy/worker.h"
 #include "client.h"
 
 enum { VALUES_MAX = 4096, PARAMETER_MAX = 200 };

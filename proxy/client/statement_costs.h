@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 struct classification;
 struct client;

@@ -9,8 +9,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 struct client;
 

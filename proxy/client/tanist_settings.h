@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../core/freshness.h"
+#include "replication/base/clock.h"
+#include "proxy/core/freshness.h"
 
 struct client;
 struct frame;

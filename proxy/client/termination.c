@@ -1,11 +1,11 @@
 #include "termination.h"
 
-#include "../../replication/base/bug.h"
-#include "../../replication/manager.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "replication/manager.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
-#include "../core/terminated.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/terminated.h"
 
 struct client;
 struct server;

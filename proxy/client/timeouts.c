@@ -2,14 +2,14 @@
  * bounded number of clients at each tick, in turn. */
 #include <stdio.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../core/poolpolicy.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../wire/errresp.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/core/poolpolicy.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/worker.h"
 #include "await_setup.h"
 #include "cancel_request.h"
 #include "client.h"

@@ -1,9 +1,9 @@
 #include "track_writes.h"
 
-#include "../pool/catalogs.h"
-#include "../pool/last_writes.h"
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/last_writes.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "client.h"
 
 /* Returns 0 without a map. */

@@ -5,8 +5,8 @@
 
 #include <stdint.h>
 
-#include "../core/route.h"
-#include "../core/slotset.h"
+#include "proxy/core/route.h"
+#include "proxy/core/slotset.h"
 
 struct client;
 

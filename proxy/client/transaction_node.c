@@ -2,14 +2,14 @@
 
 #include <string.h>
 
-#include "../../replication/base/log.h"
-#include "../core/txnode.h"
-#include "../pool/catalogs.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/errresp.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "replication/base/log.h"
+#include "proxy/core/txnode.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "choose_node.h"
 #include "client.h"
 #include "inspect.h"

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 struct client;
 struct errresp;

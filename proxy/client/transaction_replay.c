@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../core/txsum.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/core/txsum.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/worker.h"
 #include "client.h"
 #include "kept_request.h"
 #include "local_statements.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "../../replication/base/map.h"
-#include "../../replication/base/str.h"
+#include "replication/base/map.h"
+#include "replication/base/str.h"
 
 enum { FILE_BYTES_MAX = 16 * 1024 * 1024 };
 

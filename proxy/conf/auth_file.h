@@ -3,7 +3,7 @@
 #ifndef TANIST_PROXY_CONF_AUTH_FILE_H
 #define TANIST_PROXY_CONF_AUTH_FILE_H
 
-#include "../../replication/base/conf.h"
+#include "replication/base/conf.h"
 
 struct auth_file;
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 const struct foreign_name *foreign_find(const struct foreign_name *names, int n, const char *name)
 {

@@ -1,7 +1,7 @@
 /* pgbouncer 1.26, and what older ones had. */
 #include "foreign.h"
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 #define AS(name_, section_, setting_)                                 \
     {                                                                 \

@@ -1,7 +1,7 @@
 /* Pgpool-II 4.7, and what older ones had. Names with the number of a backend are without it here. */
 #include "foreign.h"
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 #define AS(name_, section_, setting_)                                 \
     {                                                                 \

@@ -1,10 +1,10 @@
 #include "proxy_conf.h"
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/map.h"
-#include "../../replication/base/str.h"
-#include "../../replication/publish.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/map.h"
+#include "replication/base/str.h"
+#include "replication/publish.h"
 
 /* The settings tables of the data plane. What a user reads about a setting anywhere (sample file, man page, SHOW CONFIG)
  * is the doc string here, so they are written for users. */

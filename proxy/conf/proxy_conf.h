@@ -7,11 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/conf.h"
-#include "../../replication/repl_conf.h"
-#include "../core/catalog.h"
-#include "../core/freshness.h"
-#include "../core/rules.h"
+#include "replication/base/conf.h"
+#include "replication/repl_conf.h"
+#include "proxy/core/catalog.h"
+#include "proxy/core/freshness.h"
+#include "proxy/core/rules.h"
 
 enum {
     CONF_LISTENS_MAX = 16,

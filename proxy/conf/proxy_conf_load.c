@@ -9,15 +9,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/ini.h"
-#include "../../replication/base/map.h"
-#include "../../replication/base/networks.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/ini.h"
+#include "replication/base/map.h"
+#include "replication/base/networks.h"
+#include "replication/base/str.h"
 #include "auth_file.h"
 #include "foreign.h"
 #include "routing_rules.h"
-#include "../version.h"
+#include "proxy/version.h"
 
 /* Loading: tables first (conf_load), then what the tables cannot say: defaults for whole sections, and checks between
  * settings. Every complaint of one run is collected. */

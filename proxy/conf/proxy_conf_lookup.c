@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/map.h"
+#include "replication/base/bug.h"
+#include "replication/base/map.h"
 
 int config_cluster_index(const struct config *c, const char *name)
 {

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "proxy_conf.h"
 
 enum { SECTIONS_MAX = 24, ROUTING_ROWS_MAX = 32 };

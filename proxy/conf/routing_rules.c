@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/un.h>
 
-#include "../../replication/base/networks.h"
+#include "replication/base/networks.h"
 
 enum { LABEL_MAX = RULE_NAME_MAX + 8, AUTO = 1 };
 

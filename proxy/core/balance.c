@@ -1,6 +1,6 @@
 #include "balance.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 /* What is charged for a read at a weight of one unit. A node is never owed more than OWED_MAX such reads: who was slow is
  * not flooded when it is fast again. */

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/prng.h"
+#include "replication/base/clock.h"
+#include "replication/base/prng.h"
 
 enum {
     BALANCE_NODES_MAX = 64,

@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/clock.h"
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
 #include "classify.h"
 
 struct named;

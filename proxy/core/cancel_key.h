@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "../wire/startup.h"
+#include "proxy/wire/startup.h"
 
 struct cancel_key {
     uint32_t len;

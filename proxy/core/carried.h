@@ -9,10 +9,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bytes.h"
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bytes.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
 #include "freshness.h"
 
 enum {

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/err.h"
+#include "replication/base/bug.h"
+#include "replication/base/err.h"
 #include "catalog_names.h"
 #include "sqlwords.h"
 

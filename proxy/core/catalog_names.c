@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 /* What a call does to the session: nothing, anything, or what the classifier knows exactly (but not within a body). */
 enum { QUIET, LOUD, KNOWN };

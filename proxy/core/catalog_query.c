@@ -4,7 +4,7 @@
  * to a relation is a node of its own, the negative OID. A property spreads along the edges only, so an object does not affect
  * statements that cannot reach it. OIDs from 16384 on are not built in. pg_depend omits uses of built-in functions, so stored trees
  * are searched; ':' and the letters behind it are names of node fields, which have been the same since version 9. */
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 #include "catalog.h"
 #include "catalog_names.h"
 #include "raw_name.h"

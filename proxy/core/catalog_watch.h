@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 /* A catalog that was known to be right so long ago must be looked at before it is used again. */
 #define CATALOG_WATCH_FRESH (30 * USEC_PER_SEC)

@@ -1,7 +1,7 @@
 #include "check_verdict.h"
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "setup_retry.h"
 
 /* The server has no free connection, is starting or stopping, or the connection broke. */

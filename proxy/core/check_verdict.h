@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/err.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
 
 /* Errors that may pass by themselves are tolerated for this long. It covers a failover. */
 enum { CHECK_GRACE_S = 10 };

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "classify_scan.h"
 
 static void query(struct scan *sc)

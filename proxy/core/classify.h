@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "catalog.h"
 #include "table_map.h"
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 #include "classify_scan.h"
 #include "sqllex.h"
 

@@ -1,6 +1,6 @@
 #include "classify.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 static const struct {
     const char *name, *text;

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "catalog_names.h"
 
 /* Without a catalog nothing is a read; what matters is not to blame a name for it. */

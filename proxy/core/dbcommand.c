@@ -1,6 +1,6 @@
 #include "dbcommand.h"
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 static bool ends(const struct lex_token *t)
 {

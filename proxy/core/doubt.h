@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/core/topology.h"
+#include "replication/base/str.h"
+#include "replication/core/topology.h"
 
 enum doubt_status {
     DOUBT_NOT_ASKED = 0,

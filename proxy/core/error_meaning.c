@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../wire/decode.h"
+#include "proxy/wire/decode.h"
 
 enum {
     SQLSTATE_LEN = 5,

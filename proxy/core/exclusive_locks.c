@@ -1,6 +1,6 @@
 #include "exclusive_locks.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "mentions.h"
 #include "sqllex.h"
 

@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "table_map.h"
 
 struct exclusive_locks {

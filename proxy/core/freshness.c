@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static const char *const names[CONSISTENCY_NR] = {
     [CONSISTENCY_EVENTUAL] = "eventual", [CONSISTENCY_SESSION] = "session",

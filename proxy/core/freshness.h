@@ -21,9 +21,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../../replication/core/topology.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "replication/core/topology.h"
 
 /* Each level promises what those before it do, but for ACKNOWLEDGED, which only adds to SESSION. A takeover passes these numbers. */
 enum consistency {

@@ -11,8 +11,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 struct hint {
     bool primary, replica;

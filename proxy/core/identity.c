@@ -1,7 +1,7 @@
 #include "identity.h"
 
-#include "../../replication/base/bug.h"
-#include "../wire/errresp.h"
+#include "replication/base/bug.h"
+#include "proxy/wire/errresp.h"
 #include "raw_name.h"
 
 /* A row that was changed has another xmin; the moment at which a password expires changes no row, so the database's clock is

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
 
 enum identity_state {
     IDENTITY_MAY = 0,    /* log in, as far as role and database say */

@@ -1,9 +1,9 @@
 #include "lone_command.h"
 
-#include "../../replication/base/bug.h"
-#include "../wire/decode.h"
-#include "../wire/frame.h"
-#include "../wire/msgtype.h"
+#include "replication/base/bug.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
 
 struct messages {
     const uint8_t *p;

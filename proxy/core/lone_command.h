@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 struct lone_command {
     /* The name of the prepared statement, borrowed from the batch. Empty: the batch parses the unnamed statement. */

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../wire/decode.h"
+#include "replication/base/bug.h"
+#include "proxy/wire/decode.h"
 #include "classify.h"
 #include "settings.h"
 #include "sqllex.h"

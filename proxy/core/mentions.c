@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "catalog.h"
 #include "sqllex.h"
 #include "sqlwords.h"

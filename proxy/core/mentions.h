@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 enum mentions_language { MENTIONS_SQL = 1, MENTIONS_PLPGSQL };
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 /* Above it the SQL is a list of values instead of calls, which is a third as long. */
 enum { CALLS_MAX = 16 };

@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
 
 /* All that a start-up packet has room for (10000 bytes), and a few more that the session sets. */
 enum { PARAMS_MAX = 512, PARAMS_BYTES_MAX = 12 * 1024 };

@@ -1,6 +1,6 @@
 #include "pipeline.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 static inline struct pl_entry *at(const struct pipeline *p, uint32_t i)
 {

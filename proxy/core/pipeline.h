@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 enum pl_kind {
     PL_NONE = 0,

@@ -1,6 +1,6 @@
 #include "poolpolicy.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 /* -- sizes -------------------------------------------------------------------------------------------------------- */
 

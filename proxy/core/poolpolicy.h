@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 /* -- sizes -------------------------------------------------------------------------------------------------------- */
 

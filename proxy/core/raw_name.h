@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 /* PostgreSQL cuts names to this many bytes. */
 enum { RAW_NAME_MAX = 63, RAW_NAME_HEX_ROOM = 2 * RAW_NAME_MAX + 1 };

@@ -1,7 +1,7 @@
 #include "route.h"
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 
 static const struct {
     const char *token, *text;

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/core/topology.h"
+#include "replication/base/clock.h"
+#include "replication/core/topology.h"
 #include "balance.h"
 #include "freshness.h"
 

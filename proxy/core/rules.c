@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/networks.h"
+#include "replication/base/bug.h"
+#include "replication/base/networks.h"
 
 enum { ID_DIGITS = 16 };
 

@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 enum {
     RULES_MAX = 2048,

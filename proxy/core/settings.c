@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "sqllex.h"
 
 static const char *const names[SETTINGS_NR] = {

@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 enum settings_name {
     SETTINGS_UNKNOWN = 0,

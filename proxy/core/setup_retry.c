@@ -1,6 +1,6 @@
 #include "setup_retry.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 bool setup_interrupted(struct slice sqlstate)
 {

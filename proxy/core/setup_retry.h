@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 /* A request gets this many server connections. The last one is newly opened. */
 enum { SETUP_ATTEMPTS_MAX = 3 };

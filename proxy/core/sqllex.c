@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 _Static_assert((LEX_NAME_MAX + 1) % 8 == 0, "names are whole words");
 

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 enum lex_kind {
     LEX_END = 0,

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 /* Into out, which has room for cap bytes with the NUL; what is longer ends with "...", never within a character of UTF-8. Returns the
  * length. backslash: standard_conforming_strings is off. */

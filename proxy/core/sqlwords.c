@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 #define ROW(word, id, flags)              \
     {                                     \

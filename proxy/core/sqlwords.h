@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 enum word_id {
     WORD_NONE = 0, /* not a key word known here */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 #include "classify_memo.h"
 #include "sqlnorm.h"
 

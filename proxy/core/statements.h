@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "primary_advice.h"
 
 enum {

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "mentions.h"
 
 enum {

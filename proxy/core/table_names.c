@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "sqllex.h"
 
 /* Database, schema and relation, each quoted and followed by a dot or NUL. */

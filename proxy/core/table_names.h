@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 enum { TABLE_NAMES_MAX = 1000, TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + 1024 };
 

@@ -1,7 +1,7 @@
 #include "terminated.h"
 
-#include "../../replication/base/bug.h"
-#include "../../replication/core/topology.h"
+#include "replication/base/bug.h"
+#include "replication/core/topology.h"
 
 /* A shutdown has ended the manager's connection by then, and the probe that the error triggered has seen a fence. */
 static const usec_t SHUTDOWN_SHOWS_WITHIN = 200 * USEC_PER_MS;

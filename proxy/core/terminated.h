@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 struct topology;
 

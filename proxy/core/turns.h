@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 #define TURNS_GAP   (100 * USEC_PER_MS)
 #define TURNS_GROUP (1 * USEC_PER_MS) /* who comes so soon after the first one is of its group */

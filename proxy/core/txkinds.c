@@ -1,6 +1,6 @@
 #include "txkinds.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 uint32_t txkinds_of(uint64_t shape)
 {

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
-#include "../wire/decode.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
+#include "proxy/wire/decode.h"
 #include "sqllex.h"
 
 enum { PARAMETER_DIGITS_MAX = 4 };

@@ -5,7 +5,7 @@
 #ifndef TANIST_CORE_TXLOCAL_H
 #define TANIST_CORE_TXLOCAL_H
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 struct lexer;
 struct msg_bind_rest;

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 /* Over all bytes, and where each batch ended; how they were cut into pieces does not matter. */
 struct txsum {

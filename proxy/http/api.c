@@ -1,8 +1,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../proxy.h"
+#include "replication/base/bug.h"
+#include "proxy/proxy.h"
 #include "command.h"
 #include "http_private.h"
 #include "stream.h"

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 enum check_kind check_kind_of(const char *name)
 {

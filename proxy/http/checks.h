@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/core/topology.h"
+#include "replication/core/topology.h"
 
 enum check_kind {
     CHECK_NONE = 0,

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/err.h"
-#include "../admin/console_parse.h"
+#include "replication/base/err.h"
+#include "proxy/admin/console_parse.h"
 
 enum { COMMAND_PATH_MAX = 64, COMMAND_SQL_MAX = 64 * 1024 };
 

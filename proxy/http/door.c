@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../replication/base/str.h"
-#include "../net/inherited.h"
-#include "../wire/crypto.h"
+#include "replication/base/str.h"
+#include "proxy/net/inherited.h"
+#include "proxy/wire/crypto.h"
 
 /* ---- The token ---------------------------------------------------------------------------------------------------- */
 

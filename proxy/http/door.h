@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/err.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/err.h"
+#include "proxy/conf/proxy_conf.h"
 
 struct inherited;
 

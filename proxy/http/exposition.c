@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../admin/merge.h"
-#include "../pool/counters.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "proxy/admin/merge.h"
+#include "proxy/pool/counters.h"
 #include "metrics_table.h"
 #include "outbuf.h"
 

@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/conf.h"
-#include "../../replication/base/table.h"
-#include "../../replication/publish.h"
-#include "../../replication/status.h"
-#include "../proxy.h"
-#include "../version.h"
+#include "replication/base/attrs.h"
+#include "replication/base/conf.h"
+#include "replication/base/table.h"
+#include "replication/publish.h"
+#include "replication/status.h"
+#include "proxy/proxy.h"
+#include "proxy/version.h"
 #include "checks.h"
 #include "http_private.h"
 

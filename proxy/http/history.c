@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/table.h"
-#include "../../replication/status.h"
-#include "../admin/merge.h"
-#include "../proxy.h"
-#include "../stats.h"
+#include "replication/base/bug.h"
+#include "replication/base/table.h"
+#include "replication/status.h"
+#include "proxy/admin/merge.h"
+#include "proxy/proxy.h"
+#include "proxy/stats.h"
 #include "http_private.h"
 
 /* lag: the rows of SHOW LAG, one for each replica; may be NULL. */

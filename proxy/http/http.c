@@ -4,11 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/loop.h"
-#include "../../replication/base/str.h"
-#include "../proxy.h"
-#include "../wire/crypto.h"
+#include "replication/base/log.h"
+#include "replication/base/loop.h"
+#include "replication/base/str.h"
+#include "proxy/proxy.h"
+#include "proxy/wire/crypto.h"
 #include "history.h"
 #include "http_private.h"
 #include "stream.h"

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct config;
 struct http;

@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../admin/console.h"
+#include "replication/base/clock.h"
+#include "proxy/admin/console.h"
 #include "door.h"
 #include "httpd.h"
 #include "outbuf.h"

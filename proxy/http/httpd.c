@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/list.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/loop.h"
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
+#include "replication/base/log.h"
+#include "replication/base/loop.h"
 
 /* libmicrohttpd has an epoll descriptor of its own, which our loop watches as one descriptor. It calls us back only from MHD_run, and
  * we end connections that take too long ourselves, because its own timeout begins anew with every byte. */

@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 
 struct httpd;
 struct httpd_request;

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 #define MS 1e-3
 #define US 1e-6

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 /* Room for n bytes and a NUL. */
 static bool outbuf_reserve(struct outbuf *b, size_t n)

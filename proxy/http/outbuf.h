@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 enum { OUTBUF_MAX = 64 * 1024 * 1024 };
 

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/table.h"
+#include "replication/base/attrs.h"
+#include "replication/base/table.h"
 #include "http_private.h"
 
 /* How answers are written: rows and errors as JSON. */

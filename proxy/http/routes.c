@@ -1,8 +1,8 @@
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/log.h"
-#include "../proxy.h"
+#include "replication/base/attrs.h"
+#include "replication/base/log.h"
+#include "proxy/proxy.h"
 #include "http_private.h"
 #include "pages.h"
 #include "site.h"

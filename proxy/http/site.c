@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 /* "name:port", "[::1]:port" or either without a port: the name alone. */
 static struct slice site_name(const char *host)

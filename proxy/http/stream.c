@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/base/table.h"
-#include "../../replication/status.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/status.h"
 #include "http_private.h"
 
 enum { TICK_MS = 200, HEARTBEAT_TICKS = 75 };

@@ -7,7 +7,7 @@
 
 #include <uv.h>
 
-#include "../../replication/base/list.h"
+#include "replication/base/list.h"
 
 struct exchange;
 struct manager;

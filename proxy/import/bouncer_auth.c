@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "draft.h"
 
 /* For which databases pgbouncer looks users up in PostgreSQL. */

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/str.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
 #include "draft.h"
 #include "nodes.h"
 

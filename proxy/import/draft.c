@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/ini.h"
-#include "../../replication/base/map.h"
-#include "../../replication/base/str.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/bug.h"
+#include "replication/base/ini.h"
+#include "replication/base/map.h"
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
 #include "source.h"
 
 enum { SHOWN_MAX = 72 }; /* of a line that a note is about */

@@ -12,9 +12,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
-#include "../conf/foreign.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
+#include "proxy/conf/foreign.h"
 
 struct draft;
 struct source_line;

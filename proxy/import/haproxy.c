@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
 #include "access.h"
 #include "draft.h"
 #include "haproxy_backends.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "draft.h"
 
 static const char patroni_port[] = "8008", pooler_port[] = "6432";

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 #include "access.h"
 #include "draft.h"
 #include "nodes.h"

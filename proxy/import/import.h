@@ -2,7 +2,7 @@
 #ifndef TANIST_PROXY_IMPORT_IMPORT_H
 #define TANIST_PROXY_IMPORT_IMPORT_H
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct draft;
 struct source;

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/str.h"
-#include "../conf/system_paths.h"
+#include "replication/base/str.h"
+#include "proxy/conf/system_paths.h"
 #include "draft.h"
 
 enum { NAME_ROOM = 36 }; /* "[database " and the name must fit into what a section may have */

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../../replication/base/map.h"
+#include "replication/base/map.h"
 
 /* Returns the index of the name, which is added without a value if it is new; -1 without memory. */
 static int index_of(struct pairs *p, const char *name)

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct map;
 struct source_line;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 bool source_exists(const char *path)
 {

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 enum {
     SOURCE_BYTES_MAX = 16 * 1024 * 1024,

@@ -3,7 +3,7 @@
 #ifndef TANIST_PROXY_COURIER_H
 #define TANIST_PROXY_COURIER_H
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 #include "stream.h"
 
 enum { COURIER_MAX = 512 };

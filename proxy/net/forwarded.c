@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 enum { V1_MAX = 107, V2_HEAD = 16 };
 

@@ -1,6 +1,6 @@
 #include "gather.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "stream.h"
 
 void gather_begin(struct gather *g, struct stream *to)

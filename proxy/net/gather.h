@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 
 struct stream;
 

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct inbuf {
     uint8_t *p;

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 enum { INHERITED_MAX = 128 };
 

@@ -5,8 +5,8 @@
 
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 
 enum { PASSAGE_FDS_MAX = 128, PASSAGE_WORD_MAX = 15 };
 

@@ -12,8 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "tls.h"
 
 /* The uv handle lives apart from the stream, because uv frees it one loop turn after uv_close, when the stream may

@@ -14,8 +14,8 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "../../replication/base/err.h"
-#include "../../replication/base/loop.h"
+#include "replication/base/err.h"
+#include "replication/base/loop.h"
 
 struct tls;
 struct tls_ctx;

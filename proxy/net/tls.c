@@ -12,8 +12,8 @@
 #include <openssl/x509v3.h>
 #undef ERR_STATE
 
-#include "../../replication/base/bug.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/bug.h"
+#include "proxy/conf/proxy_conf.h"
 
 /* A client that reads once for each readiness of its socket must get a whole record: the rest of it would wait inside of its TLS, and the
  * socket would say nothing. libpq has room for so much at least. Source: pqReadData in fe-misc.c. */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 struct listen_conf;
 struct server_tls_conf;

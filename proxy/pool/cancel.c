@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "../../replication/base/log.h"
+#include "replication/base/log.h"
 #include "lease.h"
 #include "pool.h"
 #include "server.h"
-#include "../net/courier.h"
-#include "../wire/startup.h"
-#include "../worker.h"
+#include "proxy/net/courier.h"
+#include "proxy/wire/startup.h"
+#include "proxy/worker.h"
 
 enum { CANCEL_TIMEOUT_MS = 10000 };
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/err.h"
-#include "../../replication/query.h"
+#include "replication/base/err.h"
+#include "replication/query.h"
 #include "table_map_build.h"
 
 struct catalog_names {

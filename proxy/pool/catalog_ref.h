@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../core/catalog.h"
-#include "../core/table_map.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "proxy/core/catalog.h"
+#include "proxy/core/table_map.h"
 
 struct catalog_names;
 struct query_result;

@@ -5,14 +5,14 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/query.h"
-#include "../core/catalog_watch.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/query.h"
+#include "proxy/core/catalog_watch.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 /* ASKED_MAX: one that takes long shall not hold up all others. */
 enum { DATABASES_MAX = 10000, KEY_MAX = 80, MOVED_MAX = 48, ASKED_MAX = 2 };

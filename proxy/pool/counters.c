@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 void counters_inherit(struct group_stats *heir, const struct group_stats *from)
 {

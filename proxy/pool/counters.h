@@ -5,9 +5,9 @@
 
 #include <stdint.h>
 
-#include "../../replication/core/topology.h"
-#include "../../replication/repl_conf.h"
-#include "../core/classify.h"
+#include "replication/core/topology.h"
+#include "replication/repl_conf.h"
+#include "proxy/core/classify.h"
 
 /* Places for pools of one database and user: by node, and some more for nodes that are gone but still in use. */
 enum { POOL_SLOTS = TOPO_NODES_MAX + 64 };

@@ -3,9 +3,9 @@
 #ifndef TANIST_POOL_FAILED_CHECKS_H
 #define TANIST_POOL_FAILED_CHECKS_H
 
-#include "../../replication/base/attrs.h"
-#include "../core/check_verdict.h"
-#include "../core/raw_name.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/check_verdict.h"
+#include "proxy/core/raw_name.h"
 
 struct proxy;
 struct table;

@@ -1,11 +1,11 @@
 #include "home.h"
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "lease.h"
 #include "pool.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 static void part(struct lease *l, struct server *s)
 {

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 struct lease;
 struct pool;

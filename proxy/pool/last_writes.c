@@ -6,9 +6,9 @@
 #include <uthash.h>
 #include <uv.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/repl_conf.h"
-#include "../core/table_map.h"
+#include "replication/base/bug.h"
+#include "replication/repl_conf.h"
+#include "proxy/core/table_map.h"
 
 enum { KEY_MAX = 80 };
 

@@ -6,10 +6,10 @@
 #ifndef TANIST_POOL_LAST_WRITES_H
 #define TANIST_POOL_LAST_WRITES_H
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/clock.h"
-#include "../core/route.h"
-#include "../core/slotset.h"
+#include "replication/base/attrs.h"
+#include "replication/base/clock.h"
+#include "proxy/core/route.h"
+#include "proxy/core/slotset.h"
 
 struct last_writes;
 struct last_writes_registry;

@@ -2,8 +2,8 @@
 
 #include <stddef.h>
 
-#include "../../replication/base/bug.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/worker.h"
 #include "server.h"
 
 void lease_wait(struct lease *l, struct list *queue)

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/list.h"
+#include "replication/base/clock.h"
+#include "replication/base/list.h"
 
 struct err;
 struct lease;

@@ -7,7 +7,7 @@
 
 #include <uthash.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 enum { KEY_MAX = 512 };
 

@@ -6,14 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "catalogs.h"
 #include "last_writes.h"
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 enum { GROUPS_MAX = 10000, PARAMS_SETS_MAX = 256 };
 

@@ -8,16 +8,16 @@
 #include <stdint.h>
 #include <uthash.h>
 
-#include "../../replication/base/list.h"
-#include "../core/look.h"
-#include "../core/relay_kind.h"
-#include "../core/route.h"
+#include "replication/base/list.h"
+#include "proxy/core/look.h"
+#include "proxy/core/relay_kind.h"
+#include "proxy/core/route.h"
 #include "limits.h"
-#include "../conf/proxy_conf.h"
+#include "proxy/conf/proxy_conf.h"
 #include "roles.h"
 #include "counters.h"
-#include "../wire/md5auth.h"
-#include "../wire/scram.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
 
 struct catalog_ref;
 struct last_writes;

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "lease.h"
 #include "home.h"
 #include "pool_private.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 enum { OFFER_EVERY = 8 };
 

@@ -1,14 +1,14 @@
 /* Time, for pools: servers past their age, logins and cleanings that take too long, pools that are kept warm, and a second
  * look at everybody who waits. From the worker's janitor, every tick; the work is bounded by the number of pools and of
  * servers that are closed. */
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "cancel.h"
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
 #include "stuck.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 enum { ROOMS_MAX = 16 /* searches for room in a tick */ };
 

@@ -3,7 +3,7 @@
 #ifndef TANIST_POOL_POOL_PRIVATE_H
 #define TANIST_POOL_POOL_PRIVATE_H
 
-#include "../core/poolpolicy.h"
+#include "proxy/core/poolpolicy.h"
 #include "pool.h"
 
 /* How many clients wait for a server of it, and since when the first of them does (now: nobody does). */

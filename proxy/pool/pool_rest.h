@@ -3,7 +3,7 @@
 #ifndef TANIST_POOL_POOL_REST_H
 #define TANIST_POOL_POOL_REST_H
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 struct worker;
 

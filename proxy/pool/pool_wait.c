@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "home.h"
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
 #include "stuck.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 enum { BEST_OF = 64, HANDED_ON_MAX = 1000 };
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 /* For all tables of this file: most keys are numbers, and uthash's own function costs ten times as much for these. */
 static inline unsigned hash_of(const void *key, size_t n)

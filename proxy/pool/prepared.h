@@ -15,11 +15,11 @@
 #include <stdint.h>
 #include <uthash.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/clock.h"
-#include "../../replication/base/list.h"
-#include "../../replication/base/str.h"
-#include "../core/classify.h"
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "replication/base/list.h"
+#include "replication/base/str.h"
+#include "proxy/core/classify.h"
 
 enum {
     PSTMT_CACHE_MAX = 4096,

@@ -1,6 +1,6 @@
 #include "read_locks.h"
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 static struct read_lock *entry(struct read_locks *l, uint32_t database, unsigned slot)
 {

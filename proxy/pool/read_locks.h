@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../core/slotset.h"
+#include "replication/base/clock.h"
+#include "proxy/core/slotset.h"
 
 enum { READ_LOCKS_NR = 4096 };
 

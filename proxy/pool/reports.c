@@ -6,9 +6,9 @@
 
 #include "pool.h"
 #include "server.h"
-#include "../core/settings.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
+#include "proxy/core/settings.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
 
 static void add_report(struct server *s, const char *name, const char *value)
 {

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../core/params.h"
+#include "proxy/core/params.h"
 
 struct reader;
 struct server;

@@ -2,12 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/log.h"
+#include "replication/base/log.h"
 #include "pool.h"
 #include "roles.h"
 #include "server.h"
-#include "../conf/auth_file.h"
-#include "../worker.h"
+#include "proxy/conf/auth_file.h"
+#include "proxy/worker.h"
 
 /* Clients of other workers may need it again within this time. */
 static const usec_t ELSEWHERE_MAX = 60 * USEC_PER_SEC;

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/table.h"
-#include "../../replication/query.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/table.h"
+#include "replication/query.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "roles_private.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 /* PAUSE_FACTOR: a big catalog takes longer to look at, and is looked at less often. */
 enum { PERIOD_MS = 500, PAUSE_FACTOR = 16, QUERY_SEC = 2, SEEN_MAX = 24 };

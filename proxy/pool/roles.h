@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../core/identity.h"
+#include "replication/base/clock.h"
+#include "proxy/core/identity.h"
 
 struct creds;
 struct err;

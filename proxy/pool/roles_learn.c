@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/log.h"
+#include "replication/base/log.h"
 #include "pool.h"
 #include "roles_private.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 /* -- asking ----------------------------------------------------------------------------------------------------------- */
 

@@ -4,9 +4,9 @@
 
 #include <stdatomic.h>
 
-#include "../../replication/base/loop.h"
-#include "../core/identity.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/loop.h"
+#include "proxy/core/identity.h"
+#include "proxy/conf/proxy_conf.h"
 #include "roles.h"
 
 /* What a worker knows of a cluster. */

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "../../replication/base/bug.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/worker.h"
 #include "limits.h"
 
 /* -- slots --------------------------------------------------------------------------------------------------------- */

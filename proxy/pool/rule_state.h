@@ -12,10 +12,10 @@
 
 #include <uthash.h>
 
-#include "../../replication/base/list.h"
-#include "../../replication/repl_conf.h"
-#include "../core/route.h"
-#include "../core/rules.h"
+#include "replication/base/list.h"
+#include "replication/repl_conf.h"
+#include "proxy/core/route.h"
+#include "proxy/core/rules.h"
 
 struct limit;
 struct worker;

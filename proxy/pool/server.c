@@ -9,21 +9,21 @@
 #include <arpa/inet.h>
 #include <sys/un.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/recall.h"
-#include "../../replication/manager.h"
-#include "../core/route.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/recall.h"
+#include "replication/manager.h"
+#include "proxy/core/route.h"
 #include "cancel.h"
 #include "home.h"
 #include "lease.h"
 #include "pool.h"
 #include "reports.h"
 #include "roles.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
-#include "../wire/scram.h"
-#include "../worker.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/scram.h"
+#include "proxy/worker.h"
 
 static const char *const state_names[SERVER_NR] = {
     "none",           "new",   "new", "new", "login", "idle", "active", "tested", "active",

@@ -5,15 +5,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/list.h"
-#include "../core/pipeline.h"
-#include "../core/poolpolicy.h"
-#include "../core/signature.h"
-#include "../net/inbuf.h"
+#include "replication/base/list.h"
+#include "proxy/core/pipeline.h"
+#include "proxy/core/poolpolicy.h"
+#include "proxy/core/signature.h"
+#include "proxy/net/inbuf.h"
 #include "prepared.h"
 #include "server_identity.h"
-#include "../net/stream.h"
-#include "../wire/startup.h"
+#include "proxy/net/stream.h"
+#include "proxy/wire/startup.h"
 
 struct lease;
 struct limit;

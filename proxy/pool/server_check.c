@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../core/classify.h"
-#include "../core/look.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/look.h"
 #include "pool.h"
-#include "../proxy.h"
+#include "proxy/proxy.h"
 #include "server.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../worker.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/worker.h"
 
 enum { CHECK_OBJECTS = TOUCH_ANY & ~TOUCH_SETTINGS, CHECK_SQL_MAX = 16 * 1024 };
 

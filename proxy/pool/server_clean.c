@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "cancel.h"
 #include "pool.h"
 #include "reports.h"
 #include "server.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 
 enum {
     CLEAN_S = 10, /* for all of it */

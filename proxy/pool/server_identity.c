@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/base/str.h"
-#include "../core/settings.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "proxy/core/settings.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/worker.h"
 #include "pool.h"
 #include "reports.h"
 #include "server.h"

@@ -4,21 +4,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/base64.h"
-#include "../../replication/base/bug.h"
-#include "../../replication/base/log.h"
-#include "../../replication/manager.h"
+#include "replication/base/base64.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
 #include "lease.h"
 #include "pool.h"
 #include "reports.h"
 #include "server.h"
-#include "../net/tls.h"
-#include "../wire/decode.h"
-#include "../wire/encode.h"
-#include "../wire/frame.h"
-#include "../wire/md5auth.h"
-#include "../wire/scram.h"
-#include "../worker.h"
+#include "proxy/net/tls.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
+#include "proxy/worker.h"
 
 enum { OUT_MAX = 16 * 1024, REPLICA_MISSES_MAX = 8 };
 

@@ -2,14 +2,14 @@
  * anybody; the ends of requests are counted, errors and settings are looked at. */
 #include <string.h>
 
-#include "../../replication/base/log.h"
+#include "replication/base/log.h"
 #include "lease.h"
 #include "pool.h"
 #include "reports.h"
 #include "server.h"
-#include "../wire/decode.h"
-#include "../wire/frame.h"
-#include "../worker.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/worker.h"
 
 enum { WHOLE_MAX = WORKER_BUF / 2 };
 

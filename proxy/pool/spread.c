@@ -3,14 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../conf/routing_rules.h"
-#include "../core/balance.h"
+#include "replication/base/bug.h"
+#include "proxy/conf/routing_rules.h"
+#include "proxy/core/balance.h"
 #include "lease.h"
 #include "limits.h"
 #include "pool.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 /* -- zones --------------------------------------------------------------------------------------------------------- */
 

@@ -9,12 +9,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/clock.h"
-#include "../../replication/base/list.h"
-#include "../../replication/core/topology.h"
-#include "../../replication/repl_conf.h"
-#include "../core/rules.h"
-#include "../core/turns.h"
+#include "replication/base/clock.h"
+#include "replication/base/list.h"
+#include "replication/core/topology.h"
+#include "replication/repl_conf.h"
+#include "proxy/core/rules.h"
+#include "proxy/core/turns.h"
 
 struct lease;
 struct limit;

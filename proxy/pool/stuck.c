@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/loop.h"
-#include "../../replication/base/str.h"
-#include "../../replication/query.h"
+#include "replication/base/log.h"
+#include "replication/base/loop.h"
+#include "replication/base/str.h"
+#include "replication/query.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
-#include "../worker.h"
+#include "proxy/worker.h"
 
 enum {
     /* Of a larger pool, only as many connections as fit are looked at. */

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 struct limit;
 struct pool;

@@ -2,8 +2,8 @@
 #ifndef TANIST_POOL_TABLE_MAP_BUILD_H
 #define TANIST_POOL_TABLE_MAP_BUILD_H
 
-#include "../../replication/base/attrs.h"
-#include "../core/table_map.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/table_map.h"
 
 enum table_row_kind {
     /* `name` is a relation, and its rows count as those of `other`: itself, or the root of its partitions. */

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "../../replication/base/bug.h"
-#include "../core/batch.h"
-#include "../pool/pool.h"
+#include "replication/base/bug.h"
+#include "proxy/core/batch.h"
+#include "proxy/pool/pool.h"
 #include "session_private.h"
 
 bool advisory_locks_changed(const struct session *ss, uint8_t status)

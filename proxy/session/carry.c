@@ -1,9 +1,9 @@
 #include "carry.h"
 
-#include "../core/carried.h"
-#include "../core/signature.h"
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "proxy/core/carried.h"
+#include "proxy/core/signature.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "listen.h"
 #include "prepare.h"
 #include "session.h"

@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bytes.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bytes.h"
 
 struct carried;
 struct session;

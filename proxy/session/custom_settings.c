@@ -11,13 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/batch.h"
-#include "../core/settings.h"
-#include "../core/sqllex.h"
-#include "../pool/catalogs.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/decode.h"
+#include "proxy/core/batch.h"
+#include "proxy/core/settings.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/decode.h"
 #include "session.h"
 
 static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session */

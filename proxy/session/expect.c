@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "../../replication/base/bug.h"
-#include "../pool/server.h"
-#include "../wire/frame.h"
+#include "replication/base/bug.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/frame.h"
 #include "session.h"
 
 /* The session has it now, whatever becomes of requests behind this one. */

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "listen_private.h"
 #include "session.h"
 

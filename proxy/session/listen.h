@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/list.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/list.h"
+#include "replication/base/str.h"
 
 struct session;
 struct hub;

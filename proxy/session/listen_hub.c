@@ -5,8 +5,8 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "../../replication/base/log.h"
-#include "../worker.h"
+#include "replication/base/log.h"
+#include "proxy/worker.h"
 #include "listen.h"
 #include "listen_private.h"
 

@@ -4,10 +4,10 @@
 
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/loop.h"
-#include "../../replication/channels.h"
-#include "../conf/proxy_conf.h"
+#include "replication/base/attrs.h"
+#include "replication/base/loop.h"
+#include "replication/channels.h"
+#include "proxy/conf/proxy_conf.h"
 
 struct proxy;
 

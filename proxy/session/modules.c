@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../core/classify.h"
-#include "../core/look.h"
-#include "../core/sqllex.h"
-#include "../pool/catalogs.h"
-#include "../pool/pool.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/look.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/worker.h"
 #include "session_private.h"
 
 static bool has_value(const struct session *ss, struct slice name)

@@ -6,8 +6,8 @@
 #ifndef TANIST_SESSION_MODULES_H
 #define TANIST_SESSION_MODULES_H
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 struct session;
 

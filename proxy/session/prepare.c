@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "expect.h"
 #include "session.h"
 

@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../core/pipeline.h"
-#include "../pool/prepared.h"
-#include "../pool/server.h"
+#include "replication/base/attrs.h"
+#include "proxy/core/pipeline.h"
+#include "proxy/pool/prepared.h"
+#include "proxy/pool/server.h"
 #include "expect.h"
 
 struct session;

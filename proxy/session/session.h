@@ -10,13 +10,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/list.h"
-#include "../core/freshness.h"
-#include "../core/look.h"
-#include "../pool/lease.h"
-#include "../pool/prepared.h"
-#include "../pool/server.h"
+#include "replication/base/attrs.h"
+#include "replication/base/list.h"
+#include "proxy/core/freshness.h"
+#include "proxy/core/look.h"
+#include "proxy/pool/lease.h"
+#include "proxy/pool/prepared.h"
+#include "proxy/pool/server.h"
 
 struct batch;
 struct classification;

@@ -1,11 +1,11 @@
 #include "setup.h"
 
-#include "../../replication/base/bug.h"
-#include "../core/setup_retry.h"
-#include "../core/sqllex.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../worker.h"
+#include "replication/base/bug.h"
+#include "proxy/core/setup_retry.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/worker.h"
 #include "session.h"
 
 /* Bytes of Parse, Bind and Execute besides the text; Close is shorter. */

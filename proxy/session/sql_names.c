@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../core/sqllex.h"
-#include "../pool/pool.h"
-#include "../pool/server.h"
-#include "../wire/encode.h"
-#include "../wire/frame.h"
-#include "../wire/msgtype.h"
-#include "../worker.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/worker.h"
 #include "session_private.h"
 
 enum {

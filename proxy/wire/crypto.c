@@ -11,8 +11,8 @@
 #include <openssl/evp.h>
 #undef ERR_STATE
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/err.h"
+#include "replication/base/bug.h"
+#include "replication/base/err.h"
 
 enum { CRYPTO_BLOCK = 64 }; /* of SHA-256 */
 

@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 enum { CRYPTO_KEY = 32, CRYPTO_MD5_HEX = 32, CRYPTO_RANDOM_MAX = 256 };
 

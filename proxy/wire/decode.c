@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 /* A string of the protocol; p == NULL if there is none. */
 static inline struct slice decode_str(struct reader *r)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "decode.h"
 #include "msgtype.h"
 

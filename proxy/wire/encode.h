@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/bytes.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bytes.h"
+#include "replication/base/str.h"
 
 /* Any message by hand: `size_t at = encode_begin(w, type); write_...; encode_end(w, at);` */
 static inline size_t encode_begin(struct writer *w, uint8_t type)

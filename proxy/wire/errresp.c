@@ -4,8 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "encode.h"
 #include "msgtype.h"
 

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 
 /* Every SQLSTATE that we raise ourselves. X(NAME, sqlstate, usual severity) */
 #define ERRRESP_CODES(X)                                                              \

@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bytes.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bytes.h"
 #include "msgtype.h"
 
 enum { FRAME_HEADER = 5 };

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
 #include "crypto.h"
 
 bool md5auth_is_hash(const char *stored)

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
+#include "replication/base/attrs.h"
 
 enum { MD5AUTH_TEXT = 35, MD5AUTH_ROOM = MD5AUTH_TEXT + 1, MD5AUTH_SALT = 4 };
 

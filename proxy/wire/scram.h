@@ -18,10 +18,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bytes.h"
-#include "../../replication/base/err.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bytes.h"
+#include "replication/base/err.h"
+#include "replication/base/str.h"
 #include "crypto.h"
 
 #define SCRAM_MECHANISM "SCRAM-SHA-256"

@@ -1,8 +1,8 @@
 /* The client role: we log in to a node, from a password or from the keys that a client of ours proved to have. */
 #include <string.h>
 
-#include "../../replication/base/base64.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/base64.h"
+#include "replication/base/bug.h"
 #include "scram.h"
 #include "scram_text.h"
 

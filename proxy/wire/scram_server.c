@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/base64.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/base64.h"
+#include "replication/base/bug.h"
 #include "scram.h"
 #include "scram_text.h"
 

@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 #include "scram.h"
 
 /* The next attribute of *at if it has this name; moves *at behind its comma. Ends at the message's end. */

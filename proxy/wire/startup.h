@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bytes.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bytes.h"
 #include "errresp.h"
 
 enum {

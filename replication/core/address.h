@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "../base/clock.h"
+#include "replication/base/clock.h"
 
 /* How long a node keeps a working address that its name no longer has, if the name leads to an equivalent server. Some name servers
  * return only one of several addresses in each answer. */

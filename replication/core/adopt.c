@@ -1,6 +1,6 @@
 #include "adopt.h"
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 
 static int refuse(const struct view *v, int writer, int node, const struct decide_memory *m,
                   struct err *e)

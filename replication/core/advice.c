@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../base/attrs.h"
-#include "../base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 /* ---- nodes that are not as they should be ---- */
 

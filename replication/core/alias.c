@@ -1,6 +1,6 @@
 #include "alias.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 #define BIT(i) (UINT64_C(1) << (i))
 

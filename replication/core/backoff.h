@@ -2,8 +2,8 @@
 #ifndef TANIST_CORE_BACKOFF_H
 #define TANIST_CORE_BACKOFF_H
 
-#include "../base/clock.h"
-#include "../base/prng.h"
+#include "replication/base/clock.h"
+#include "replication/base/prng.h"
 
 struct backoff {
     usec_t first, max;

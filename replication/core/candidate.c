@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 enum { PG_VERSION_MIN = 130000 };
 

@@ -3,8 +3,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static const char SPACES[] = " \t\n\r\f\v";
 

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../base/err.h"
+#include "replication/base/err.h"
 
 /* The longest keyword or value. A server cuts primary_conninfo at 1024 bytes (MAXCONNINFO). */
 enum { CONNINFO_TEXT_MAX = 1024 };

@@ -1,7 +1,7 @@
 /* Whether this member's configuration agrees with the cluster's, and what follows if it does not. */
 #include <string.h>
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 #include "council_private.h"
 
 static void compare_with_record(struct council *c, struct strbuf *why)

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "council_private.h"
 #include "council_text.h"
 

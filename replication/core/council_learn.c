@@ -1,8 +1,8 @@
 /* What a member learns from the store's answer: of the others, and of its own rights. */
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "council_private.h"
 #include "council_text.h"
 

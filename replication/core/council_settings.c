@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 #include "lines.h"
 
 static const char NODE[] = "node.", ADDRESS[] = "address.";

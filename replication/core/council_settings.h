@@ -7,8 +7,8 @@
 #ifndef TANIST_CORE_COUNCIL_SETTINGS_H
 #define TANIST_CORE_COUNCIL_SETTINGS_H
 
-#include "../base/clock.h"
-#include "../base/str.h"
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
 
 /* 64 nodes with the longest names fit. */
 enum { COUNCIL_SETTINGS_MAX = 16384 };

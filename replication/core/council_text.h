@@ -3,7 +3,7 @@
 #ifndef TANIST_CORE_COUNCIL_TEXT_H
 #define TANIST_CORE_COUNCIL_TEXT_H
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 #include "council.h"
 
 struct council_office {

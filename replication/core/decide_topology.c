@@ -4,8 +4,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "alias.h"
 
 /* Two nodes that were promoted apart from each other give their timelines the same number. */

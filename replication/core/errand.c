@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static const usec_t UNTAKEN = 10 * USEC_PER_SEC; /* then there is no decider */
 static const usec_t SILENT = 15 * USEC_PER_SEC;  /* of the store */

@@ -12,7 +12,7 @@
 #ifndef TANIST_CORE_ERRAND_H
 #define TANIST_CORE_ERRAND_H
 
-#include "../base/err.h"
+#include "replication/base/err.h"
 #include "council.h"
 
 enum { ERRAND_SLOTS = 8, ERRAND_ASKS_MAX = 4, ERRAND_WHAT_MAX = 256, ERRAND_REPORT_MAX = 8192 };

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 #include "errand.h"
 #include "lines.h"
 

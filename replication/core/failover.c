@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "failover_run.h"
 
 #define BIT(i) (UINT64_C(1) << (i))

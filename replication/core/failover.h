@@ -9,7 +9,7 @@
 #ifndef TANIST_CORE_FAILOVER_H
 #define TANIST_CORE_FAILOVER_H
 
-#include "../base/sm.h"
+#include "replication/base/sm.h"
 #include "decide.h"
 
 enum failover_state {

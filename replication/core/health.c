@@ -1,6 +1,6 @@
 #include "health.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 void health_policy_default(struct health_policy *p)
 {

@@ -1,6 +1,6 @@
 #include "lag.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 void lag_policy_default(struct lag_policy *p)
 {

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../base/attrs.h"
-#include "../base/str.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
 
 enum { LINES_MAX = 512 };
 

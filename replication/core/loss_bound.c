@@ -1,6 +1,6 @@
 #include "loss_bound.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 static bool may_be_promoted(const struct view_node *n)
 {

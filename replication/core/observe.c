@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 #include "manager_signs.h"
 
 /* OBSERVE_SQL is longer than the 4095 bytes that C asks of every compiler. */

@@ -1,6 +1,6 @@
 #include "outlier.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 static const usec_t FAILURES_WITHIN = USEC_PER_SEC;
 static const usec_t REST_MAX = 30 * USEC_PER_SEC;

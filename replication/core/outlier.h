@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "../base/clock.h"
+#include "replication/base/clock.h"
 
 enum { OUTLIER_FAILURES = 5 };
 

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 /* Before a lease can expire, transactions get this long to end, and then the replicas as long to receive them. */
 static const usec_t LEASE_MARGIN = USEC_PER_SEC;

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../base/clock.h"
+#include "replication/base/clock.h"
 
 /* The result of the last request to a node's API. */
 enum patroni_state {

@@ -1,6 +1,6 @@
 #include "prepare.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 void prepare_start(struct prepare *p, usec_t now, usec_t timeout)
 {

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 
 /* What a write_reason means for a new client. */
 enum effect {

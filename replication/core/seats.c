@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static const usec_t TAKING = 500 * USEC_PER_MS; /* a race for the office, and the store's answer */
 

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 /* FNV-1a: slot names must be the same in every run and on every machine, so that the process-local hash will not do. */
 static uint32_t name_hash(const char *s)

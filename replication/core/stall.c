@@ -1,6 +1,6 @@
 #include "stall.h"
 
-#include "../base/bug.h"
+#include "replication/base/bug.h"
 #include "view.h"
 
 /* A longer gap between two pieces of evidence counts as this much: both machines may have been paused. */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 
 static struct topo_term *push(struct topology *t)
 {

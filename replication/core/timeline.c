@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 
 enum { LINE_MAX_LEN = 1024, LINES_MAX = 100000 };
 

@@ -3,8 +3,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 static int check_node(const struct topology *t, int i, struct err *e)
 {

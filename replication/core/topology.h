@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../base/clock.h"
-#include "../base/err.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
 
 enum {
     TOPO_NODES_MAX = 64,

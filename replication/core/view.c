@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "../base/bug.h"
-#include "../base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 void view_init(struct view *v, const char *cluster)
 {

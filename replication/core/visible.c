@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../base/str.h"
+#include "replication/base/str.h"
 
 enum { FIRST_NORMAL_XID = 3 };
 

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../replication/base/attrs.h"
-#include "../unit/classify_catalog.h"
+#include "proxy/core/classify.h"
+#include "replication/base/attrs.h"
+#include "tests/unit/classify_catalog.h"
 
 enum { ROUNDS = 500, TRIES = 400 };
 

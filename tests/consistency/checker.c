@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../replication/base/prng.h"
+#include "replication/base/prng.h"
 #include "history.h"
 
 enum { CLIENTS_MAX = 256, PORTS_MAX = 16, SQL_MAX = 512 };

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 
 void buf_room(struct buf *b, size_t n)
 {

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/frame.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/frame.h"
 
 enum { FIRST_NORMAL_OID = 16384, FIELDS = 18 /* of a column in RowDescription, behind its name */ };
 

@@ -12,11 +12,11 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/encode.h"
-#include "../../proxy/wire/frame.h"
-#include "../../proxy/wire/scram.h"
-#include "../../proxy/wire/startup.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/scram.h"
+#include "proxy/wire/startup.h"
 
 enum { LOGIN_MS = 30000, RECV = 65536, PAIRS = 32, KEYS = 4 };
 

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/frame.h"
-#include "../../replication/base/bug.h"
-#include "../../replication/base/bytes.h"
+#include "proxy/wire/frame.h"
+#include "replication/base/bug.h"
+#include "replication/base/bytes.h"
 
 static const char *name_of(const uint8_t *m)
 {

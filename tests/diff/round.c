@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../proxy/wire/frame.h"
+#include "proxy/wire/frame.h"
 
 struct history {
     struct step *steps;

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/frame.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/frame.h"
 
 enum { SHOW_MAX = 2000 };
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 #include "setup.h"
 
 enum { ANSWER_MS = 20000, QUIET_MS = 5, SETTLE_MS = 3000, PAIRS = 32, AWAIT_MS = 60000 };

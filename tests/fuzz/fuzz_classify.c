@@ -4,9 +4,9 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../replication/base/bug.h"
-#include "../unit/classify_catalog.h"
+#include "proxy/core/classify.h"
+#include "replication/base/bug.h"
+#include "tests/unit/classify_catalog.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

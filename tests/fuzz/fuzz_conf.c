@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/conf.h"
-#include "../../replication/base/ini.h"
+#include "replication/base/bug.h"
+#include "replication/base/conf.h"
+#include "replication/base/ini.h"
 
 struct values {
     bool flag;

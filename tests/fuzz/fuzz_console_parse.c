@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/admin/console_parse.h"
-#include "../../replication/base/bug.h"
+#include "proxy/admin/console_parse.h"
+#include "replication/base/bug.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

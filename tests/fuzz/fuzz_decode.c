@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/encode.h"
-#include "../../replication/base/err.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "replication/base/err.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,9 +6,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "../../proxy/import/import.h"
-#include "../../replication/base/bug.h"
-#include "../../replication/base/ini.h"
+#include "proxy/import/import.h"
+#include "replication/base/bug.h"
+#include "replication/base/ini.h"
 
 static void file_of(const void *p, size_t n, char path[32], int *fd)
 {

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/md5auth.h"
-#include "../../proxy/wire/scram.h"
-#include "../../replication/base/base64.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
+#include "replication/base/base64.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

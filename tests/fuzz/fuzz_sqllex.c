@@ -2,8 +2,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../../proxy/core/sqllex.h"
-#include "../../replication/base/bug.h"
+#include "proxy/core/sqllex.h"
+#include "replication/base/bug.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/startup.h"
+#include "proxy/wire/startup.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -25,13 +25,13 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../proxy/core/catalog.h"
-#include "../../proxy/core/classify.h"
-#include "../../proxy/core/sqllex.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
-#include "../../replication/base/prng.h"
-#include "../../replication/base/str.h"
+#include "proxy/core/catalog.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/sqllex.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
+#include "replication/base/prng.h"
+#include "replication/base/str.h"
 
 enum {
     STATEMENTS_MAX = 200000,

@@ -2,7 +2,7 @@
  * what the real core proves (proxy/core/doubt, replication/core/term), and that must be what happened. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 #define BROKEN_AFTER (2 * SIM_SEC)

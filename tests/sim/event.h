@@ -2,8 +2,8 @@
 #ifndef TANIST_SIM_EVENT_H
 #define TANIST_SIM_EVENT_H
 
-#include "../../proxy/core/doubt.h"
-#include "../../replication/core/topology.h"
+#include "proxy/core/doubt.h"
+#include "replication/core/topology.h"
 
 enum sim_event_kind {
     SIM_EV_NONE = 0,

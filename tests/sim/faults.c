@@ -3,8 +3,8 @@
  * begins, a node was just promoted. */
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 enum fault {

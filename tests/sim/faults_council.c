@@ -2,7 +2,7 @@
  * the other faults, in a rhythm of its own. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 enum trouble {

@@ -3,7 +3,7 @@
  * Only the council sees the file. What a leader with a wrong file would do to the nodes is not modelled: I8 says that there is none. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "manager.h"
 
 #define PATIENCE (5 * SIM_SEC)

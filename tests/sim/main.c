@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/str.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "sim.h"
 
 static struct sim sim;

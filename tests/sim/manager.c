@@ -1,7 +1,7 @@
 /* The manager's shell over the modelled world: its life, what it decides and publishes. Follows the real one. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "manager.h"
 
 #define TICK          (50 * SIM_MS)

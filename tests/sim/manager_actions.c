@@ -1,8 +1,8 @@
 /* Questions and orders on their way to the nodes and back. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "manager.h"
 
 struct sim_action *sim_action_new(struct sim *s, struct sim_daemon *d,

@@ -1,5 +1,5 @@
 /* The shell of the failover machine: its effects, and what becomes of them. Follows cluster_failover.c. */
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "manager.h"
 
 #define JOURNAL_TIME SIM_MS

@@ -1,9 +1,9 @@
 /* PostgreSQL as seen from outside: role, branch of history, WAL positions, streaming, promotion, crash, freeze. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/core/slots.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/slots.h"
 #include "sim.h"
 
 #define GAP                  (200 * SIM_MS) /* of silence ends "without a break" */

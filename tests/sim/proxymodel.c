@@ -2,7 +2,7 @@
  * epoch as drained, no write of an older epoch can be answered by it any more. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 #define WRITE_TIMEOUT (2 * SIM_SEC)

@@ -1,6 +1,6 @@
 /* The store comes back from a backup, and some time later an operator does what doc/members.md says: stop all daemons, delete the
  * registers, start the daemon with the newest journal, then the others. All other faults go on meanwhile. */
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 /* A restore takes longer than a permit lasts. */

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/bug.h"
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 #define STREAM_EVERY (20 * SIM_MS)

@@ -2,10 +2,10 @@
  * must. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/core/assigned.h"
-#include "../../replication/journal.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/assigned.h"
+#include "replication/journal.h"
 #include "manager.h"
 
 static void pump(struct sim *s, struct sim_daemon *d);

@@ -9,12 +9,12 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "../../replication/base/prng.h"
-#include "../../proxy/core/doubt.h"
-#include "../../replication/core/failover.h"
-#include "../../replication/core/prepare.h"
-#include "../../replication/core/slots.h"
-#include "../../replication/core/term.h"
+#include "replication/base/prng.h"
+#include "proxy/core/doubt.h"
+#include "replication/core/failover.h"
+#include "replication/core/prepare.h"
+#include "replication/core/slots.h"
+#include "replication/core/term.h"
 #include "event.h"
 #include "store.h"
 

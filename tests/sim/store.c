@@ -3,10 +3,10 @@
  * are silent; without a quorum nothing answers; somebody restores a backup, or deletes a key. */
 #include <string.h>
 
-#include "../../replication/base/bug.h"
-#include "../../replication/base/str.h"
-#include "../../replication/core/council_text.h"
-#include "../../replication/journal.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/council_text.h"
+#include "replication/journal.h"
 #include "sim.h"
 
 #define PATIENCE (400 * SIM_MS) /* as the real one has it for a request */

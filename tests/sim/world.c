@@ -1,7 +1,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 #include "sim.h"
 
 static bool before(const struct sim_key *a, const struct sim_key *b)

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../replication/base/prng.h"
+#include "replication/base/prng.h"
 
 enum { SCENARIO_STEPS = 24, SCENARIO_SQL = 640, SCENARIO_WANT = 200, SCENARIO_VALUE = 40 };
 

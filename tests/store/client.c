@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/store.h"
+#include "replication/base/str.h"
+#include "replication/store.h"
 
 enum { WORDS_MAX = 32, LINE_SIZE = 65536 };
 

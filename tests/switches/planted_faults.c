@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/pool/last_writes.h"
-#include "../../proxy/pool/table_map_build.h"
-#include "../../replication/base/bug.h"
+#include "proxy/pool/last_writes.h"
+#include "proxy/pool/table_map_build.h"
+#include "replication/base/bug.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
 __typeof__(table_map_build) __real_table_map_build, __wrap_table_map_build;

@@ -4,9 +4,9 @@
 
 #include <stddef.h>
 
-#include "../../proxy/core/catalog.h"
-#include "../../proxy/core/classify.h"
-#include "../../replication/base/bug.h"
+#include "proxy/core/catalog.h"
+#include "proxy/core/classify.h"
+#include "replication/base/bug.h"
 
 /* Separated by blanks. */
 static const char classify_safe_functions[] =

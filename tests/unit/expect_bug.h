@@ -5,7 +5,7 @@
 
 #include <setjmp.h>
 
-#include "../../replication/base/bug.h"
+#include "replication/base/bug.h"
 
 UNUSED static jmp_buf expect_bug_jump;
 

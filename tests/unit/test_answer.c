@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/admin/answer.h"
-#include "../../replication/base/bytes.h"
-#include "../../replication/base/table.h"
+#include "proxy/admin/answer.h"
+#include "replication/base/bytes.h"
+#include "replication/base/table.h"
 
 /* The types of the messages, and a check that the lengths add up. Takes the bytes. */
 static const char *types_of(uint8_t *bytes, size_t n)

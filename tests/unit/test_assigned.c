@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/core/assigned.h"
+#include "replication/base/str.h"
+#include "replication/core/assigned.h"
 
 static struct view view;
 static struct topology last;

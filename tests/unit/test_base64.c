@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/base64.h"
-#include "../../replication/base/err.h"
+#include "replication/base/base64.h"
+#include "replication/base/err.h"
 
 static void test_vectors(void **state)
 {

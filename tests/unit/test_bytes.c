@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/bytes.h"
+#include "replication/base/bytes.h"
 
 static void big_endian(void **state)
 {

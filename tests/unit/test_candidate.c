@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/prng.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
 #include "coreview.h"
 
 static struct view v;

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../proxy/core/carried.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/carried.h"
+#include "replication/base/prng.h"
 
 enum { ROOM = 4096 };
 

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/catalog.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
+#include "proxy/core/catalog.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 
 static void test_answers(void **state)
 {

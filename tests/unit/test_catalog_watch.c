@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/catalog_watch.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/catalog_watch.h"
+#include "replication/base/attrs.h"
 
 #define S USEC_PER_SEC
 enum { NOW = 10000 };

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
-#include "../../proxy/core/check_verdict.h"
-#include "../../replication/base/str.h"
+#include "proxy/core/check_verdict.h"
+#include "replication/base/str.h"
 
 static void verdicts(void **state)
 {

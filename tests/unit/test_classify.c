@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
+#include "proxy/core/classify.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 #include "classify_catalog.h"
 
 /* What certainly reads: nothing else may be said of it. */

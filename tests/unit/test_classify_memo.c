@@ -10,10 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/classify_memo.h"
-#include "../../proxy/core/sqllex.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/classify_memo.h"
+#include "proxy/core/sqllex.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
 #include "classify_catalog.h"
 
 enum { TEXT_MAX = 16 * 1024, VARIANTS = 8 };

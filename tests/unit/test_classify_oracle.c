@@ -13,10 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../proxy/core/sqllex.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/sqllex.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
 #include "classify_catalog.h"
 
 enum {

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/err.h"
+#include "proxy/core/classify.h"
+#include "replication/base/attrs.h"
+#include "replication/base/err.h"
 #include "classify_catalog.h"
 
 /* RESET ALL leaves the role alone. */

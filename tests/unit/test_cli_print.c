@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/cli/cli_print.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/table.h"
+#include "proxy/cli/cli_print.h"
+#include "replication/base/attrs.h"
+#include "replication/base/table.h"
 
 static struct table *nodes(void)
 {

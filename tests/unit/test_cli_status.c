@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/cli/cli.h"
-#include "../../proxy/cli/cli_status.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/table.h"
+#include "proxy/cli/cli.h"
+#include "proxy/cli/cli_status.h"
+#include "replication/base/attrs.h"
+#include "replication/base/table.h"
 
 static struct table *clusters(const char *writer, const char *advice)
 {

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/cli/cli_top_page.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/table.h"
+#include "proxy/cli/cli_top_page.h"
+#include "replication/base/attrs.h"
+#include "replication/base/table.h"
 
 enum { CELLS_MAX = 32 };
 

@@ -6,7 +6,7 @@
 
 #include <time.h>
 
-#include "../../replication/base/clock.h"
+#include "replication/base/clock.h"
 
 static void real_goes_forward(void **state)
 {

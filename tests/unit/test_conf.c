@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../replication/base/conf.h"
-#include "../../replication/base/str.h"
+#include "replication/base/conf.h"
+#include "replication/base/str.h"
 
 struct main_conf {
     bool flag;

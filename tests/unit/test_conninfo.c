@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "../../replication/core/conninfo.h"
+#include "replication/core/conninfo.h"
 
 static void rewrites(void **state)
 {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/admin/console_parse.h"
+#include "proxy/admin/console_parse.h"
 
 static struct console_parsed parsed;
 static const struct console_command *usage;

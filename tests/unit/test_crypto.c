@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../proxy/wire/crypto.h"
-#include "../../replication/base/err.h"
+#include "proxy/wire/crypto.h"
+#include "replication/base/err.h"
 
 static void unhex(const char *hex, uint8_t *out)
 {

@@ -4,9 +4,9 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../proxy/core/dbcommand.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/dbcommand.h"
+#include "replication/base/attrs.h"
 
 enum { GOES = 1, FORCE = 2 };
 

@@ -4,7 +4,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/deadline.h"
+#include "replication/base/deadline.h"
 #include "expect_bug.h"
 
 static void off_at_first(void **state)

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../replication/base/err.h"
+#include "proxy/wire/decode.h"
+#include "replication/base/err.h"
 
 typedef int (*read_fn)(const uint8_t *body, size_t n);
 

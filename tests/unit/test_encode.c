@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/encode.h"
-#include "../../proxy/wire/frame.h"
-#include "../../proxy/wire/msgtype.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
 
 typedef void (*write_fn)(struct writer *w);
 

@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "../../replication/base/err.h"
+#include "replication/base/err.h"
 
 static void tokens(void **state)
 {

@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "../../proxy/wire/decode.h"
-#include "../../proxy/wire/errresp.h"
-#include "../../proxy/wire/frame.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
 
 static uint8_t buf[ERRRESP_SIZE_MAX];
 

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/admin/extended.h"
-#include "../../proxy/wire/encode.h"
-#include "../../proxy/wire/msgtype.h"
-#include "../../proxy/wire/frame.h"
+#include "proxy/admin/extended.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/frame.h"
 
 static struct extended *x;
 static struct extended_step step;

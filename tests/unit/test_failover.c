@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/prng.h"
-#include "../../replication/base/str.h"
-#include "../../replication/core/failover.h"
+#include "replication/base/log.h"
+#include "replication/base/prng.h"
+#include "replication/base/str.h"
+#include "replication/core/failover.h"
 #include "coreview.h"
 
 #define SEC    USEC_PER_SEC

@@ -9,9 +9,9 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "../../proxy/net/forwarded.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/networks.h"
+#include "proxy/net/forwarded.h"
+#include "replication/base/attrs.h"
+#include "replication/base/networks.h"
 
 #define V2 "\r\n\r\n\0\r\nQUIT\n"
 #define ROW(bytes, kind, peer)                     \

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "../../proxy/wire/frame.h"
+#include "proxy/wire/frame.h"
 
 struct row {
     uint8_t byte;

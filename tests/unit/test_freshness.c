@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#include "../../proxy/core/freshness.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/freshness.h"
+#include "replication/base/prng.h"
 
 static struct topology cluster(void)
 {

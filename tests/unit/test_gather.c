@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-#include "../../proxy/net/gather.h"
-#include "../../proxy/net/stream.h"
-#include "../../replication/base/prng.h"
+#include "proxy/net/gather.h"
+#include "proxy/net/stream.h"
+#include "replication/base/prng.h"
 #include "expect_bug.h"
 
 static uint8_t sent[1 << 20];

@@ -4,9 +4,9 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../proxy/core/hint.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/hint.h"
+#include "replication/base/attrs.h"
 
 static void test_words(void **state)
 {

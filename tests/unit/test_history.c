@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "../consistency/history.h"
+#include "tests/consistency/history.h"
 
 static void add(struct history *h, struct op op)
 {

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/hook.h"
+#include "replication/base/attrs.h"
+#include "replication/hook.h"
 
 static char dir[] = "/tmp/test_hook.XXXXXX";
 

@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/http/checks.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/http/checks.h"
+#include "replication/base/attrs.h"
 
 /* pg1 is the primary, pg2 a replica 100 bytes behind; pg3's state is what a row says. */
 static struct topology cluster(enum topo_unreadable third)

@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/http/exposition.h"
-#include "../../proxy/http/metrics_table.h"
-#include "../../proxy/http/outbuf.h"
-#include "../../proxy/pool/counters.h"
-#include "../../replication/base/table.h"
+#include "proxy/http/exposition.h"
+#include "proxy/http/metrics_table.h"
+#include "proxy/http/outbuf.h"
+#include "proxy/pool/counters.h"
+#include "replication/base/table.h"
 
 static void labels(void **state)
 {

@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/http/site.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/http/site.h"
+#include "replication/base/attrs.h"
 
 static const char names[] = "db.example, Tanist.Example,";
 

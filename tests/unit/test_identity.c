@@ -6,8 +6,8 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/identity.h"
-#include "../../proxy/wire/errresp.h"
+#include "proxy/core/identity.h"
+#include "proxy/wire/errresp.h"
 
 static void changes(void **state)
 {

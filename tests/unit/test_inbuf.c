@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../proxy/net/inbuf.h"
-#include "../../replication/base/prng.h"
+#include "proxy/net/inbuf.h"
+#include "replication/base/prng.h"
 
 static void append(struct inbuf *b, const void *p, size_t n)
 {

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../replication/base/ini.h"
-#include "../../replication/base/str.h"
+#include "replication/base/ini.h"
+#include "replication/base/str.h"
 
 struct events {
     struct strbuf b;

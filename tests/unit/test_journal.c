@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../replication/base/statefile.h"
-#include "../../replication/base/str.h"
-#include "../../replication/journal.h"
+#include "replication/base/statefile.h"
+#include "replication/base/str.h"
+#include "replication/journal.h"
 
 static struct journal_record sample(void)
 {

@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "../../proxy/pool/limits.h"
+#include "proxy/pool/limits.h"
 
 static struct limits *all;
 

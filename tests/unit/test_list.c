@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/list.h"
-#include "../../replication/base/prng.h"
+#include "replication/base/list.h"
+#include "replication/base/prng.h"
 
 struct thing {
     int id;

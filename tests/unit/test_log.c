@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/str.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
 
 static int ends[2];
 static char text[65536];

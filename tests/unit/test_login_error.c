@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/login_error.h"
+#include "replication/base/attrs.h"
+#include "replication/base/login_error.h"
 
 #define AT          "connection to server at \"127.0.0.1\", port 5432 failed: "
 #define LOCATION(f) "LOCATION:  " f ", postmaster.c:2344\n"

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/core/classify.h"
-#include "../../proxy/core/look.h"
-#include "../../replication/base/err.h"
+#include "proxy/core/classify.h"
+#include "proxy/core/look.h"
+#include "replication/base/err.h"
 
 static struct params params_of(const char *const *kv)
 {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/loop.h"
+#include "replication/base/loop.h"
 
 enum { SENDERS = 4, MESSAGES = 5000, MAILS = 20000, SLOT = 3 };
 

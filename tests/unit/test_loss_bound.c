@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/council.h"
+#include "replication/base/attrs.h"
+#include "replication/core/council.h"
 #include "coreview.h"
 
 #define MS  USEC_PER_MS

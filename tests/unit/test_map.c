@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/map.h"
+#include "replication/base/map.h"
 
 static void names(void **state)
 {

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../proxy/wire/md5auth.h"
-#include "../../replication/base/err.h"
+#include "proxy/wire/md5auth.h"
+#include "replication/base/err.h"
 
 static const uint8_t salt[MD5AUTH_SALT] = {1, 2, 3, 0xff};
 

@@ -10,11 +10,11 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include "../../proxy/core/cancel_key.h"
-#include "../../proxy/members.h"
-#include "../../proxy/wire/startup.h"
-#include "../../replication/base/loop.h"
-#include "../../replication/base/table.h"
+#include "proxy/core/cancel_key.h"
+#include "proxy/members.h"
+#include "proxy/wire/startup.h"
+#include "replication/base/loop.h"
+#include "replication/base/table.h"
 
 enum { PEERS = 3 };
 

@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#include "../../proxy/admin/averages.h"
-#include "../../proxy/admin/merge.h"
-#include "../../replication/base/table.h"
+#include "proxy/admin/averages.h"
+#include "proxy/admin/merge.h"
+#include "replication/base/table.h"
 
 static struct table *filled(const char *const *columns, int n, const char *const *cells,
                             int n_cells)

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/core/params.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/params.h"
+#include "replication/base/prng.h"
 
 static void set(struct params *p, const char *name, const char *value)
 {

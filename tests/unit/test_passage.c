@@ -12,8 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../proxy/net/inherited.h"
-#include "../../proxy/net/passage.h"
+#include "proxy/net/inherited.h"
+#include "proxy/net/passage.h"
 
 static void words_and_descriptors(void **state)
 {

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/passfile.h"
+#include "replication/base/str.h"
+#include "replication/passfile.h"
 
 static char path[256];
 

@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/patroni.h"
-#include "../../replication/patroni_text.h"
+#include "replication/base/attrs.h"
+#include "replication/core/patroni.h"
+#include "replication/patroni_text.h"
 
 enum { NODES = 3 };
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/pipeline.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/pipeline.h"
+#include "replication/base/prng.h"
 #include "expect_bug.h"
 
 /* One letter for each kind, so that tables can be read. */

@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/planned.h"
+#include "replication/base/attrs.h"
+#include "replication/core/planned.h"
 
 #define SEC USEC_PER_SEC
 

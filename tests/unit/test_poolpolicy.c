@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/poolpolicy.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/poolpolicy.h"
+#include "replication/base/attrs.h"
 
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/pool/prepared.h"
-#include "../../replication/base/prng.h"
+#include "proxy/pool/prepared.h"
+#include "replication/base/prng.h"
 #include "expect_bug.h"
 
 static const uint8_t int4[] = {0, 0, 0, 23}, two[] = {0, 0, 0, 23, 0, 0, 0, 25};

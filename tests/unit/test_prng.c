@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/prng.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
 
 /* The published sequence of xoshiro256** seeded by splitmix64(0): a run with a seed must give the same for ever. */
 static void known_sequence(void **state)

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../proxy/core/balance.h"
-#include "../../proxy/conf/foreign.h"
-#include "../../proxy/conf/proxy_conf.h"
-#include "../../replication/base/log.h"
+#include "proxy/core/balance.h"
+#include "proxy/conf/foreign.h"
+#include "proxy/conf/proxy_conf.h"
+#include "replication/base/log.h"
 
 static struct conf_diags diags;
 

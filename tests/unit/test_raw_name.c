@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "../../proxy/core/raw_name.h"
+#include "proxy/core/raw_name.h"
 
 static void every_byte_comes_back(void **state)
 {

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/readiness.h"
+#include "replication/base/attrs.h"
+#include "replication/core/readiness.h"
 
 /* A row names only what differs from a healthy cluster, so later initializers override. */
 #pragma GCC diagnostic ignored "-Woverride-init"

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../replication/base/recall.h"
+#include "replication/base/recall.h"
 #include "connected_pair.h"
 
 /* Sends up to n bytes; tells whether all of them arrive. */

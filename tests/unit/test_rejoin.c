@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/rejoin.h"
+#include "replication/base/attrs.h"
+#include "replication/core/rejoin.h"
 #include "coreview.h"
 
 struct row {

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/route.h"
-#include "../../proxy/core/rules.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/route.h"
+#include "proxy/core/rules.h"
+#include "replication/base/attrs.h"
 
 #define A "000000000000000a"
 #define B "000000000000000B"

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../proxy/wire/scram.h"
-#include "../../replication/base/base64.h"
+#include "proxy/wire/scram.h"
+#include "replication/base/base64.h"
 
 #define RFC_CLIENT_NONCE "rOprNGfwEbeRWgbNEkqO"
 #define RFC_SERVER_NONCE "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"

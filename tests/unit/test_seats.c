@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "../../replication/base/str.h"
-#include "../../replication/core/council_text.h"
-#include "../../replication/core/seats.h"
+#include "replication/base/str.h"
+#include "replication/core/council_text.h"
+#include "replication/core/seats.h"
 
 static const usec_t NOW = 100 * USEC_PER_SEC;
 

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../proxy/core/signature.h"
-#include "../../replication/base/bytes.h"
+#include "proxy/core/signature.h"
+#include "replication/base/bytes.h"
 
 struct column {
     const char *name;

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/prng.h"
-#include "../../replication/base/slab.h"
+#include "replication/base/prng.h"
+#include "replication/base/slab.h"
 #include "expect_bug.h"
 
 static bool all_zero(const unsigned char *p, size_t n)

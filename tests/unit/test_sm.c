@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/log.h"
-#include "../../replication/base/sm.h"
+#include "replication/base/log.h"
+#include "replication/base/sm.h"
 #include "expect_bug.h"
 
 enum door { DOOR_NONE = 0, DOOR_CLOSED, DOOR_OPEN, DOOR_GONE, DOOR_NR };

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/sqllex.h"
-#include "../../proxy/core/sqlwords.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/core/sqlwords.h"
+#include "replication/base/attrs.h"
 
 /* One letter for each kind, so that a row says what a text is made of. */
 static const char letters[LEX_KIND_NR] = {

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/wire/frame.h"
-#include "../../proxy/wire/startup.h"
-#include "../../replication/base/err.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/startup.h"
+#include "replication/base/err.h"
 
 /* Parses an exact heap copy, so that the address sanitizer sees a read behind the end. */
 static enum startup_kind parse_exact(const uint8_t *p, size_t n, struct startup *out,

@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/route.h"
-#include "../../proxy/core/sqlnorm.h"
-#include "../../proxy/core/statements.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/route.h"
+#include "proxy/core/sqlnorm.h"
+#include "proxy/core/statements.h"
+#include "replication/base/attrs.h"
 
 static void texts(void **state)
 {

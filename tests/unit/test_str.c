@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "../../replication/base/str.h"
+#include "replication/base/str.h"
 
 static void slices(void **state)
 {

@@ -11,9 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../proxy/net/stream.h"
-#include "../../replication/base/err.h"
-#include "../../replication/base/loop.h"
+#include "proxy/net/stream.h"
+#include "replication/base/err.h"
+#include "replication/base/loop.h"
 #include "connected_pair.h"
 
 static char got[64];

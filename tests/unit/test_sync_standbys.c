@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/str.h"
-#include "../../replication/core/sync_standbys.h"
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "replication/core/sync_standbys.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC

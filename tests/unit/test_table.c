@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../replication/base/table.h"
+#include "replication/base/table.h"
 #include "expect_bug.h"
 
 static void cells(void **state)

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../proxy/core/mentions.h"
-#include "../../proxy/pool/last_writes.h"
-#include "../../proxy/pool/table_map_build.h"
+#include "proxy/core/mentions.h"
+#include "proxy/pool/last_writes.h"
+#include "proxy/pool/table_map_build.h"
 
 static struct table_row row(char kind, const char *name, const char *other)
 {

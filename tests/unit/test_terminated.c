@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/terminated.h"
-#include "../../replication/core/topology.h"
+#include "proxy/core/terminated.h"
+#include "replication/core/topology.h"
 
 static const usec_t AT = 100 * USEC_PER_SEC, LATER = 101 * USEC_PER_SEC;
 static struct topology t;

@@ -18,9 +18,9 @@
 #include <openssl/x509v3.h>
 #undef ERR_STATE
 
-#include "../../proxy/conf/proxy_conf.h"
-#include "../../proxy/net/stream.h"
-#include "../../proxy/net/tls.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/net/stream.h"
+#include "proxy/net/tls.h"
 
 /* Files of this run: a CA, a server's certificate for db.example and 127.0.0.1, and another CA. */
 static char dir[] = "/tmp/tanist-test-tls-XXXXXX";

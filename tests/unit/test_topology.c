@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../replication/base/attrs.h"
-#include "../../replication/core/topology.h"
+#include "replication/base/attrs.h"
+#include "replication/core/topology.h"
 
 static struct topology base_topology(void)
 {

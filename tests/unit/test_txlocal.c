@@ -5,9 +5,9 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/sqllex.h"
-#include "../../proxy/core/txlocal.h"
-#include "../../proxy/wire/decode.h"
+#include "proxy/core/sqllex.h"
+#include "proxy/core/txlocal.h"
+#include "proxy/wire/decode.h"
 
 static const struct {
     const char *sql;

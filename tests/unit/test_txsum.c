@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "../../proxy/core/txsum.h"
-#include "../../replication/base/attrs.h"
-#include "../../replication/base/prng.h"
+#include "proxy/core/txsum.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
 
 static struct txsum sum_of(const uint8_t *p, size_t n)
 {

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../replication/base/prng.h"
-#include "../../replication/core/visible.h"
+#include "replication/base/prng.h"
+#include "replication/core/visible.h"
 
 static void take(struct visible *v, lsn_t lsn, uint64_t next, uint64_t xmin)
 {

@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "../../proxy/core/weak.h"
-#include "../../replication/base/attrs.h"
+#include "proxy/core/weak.h"
+#include "replication/base/attrs.h"
 
 static void defaults(void **state)
 {
