@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#include "actions_pg.h"
+#include "replication/action/actions_pg.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "manager_private.h"
-#include "store.h"
+#include "replication/etcd/store.h"
 
 static struct cluster_env env_of(struct manager *m)
 {

@@ -8,8 +8,8 @@
 
 #include "replication/base/err.h"
 #include "replication/base/loop.h"
-#include "publish.h"
-#include "repl_conf.h"
+#include "replication/publish/publish.h"
+#include "replication/conf/repl_conf.h"
 
 struct manager;
 
@@ -39,7 +39,7 @@ void manager_check_writes(struct manager *m);
 void manager_want_sample(struct manager *m, int cluster);
 /* The same for sessions that wait to choose another replica (a replica that had all before is not asked). */
 void manager_want_turn(struct manager *m, int cluster);
-/* The same for a session that waits until the writer shows what it saw on a replica (core/visible.h). */
+/* The same for a session that waits until the writer shows what it saw on a replica (core/observe/visible.h). */
 void manager_want_shown(struct manager *m, int cluster);
 /* The same for a sample that nobody waits for: it will spare somebody a wait if it comes within some ten milliseconds. */
 void manager_use_sample(struct manager *m, int cluster);

@@ -4,11 +4,11 @@
 
 #include <stdatomic.h>
 
-#include "channels_private.h"
-#include "cluster.h"
-#include "events.h"
+#include "replication/service/channels_private.h"
+#include "replication/cluster/cluster.h"
+#include "replication/service/events.h"
 #include "manager.h"
-#include "query_private.h"
+#include "replication/service/query_private.h"
 
 /* Wakes the manager's loop for hints and wishes; one is under way at a time. */
 struct manager_wake {

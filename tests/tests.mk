@@ -42,7 +42,7 @@ $(B)/fuzz/%: $(B)/tests/fuzz/%.o $(LIB)
 $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 	$(link-test)
 
-# The daemon with the switches of proxy/test_switches.h. It is never installed.
+# The daemon with the switches of proxy/context/test_switches.h. It is never installed.
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=table_map_build,--wrap=last_writes_announce,--wrap=last_writes_finish
 $(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
 	$(link-test)

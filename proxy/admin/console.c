@@ -6,7 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "proxy/version.h"
 #include "answer.h"
 #include "averages.h"

@@ -2,8 +2,8 @@
 
 #include "replication/base/table.h"
 #include "replication/base/table_sort.h"
-#include "proxy/proxy.h"
-#include "proxy/stats.h"
+#include "proxy/context/proxy.h"
+#include "stats.h"
 #include "console.h"
 #include "merge.h"
 

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "replication/manager.h"
-#include "replication/publish.h"
-#include "replication/query.h"
+#include "replication/publish/publish.h"
+#include "replication/service/query.h"
 #include "proxy/pool/limits.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 
 static const usec_t TIMEOUT = 2 * USEC_PER_SEC;
 

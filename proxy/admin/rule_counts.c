@@ -7,8 +7,8 @@
 #include "replication/base/map.h"
 #include "replication/base/table.h"
 #include "proxy/conf/routing_rules.h"
-#include "proxy/proxy.h"
-#include "proxy/worker.h"
+#include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
 #include "console.h"
 
 #define COUNTER_COLUMNS \

@@ -6,9 +6,9 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "proxy/core/look.h"
-#include "proxy/proxy.h"
-#include "proxy/reload.h"
+#include "proxy/core/session/look.h"
+#include "proxy/context/proxy.h"
+#include "proxy/daemon/reload.h"
 #include "console.h"
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */

@@ -3,9 +3,9 @@
 #include <time.h>
 
 #include "replication/base/table.h"
-#include "replication/status.h"
-#include "proxy/control.h"
-#include "proxy/proxy.h"
+#include "replication/service/status.h"
+#include "control.h"
+#include "proxy/context/proxy.h"
 #include "proxy/version.h"
 #include "bouncer.h"
 #include "console.h"

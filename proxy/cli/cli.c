@@ -7,7 +7,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/crash_at.h"
+#include "replication/action/crash_at.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/version.h"
 #include "cli_screen.h"

@@ -1,5 +1,5 @@
 /* A small blocking PostgreSQL client for the command line: the console's, and `check --live`'s. Main thread of a process
- * that is no daemon. The only file besides replication/pgconn.c that includes libpq: pgconn is made for loops. */
+ * that is no daemon. The only file besides replication/pg/pgconn.c that includes libpq: pgconn is made for loops. */
 #ifndef TANIST_PROXY_CLI_CONN_H
 #define TANIST_PROXY_CLI_CONN_H
 

@@ -1,7 +1,7 @@
 #include "async_commits.h"
 
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 
 static void count(struct worker *w, int cluster, int more)

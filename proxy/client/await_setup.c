@@ -2,7 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "proxy/core/setup_retry.h"
+#include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/expect.h"
@@ -10,7 +10,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "kept_request.h"
 #include "own_answers.h"

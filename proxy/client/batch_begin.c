@@ -6,7 +6,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "choose_node.h"
 #include "client.h"

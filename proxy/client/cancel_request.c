@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "proxy/members.h"
+#include "members.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "client.h"
 #include "rules.h"

@@ -9,7 +9,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "client.h"
 #include "own_answers.h"

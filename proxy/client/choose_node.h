@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 
 struct client;
 struct server;

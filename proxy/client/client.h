@@ -11,9 +11,9 @@
 #include <stdint.h>
 
 #include "replication/base/list.h"
-#include "proxy/core/batch.h"
-#include "proxy/core/classify.h"
-#include "proxy/core/route.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/route/route.h"
 #include "proxy/net/inbuf.h"
 #include "proxy/net/stream.h"
 #include "proxy/pool/lease.h"

@@ -1,7 +1,7 @@
 /* A commit in doubt: its server was lost before it answered, or did not wait for its replicas. The client waits, for
  * client_hold at most, and hears what is proved: success, 40001 (certainly not applied), or 08007. Worker's thread.
  *
- * The writer of the moment is asked what became of the transaction id (core/doubt.h says what its answer proves), over a
+ * The writer of the moment is asked what became of the transaction id (core/commit/doubt.h says what its answer proves), over a
  * server of the client's own pool. A failover that is under way is waited for. Source: postgres/src/backend/replication/
  * syncrep.c for commits that were not waited for. */
 #ifndef TANIST_CLIENT_COMMIT_IN_DOUBT_H
@@ -13,8 +13,8 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
-#include "proxy/core/doubt.h"
-#include "proxy/core/pipeline.h"
+#include "proxy/core/commit/doubt.h"
+#include "proxy/core/session/pipeline.h"
 
 struct client;
 struct server;

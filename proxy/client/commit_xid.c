@@ -12,7 +12,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "extended_protocol.h"
 

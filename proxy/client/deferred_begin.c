@@ -8,8 +8,8 @@
 #include <strings.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/lone_command.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/lone_command.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -20,7 +20,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "batch_begin.h"
 #include "choose_node.h"

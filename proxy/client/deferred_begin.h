@@ -9,9 +9,9 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 #include "proxy/core/slotset.h"
-#include "proxy/core/table_names.h"
+#include "proxy/core/sql/table_names.h"
 
 struct client;
 struct local_statements;
@@ -37,7 +37,7 @@ struct begin {
     /* Its first statement has run. */
     bool has_run;
     uint16_t len;
-    /* core/txkinds.h, until the transaction writes or ends; 0: nothing is to be learned from it. */
+    /* core/route/txkinds.h, until the transaction writes or ends; 0: nothing is to be learned from it. */
     uint32_t kind;
     /* local_statements.h; NULL: none. */
     struct local_statements *local;

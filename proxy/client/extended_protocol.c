@@ -14,7 +14,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "kept_request.h"
 #include "own_answers.h"

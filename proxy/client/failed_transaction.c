@@ -8,7 +8,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

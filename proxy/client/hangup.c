@@ -5,7 +5,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "copy_in.h"
 

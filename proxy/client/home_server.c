@@ -4,7 +4,7 @@
 #include "proxy/pool/home.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "server_lease.h"

@@ -3,15 +3,15 @@
 
 #include <string.h>
 
-#include "proxy/core/hint.h"
+#include "proxy/core/route/hint.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/modules.h"
-#include "proxy/vacate.h"
+#include "vacate.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"

@@ -5,7 +5,7 @@
 
 #include "proxy/pool/pool.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "own_answers.h"
 
 enum { RETAINED_MAX = 64 * 1024 };

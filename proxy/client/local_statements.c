@@ -4,15 +4,15 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/sqllex.h"
-#include "proxy/core/txlocal.h"
+#include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "transaction_node.h"
 

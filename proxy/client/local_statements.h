@@ -1,4 +1,4 @@
-/* The local statements (core/txlocal.h) that a transaction has run on a replica. They are kept as messages and sent again after
+/* The local statements (core/sql/txlocal.h) that a transaction has run on a replica. They are kept as messages and sent again after
  * its BEGIN when it moves to another server. Worker's thread.
  *
  * A statement is noted when its batch is inspected, and is kept once the server has completed it. For routing it counts as a

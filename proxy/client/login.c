@@ -17,7 +17,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"

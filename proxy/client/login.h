@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proxy/core/params.h"
+#include "proxy/core/session/params.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/md5auth.h"

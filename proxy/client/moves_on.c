@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "replication/base/log.h"
-#include "proxy/core/carried.h"
+#include "proxy/core/session/carried.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/last_writes.h"
@@ -16,7 +16,7 @@
 #include "proxy/session/carry.h"
 #include "proxy/session/listen.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "cancel_request.h"
 #include "choose_node.h"

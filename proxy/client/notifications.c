@@ -11,7 +11,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "own_answers.h"

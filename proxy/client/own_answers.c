@@ -8,7 +8,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "kept_request.h"

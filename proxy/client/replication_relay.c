@@ -4,7 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -14,7 +14,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/startup.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "own_answers.h"

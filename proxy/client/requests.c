@@ -10,7 +10,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "batch_begin.h"
 #include "choose_node.h"

@@ -2,14 +2,14 @@
 
 #include "replication/manager.h"
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 
 /* A session that reads without a pause stays on its replica. When others are behind in their shares it waits for a sample, to choose
- * anew: for so long at most, which is a twentieth of its time (core/turns.h). */
+ * anew: for so long at most, which is a twentieth of its time (core/route/turns.h). */
 static const usec_t TURN_WAIT = TURNS_GAP / 20;
 
 static void on_due(uv_timer_t *t);

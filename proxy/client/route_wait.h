@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 #include "replication/base/clock.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 
 struct client;
 struct worker;

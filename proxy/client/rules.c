@@ -7,7 +7,7 @@
 #include "proxy/conf/routing_rules.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "rules_private.h"
 

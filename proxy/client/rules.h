@@ -1,4 +1,4 @@
-/* Applies routing rules (core/rules.h) to a client's statements. Worker's thread.
+/* Applies routing rules (core/route/rules.h) to a client's statements. Worker's thread.
  *
  * Each statement of a batch is matched when it is inspected. A refusal, a cap and a time-out apply wherever the statement stands. A
  * batch has one node, so groups, level and lag thresholds come from a statement's rule only if the batch has no other statements, now or

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "proxy/pool/server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "transaction_replay.h"
 

@@ -4,8 +4,8 @@
 
 #include "replication/base/log.h"
 #include "replication/manager.h"
-#include "proxy/core/error_meaning.h"
-#include "proxy/core/loss.h"
+#include "proxy/core/route/error_meaning.h"
+#include "proxy/core/commit/loss.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/expect.h"
 #include "proxy/wire/decode.h"

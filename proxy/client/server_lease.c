@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/setup_retry.h"
+#include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/expect.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "commit_in_doubt.h"
 #include "notifications.h"
 #include "server_answers.h"

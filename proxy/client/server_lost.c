@@ -1,14 +1,14 @@
 /* The server of a client is gone: by what was under way there, the batch runs again unseen, its end is found out, or the client
- * hears what is certain. core/loss.h judges. */
+ * hears what is certain. core/commit/loss.h judges. */
 #include <stdio.h>
 
 #include "replication/base/log.h"
-#include "proxy/core/loss.h"
+#include "proxy/core/commit/loss.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/listen.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "kept_request.h"

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 
 #include "replication/base/attrs.h"
-#include "proxy/core/settings.h"
+#include "proxy/core/session/settings.h"
 
 struct client;
 struct params;

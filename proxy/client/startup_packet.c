@@ -14,7 +14,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/startup.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
 #include "login.h"

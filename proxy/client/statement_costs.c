@@ -9,7 +9,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/decode.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 
 enum { VALUES_MAX = 4096, PARAMETER_MAX = 200 };

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "replication/manager.h"
-#include "proxy/core/settings.h"
+#include "proxy/core/session/settings.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/prepare.h"
 #include "proxy/wire/decode.h"
@@ -12,7 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "choose_node.h"
 #include "client.h"
 #include "own_answers.h"

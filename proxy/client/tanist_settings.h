@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
-#include "proxy/core/freshness.h"
+#include "proxy/core/route/freshness.h"
 
 struct client;
 struct frame;

@@ -5,7 +5,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 #include "replication/base/attrs.h"
-#include "proxy/core/terminated.h"
+#include "proxy/core/commit/terminated.h"
 
 struct client;
 struct server;

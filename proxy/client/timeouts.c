@@ -9,7 +9,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "cancel_request.h"
 #include "client.h"

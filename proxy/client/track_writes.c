@@ -3,7 +3,7 @@
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 
 /* Returns 0 without a map. */

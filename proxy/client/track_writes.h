@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "proxy/core/slotset.h"
 
 struct client;

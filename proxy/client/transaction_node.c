@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "replication/base/log.h"
-#include "proxy/core/txnode.h"
+#include "proxy/core/route/txnode.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "choose_node.h"
 #include "client.h"
 #include "inspect.h"

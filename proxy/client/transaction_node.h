@@ -1,4 +1,4 @@
-/* Which node a transaction runs on: the shell of core/txnode.h and core/txkinds.h. Worker's thread.
+/* Which node a transaction runs on: the shell of core/route/txnode.h and core/route/txkinds.h. Worker's thread.
  *
  * A transaction that has only read may run on a replica. Each of its batches is routed like a read outside of a transaction. If the
  * replica is no longer fresh enough, or the batch needs the primary, the transaction is rolled back there and begins again

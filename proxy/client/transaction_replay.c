@@ -5,10 +5,10 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "proxy/core/txsum.h"
+#include "proxy/core/commit/txsum.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "kept_request.h"
 #include "local_statements.h"

@@ -1,12 +1,12 @@
 #include "weak_commits.h"
 
 #include "replication/base/log.h"
-#include "replication/publish.h"
-#include "proxy/core/weak.h"
+#include "replication/publish/publish.h"
+#include "proxy/core/commit/weak.h"
 #include "proxy/pool/pool.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "client.h"
 #include "own_answers.h"
 

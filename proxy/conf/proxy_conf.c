@@ -4,7 +4,7 @@
 #include "replication/base/log.h"
 #include "replication/base/map.h"
 #include "replication/base/str.h"
-#include "replication/publish.h"
+#include "replication/publish/publish.h"
 
 /* The settings tables of the data plane. What a user reads about a setting anywhere (sample file, man page, SHOW CONFIG)
  * is the doc string here, so they are written for users. */

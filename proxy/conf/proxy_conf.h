@@ -8,10 +8,10 @@
 #include <stdint.h>
 
 #include "replication/base/conf.h"
-#include "replication/repl_conf.h"
-#include "proxy/core/catalog.h"
-#include "proxy/core/freshness.h"
-#include "proxy/core/rules.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/sql/catalog.h"
+#include "proxy/core/route/freshness.h"
+#include "proxy/core/route/rules.h"
 
 enum {
     CONF_LISTENS_MAX = 16,
@@ -123,7 +123,7 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
     int consistency;       /* enum consistency */
     int transaction_reads; /* enum transaction_reads */
     usec_t freshness_wait, catch_up_wait, monotonic_wait, table_lock_wait;
-    int balance;    /* enum balance_policy of core/balance.h */
+    int balance;    /* enum balance_policy of core/route/balance.h */
     int balance_by; /* enum balance_by */
     int64_t primary_weight;
     char zones[CONF_ZONES_MAX]; /* nearest first; empty: all are equally near */

@@ -2,7 +2,7 @@
 #ifndef TANIST_CONF_ROUTING_RULES_H
 #define TANIST_CONF_ROUTING_RULES_H
 
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "proxy_conf.h"
 
 /* Numbers the groups, checks the rules and builds their index. Call it once, after nodes and listeners are complete. */

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "command.h"
 #include "http_private.h"
 #include "stream.h"

@@ -4,10 +4,10 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
-#include "replication/status.h"
+#include "replication/service/status.h"
 #include "proxy/admin/merge.h"
-#include "proxy/proxy.h"
-#include "proxy/stats.h"
+#include "proxy/context/proxy.h"
+#include "proxy/admin/stats.h"
 #include "http_private.h"
 
 /* lag: the rows of SHOW LAG, one for each replica; may be NULL. */

@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "replication/repl_conf.h"
+#include "replication/conf/repl_conf.h"
 
 struct proxy;
 struct table;

@@ -7,7 +7,7 @@
 #include "replication/base/log.h"
 #include "replication/base/loop.h"
 #include "replication/base/str.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "proxy/wire/crypto.h"
 #include "history.h"
 #include "http_private.h"

@@ -2,13 +2,13 @@
 #include <string.h>
 
 #include "replication/base/table.h"
-#include "replication/status.h"
+#include "replication/service/status.h"
 #include "proxy/admin/merge.h"
 #include "proxy/admin/rule_counts.h"
 #include "proxy/admin/show.h"
-#include "proxy/control.h"
-#include "proxy/proxy.h"
-#include "proxy/stats.h"
+#include "proxy/admin/control.h"
+#include "proxy/context/proxy.h"
+#include "proxy/admin/stats.h"
 #include "proxy/version.h"
 #include "exposition.h"
 #include "http_private.h"

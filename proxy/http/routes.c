@@ -2,7 +2,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/log.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "http_private.h"
 #include "pages.h"
 #include "site.h"

@@ -5,7 +5,7 @@
 
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "replication/status.h"
+#include "replication/service/status.h"
 #include "http_private.h"
 
 enum { TICK_MS = 200, HEARTBEAT_TICKS = 75 };

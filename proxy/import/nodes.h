@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "replication/repl_conf.h"
+#include "replication/conf/repl_conf.h"
 
 struct draft;
 struct source_line;

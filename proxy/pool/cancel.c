@@ -9,7 +9,7 @@
 #include "server.h"
 #include "proxy/net/courier.h"
 #include "proxy/wire/startup.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { CANCEL_TIMEOUT_MS = 10000 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "replication/base/err.h"
-#include "replication/query.h"
+#include "replication/service/query.h"
 #include "table_map_build.h"
 
 struct catalog_names {

@@ -8,8 +8,8 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
-#include "proxy/core/catalog.h"
-#include "proxy/core/table_map.h"
+#include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/table_map.h"
 
 struct catalog_names;
 struct query_result;

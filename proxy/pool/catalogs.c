@@ -7,12 +7,12 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/query.h"
-#include "proxy/core/catalog_watch.h"
+#include "replication/service/query.h"
+#include "proxy/core/sql/catalog_watch.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 /* ASKED_MAX: one that takes long shall not hold up all others. */
 enum { DATABASES_MAX = 10000, KEY_MAX = 80, MOVED_MAX = 48, ASKED_MAX = 2 };

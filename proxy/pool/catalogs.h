@@ -1,6 +1,6 @@
 /* Catalogs of databases for the classifier: loaded by the manager over the query service, handed to workers as immutable
  * refcounted objects, refreshed when the database's catalog changed. A database that nobody uses costs nothing: it is not asked
- * (core/catalog_watch.h), and forgotten in the end. */
+ * (core/sql/catalog_watch.h), and forgotten in the end. */
 #ifndef TANIST_POOL_CATALOGS_H
 #define TANIST_POOL_CATALOGS_H
 

@@ -6,8 +6,8 @@
 #include <stdint.h>
 
 #include "replication/core/topology.h"
-#include "replication/repl_conf.h"
-#include "proxy/core/classify.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/sql/classify.h"
 
 /* Places for pools of one database and user: by node, and some more for nodes that are gone but still in use. */
 enum { POOL_SLOTS = TOPO_NODES_MAX + 64 };

@@ -6,9 +6,9 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
-#include "replication/publish.h"
-#include "proxy/proxy.h"
-#include "proxy/worker.h"
+#include "replication/publish/publish.h"
+#include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
 
 /* Checks run only while clients need them. One that has not run for longer than its longest pause is no longer failing. */
 static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;

@@ -4,7 +4,7 @@
 #define TANIST_POOL_FAILED_CHECKS_H
 
 #include "replication/base/attrs.h"
-#include "proxy/core/check_verdict.h"
+#include "proxy/core/session/check_verdict.h"
 #include "proxy/core/raw_name.h"
 
 struct proxy;

@@ -5,7 +5,7 @@
 #include "lease.h"
 #include "pool.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 static void part(struct lease *l, struct server *s)
 {

@@ -7,8 +7,8 @@
 #include <uv.h>
 
 #include "replication/base/bug.h"
-#include "replication/repl_conf.h"
-#include "proxy/core/table_map.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/sql/table_map.h"
 
 enum { KEY_MAX = 80 };
 

@@ -8,7 +8,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "proxy/core/slotset.h"
 
 struct last_writes;

@@ -3,7 +3,7 @@
 #include <stddef.h>
 
 #include "replication/base/bug.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "server.h"
 
 void lease_wait(struct lease *l, struct list *queue)

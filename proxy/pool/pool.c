@@ -13,7 +13,7 @@
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { GROUPS_MAX = 10000, PARAMS_SETS_MAX = 256 };
 

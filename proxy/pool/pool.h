@@ -9,9 +9,9 @@
 #include <uthash.h>
 
 #include "replication/base/list.h"
-#include "proxy/core/look.h"
+#include "proxy/core/session/look.h"
 #include "proxy/core/relay_kind.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
 #include "roles.h"

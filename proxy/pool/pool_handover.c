@@ -8,7 +8,7 @@
 #include "home.h"
 #include "pool_private.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { OFFER_EVERY = 8 };
 

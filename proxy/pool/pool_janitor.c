@@ -8,7 +8,7 @@
 #include "pool_private.h"
 #include "server.h"
 #include "stuck.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { ROOMS_MAX = 16 /* searches for room in a tick */ };
 

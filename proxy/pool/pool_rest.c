@@ -4,7 +4,7 @@
 
 #include "catalogs.h"
 #include "pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 static const usec_t RESTS = 30 * USEC_PER_SEC, FORGOTTEN = 600 * USEC_PER_SEC;
 

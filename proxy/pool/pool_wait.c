@@ -8,7 +8,7 @@
 #include "pool_private.h"
 #include "server.h"
 #include "stuck.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { BEST_OF = 64, HANDED_ON_MAX = 1000 };
 

@@ -4,7 +4,7 @@
  * with their classification.
  *
  * A client's Parse is always done by a server, in place and at its time, because what a text means depends on the catalog
- * and the settings of that moment. What came out (core/signature.h) decides whether it is the same as a statement that the
+ * and the settings of that moment. What came out (core/session/signature.h) decides whether it is the same as a statement that the
  * server has already: then they share that one from now on. The meaning of a name, its `sid`, is made of the text, of the
  * settings that count at analysis, and of the signature; servers that lack it prepare the text again and compare. If the
  * result differs by then, PostgreSQL would have said so too, and so do we. */
@@ -19,7 +19,7 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "replication/base/str.h"
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 
 enum {
     PSTMT_CACHE_MAX = 4096,

@@ -6,7 +6,7 @@
 
 #include "pool.h"
 #include "server.h"
-#include "proxy/core/settings.h"
+#include "proxy/core/session/settings.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 

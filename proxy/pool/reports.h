@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proxy/core/params.h"
+#include "proxy/core/session/params.h"
 
 struct reader;
 struct server;

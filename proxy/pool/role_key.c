@@ -7,7 +7,7 @@
 #include "roles.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 /* Clients of other workers may need it again within this time. */
 static const usec_t ELSEWHERE_MAX = 60 * USEC_PER_SEC;

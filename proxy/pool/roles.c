@@ -7,11 +7,11 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
-#include "replication/query.h"
+#include "replication/service/query.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "roles_private.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 /* PAUSE_FACTOR: a big catalog takes longer to look at, and is looked at less often. */
 enum { PERIOD_MS = 500, PAUSE_FACTOR = 16, QUERY_SEC = 2, SEEN_MAX = 24 };

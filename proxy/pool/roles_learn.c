@@ -5,7 +5,7 @@
 #include "replication/base/log.h"
 #include "pool.h"
 #include "roles_private.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 /* -- asking ----------------------------------------------------------------------------------------------------------- */
 

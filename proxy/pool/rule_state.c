@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "limits.h"
 
 /* -- slots --------------------------------------------------------------------------------------------------------- */

@@ -13,9 +13,9 @@
 #include <uthash.h>
 
 #include "replication/base/list.h"
-#include "replication/repl_conf.h"
-#include "proxy/core/route.h"
-#include "proxy/core/rules.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/route/route.h"
+#include "proxy/core/route/rules.h"
 
 struct limit;
 struct worker;

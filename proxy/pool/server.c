@@ -13,7 +13,7 @@
 #include "replication/base/log.h"
 #include "replication/base/recall.h"
 #include "replication/manager.h"
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 #include "cancel.h"
 #include "home.h"
 #include "lease.h"
@@ -23,7 +23,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 static const char *const state_names[SERVER_NR] = {
     "none",           "new",   "new", "new", "login", "idle", "active", "tested", "active",

@@ -6,9 +6,9 @@
 #include <stdint.h>
 
 #include "replication/base/list.h"
-#include "proxy/core/pipeline.h"
+#include "proxy/core/session/pipeline.h"
 #include "proxy/core/poolpolicy.h"
-#include "proxy/core/signature.h"
+#include "proxy/core/session/signature.h"
 #include "proxy/net/inbuf.h"
 #include "prepared.h"
 #include "server_identity.h"

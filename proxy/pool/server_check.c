@@ -7,14 +7,14 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "proxy/core/classify.h"
-#include "proxy/core/look.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/session/look.h"
 #include "pool.h"
-#include "proxy/proxy.h"
+#include "proxy/context/proxy.h"
 #include "server.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { CHECK_OBJECTS = TOUCH_ANY & ~TOUCH_SETTINGS, CHECK_SQL_MAX = 16 * 1024 };
 

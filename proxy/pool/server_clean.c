@@ -11,7 +11,7 @@
 #include "server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum {
     CLEAN_S = 10, /* for all of it */

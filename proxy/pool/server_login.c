@@ -18,7 +18,7 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { OUT_MAX = 16 * 1024, REPLICA_MISSES_MAX = 8 };
 

@@ -9,7 +9,7 @@
 #include "server.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum { WHOLE_MAX = WORKER_BUF / 2 };
 

@@ -5,12 +5,12 @@
 
 #include "replication/base/bug.h"
 #include "proxy/conf/routing_rules.h"
-#include "proxy/core/balance.h"
+#include "proxy/core/route/balance.h"
 #include "lease.h"
 #include "limits.h"
 #include "pool.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 /* -- zones --------------------------------------------------------------------------------------------------------- */
 

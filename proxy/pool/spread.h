@@ -12,9 +12,9 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "replication/core/topology.h"
-#include "replication/repl_conf.h"
-#include "proxy/core/rules.h"
-#include "proxy/core/turns.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/route/rules.h"
+#include "proxy/core/route/turns.h"
 
 struct lease;
 struct limit;

@@ -6,11 +6,11 @@
 #include "replication/base/log.h"
 #include "replication/base/loop.h"
 #include "replication/base/str.h"
-#include "replication/query.h"
+#include "replication/service/query.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 
 enum {
     /* Of a larger pool, only as many connections as fit are looked at. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/mentions.h"
+#include "proxy/core/sql/mentions.h"
 
 /* Each round follows at least one more step of every chain. Deeper chains make every statement concern every table. */
 enum { ROUNDS_MAX = 100 };

@@ -3,7 +3,7 @@
 #define TANIST_POOL_TABLE_MAP_BUILD_H
 
 #include "replication/base/attrs.h"
-#include "proxy/core/table_map.h"
+#include "proxy/core/sql/table_map.h"
 
 enum table_row_kind {
     /* `name` is a relation, and its rows count as those of `other`: itself, or the root of its partitions. */

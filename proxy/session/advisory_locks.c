@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/batch.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
 #include "session_private.h"
 

@@ -1,9 +1,9 @@
 #include "carry.h"
 
-#include "proxy/core/carried.h"
-#include "proxy/core/signature.h"
+#include "proxy/core/session/carried.h"
+#include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "listen.h"
 #include "prepare.h"
 #include "session.h"

@@ -3,11 +3,11 @@
  * names, if that is all that the request does, else all of them. */
 #include <stdio.h>
 
-#include "proxy/core/batch.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "listen.h"
 #include "session_private.h"
 

@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/batch.h"
-#include "proxy/core/settings.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/core/session/settings.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"

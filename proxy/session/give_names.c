@@ -1,13 +1,13 @@
 /* In front of a batch that names statements in SQL: what its server lacks of the session's names, and has of others'. */
 #include <string.h>
 
-#include "proxy/core/signature.h"
+#include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "expect.h"
 #include "prepare.h"
 #include "session_private.h"

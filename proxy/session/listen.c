@@ -4,7 +4,7 @@
 #include <uthash.h>
 
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "listen_private.h"
 #include "session.h"
 

@@ -1,4 +1,4 @@
-/* LISTEN that costs no server: one connection for each database listens for all sessions (replication/channels.h), and
+/* LISTEN that costs no server: one connection for each database listens for all sessions (replication/service/channels.h), and
  * what it hears goes to every session that wants it.
  *
  * A session's channels are learned from the server on which it ran LISTEN (session.c); when the shared connection has them

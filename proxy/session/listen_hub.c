@@ -6,7 +6,7 @@
 #include <uthash.h>
 
 #include "replication/base/log.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "listen.h"
 #include "listen_private.h"
 

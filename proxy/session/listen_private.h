@@ -6,7 +6,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/loop.h"
-#include "replication/channels.h"
+#include "replication/service/channels.h"
 #include "proxy/conf/proxy_conf.h"
 
 struct proxy;

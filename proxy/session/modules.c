@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/classify.h"
-#include "proxy/core/look.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/session/look.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "session_private.h"
 
 static bool has_value(const struct session *ss, struct slice name)

@@ -8,7 +8,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "expect.h"
 #include "session.h"
 

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
-#include "proxy/core/pipeline.h"
+#include "proxy/core/session/pipeline.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
 #include "expect.h"

@@ -3,17 +3,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/core/batch.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/core/raw_name.h"
-#include "proxy/core/settings.h"
-#include "proxy/core/setup_retry.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/session/settings.h"
+#include "proxy/core/session/setup_retry.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "advisory_locks.h"
 #include "expect.h"
 #include "listen.h"

@@ -2,7 +2,7 @@
  *
  * The session knows its settings (params) and what pins it. Statements that may change either are noticed
  * (session_note); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
- * (session_look, core/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
+ * (session_look, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
  * label (server->params) of a server that nobody uses equals its real settings. */
 #ifndef TANIST_SESSION_SESSION_H
 #define TANIST_SESSION_SESSION_H
@@ -12,8 +12,8 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/list.h"
-#include "proxy/core/freshness.h"
-#include "proxy/core/look.h"
+#include "proxy/core/route/freshness.h"
+#include "proxy/core/session/look.h"
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"

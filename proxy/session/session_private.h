@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/look.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/session/look.h"
 #include "session.h"
 
 struct lexer;

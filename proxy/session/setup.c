@@ -1,11 +1,11 @@
 #include "setup.h"
 
 #include "replication/base/bug.h"
-#include "proxy/core/setup_retry.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/session/setup_retry.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "session.h"
 
 /* Bytes of Parse, Bind and Execute besides the text; Close is shorter. */

@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/worker.h"
+#include "proxy/context/worker.h"
 #include "session_private.h"
 
 enum {

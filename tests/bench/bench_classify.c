@@ -3,7 +3,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 #include "replication/base/attrs.h"
 #include "tests/unit/classify_catalog.h"
 

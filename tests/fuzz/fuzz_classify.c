@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 #include "replication/base/bug.h"
 #include "tests/unit/classify_catalog.h"
 

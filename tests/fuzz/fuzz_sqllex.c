@@ -2,7 +2,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/sqllex.h"
 #include "replication/base/bug.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -25,9 +25,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "proxy/core/catalog.h"
-#include "proxy/core/classify.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/sql/sqllex.h"
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "replication/base/prng.h"

@@ -2,7 +2,7 @@
 #ifndef TANIST_SIM_EVENT_H
 #define TANIST_SIM_EVENT_H
 
-#include "proxy/core/doubt.h"
+#include "proxy/core/commit/doubt.h"
 #include "replication/core/topology.h"
 
 enum sim_event_kind {

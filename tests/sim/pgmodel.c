@@ -3,7 +3,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/slots.h"
+#include "replication/core/decide/slots.h"
 #include "sim.h"
 
 #define GAP                  (200 * SIM_MS) /* of silence ends "without a break" */

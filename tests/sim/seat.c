@@ -1,11 +1,11 @@
-/* A daemon's seat among several. Follows replication/cluster_council.c; without a store all of it answers as a single daemon
+/* A daemon's seat among several. Follows replication/cluster/cluster_council.c; without a store all of it answers as a single daemon
  * must. */
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/assigned.h"
-#include "replication/journal.h"
+#include "replication/core/coordination/assigned.h"
+#include "replication/cluster/journal.h"
 #include "manager.h"
 
 static void pump(struct sim *s, struct sim_daemon *d);

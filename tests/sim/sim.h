@@ -10,11 +10,11 @@
 #include <stdio.h>
 
 #include "replication/base/prng.h"
-#include "proxy/core/doubt.h"
-#include "replication/core/failover.h"
-#include "replication/core/prepare.h"
-#include "replication/core/slots.h"
-#include "replication/core/term.h"
+#include "proxy/core/commit/doubt.h"
+#include "replication/core/failover/failover.h"
+#include "replication/core/decide/prepare.h"
+#include "replication/core/decide/slots.h"
+#include "replication/core/observe/term.h"
 #include "event.h"
 #include "store.h"
 

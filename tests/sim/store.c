@@ -1,12 +1,12 @@
-/* The modelled store: what several daemons agree by (replication/core/registers.h), with the failures of etcd. A transaction
+/* The modelled store: what several daemons agree by (replication/core/coordination/registers.h), with the failures of etcd. A transaction
  * that got no answer may have been carried out, or will be; a member that lags behind answers readings with what was; bells
  * are silent; without a quorum nothing answers; somebody restores a backup, or deletes a key. */
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/council_text.h"
-#include "replication/journal.h"
+#include "replication/core/coordination/council_text.h"
+#include "replication/cluster/journal.h"
 #include "sim.h"
 
 #define PATIENCE (400 * SIM_MS) /* as the real one has it for a request */

@@ -2,7 +2,7 @@
 #ifndef TANIST_SIM_STORE_H
 #define TANIST_SIM_STORE_H
 
-#include "replication/core/council.h"
+#include "replication/core/coordination/council.h"
 
 struct sim;
 struct sim_daemon;

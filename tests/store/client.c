@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/store.h"
+#include "replication/etcd/store.h"
 
 enum { WORDS_MAX = 32, LINE_SIZE = 65536 };
 

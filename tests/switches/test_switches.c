@@ -2,13 +2,13 @@
  *
  *     TANIST_CHECK_LABELS      asks each released server connection whether its state is the tracked one
  *     TANIST_NO_PERMIT=FILE    the first cluster has no write lease while the file exists */
-#include "proxy/test_switches.h"
+#include "proxy/context/test_switches.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "proxy/proxy.h"
-#include "replication/publish.h"
+#include "proxy/context/proxy.h"
+#include "replication/publish/publish.h"
 
 void test_switches_start(struct proxy *p)
 {

@@ -11,11 +11,11 @@
 #include <string.h>
 #include <uv.h>
 
-#include "replication/actions_pg.h"
+#include "replication/action/actions_pg.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/office.h"
-#include "replication/probe.h"
+#include "replication/action/office.h"
+#include "replication/pg/probe.h"
 
 static const char CONNINFO[] = "user=postgres dbname=postgres";
 enum { KEEP_MS = 50 };

@@ -4,8 +4,8 @@
 
 #include <stddef.h>
 
-#include "proxy/core/catalog.h"
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/classify.h"
 #include "replication/base/bug.h"
 
 /* Separated by blanks. */

@@ -2,8 +2,8 @@
 #ifndef TANIST_TESTS_COREVIEW_H
 #define TANIST_TESTS_COREVIEW_H
 
-#include "replication/core/decide.h"
-#include "replication/core/view.h"
+#include "replication/core/decide/decide.h"
+#include "replication/core/observe/view.h"
 
 enum { COREVIEW_SYSID = 4711 };
 

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "replication/actions_pg.h"
-#include "replication/office.h"
+#include "replication/action/actions_pg.h"
+#include "replication/action/office.h"
 
 /* What the server's shell gets, whatever the paths are. */
 static void demote(void **state)

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "replication/core/address.h"
-#include "replication/core/alias.h"
+#include "replication/core/decide/alias.h"
 
 static void a_node_moves_only_for_a_reason(void **state)
 {

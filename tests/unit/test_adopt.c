@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "replication/core/adopt.h"
+#include "replication/core/decide/adopt.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC

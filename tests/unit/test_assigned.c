@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "replication/base/str.h"
-#include "replication/core/assigned.h"
+#include "replication/core/coordination/assigned.h"
 
 static struct view view;
 static struct topology last;

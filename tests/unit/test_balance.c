@@ -4,7 +4,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/balance.h"
+#include "proxy/core/route/balance.h"
 
 enum { PICKS = 40000 };
 

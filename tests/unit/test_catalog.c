@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/catalog.h"
+#include "proxy/core/sql/catalog.h"
 #include "replication/base/attrs.h"
 #include "replication/base/err.h"
 

@@ -4,7 +4,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/catalog_watch.h"
+#include "proxy/core/sql/catalog_watch.h"
 #include "replication/base/attrs.h"
 
 #define S USEC_PER_SEC

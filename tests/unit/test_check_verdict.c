@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/core/check_verdict.h"
+#include "proxy/core/session/check_verdict.h"
 #include "replication/base/str.h"
 
 static void verdicts(void **state)

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/classify_memo.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/classify_memo.h"
+#include "proxy/core/sql/sqllex.h"
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
 #include "classify_catalog.h"

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/sqllex.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/sql/sqllex.h"
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
 #include "classify_catalog.h"

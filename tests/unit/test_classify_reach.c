@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 #include "replication/base/attrs.h"
 
 enum { BAD_TYPE = 20001, LOUD_TYPE = 20002, PLAIN_TYPE = 20003 };

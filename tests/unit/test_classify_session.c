@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/classify.h"
+#include "proxy/core/sql/classify.h"
 #include "replication/base/attrs.h"
 #include "replication/base/err.h"
 #include "classify_catalog.h"

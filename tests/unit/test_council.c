@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "replication/base/str.h"
-#include "replication/core/council.h"
-#include "replication/core/council_text.h"
+#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/council_text.h"
 
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS

@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/dbcommand.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/sql/dbcommand.h"
 #include "replication/base/attrs.h"
 
 enum { GOES = 1, FORCE = 2 };

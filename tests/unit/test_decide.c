@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/log.h"
-#include "replication/core/failover.h"
+#include "replication/core/failover/failover.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC

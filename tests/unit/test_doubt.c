@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/doubt.h"
+#include "proxy/core/commit/doubt.h"
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
-#include "replication/core/term.h"
+#include "replication/core/observe/term.h"
 
 static void name_node(struct topology *t, int i, enum topo_role role, int64_t incarnation)
 {

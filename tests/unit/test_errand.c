@@ -9,7 +9,7 @@
 
 #include "replication/base/prng.h"
 #include "replication/base/str.h"
-#include "replication/core/errand.h"
+#include "replication/core/coordination/errand.h"
 
 enum { MEMBERS = 3, LATE = 16 };
 

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/error_meaning.h"
+#include "proxy/core/route/error_meaning.h"
 #include "proxy/wire/decode.h"
 
 enum { TRY = MEANS_TRY_PRIMARY, WRITE = TRY | MEANS_NO_READ, STANDBY = WRITE | MEANS_RECOVERY };

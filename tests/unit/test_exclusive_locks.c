@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "proxy/core/exclusive_locks.h"
-#include "proxy/core/mentions.h"
+#include "proxy/core/sql/exclusive_locks.h"
+#include "proxy/core/sql/mentions.h"
 
 /* tables: one letter for each; * for any table. */
 static const struct {

@@ -10,7 +10,7 @@
 #include "replication/base/log.h"
 #include "replication/base/prng.h"
 #include "replication/base/str.h"
-#include "replication/core/failover.h"
+#include "replication/core/failover/failover.h"
 #include "coreview.h"
 
 #define SEC    USEC_PER_SEC

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "proxy/core/freshness.h"
+#include "proxy/core/route/freshness.h"
 #include "replication/base/prng.h"
 
 static struct topology cluster(void)

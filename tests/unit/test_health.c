@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/health.h"
+#include "replication/core/observe/health.h"
 
 #define MS USEC_PER_MS
 

@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/hint.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/route/hint.h"
 #include "replication/base/attrs.h"
 
 static void test_words(void **state)

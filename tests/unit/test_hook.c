@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "replication/base/attrs.h"
-#include "replication/hook.h"
+#include "replication/action/hook.h"
 
 static char dir[] = "/tmp/test_hook.XXXXXX";
 

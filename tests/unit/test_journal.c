@@ -14,7 +14,7 @@
 
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
-#include "replication/journal.h"
+#include "replication/cluster/journal.h"
 
 static struct journal_record sample(void)
 {

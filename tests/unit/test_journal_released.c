@@ -7,8 +7,8 @@
 
 #include <stdio.h>
 
-#include "replication/core/failover.h"
-#include "replication/journal.h"
+#include "replication/core/failover/failover.h"
+#include "replication/cluster/journal.h"
 
 static void interrupted_switchover(void **state)
 {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/lag.h"
+#include "replication/core/observe/lag.h"
 
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS

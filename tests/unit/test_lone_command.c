@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/lone_command.h"
+#include "proxy/core/sql/lone_command.h"
 
 #define PARSE              "P\0\0\0\15\0BEGIN\0\0\0"
 #define BIND               "B\0\0\0\14\0\0\0\0\0\0\0\0"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/look.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/session/look.h"
 #include "replication/base/err.h"
 
 static struct params params_of(const char *const *kv)

@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/batch.h"
-#include "proxy/core/loss.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/core/commit/loss.h"
 
 /* How a case differs from a Query that was sent to the primary, is kept, and has no answer yet. */
 enum {

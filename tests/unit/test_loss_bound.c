@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/council.h"
+#include "replication/core/coordination/council.h"
 #include "coreview.h"
 
 #define MS  USEC_PER_MS

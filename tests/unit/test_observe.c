@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/observe.h"
+#include "replication/core/observe/observe.h"
 
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {

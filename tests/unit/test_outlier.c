@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "replication/core/outlier.h"
+#include "replication/core/observe/outlier.h"
 
 #define MS USEC_PER_MS
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/params.h"
+#include "proxy/core/session/params.h"
 #include "replication/base/prng.h"
 
 static void set(struct params *p, const char *name, const char *value)

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "replication/base/str.h"
-#include "replication/passfile.h"
+#include "replication/pg/passfile.h"
 
 static char path[256];
 

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/patroni.h"
-#include "replication/patroni_text.h"
+#include "replication/core/decide/patroni.h"
+#include "replication/monitor/patroni_text.h"
 
 enum { NODES = 3 };
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/pipeline.h"
+#include "proxy/core/session/pipeline.h"
 #include "replication/base/prng.h"
 #include "expect_bug.h"
 

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/planned.h"
+#include "replication/core/decide/planned.h"
 
 #define SEC USEC_PER_SEC
 

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "replication/core/prepare.h"
+#include "replication/core/decide/prepare.h"
 #include "coreview.h"
 
 #define START (100 * USEC_PER_SEC)

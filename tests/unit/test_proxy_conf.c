@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proxy/core/balance.h"
+#include "proxy/core/route/balance.h"
 #include "proxy/conf/foreign.h"
 #include "proxy/conf/proxy_conf.h"
 #include "replication/base/log.h"

@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#include "replication/publish.h"
+#include "replication/publish/publish.h"
 
 enum { WORKERS = 3, PUBLISHES = 2000 };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/core/quorum.h"
+#include "replication/core/decide/quorum.h"
 
 #define BIT(i) (UINT64_C(1) << (i))
 #define SEC    USEC_PER_SEC

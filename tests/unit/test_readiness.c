@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/readiness.h"
+#include "replication/core/decide/readiness.h"
 
 /* A row names only what differs from a healthy cluster, so later initializers override. */
 #pragma GCC diagnostic ignored "-Woverride-init"

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/rejoin.h"
+#include "replication/core/decide/rejoin.h"
 #include "coreview.h"
 
 struct row {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/repl_conf.h"
+#include "replication/conf/repl_conf.h"
 
 static struct repl_conf conf;
 static struct conf_diags diags;

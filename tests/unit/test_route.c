@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "proxy/core/route.h"
+#include "proxy/core/route/route.h"
 
 enum { FLOOR = 1000 };
 

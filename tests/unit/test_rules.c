@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/route.h"
-#include "proxy/core/rules.h"
+#include "proxy/core/route/route.h"
+#include "proxy/core/route/rules.h"
 #include "replication/base/attrs.h"
 
 #define A "000000000000000a"

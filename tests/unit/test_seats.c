@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/core/council_text.h"
-#include "replication/core/seats.h"
+#include "replication/core/coordination/council_text.h"
+#include "replication/core/coordination/seats.h"
 
 static const usec_t NOW = 100 * USEC_PER_SEC;
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "proxy/core/settings.h"
+#include "proxy/core/session/settings.h"
 
 static struct slice text(const char *s)
 {

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
-#include "proxy/core/pipeline.h"
-#include "proxy/core/setup_retry.h"
+#include "proxy/core/session/pipeline.h"
+#include "proxy/core/session/setup_retry.h"
 
 static void retries(void **state)
 {

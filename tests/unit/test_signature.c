@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "proxy/core/signature.h"
+#include "proxy/core/session/signature.h"
 #include "replication/base/bytes.h"
 
 struct column {

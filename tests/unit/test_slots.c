@@ -9,7 +9,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/core/backoff.h"
-#include "replication/core/slots.h"
+#include "replication/core/decide/slots.h"
 #include "coreview.h"
 
 static struct view v;

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/sqllex.h"
-#include "proxy/core/sqlwords.h"
+#include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/sqlwords.h"
 #include "replication/base/attrs.h"
 
 /* One letter for each kind, so that a row says what a text is made of. */

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/route.h"
-#include "proxy/core/sqlnorm.h"
-#include "proxy/core/statements.h"
+#include "proxy/core/route/route.h"
+#include "proxy/core/sql/sqlnorm.h"
+#include "proxy/core/route/statements.h"
 #include "replication/base/attrs.h"
 
 static void texts(void **state)

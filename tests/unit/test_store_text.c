@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/store_text.h"
+#include "replication/etcd/store_text.h"
 
 /* base64 of /tanist/c/state, /tanist/c/member/a, /tanist/c/ and /tanist/c0 */
 #define STATE  "L3RhbmlzdC9jL3N0YXRl"

@@ -10,7 +10,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
-#include "replication/core/sync_standbys.h"
+#include "replication/core/decide/sync_standbys.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/mentions.h"
+#include "proxy/core/sql/mentions.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/table_map_build.h"
 

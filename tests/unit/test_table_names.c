@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/table_names.h"
+#include "proxy/core/sql/table_names.h"
 
 /* names: each with a space behind it. */
 static const struct {

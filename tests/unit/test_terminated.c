@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/terminated.h"
+#include "proxy/core/commit/terminated.h"
 #include "replication/core/topology.h"
 
 static const usec_t AT = 100 * USEC_PER_SEC, LATER = 101 * USEC_PER_SEC;

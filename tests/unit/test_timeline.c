@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/timeline.h"
+#include "replication/core/observe/timeline.h"
 
 static const char HISTORY[] = "1\t0/A000198\tno recovery target specified\n"
                               "\n"

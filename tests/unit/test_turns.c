@@ -4,8 +4,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/balance.h"
-#include "proxy/core/turns.h"
+#include "proxy/core/route/balance.h"
+#include "proxy/core/route/turns.h"
 
 static void test_groups(void **state)
 {

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/txkinds.h"
+#include "proxy/core/route/txkinds.h"
 
 static void learn_writes(struct txkinds *t, uint32_t kind, int times)
 {

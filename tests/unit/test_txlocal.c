@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/sqllex.h"
-#include "proxy/core/txlocal.h"
+#include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/txlocal.h"
 #include "proxy/wire/decode.h"
 
 static const struct {

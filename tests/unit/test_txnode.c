@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/classify.h"
-#include "proxy/core/txnode.h"
+#include "proxy/core/sql/classify.h"
+#include "proxy/core/route/txnode.h"
 
 enum { STAY = TXNODE_STAY, TIED = TXNODE_STAY_TIED, MOVE = TXNODE_MOVE, REFUSE = TXNODE_REFUSE };
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "proxy/core/txsum.h"
+#include "proxy/core/commit/txsum.h"
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "replication/base/prng.h"
-#include "replication/core/visible.h"
+#include "replication/core/observe/visible.h"
 
 static void take(struct visible *v, lsn_t lsn, uint64_t next, uint64_t xmin)
 {

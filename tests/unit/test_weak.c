@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/weak.h"
+#include "proxy/core/commit/weak.h"
 #include "replication/base/attrs.h"
 
 static void defaults(void **state)

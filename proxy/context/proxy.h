@@ -1,0 +1,118 @@
+/* The whole daemon: manager loop on the main thread, workers, listeners, console. Owner: proxy_run.
+ *
+ * Functions are for the manager's thread unless they say otherwise. */
+#ifndef TANIST_PROXY_PROXY_H
+#define TANIST_PROXY_PROXY_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "replication/base/loop.h"
+#include "replication/base/table.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/daemon/stop.h"
+#include "proxy/wire/crypto.h"
+#include "proxy/pool/failed_checks.h"
+#include "proxy/pool/read_locks.h"
+
+struct auth_store;
+struct catalogs;
+struct console;
+struct control;
+struct http;
+struct inherited;
+struct last_writes_registry;
+struct limits;
+struct listeners;
+struct manager;
+struct members;
+struct publish;
+struct roles;
+struct successor;
+struct takeover;
+struct worker;
+
+/* CROWD: so many that come when the house is full are told so at a time in the way that their start-up needs. */
+enum { PROXY_WORKERS_MAX = 64, PROXY_CROWD_MAX = 256 };
+
+struct proxy {
+    struct loop loop; /* the manager's */
+    struct config *conf;
+    const struct conf_source *src; /* for reload; lent by main */
+    const char *conninfo;
+    struct publish *publish;
+    struct manager *manager;
+    struct members *members;
+    int member; /* our number among several tanists (members.h), before the workers start; 0: we are alone */
+    struct console *console;
+    struct auth_store *auth;
+    struct roles *roles; /* made and freed with auth */
+    struct catalogs *catalogs;
+    struct failed_checks failed_checks;
+    struct hub *hub; /* listen.c */
+    struct http *http;
+    struct limits *limits;
+    struct last_writes_registry *last_writes;
+    struct read_locks read_locks;
+    struct control *control;
+    struct listeners *listeners;
+    struct inherited *inherited; /* sockets that we were given, until they are used */
+    struct takeover *takeover;   /* NULL: we have not taken over from anybody */
+    struct successor *successor;
+    char **successor_args; /* lent by main */
+    int n_workers;
+    struct worker *workers[PROXY_WORKERS_MAX];
+    struct crypto_key mock_key; /* for users that do not exist */
+    _Atomic int64_t n_clients;  /* relaxed; admission against max_client_conn */
+    _Atomic int64_t n_crowd;    /* relaxed; came when these were there, and are about to be told */
+    _Atomic uint64_t
+        defaults; /* relaxed; counts ALTER ROLE, DATABASE and SYSTEM: older servers wait for the news (roles.h) */
+    bool check_labels;    /* server_check.c; before the workers start */
+    _Atomic uint64_t ddl; /* relaxed; counts statements that may have changed a catalog */
+    _Atomic int32_t async_sessions
+        [REPL_CLUSTERS_MAX]; /* relaxed; sessions that may commit without waiting for the flush */
+    _Atomic int64_t given_up
+        [REPL_CLUSTERS_MAX]; /* relaxed; reads waited in vain to see on the primary what replicas showed then */
+    uv_signal_t signals[4];
+    uv_timer_t tick;
+    struct stop stop;
+    /* A planned stop has begun, and ends by this time; 0: none has. Logins go on until a worker's
+     * `leaving` is set (stop.h). */
+    usec_t leaves_until;
+    bool stopping;
+    /* The exit code is 1. */
+    bool failed;
+    usec_t started_at;
+    usec_t reloaded_at; /* wall clock; when the configuration in force was loaded */
+    bool reload_failed; /* the last one */
+};
+
+/* Any thread. */
+static inline void proxy_count_client(struct proxy *p, bool crowded, int by)
+{
+    atomic_fetch_add_explicit(crowded ? &p->n_crowd : &p->n_clients, by, memory_order_relaxed);
+}
+
+/* What a process may be given by the one that starts it, or by the one before it. Owned; may be NULL. */
+struct proxy_heritage {
+    struct inherited *sockets;
+    struct takeover *takeover;
+    char **successor; /* the command that takes over from this process (RESTART); lent */
+};
+
+/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the heritage. */
+int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
+              const struct proxy_heritage *heritage);
+/* Lets clients in: behind that nothing can fail. */
+void proxy_open(struct proxy *p);
+/* Ends at once, or (leave) by a planned stop (stop.h). */
+void proxy_shutdown(struct proxy *p);
+void proxy_leave(struct proxy *p);
+
+/* Runs fn on every worker's thread, each filling a table of these columns, then done with all rows on the manager's
+ * thread, which takes the table. */
+void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,
+                  void (*fn)(struct worker *w, struct table *t),
+                  void (*done)(void *arg, struct table *t), void *arg);
+
+#endif

@@ -1,0 +1,177 @@
+/* A data-plane thread: its loop, its snapshots, its clients and its servers. Everything here is for the worker's own
+ * thread unless it says otherwise. */
+#ifndef TANIST_PROXY_WORKER_H
+#define TANIST_PROXY_WORKER_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/list.h"
+#include "replication/base/loop.h"
+#include "replication/base/prng.h"
+#include "replication/base/slab.h"
+#include "replication/publish/publish.h"
+#include "proxy/admin/control.h"
+#include "proxy/core/route/balance.h"
+#include "proxy/core/sql/classify_memo.h"
+#include "proxy/core/route/freshness.h"
+#include "proxy/core/route/statements.h"
+#include "proxy/core/route/txkinds.h"
+#include "proxy/core/commit/doubt.h"
+#include "proxy/net/gather.h"
+#include "proxy/net/inbuf.h"
+#include "proxy/pool/prepared.h"
+#include "proxy.h"
+#include "proxy/pool/rule_state.h"
+#include "proxy/pool/spread.h"
+#include "proxy/pool/counters.h"
+
+struct client;
+struct client_entry;
+struct pool_group;
+struct pool_watch;
+struct tls_ctx;
+struct topic;
+
+/* Mailbox slots of a worker's loop above the topologies'. */
+enum { WORKER_SLOT_CONFIG = REPL_CLUSTERS_MAX, WORKER_SLOT_NR };
+
+enum {
+    WORKER_BUF = 64 * 1024, /* one for all reads of the worker */
+    WORKER_SPARES = 16, /* a batch is kept until its answer begins: hardly more of them at once */
+    WORKER_SPARE_SIZE = 8 * 1024, /* longer ones are rare, and freed */
+    WORKER_LEARNED =
+        4096, /* statements that a replica refused; direct-mapped, so the oldest of a slot goes */
+    WORKER_CLIENTS_MAX = 1 << 24 /* a client's slot fits 24 bits of its cancel key */
+};
+
+/* For so long a refused statement is not tried on a replica again: the function may have been altered. */
+#define WORKER_LEARNED_FOR (600 * USEC_PER_SEC)
+
+/* State of an epoch change for one cluster (drain.c). */
+struct drain {
+    bool active;
+    uint64_t epoch;  /* to be acknowledged as drained */
+    usec_t deadline; /* then transactions on the old writer are cut */
+    bool busy;
+};
+
+struct worker {
+    struct loop loop;
+    struct proxy *proxy;
+    int id; /* its index for publish, in cancel keys, in limit.wanted */
+    struct config *conf;
+    int weak; /* client_weak_policy */
+    struct tls_ctx *server_tls;
+    struct topo_snapshot *topo[REPL_CLUSTERS_MAX]; /* NULL until the first one came */
+    struct drain drains[REPL_CLUSTERS_MAX];
+    struct balance_state balance[REPL_CLUSTERS_MAX];
+    uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
+    struct spread spread[REPL_CLUSTERS_MAX];
+    struct rule_states rules;
+    struct unflushed unflushed[REPL_CLUSTERS_MAX]; /* client/async_commits.h; at 0: nothing */
+    uv_timer_t room_timer;
+    struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
+    struct list
+        fresh[REPL_CLUSTERS_MAX]; /* clients that wait for a fresh enough replica (route_wait.c) */
+    uv_timer_t fresh_timer;       /* for the first of them to give up; fresh_due 0: not armed */
+    usec_t fresh_due;
+    struct prng prng;
+    struct list clients;
+    struct list terminated; /* clients that wait for a decision of termination.h */
+    struct list cancels;    /* cancel requests under way to nodes (cancel.c) */
+    struct client **slots;  /* by cancel-key slot */
+    uint32_t n_slots, next_slot;
+    uint32_t handed_on;  /* servers that go from one waiting client to the next right now */
+    uint64_t serial;     /* of the last client or server; see worker_serial */
+    uint64_t statements; /* prepared on servers so far */
+    uint32_t sweep;      /* the slot that client_timeouts_tick looks at next */
+    struct slab client_slab, begin_slab, batch_slab;
+    struct pool_group *groups; /* uthash by key */
+    struct list pools;         /* of all groups */
+    const struct pool_watch *watch;
+    struct list vacates; /* commands of its clients that want a database for themselves */
+    struct control_gates control;
+    struct topic *topics; /* uthash by key: channels that sessions listen to (listen.c) */
+    uint64_t topics_ended;
+    struct list syncing,
+        synced; /* clients that wait to be up to date; that are, and will be told */
+    uint64_t sync_asked;
+    struct doubt_owed owed; /* by the server that is lost at this moment */
+    struct pstmt_cache pstmts;
+    struct classify_memo memo;
+    struct statements costs;
+    struct txkinds txkinds;
+    uint32_t barred; /* bit i: somebody has asked for the writer of cluster i without a permit */
+    bool has_learned;
+    usec_t learned_until[WORKER_LEARNED];
+    uint64_t learned[WORKER_LEARNED];
+    usec_t last_budgets;
+    struct inbuf
+        spare[WORKER_SPARES]; /* buffers for the next batches that are kept (client_retain) */
+    uint32_t n_spare;
+    uint8_t buf[WORKER_BUF];
+    struct gather gather;
+    uv_timer_t janitor;
+    struct worker_stats stats;
+    int heir; /* the way to the process that takes over, which gets our clients; -1: there is none */
+    bool leaving; /* sessions end where their transactions do, and no new ones are let in */
+    bool stopping;
+    _Atomic int64_t n_clients; /* relaxed; read by the listener to choose the least loaded */
+};
+
+struct worker *worker_new(struct proxy *p, int id, struct err *e) MUST_CHECK;
+int worker_start(struct worker *w, struct err *e) MUST_CHECK;
+/* Any thread: sessions that are between two transactions end, the others as soon as they are; to be said again and again. */
+void worker_leave(struct worker *w);
+/* Any thread: the same, but they go on to the process at the other end of `heir`; those that cannot stay. Takes the descriptor. */
+void worker_hand_over(struct worker *w, int heir);
+/* Any thread: closes every client and server, then ends the loop. */
+void worker_stop(struct worker *w);
+void worker_join(struct worker *w);
+/* After all workers were joined: runs what was still under way to it. */
+void worker_drain(struct worker *w);
+void worker_free(struct worker *w);
+
+/* Any thread: hands over an accepted socket; the worker closes it if it cannot keep it. */
+void worker_give_client(struct worker *w, int fd, const struct client_entry *entry);
+
+/* Any thread: a client that comes from the process before this one. Takes fd, and the session's bytes (free). */
+void worker_give_session(struct worker *w, int fd, uint8_t *session, size_t n);
+
+/* A number for a client or a server that no other one of the process gets. */
+static inline uint64_t worker_serial(struct worker *w)
+{
+    return w->serial += PROXY_WORKERS_MAX;
+}
+static inline usec_t worker_now(void)
+{
+    return clock_now(clock_real());
+}
+/* May clients use the cluster's writer, and hear from it? */
+static inline bool worker_permitted(const struct worker *w, int cluster, usec_t now)
+{
+    return LIKELY(now < publish_permitted_until(w->proxy->publish, cluster));
+}
+/* The opposite, for who then waits (permit.h). */
+static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
+{
+    if (worker_permitted(w, cluster, now))
+        return false;
+    w->barred |= 1U << cluster;
+    return true;
+}
+static inline const struct topology *worker_topo(const struct worker *w, int cluster)
+{
+    return w->topo[cluster] ? &w->topo[cluster]->topo : NULL;
+}
+
+/* The client of a cancel key or of an answer that was under way; NULL if it is gone. */
+struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial);
+
+/* Statements that replicas refused. */
+bool worker_learned(const struct worker *w, struct slice sql);
+void worker_learn(struct worker *w, struct slice sql);
+
+#endif

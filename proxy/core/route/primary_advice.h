@@ -1,0 +1,50 @@
+/* Why a statement ran on the primary, and what would change that: the last columns of SHOW STATEMENTS.
+ * Pure. */
+#ifndef TANIST_CORE_PRIMARY_ADVICE_H
+#define TANIST_CORE_PRIMARY_ADVICE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proxy/core/sql/classify.h"
+
+/* What, beside its own text, can keep a read on the primary. */
+enum primary_context {
+    /* None of the others: if a read is routed as a write, its batch is the cause. */
+    PRIMARY_BATCH = 0,
+    PRIMARY_TRANSACTION,
+    PRIMARY_SERIALIZABLE,
+    PRIMARY_PINNED,
+    PRIMARY_SESSION_MODE,
+    /* A replica has refused this text as a write. */
+    PRIMARY_LEARNED,
+    PRIMARY_CONTEXT_NR
+};
+
+/* The facts about one call. */
+struct primary_call {
+    /* enum route_reason */
+    uint8_t route;
+    /* enum classify_reason of the statement; REASON_NONE also if a hint made it a read. */
+    uint8_t cls;
+    /* enum primary_context */
+    uint8_t context;
+    /* enum pin */
+    uint8_t pin;
+};
+
+struct primary_advice {
+    /* A token of SHOW ROUTES, and one sentence. Neither is NULL. */
+    const char *reason, *advice;
+    /* The class or the context, and the name or pin behind it. NULL: the reason says it all. */
+    const char *cause, *token;
+};
+
+/* Returns true if the classification's token is a name. Other tokens may be values, which
+ * SHOW STATEMENTS must not reveal. */
+bool primary_token_is_name(const struct classification *k);
+
+/* token: the last one that primary_token_is_name accepted, or "". The result borrows it. */
+struct primary_advice primary_advice(const struct primary_call *call, const char *token);
+
+#endif

@@ -1,0 +1,172 @@
+/* A batch: what a session asks at once, a Query or extended messages up to Sync, as it was seen so far. Its client keeps the account; its
+ * server is made to match it. Pure. */
+#ifndef TANIST_CORE_BATCH_H
+#define TANIST_CORE_BATCH_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "proxy/core/sql/classify.h"
+
+struct named;
+struct pstmt;
+
+/* A named statement that a batch parses: what the name means to the rest of the batch. */
+struct made {
+    uint64_t name;      /* slice_hash */
+    struct pstmt *stmt; /* with a reference */
+};
+enum { BATCH_MADE_MAX = 8, BATCH_CLOSED_MAX = 8, BATCH_HELD_MAX = 80 };
+
+/* What its texts and messages do, besides enum classify_fact. */
+enum batch_fact {
+    BATCH_CHAINS = FACT_NEXT,        /* COMMIT or ROLLBACK AND CHAIN is among them */
+    BATCH_CHAINED = FACT_NEXT << 1,  /* the last end of a transaction was one */
+    BATCH_COMMITS = FACT_NEXT << 2,  /* may end an explicit transaction successfully */
+    BATCH_PARTIAL = FACT_NEXT << 3,  /* CALL, DO, VACUUM and the like: may commit in between */
+    BATCH_COPIES = FACT_NEXT << 4,   /* COPY is among them */
+    BATCH_DOUBTFUL = FACT_NEXT << 5, /* one may write, and no hint says that it reads */
+    BATCH_PRIMARY = FACT_NEXT << 6,  /* a hint asks for the primary */
+    BATCH_PARSES_LISTEN = FACT_NEXT
+                          << 7, /* one that is only parsed changes what the session listens to */
+    BATCH_PORTALS = FACT_NEXT << 8, /* opens one that has a name, so it may outlive the batch */
+    BATCH_FETCHES =
+        FACT_NEXT << 9, /* takes a limited number of rows from one, so it may do so again */
+    BATCH_FLUSH = FACT_NEXT << 10, /* was looked at as far as a Flush only */
+    /* It leaves something on its replica that keeps the transaction there. */
+    BATCH_TIES = FACT_NEXT << 11,
+    /* It wants batch.locks (client/table_locks.h). */
+    BATCH_LOCKS = FACT_NEXT << 12
+};
+
+enum batch_form {
+    BATCH_EXTENDED = 0,
+    BATCH_SIMPLE,   /* a Query */
+    BATCH_CONVERTED /* a Query that was sent as extended requests (commit_xid.h) */
+};
+
+/* How far it has come. */
+enum batch_phase {
+    BATCH_RESTS = 0, /* nothing of it was sent */
+    BATCH_LINKED,    /* nor here, but it has waited, and something is new: it is looked at again */
+    BATCH_OPEN,      /* something was sent */
+    BATCH_WHOLE,     /* so was Sync (or it is a Query): the client waits for ReadyForQuery */
+    BATCH_PHASE_NR
+};
+
+/* How far the statements have come that tanist sends ahead of it (client/await_setup.h). */
+enum batch_setup {
+    BATCH_SETUP_OPEN = 0, /* more may be added */
+    BATCH_SETUP_SENT,
+    BATCH_SETUP_FAILED /* the client got the error, and the batch will not be sent */
+};
+
+/* An ErrorResponse came. */
+enum batch_error {
+    BATCH_FINE = 0,
+    BATCH_FAILED,
+    BATCH_MUTED, /* that was told; the rest of its answer is not */
+    BATCH_MOVES  /* nothing of its answer is told: it runs again elsewhere */
+};
+
+/* What is known of its commit, before the client is told. */
+enum batch_commit {
+    BATCH_UNCERTAIN = 0,
+    BATCH_EMPTY,   /* it has no transaction id: there is nothing to commit */
+    BATCH_UNSYNCED /* it is done, but nobody waited for replicas, which may not have it */
+};
+
+struct batch {
+    /* What it asks. */
+    unsigned bits;        /* enum class_bits of all statements; CLASS_READ alone: a read */
+    unsigned parsed_bits; /* of statements that were only parsed */
+    unsigned each, first; /* as in struct classification: of all statements, and of the first */
+    unsigned facts;       /* enum classify_fact, enum batch_fact */
+    unsigned n_statements;
+    uint32_t executes;           /* Execute messages that were inspected */
+    uint8_t n_local;             /* statements noted by client/local_statements.h */
+    enum classify_reason reason; /* why it is not a read */
+    struct classify_tx tx;
+    struct footprint footprint;
+    uint8_t commit_text;         /* enum classify_commit: what its texts do to synchronous_commit */
+    int8_t to_node;              /* one more than the node that a hint names; 0: none */
+    usec_t max_lag;              /* of a hint; 0: none */
+    struct pstmt *stmt, *parsed; /* the last ones bound and parsed, with a reference */
+    unsigned n_made;
+    struct pstmt *
+        unnamed; /* what the last unnamed Parse that was looked at made, with a reference; NULL: none yet */
+
+    /* What was sent. */
+    usec_t started;
+    bool read;        /* it was routed as one */
+    bool ruled;       /* a statement of it was matched with the rules (client/rules.h) */
+    bool cancel_sent; /* for the client, or by query_timeout */
+    enum batch_setup setup;
+    enum batch_phase phase;
+    enum batch_form form;
+    size_t used;        /* bytes that were forwarded */
+    usec_t canceled_at; /* by query_timeout; 0: not */
+
+    /* For running again. */
+    bool retry; /* it does; not once more */
+    /* It ends with a Flush. It is retained, and later messages wait, only until its setup has succeeded. */
+    bool retained_for_setup;
+    struct pstmt
+        *unnamed_before; /* the session's when it began, with a reference; if it is retained */
+    unsigned n_closed;
+
+    /* What was answered. */
+    uint32_t asked, completed; /* statements, as far as they can be counted */
+    bool delivered;            /* a byte of it went to the client */
+    uint8_t held_n;
+    enum batch_error error;
+    enum batch_commit commit;
+    uint64_t xid;   /* of its commit; 0: not known */
+    usec_t learned; /* the question for that was sent; 0: it was not */
+
+    /* statement_costs.h */
+    uint64_t cost;  /* the row of the statement that came last; 0: none */
+    uint32_t calls; /* of that */
+    uint64_t rows;
+    usec_t waited;
+    char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
+
+    /* Last, and not cleared for the next batch: n_made, n_closed and held_n say how many count. */
+    struct made made[BATCH_MADE_MAX];       /* named statements that it parses */
+    struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
+    uint8_t held[BATCH_HELD_MAX];           /* a CommandComplete that waits for its commit */
+    /* Valid with BATCH_LOCKS. */
+    struct slotset locks;
+};
+
+static inline void batch_move(struct batch *b, enum batch_phase to)
+{
+    enum { R = 1 << BATCH_RESTS, L = 1 << BATCH_LINKED, O = 1 << BATCH_OPEN, W = 1 << BATCH_WHOLE };
+    /* From RESTS to WHOLE: its server was lost, and only ReadyForQuery is to be told. Back to OPEN: the server has ignored its Sync. */
+    static const uint8_t edges[BATCH_PHASE_NR] = {[BATCH_RESTS] = R | L | O | W,
+                                                  [BATCH_LINKED] = R | L,
+                                                  [BATCH_OPEN] = R | O | W,
+                                                  [BATCH_WHOLE] = R | O | W};
+    BUG_ON(!(edges[b->phase] >> to & 1));
+    b->phase = to;
+}
+/* Something of it was sent. */
+static inline bool batch_opened(const struct batch *b)
+{
+    return b->phase >= BATCH_OPEN;
+}
+/* Outside of a transaction, the id of its commit was asked for in front of that. */
+static inline bool batch_xid_asked(const struct batch *b, uint8_t tx)
+{
+    return b->learned > 0 && tx == 'I';
+}
+static inline void batch_failed(struct batch *b)
+{
+    if (b->error == BATCH_FINE)
+        b->error = BATCH_FAILED;
+}
+
+#endif

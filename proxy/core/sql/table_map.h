@@ -1,0 +1,76 @@
+/* Which tables stand behind the names of a database: a view reads its base tables, a DELETE cascades, a trigger writes. Pure;
+ * immutable once it is built (pool/table_map_build.h), so any thread may use it.
+ *
+ * The map has a fixed size. Names are kept as hashes, and a name whose entries do not fit stands for every table. Each such loss
+ * of precision adds slots and never takes one away. */
+#ifndef TANIST_CORE_TABLE_MAP_H
+#define TANIST_CORE_TABLE_MAP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "replication/base/str.h"
+#include "proxy/core/slotset.h"
+
+enum table_effect {
+    /* What a statement reads, and what it writes, if it uses the name. */
+    EFFECT_OF_USE_READS = 0,
+    EFFECT_OF_USE_WRITES,
+    /* What it writes if the name is its target. */
+    EFFECT_OF_TARGET,
+    TABLE_EFFECT_NR
+};
+
+enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_ENTRIES_MAX = 9216 };
+
+/* Zeroed at first. */
+struct table_map {
+    /* A hash of all the rest; set by table_map_seal. */
+    uint64_t id;
+    /* Bloom filters of keys. */
+    uint64_t known[TABLE_MAP_FILTER_WORDS], overflowed[TABLE_MAP_FILTER_WORDS];
+    /* What any statement may read and write through operators, casts and domains. */
+    struct slotset hidden_reads, hidden_writes;
+    uint32_t n_entries;
+    /* A part of the key, the effect and a slot; sorted. A table's own slot needs no entry. */
+    uint32_t entries[TABLE_MAP_ENTRIES_MAX];
+};
+
+/* Adds a name, by its mentions_key(), with the slots of each effect. */
+void table_map_add(struct table_map *m, uint64_t key,
+                   const struct slotset effects[TABLE_EFFECT_NR]);
+/* Ends the building. */
+void table_map_seal(struct table_map *m);
+
+enum footprint_fact {
+    /* The rest was filled in. A zeroed footprint says nothing, and stands for every table. */
+    FOOTPRINT_KNOWN = 1,
+    /* The statement changes a relation that the map lacks: a temporary table, or a new one. */
+    FOOTPRINT_NEW_TARGET = 2,
+    /* As in enum mentions_fact. */
+    FOOTPRINT_MAINTENANCE = 4,
+    FOOTPRINT_SEES_DATA = 8,
+};
+
+/* The tables that a text may read and write. */
+struct footprint {
+    struct slotset reads, writes;
+    /* enum footprint_fact */
+    unsigned facts;
+};
+
+/* Finds the footprint of SQL text. Without a map (NULL), a text that sees data reads and writes every table. */
+void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+                  struct footprint *out);
+/* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL. */
+void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key);
+/* Widens f to every table. */
+void footprint_add_all(struct footprint *f);
+/* Adds `more` to f. */
+void footprint_merge(struct footprint *f, const struct footprint *more);
+
+/* The query for the map, for any role and PostgreSQL 13 and later. Its rows are those of pool/table_map_build.h. */
+extern const char table_map_sql[];
+
+#endif

@@ -1,0 +1,19 @@
+/* The permit to use the writer (replication/publish/publish.h), as a worker's clients see it. While there is none they wait where they are:
+ * for a server, with the next statement of a transaction, or for the answer to the last one. What has waited for client_hold counts
+ * as lost, together with its server. Replicas go on. Worker's thread. */
+#ifndef TANIST_PROXY_PERMIT_H
+#define TANIST_PROXY_PERMIT_H
+
+#include <stdbool.h>
+
+#include "replication/base/clock.h"
+
+struct client;
+struct worker;
+
+/* From the janitor: who waits goes on when the permit is back. */
+void permit_tick(struct worker *w, int cluster, usec_t now);
+/* Does it wait for that with a server of its own? */
+bool permit_waits(const struct client *c);
+
+#endif

@@ -1,0 +1,356 @@
+#include "proxy/context/proxy.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "replication/publish/publish.h"
+#include "replication/service/status.h"
+#include "proxy/admin/console.h"
+#include "proxy/client/auth.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/admin/control.h"
+#include "proxy/http/http.h"
+#include "proxy/net/inherited.h"
+#include "proxy/session/listen.h"
+#include "proxy/pool/last_writes.h"
+#include "proxy/pool/limits.h"
+#include "listener.h"
+#include "proxy/client/members.h"
+#include "reload.h"
+#include "service.h"
+#include "successor.h"
+#include "takeover.h"
+#include "proxy/context/test_switches.h"
+#include "proxy/context/worker.h"
+
+enum { TICK_MS = 1000 };
+
+/* -- gather ------------------------------------------------------------------------------------------------------------ */
+
+struct gathering {
+    struct proxy *proxy;
+    int waiting;
+    struct table *all;
+    void (*fn)(struct worker *w, struct table *t);
+    void (*done)(void *arg, struct table *t);
+    void *arg;
+};
+
+struct part {
+    struct loop_msg msg;
+    struct gathering *of;
+    struct worker *w;
+    struct table *t;
+};
+
+static void on_part(struct loop_msg *m, struct loop *on)
+{
+    struct part *k = CONTAINER_OF(m, struct part, msg);
+    struct gathering *g = k->of;
+    (void)on;
+    for (int r = 0; g->all && k->t && r < table_n_rows(k->t); r++)
+        for (int c = 0; c < table_n_cols(k->t); c++)
+            table_copy(g->all, k->t, r, c);
+    table_free(k->t);
+    free(k);
+    if (--g->waiting > 0)
+        return;
+    g->done(g->arg, g->all);
+    free(g);
+}
+
+static void on_fill(struct loop_msg *m, struct loop *on)
+{
+    struct part *k = CONTAINER_OF(m, struct part, msg);
+    struct worker *w = on->data;
+    if (k->t)
+        k->of->fn(w, k->t);
+    k->msg.run = on_part;
+    if (!loop_post(&w->proxy->loop, &k->msg))
+        BUG("the manager's queue is full");
+}
+
+void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,
+                  void (*fn)(struct worker *w, struct table *t),
+                  void (*done)(void *arg, struct table *t), void *arg)
+{
+    struct gathering *g = calloc(1, sizeof(*g));
+    BUG_ON(!g);
+    *g = (struct gathering){
+        .proxy = p, .all = table_new(columns, n_columns), .fn = fn, .done = done, .arg = arg};
+    g->waiting = 1;
+    for (int i = 0; i < p->n_workers && !p->stopping; i++) {
+        struct part *k = calloc(1, sizeof(*k));
+        if (!k)
+            continue;
+        k->of = g;
+        k->w = p->workers[i];
+        k->t = table_new(columns, n_columns);
+        k->msg.run = on_fill;
+        g->waiting++;
+        if (!loop_post(&p->workers[i]->loop, &k->msg)) {
+            table_free(k->t);
+            free(k);
+            g->waiting--;
+        }
+    }
+    if (--g->waiting == 0) {
+        done(arg, g->all);
+        free(g);
+    }
+}
+
+/* -- start and stop -------------------------------------------------------------------------------------------------------- */
+
+static void on_members_closed(void *arg)
+{
+    struct proxy *p = arg;
+    http_close(p->http);
+    for (int i = 0; i < (int)ARRAY_LEN(p->signals); i++)
+        uv_close((uv_handle_t *)&p->signals[i], NULL);
+    uv_close((uv_handle_t *)&p->tick, NULL);
+    loop_stop(&p->loop);
+}
+
+static void on_manager_closed(void *arg)
+{
+    struct proxy *p = arg;
+    members_close(p->members, on_members_closed, p);
+}
+
+void proxy_shutdown(struct proxy *p)
+{
+    if (p->stopping)
+        return;
+    p->stopping = true;
+    log_notice("daemon.stopping", "shutting down");
+    const bool elder_serves = takeover_waits(p->takeover);
+    if (!successor_serves(p->successor) && !elder_serves)
+        service_stopping();
+    stop_close(&p->stop);
+    listeners_close(p->listeners, successor_is_there(p->successor) || elder_serves);
+    successor_close(p->successor);
+    takeover_close(p->takeover);
+    control_stop(p->control);
+    for (int i = 0; i < p->n_workers; i++)
+        worker_stop(p->workers[i]);
+    for (int i = 0; i < p->n_workers; i++)
+        worker_join(p->workers[i]);
+    manager_close(p->manager, on_manager_closed, p);
+}
+
+void proxy_leave(struct proxy *p)
+{
+    if (p->stopping || p->leaves_until)
+        return;
+    service_stopping();
+    manager_leave(p->manager);
+    stop_begin(p);
+}
+
+static void on_signal(uv_signal_t *h, int signum)
+{
+    struct proxy *p = h->data;
+    struct err e = {0};
+    if (signum == SIGTERM)
+        proxy_leave(p);
+    else if (signum != SIGHUP)
+        proxy_shutdown(p);
+    else if (reload(p, NULL, &e) < 0)
+        log_error("config.refused", "reload: %s", e.text);
+}
+
+static void on_tick(uv_timer_t *t)
+{
+    struct proxy *p = t->data;
+    manager_check_writes(p->manager);
+    catalogs_tick(p->catalogs);
+    test_switches_tick(p);
+}
+
+static struct table *members_rows(void *arg)
+{
+    return status_members(((struct proxy *)arg)->manager);
+}
+
+static void watch_signals(struct proxy *p)
+{
+    static const int numbers[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
+    signal(SIGPIPE, SIG_IGN);
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+        uv_signal_init(&p->loop.uv, &p->signals[i]);
+        p->signals[i].data = p;
+        uv_signal_start(&p->signals[i], on_signal, numbers[i]);
+    }
+    uv_timer_init(&p->loop.uv, &p->tick);
+    p->tick.data = p;
+    uv_timer_start(&p->tick, on_tick, TICK_MS, TICK_MS);
+}
+
+/* auto is one for two cores: the nodes or the clients share them, and workers that are seldom busy wake up for each
+ * message instead of for many (measured on 2 cores: two workers cost a fifth more CPU a statement than one). */
+static int count_workers(const struct config *c)
+{
+    int64_t n = c->tanist.workers;
+    if (n < 0) {
+        uv_cpu_info_t *cpus;
+        int count = 1;
+        if (uv_cpu_info(&cpus, &count) == 0)
+            uv_free_cpu_info(cpus, count);
+        n = count / 2;
+    }
+    return n < 1 ? 1 : n > PROXY_WORKERS_MAX ? PROXY_WORKERS_MAX : (int)n;
+}
+
+static int start_workers(struct proxy *p, struct err *e)
+{
+    const int n = count_workers(p->conf);
+    test_switches_start(p);
+    for (int i = 0; i < n; i++) {
+        struct worker *w = worker_new(p, i, e);
+        if (!w)
+            return e->code;
+        p->workers[p->n_workers++] = w;
+        BUG_ON(publish_add_worker(p->publish, &w->loop) != i);
+    }
+    for (int i = 0; i < n; i++) {
+        const int rc = worker_start(p->workers[i], e);
+        if (rc < 0)
+            return rc;
+    }
+    return 0;
+}
+
+static int proxy_init(struct proxy *p, struct err *e)
+{
+    int rc = loop_init(&p->loop, "manager", -1, e);
+    if (rc < 0)
+        return rc;
+    p->loop.data = p;
+    stop_init(&p->stop, &p->loop);
+    p->publish = publish_new(&p->loop);
+    p->limits = limits_new();
+    p->last_writes = last_writes_registry_new(worker_now());
+    p->control = control_new(p);
+    p->successor = successor_new(p);
+    p->auth = auth_new(p);
+    p->catalogs = catalogs_new(p);
+    p->console = console_new(p);
+    p->members = members_new(&p->loop, members_rows, p);
+    if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
+        !p->catalogs || !p->console || !p->members ||
+        crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
+        return err_set(e, ERR_NOMEM, "no memory to start");
+    if (p->takeover && (rc = takeover_decide(p->takeover, e)) < 0)
+        return rc;
+    rc = manager_new(&p->loop, p->publish, &p->conf->repl, &p->manager, e);
+    if (rc < 0)
+        return rc;
+    p->member = members_own(p->members);
+    p->hub = hub_new(p);
+    if (!p->hub)
+        return err_set(e, ERR_NOMEM, "no memory to start");
+    rc = start_workers(p, e);
+    if (rc < 0)
+        return rc;
+    rc = http_new(p, &p->http, e);
+    return rc < 0 ? rc : listeners_new(p, &p->listeners, e);
+}
+
+void proxy_open(struct proxy *p)
+{
+    listeners_commit(p->listeners);
+    http_commit(p->http);
+}
+
+/* Messages that came after the loop had ended. */
+static void drain_loop(struct loop *l)
+{
+    for (struct loop_msg *m = loop_take_msgs(l), *next; m; m = next) {
+        next = m->next;
+        m->run(m, l);
+    }
+}
+
+static void proxy_fini(struct proxy *p)
+{
+    /* An answer may be on its way from a worker to the console and back. */
+    for (int round = 0; round < 3; round++) {
+        for (int i = 0; i < p->n_workers; i++)
+            worker_drain(p->workers[i]);
+        drain_loop(&p->loop);
+    }
+    for (int i = 0; i < p->n_workers; i++)
+        worker_free(p->workers[i]);
+    if (p->manager)
+        manager_free(p->manager);
+    publish_free(p->publish);
+    listeners_free(p->listeners);
+    console_free(p->console);
+    control_free(p->control);
+    members_free(p->members);
+    successor_free(p->successor);
+    takeover_free(p->takeover);
+    free(p->inherited);
+    catalogs_free(p->catalogs);
+    hub_free(p->hub);
+    auth_free(p->auth);
+    limits_free(p->limits);
+    last_writes_registry_free(p->last_writes);
+    loop_fini(&p->loop);
+    http_free(p->http);
+    config_unref(p->conf);
+    free(p);
+}
+
+static void drop_heritage(struct proxy *p)
+{
+    const int left = inherited_close(p->inherited);
+    if (left > 0)
+        log_warning("listener.unused",
+                    "%d sockets that this process was given are not in the configuration: closed",
+                    left);
+}
+
+int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
+              const struct proxy_heritage *heritage)
+{
+    struct err e = {0};
+    struct proxy *p = calloc(1, sizeof(*p));
+    if (!p)
+        return 1;
+    p->conf = c;
+    p->src = src;
+    p->conninfo = conninfo;
+    p->inherited = heritage->sockets;
+    p->takeover = heritage->takeover;
+    p->successor_args = heritage->successor;
+    p->started_at = clock_now(clock_real());
+    p->reloaded_at = clock_wall();
+    log_set_level((enum log_level)c->tanist.log_level);
+    log_set_format((enum log_format)c->tanist.log_format);
+    if (proxy_init(p, &e) < 0) {
+        /* Half a daemon has nothing to hand back in order: the process ends here. */
+        log_error("daemon.failed", "cannot start: %s", e.text);
+        return 1;
+    }
+    drop_heritage(p);
+    watch_signals(p);
+    manager_start(p->manager);
+    if (p->takeover)
+        takeover_start(p->takeover, p);
+    else
+        proxy_open(p);
+    log_notice("daemon.ready", "tanist is ready: %d workers, at most %lld clients", p->n_workers,
+               (long long)c->tanist.max_client_conn);
+    service_ready();
+    loop_run_here(&p->loop);
+    const bool failed = p->failed || takeover_waits(p->takeover);
+    proxy_fini(p);
+    return failed;
+}

@@ -1,0 +1,188 @@
+#include "reload.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/manager.h"
+#include "proxy/admin/control.h"
+#include "proxy/http/http.h"
+#include "listener.h"
+#include "proxy/context/proxy.h"
+#include "service.h"
+#include "successor.h"
+#include "takeover.h"
+#include "proxy/net/tls.h"
+#include "proxy/context/worker.h"
+
+/* The diagnostics go to the log, the first one to whoever asked. */
+static int refuse(const struct conf_diags *diags, struct err *e)
+{
+    const struct conf_diag *first = NULL;
+    for (int i = 0; i < diags->n; i++) {
+        const struct conf_diag *d = &diags->d[i];
+        if (d->warning)
+            continue;
+        first = first ? first : d;
+        log_error("config.refused", "%s:%d:%d: %s", d->where.file, d->where.line, d->where.column,
+                  d->text);
+    }
+    if (!first)
+        return err_set(e, ERR_INVALID, "the configuration cannot be read");
+    return err_set(e, ERR_INVALID,
+                   "%s:%d:%d: %.180s (%d error%s; the old configuration stays in force)",
+                   first->where.file, first->where.line, first->where.column, first->text,
+                   diags->n_errors, diags->n_errors == 1 ? "" : "s");
+}
+
+static int load(const struct proxy *p, struct config **out, struct err *e)
+{
+    struct conf_diags *diags = calloc(1, sizeof(*diags));
+    if (!diags)
+        return err_set(e, ERR_NOMEM, "no memory");
+    int rc = config_load(p->src, p->conninfo, out, diags);
+    if (rc < 0)
+        rc = refuse(diags, e);
+    for (int i = 0; rc == 0 && i < diags->n; i++)
+        log_warning("config.warning", "%s:%d:%d: %s", diags->d[i].where.file,
+                    diags->d[i].where.line, diags->d[i].where.column, diags->d[i].text);
+    free(diags);
+    return rc;
+}
+
+/* -- what needs a restart ----------------------------------------------------------------------------------------------- */
+
+struct restart {
+    const struct config *old;
+    struct config *new;
+    const struct conf_section *sections;
+    struct strbuf *names;
+    int n;
+};
+
+/* What is in force is what SHOW CONFIG shows, so the old value stays. No named section has such settings. */
+static void keep_old(const char *section, const char *name, const struct conf_setting *s, void *arg)
+{
+    struct restart *r = arg;
+    if (!s || s->flags & CONF_RELOAD)
+        return;
+    BUG_ON(*name);
+    const struct conf_section *sec = r->sections;
+    while (strcmp(sec->kind, section) != 0)
+        sec++;
+    bool is_new = false;
+    struct err e = {0};
+    char *to = sec->get(r->new, "", &is_new, &e);
+    const char *from = sec->at(r->old, 0, &name);
+    BUG_ON(!to || !from);
+    memcpy(to + s->offset, from + s->offset, s->size);
+    log_warning("config.restart.needed", "%s.%s changed, which needs a restart", section, s->name);
+    if (r->names) {
+        strbuf_adds(r->names, r->n ? ", " : "");
+        strbuf_adds(r->names, section);
+        strbuf_adds(r->names, ".");
+        strbuf_adds(r->names, s->name);
+    }
+    r->n++;
+}
+
+static int keep_for_restart(const struct config *old, struct config *new, struct strbuf *names)
+{
+    int n;
+    const struct conf_section *sections = config_sections(&n);
+    struct restart r = {.old = old, .new = new, .sections = sections, .names = names};
+    conf_diff(old, new, sections, n, keep_old, &r);
+    str_copy(new->repl.state_dir, sizeof(new->repl.state_dir), new->tanist.state_dir);
+    return r.n;
+}
+
+/* -- taking over --------------------------------------------------------------------------------------------------------- */
+
+/* Files may not belong together although each can be read. Workers load them themselves. */
+static int check_server_tls(const struct config *c, struct err *e)
+{
+    struct tls_ctx *server = NULL;
+    const int rc = tls_ctx_server(&c->server_tls, &server, e);
+    tls_ctx_unref(server);
+    return rc;
+}
+
+/* Takes c, if nobody refuses it. */
+static int apply(struct proxy *p, struct config *c, struct err *e)
+{
+    int rc = check_server_tls(c, e);
+    if (rc == 0)
+        rc = http_prepare(p->http, c, e);
+    if (rc == 0)
+        rc = listeners_prepare(p->listeners, c, e);
+    if (rc == 0 && (rc = manager_reload(p->manager, &c->repl, e)) < 0)
+        listeners_abort(p->listeners);
+    if (rc < 0) {
+        http_abort(p->http);
+        return rc;
+    }
+    listeners_commit(p->listeners);
+    http_commit(p->http);
+    config_unref(p->conf);
+    p->conf = c;
+    control_reloaded(p->control);
+    log_set_level((enum log_level)c->tanist.log_level);
+    log_set_format((enum log_format)c->tanist.log_format);
+    for (int i = 0; i < p->n_workers; i++) {
+        config_ref(c);
+        config_unref(loop_mail(&p->workers[i]->loop, WORKER_SLOT_CONFIG, c));
+    }
+    return 0;
+}
+
+static int load_and_apply(struct proxy *p, struct strbuf *restart, struct err *e)
+{
+    struct config *c = NULL;
+    if (successor_is_there(p->successor))
+        return err_set(e, ERR_STATE, "another process is taking over from this one");
+    if (takeover_waits(p->takeover))
+        return err_set(e, ERR_STATE, "this process has not taken over yet");
+    int rc = load(p, &c, e);
+    if (rc < 0)
+        return rc;
+    BUG_ON(!c);
+    const int restarts = keep_for_restart(p->conf, c, restart);
+    rc = apply(p, c, e);
+    if (rc < 0) {
+        config_unref(c);
+        return rc;
+    }
+    log_notice("config.reloaded", "configuration reloaded%s",
+               restarts ? "; some changes need a restart" : "");
+    return 0;
+}
+
+static void no_rows(struct worker *w, struct table *t)
+{
+    (void)w;
+    (void)t;
+}
+
+void reload_await(struct proxy *p, void (*done)(void *arg, struct table *t), void *arg)
+{
+    static const char *const columns[] = {"report"};
+    /* The reload may have come by the HTTP socket that it closes. */
+    if (http_moves(p->http))
+        done(arg, table_new(columns, 1));
+    else /* A worker adopts the configuration before it runs a later message. */
+        proxy_gather(p, columns, 1, no_rows, done, arg);
+}
+
+int reload(struct proxy *p, struct strbuf *restart, struct err *e)
+{
+    service_reloading();
+    const int rc = load_and_apply(p, restart, e);
+    service_ready();
+    p->reload_failed = rc < 0;
+    if (rc == 0)
+        p->reloaded_at = clock_wall();
+    return rc;
+}

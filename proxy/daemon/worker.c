@@ -1,0 +1,448 @@
+#include "proxy/context/worker.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/client/kept_request.h"
+#include "proxy/client/own_answers.h"
+#include "proxy/pool/cancel.h"
+#include "proxy/client/auth.h"
+#include "proxy/client/client.h"
+#include "proxy/client/commit_in_doubt.h"
+#include "proxy/client/moves_on.h"
+#include "proxy/client/role_changed.h"
+#include "proxy/client/weak_commits.h"
+#include "proxy/client/route_wait.h"
+#include "drain.h"
+#include "permit.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/pool_rest.h"
+#include "proxy/pool/server.h"
+#include "proxy/net/tls.h"
+#include "proxy/client/vacate.h"
+#include "proxy/wire/errresp.h"
+
+enum { JANITOR_MS = 100 };
+
+struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial)
+{
+    struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
+    return c && c->session.serial == serial ? c : NULL;
+}
+
+bool worker_learned(const struct worker *w, struct slice sql)
+{
+    if (!w->has_learned)
+        return false;
+    const uint64_t h = slice_hash(sql);
+    const size_t at = h % WORKER_LEARNED;
+    return w->learned[at] == h && worker_now() < w->learned_until[at];
+}
+
+void worker_learn(struct worker *w, struct slice sql)
+{
+    const uint64_t h = slice_hash(sql);
+    w->learned[h % WORKER_LEARNED] = h;
+    w->learned_until[h % WORKER_LEARNED] = worker_now() + WORKER_LEARNED_FOR;
+    w->stats.learned++;
+    w->has_learned = true;
+}
+
+/* -- mailbox ---------------------------------------------------------------------------------------------------------- */
+
+/* Who is in a transaction leaves at its end. Closing one client may close any other, so they are found by slot. */
+static void end_moved_clients(struct worker *w)
+{
+    for (uint32_t i = 0; i < w->n_slots; i++) {
+        struct client *c = w->slots[i];
+        if (c && c->group && c->group->moved)
+            (void)client_leaves_moved(c);
+    }
+}
+
+static void end_moved(struct worker *w)
+{
+    struct pool_group *g, *tmp;
+    HASH_ITER(hh, w->groups, g, tmp)
+    if (g->moved)
+        pool_group_reconnect(g, worker_now());
+    end_moved_clients(w);
+}
+
+static void adopt_config(struct worker *w, struct config *c)
+{
+    struct err e = {0};
+    struct pool_group *g, *tmp;
+    struct tls_ctx *tls = NULL;
+    config_unref(w->conf);
+    w->conf = c;
+    w->weak = client_weak_policy(c);
+    rule_states_configure(w);
+    HASH_ITER(hh, w->groups, g, tmp)
+    pool_group_configure(g, c);
+    spread_configure(w);
+    end_moved(w);
+    rule_states_wake(w);
+    if (tls_ctx_server(&c->server_tls, &tls, &e) < 0) {
+        log_error("tls.failed", "server_tls: %s", e.text);
+        return; /* the old context goes on */
+    }
+    tls_ctx_unref(w->server_tls);
+    w->server_tls = tls;
+}
+
+static void on_mail(struct loop *l, int slot, void *item)
+{
+    struct worker *w = l->data;
+    if (slot == WORKER_SLOT_CONFIG)
+        adopt_config(w, item);
+    else
+        drain_adopt(w, slot, item);
+}
+
+/* -- janitor ---------------------------------------------------------------------------------------------------------- */
+
+static void expire_held(struct worker *w, int cluster, usec_t now)
+{
+    const usec_t hold = w->conf->repl.failover.client_hold;
+    while (!list_empty(&w->held[cluster])) {
+        struct client *c =
+            LIST_ENTRY(list_first(&w->held[cluster]), struct client, session.lease.node);
+        if (now - c->session.lease.since < hold)
+            return;
+        client_wait_end(c);
+        if (c->doubt) {
+            client_doubt_step(c);
+            if (c->session.lease.in)
+                return; /* its own time is not over */
+            continue;
+        }
+        client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     c->batch->read ? "no node may serve this read now" : "there is no primary now",
+                     "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on "
+                     "the console.");
+    }
+}
+
+static void on_janitor(uv_timer_t *t)
+{
+    struct worker *w = t->data;
+    const usec_t now = worker_now();
+    pool_groups_tick(w, now);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        expire_held(w, i, now);
+        drain_check(w, i, now);
+        permit_tick(w, i, now);
+    }
+    client_timeouts_tick(w, now);
+    spread_tick(w);
+    vacate_tick(w, now);
+    if (now - w->last_budgets > USEC_PER_SEC) {
+        w->last_budgets = now;
+        pool_set_budgets(w);
+        pool_groups_rest(w, now);
+    }
+}
+
+/* -- clients that come -------------------------------------------------------------------------------------------------- */
+
+/* Counted, with a reference of its own to the entry's certificates. */
+struct arrival {
+    struct loop_msg msg;
+    int fd;
+    struct client_entry entry;
+    uint8_t *session; /* from the process before this one; NULL: it has yet to log in */
+    size_t n;
+};
+
+/* There is no client after all. */
+static void forget_arrival(struct worker *w, const struct arrival *a)
+{
+    atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
+    proxy_count_client(w->proxy, a->entry.crowded, -1);
+    tls_ctx_unref(a->entry.tls);
+}
+
+static void drop_session(const struct arrival *a)
+{
+    if (a->session)
+        crypto_wipe(a->session, a->n);
+    free(a->session);
+}
+
+/* Who cannot be a client is closed there. */
+static bool becomes_client(struct worker *w, const struct arrival *a)
+{
+    return a->session ? client_arrives(w, a->fd, a->session, a->n)
+                      : client_new(w, a->fd, &a->entry) != NULL;
+}
+
+static void take_arrival(struct worker *w, const struct arrival *a)
+{
+    if (w->stopping)
+        close(a->fd);
+    if (w->stopping || !becomes_client(w, a))
+        forget_arrival(w, a);
+    drop_session(a);
+}
+
+static void on_arrival(struct loop_msg *m, struct loop *on)
+{
+    struct arrival *a = CONTAINER_OF(m, struct arrival, msg);
+    take_arrival(on->data, a);
+    free(a);
+}
+
+static void give(struct worker *w, const struct arrival *a)
+{
+    atomic_fetch_add_explicit(&w->n_clients, 1, memory_order_relaxed);
+    tls_ctx_ref(a->entry.tls);
+    if (loop_is_owner(&w->loop)) {
+        take_arrival(w, a);
+        return;
+    }
+    struct arrival *sent = malloc(sizeof(*sent));
+    if (sent) {
+        *sent = *a;
+        sent->msg.run = on_arrival;
+        if (loop_post(&w->loop, &sent->msg))
+            return;
+        free(sent);
+    }
+    close(a->fd);
+    forget_arrival(w, a);
+    drop_session(a);
+}
+
+void worker_give_client(struct worker *w, int fd, const struct client_entry *entry)
+{
+    give(w, &(struct arrival){.fd = fd, .entry = *entry});
+}
+
+void worker_give_session(struct worker *w, int fd, uint8_t *session, size_t n)
+{
+    proxy_count_client(w->proxy, false, 1);
+    give(w, &(struct arrival){.fd = fd, .session = session, .n = n});
+}
+
+/* -- life --------------------------------------------------------------------------------------------------------------- */
+
+static void on_group(struct pool_group *g)
+{
+    control_apply(&g->w->control, g);
+}
+
+static void on_server_closed(struct worker *w, int cluster)
+{
+    drain_check(w, cluster, worker_now());
+}
+
+static const struct pool_watch watch = {.made = on_group,
+                                        .server_closed = on_server_closed,
+                                        .key_refused = auth_forget,
+                                        .roles_moved = client_roles_moved};
+
+struct worker *worker_new(struct proxy *p, int id, struct err *e)
+{
+    struct worker *w = calloc(1, sizeof(*w));
+    uint64_t seed;
+    if (!w) {
+        err_set(e, ERR_NOMEM, "no memory for a worker");
+        return NULL;
+    }
+    if (loop_init(&w->loop, "worker", id, e) < 0 ||
+        tls_ctx_server(&p->conf->server_tls, &w->server_tls, e) < 0 ||
+        crypto_random(&seed, sizeof(seed)) < 0) {
+        free(w);
+        return NULL;
+    }
+    w->loop.data = w;
+    w->proxy = p;
+    w->id = id;
+    w->serial = (uint64_t)id;
+    w->conf = p->conf;
+    w->watch = &watch;
+    w->heir = -1;
+    w->weak = client_weak_policy(p->conf);
+    config_ref(w->conf);
+    prng_init(&w->prng, seed);
+    list_init(&w->clients);
+    list_init(&w->terminated);
+    list_init(&w->pools);
+    list_init(&w->vacates);
+    list_init(&w->cancels);
+    list_init(&w->syncing);
+    list_init(&w->synced);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        list_init(&w->held[i]);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        list_init(&w->fresh[i]);
+    spread_init(w);
+    rule_states_init(w);
+    slab_init(&w->client_slab, "clients", sizeof(struct client),
+              (size_t)p->conf->tanist.max_client_conn + PROXY_CROWD_MAX);
+    slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
+    slab_init(&w->begin_slab, "transactions", sizeof(struct begin_text), w->client_slab.max);
+    pstmt_cache_init(&w->pstmts);
+    loop_on_mail(&w->loop, on_mail);
+    return w;
+}
+
+static void on_start(struct loop *l)
+{
+    struct worker *w = l->data;
+    uv_timer_init(&l->uv, &w->janitor);
+    w->janitor.data = w;
+    uv_timer_start(&w->janitor, on_janitor, JANITOR_MS, JANITOR_MS);
+    client_route_init(w);
+    spread_start(w);
+}
+
+int worker_start(struct worker *w, struct err *e)
+{
+    return loop_start(&w->loop, on_start, e);
+}
+
+static void on_leave(struct loop_msg *m, struct loop *on)
+{
+    struct worker *w = on->data;
+    struct pool_group *g, *tmp;
+    free(m);
+    const bool first = !w->leaving;
+    w->leaving = true;
+    HASH_ITER(hh, w->groups, g, tmp)
+    g->moved = true;
+    /* This message repeats. Each reconnect would discard the logins that waiting clients need. */
+    if (first)
+        end_moved(w);
+    else
+        end_moved_clients(w);
+}
+
+void worker_leave(struct worker *w)
+{
+    struct loop_msg *m = calloc(1, sizeof(*m));
+    if (m)
+        m->run = on_leave;
+    if (m && !loop_post(&w->loop, m))
+        free(m);
+}
+
+struct legacy {
+    struct loop_msg msg;
+    int heir;
+};
+
+static bool any_server(const struct server *s, usec_t now)
+{
+    (void)s;
+    (void)now;
+    return true;
+}
+
+/* Both processes have pools now: ours keeps no more servers than it has clients. */
+static void close_spare(struct pool_group *g)
+{
+    struct server *s;
+    for (int i = 0; i < POOL_SLOTS; i++)
+        while (g->pools[i] && g->pools[i]->idle.count > g->n_clients &&
+               (s = pool_find(&g->pools[i]->idle, any_server, 0)) != NULL)
+            server_close(s, "its clients have gone on to another process");
+}
+
+static void on_hand_over(struct loop_msg *m, struct loop *on)
+{
+    struct legacy *l = CONTAINER_OF(m, struct legacy, msg);
+    struct worker *w = on->data;
+    struct pool_group *g, *tmp;
+    if (w->heir >= 0)
+        close(w->heir);
+    w->heir = l->heir;
+    free(l);
+    HASH_ITER(hh, w->groups, g, tmp)
+    g->moved = true; /* so that each client is looked at when its transaction ends */
+    for (uint32_t i = 0; i < w->n_slots; i++)
+        if (w->slots[i])
+            (void)client_moves_on(w->slots[i]);
+    HASH_ITER(hh, w->groups, g, tmp)
+    close_spare(g);
+}
+
+void worker_hand_over(struct worker *w, int heir)
+{
+    struct legacy *l = calloc(1, sizeof(*l));
+    if (l)
+        *l = (struct legacy){.heir = heir, .msg.run = on_hand_over};
+    if (l && loop_post(&w->loop, &l->msg))
+        return;
+    free(l);
+    close(heir);
+}
+
+static void on_stop(struct loop_msg *m, struct loop *on)
+{
+    struct worker *w = on->data;
+    free(m);
+    w->stopping = true;
+    while (!list_empty(&w->clients)) {
+        struct client *c = LIST_ENTRY(list_first(&w->clients), struct client, all);
+        client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
+                     "terminating connection because tanist is shutting down", NULL);
+    }
+    cancel_end_all(w);
+    vacate_fini(w);
+    pool_groups_fini(w);
+    uv_close((uv_handle_t *)&w->janitor, NULL);
+    client_route_fini(w);
+    spread_stop(w);
+    if (w->heir >= 0)
+        close(w->heir);
+    w->heir = -1;
+    loop_stop(on);
+}
+
+void worker_stop(struct worker *w)
+{
+    struct loop_msg *m = calloc(1, sizeof(*m));
+    BUG_ON(!m);
+    m->run = on_stop;
+    if (!loop_post(&w->loop, m))
+        BUG("a worker's queue is full at shutdown");
+}
+
+void worker_join(struct worker *w)
+{
+    loop_join(&w->loop);
+}
+
+void worker_drain(struct worker *w)
+{
+    for (struct loop_msg *m = loop_take_msgs(&w->loop), *next; m; m = next) {
+        next = m->next;
+        m->run(m, &w->loop);
+    }
+}
+
+void worker_free(struct worker *w)
+{
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        topo_snapshot_unref(loop_take_mail(&w->loop, PUBLISH_SLOT(i)));
+    config_unref(loop_take_mail(&w->loop, WORKER_SLOT_CONFIG));
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        topo_snapshot_unref(w->topo[i]);
+    pstmt_cache_fini(&w->pstmts);
+    rule_states_fini(w);
+    while (w->n_spare > 0)
+        inbuf_free(&w->spare[--w->n_spare]);
+    slab_fini(&w->client_slab);
+    slab_fini(&w->begin_slab);
+    slab_fini(&w->batch_slab);
+    free(w->slots);
+    tls_ctx_unref(w->server_tls);
+    config_unref(w->conf);
+    loop_fini(&w->loop);
+    free(w);
+}

@@ -1,0 +1,76 @@
+/* Private to actions_pg.c (connections, deadlines, the end), actions_sql.c and actions_demote.c (what is said to the
+ * server). */
+#ifndef TANIST_ACTIONS_PG_PRIVATE_H
+#define TANIST_ACTIONS_PG_PRIVATE_H
+
+#include "actions_pg.h"
+#include "replication/base/list.h"
+#include "hook.h"
+#include "replication/pg/pgconn.h"
+
+enum { SQL_MAX = 4096 };
+
+struct actions_pg {
+    struct actions port; /* first */
+    uv_loop_t *loop;
+    const struct clock *clock;
+    struct list runs;
+    bool closing;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+struct actions_run;
+
+/* What a step wants: the next statement is in run->sql, or the action is over. */
+enum actions_verdict {
+    STEP_SQL = 1,
+    STEP_OPTIONAL,
+    STEP_LAST, /* a statement that may end the server before it has answered */
+    STEP_MOVE, /* go on at what.node; until then it was what.to */
+    STEP_WAIT,
+    STEP_DONE,
+    STEP_FAIL
+};
+typedef enum actions_verdict (*actions_step_fn)(struct actions_run *r, const struct pgresult *prev);
+
+enum actions_stage {
+    RUN_WORKING = 0,
+    RUN_ACHIEVED,  /* it ends well, whatever becomes of its remaining statements */
+    RUN_LINGERING, /* its callback has come; the next action on the node may take its connection */
+    RUN_ENDED      /* its handles are being closed */
+};
+
+struct actions_run {
+    struct list_node link;
+    struct actions_pg *owner;
+    struct action what;
+    action_done_cb done; /* NULL once it was called */
+    void *arg;
+    usec_t deadline;
+    actions_step_fn step;
+    int at;                       /* which statement comes next */
+    int office_at;                /* the same of what comes before, on each connection */
+    enum actions_verdict asked;   /* what the statement under way is */
+    struct pgconn *conn, *before; /* before: at what.to, when the action has moved on */
+    struct hook *hook;
+    uv_timer_t timer; /* between polls, and the start */
+    char sql[SQL_MAX];
+    char kept[SQL_MAX / 2]; /* a primary_conninfo, from one node to the other */
+    struct err err;
+    struct term_fork fork; /* PROMOTE: as far as it is known */
+    enum actions_stage stage;
+    int closing;
+};
+
+/* The machine of an action by SQL; NULL if it is none. */
+actions_step_fn actions_sql_step(enum failover_effect_kind kind);
+enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_end_senders_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct pgresult *prev);
+
+#define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"
+/* The step before a statement that holds a primary_conninfo. */
+enum actions_verdict actions_step_quiet(struct actions_run *r);
+
+#endif

@@ -1,0 +1,217 @@
+#include "cluster_agree.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "cluster.h"
+#include "replication/etcd/store.h"
+
+/* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */
+static const usec_t CLAIM_RETRY = 200 * USEC_PER_MS;
+static const usec_t CLAIM_RECHECK_OTHER = USEC_PER_SEC;
+static const usec_t CLAIM_RECHECK_OURS = 5 * USEC_PER_SEC;
+
+/* ---- shared settings ---- */
+
+/* A command's text may differ between hosts. */
+static const char *set_or_empty(const char *command)
+{
+    return command[0] ? "set" : "empty";
+}
+
+/* The settings that decide whether, and to which node, a failover happens, and what it may lose. */
+static void add_failover(struct strbuf *b, const struct failover_conf *f)
+{
+    static const char *const modes[] = {[FAILOVER_AUTOMATIC] = "automatic",
+                                        [FAILOVER_MANUAL] = "manual",
+                                        [FAILOVER_FOLLOW] = "follow"};
+    static const char *const weak[] = {
+        [REPL_WEAK_MARK] = "mark", [REPL_WEAK_REFUSE] = "refuse", [REPL_WEAK_ALLOW] = "allow"};
+    BUG_ON(f->mode < FAILOVER_AUTOMATIC || f->mode > FAILOVER_FOLLOW);
+    BUG_ON(f->weak_commits < REPL_WEAK_MARK || f->weak_commits > REPL_WEAK_ALLOW);
+    strbuf_addf(b, "failover.mode %s\n", modes[f->mode]);
+    if (f->synchronous == REPL_QUORUM)
+        strbuf_addf(b, "failover.quorum %lld\nfailover.weak_commits %s\n", (long long)f->quorum,
+                    weak[f->weak_commits]);
+    else
+        strbuf_addf(b, "failover.failover_max_lag %lluB\n",
+                    (unsigned long long)f->failover_max_lag);
+    strbuf_addf(b, "failover.ignore_manager %s\n", f->ignore_manager ? "on" : "off");
+    strbuf_addf(b, "failover.demote %s\n", f->demote == REPL_DEMOTE_SQL ? "sql" : "off");
+    strbuf_addf(b, "failover.fence_command %s\n", set_or_empty(f->fence_command));
+    strbuf_addf(b, "failover.pre_promote_command %s\n", set_or_empty(f->pre_promote_command));
+}
+
+static void add_node(struct strbuf *b, const struct node_conf *n)
+{
+    char values[64], address[TOPO_HOST_MAX + 24];
+    snprintf(values, sizeof(values), "promotable=%s priority=%lld", n->promotable ? "on" : "off",
+             (long long)n->priority);
+    snprintf(address, sizeof(address), "%s:%lld", n->host, (long long)n->port);
+    council_settings_add_node(b, n->name, values, address);
+}
+
+char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
+{
+    struct strbuf b;
+    char *text = malloc(COUNCIL_SETTINGS_MAX);
+    BUG_ON(!text);
+    strbuf_init(&b, text, COUNCIL_SETTINGS_MAX);
+    council_settings_add_lease(
+        &b, (struct council_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
+                                         .patience = conf->coordination.patience});
+    add_failover(&b, &conf->failover);
+    for (int i = 0; i < conf->n_nodes; i++)
+        if (strcmp(conf->nodes[i].cluster, cluster) == 0)
+            add_node(&b, &conf->nodes[i]);
+    BUG_ON(b.truncated);
+    return text;
+}
+
+void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
+{
+    struct cluster_agree *a = &c->seat.agree;
+    char *text = cluster_shared_settings(conf, c->conf.name);
+    BUG_ON(!c->council);
+    council_set_settings(c->council, text);
+    free(text);
+    if (!a->identifier)
+        council_set_claim(c->council, COUNCIL_CLAIM_PENDING, "");
+    str_copy(a->prefix, sizeof(a->prefix), conf->coordination.prefix);
+    a->n_siblings = conf->n_clusters;
+    for (int i = 0; i < conf->n_clusters; i++)
+        str_copy(a->siblings[i], sizeof(a->siblings[i]), conf->clusters[i].name);
+}
+
+/* ---- the cluster's name ---- */
+
+static bool is_sibling(const struct cluster_agree *a, const char *name)
+{
+    for (int i = 0; i < a->n_siblings; i++)
+        if (strcmp(a->siblings[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns 0 while it is not known. Without a journal every node gets a vote first: one may belong to another cluster. */
+static uint64_t system_identifier(const struct cluster *c)
+{
+    if (c->memory.system_identifier)
+        return c->memory.system_identifier;
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if (c->view.nodes[i].health.verdict == HEALTH_UNKNOWN)
+            return 0;
+    return decide_common_identifier(&c->view);
+}
+
+/* The value ends at the first control character: it goes into a line of the member key. */
+static void read_owner(const struct register_answer *answer, char owner[TOPO_NAME_MAX])
+{
+    owner[0] = '\0';
+    for (int i = 0; i < answer->n_rows; i++)
+        if (strcmp(answer->rows[i].key, "cluster") == 0)
+            (void)str_copy(owner, TOPO_NAME_MAX, answer->rows[i].value);
+    for (char *p = owner; *p; p++)
+        if ((unsigned char)*p < ' ')
+            *p = '\0';
+}
+
+static void on_claim_answer(void *arg, const struct register_answer *answer)
+{
+    struct cluster *c = arg;
+    struct cluster_agree *a = &c->seat.agree;
+    char owner[TOPO_NAME_MAX];
+    a->claim_under_way = false;
+    if (c->closing || c->seat.parting)
+        return;
+    const usec_t now = clock_now(c->clock);
+    if (answer->outcome == REGISTER_UNKNOWN) {
+        str_copy(a->claim_trouble, sizeof(a->claim_trouble), answer->why);
+        a->claim_at = now + CLAIM_RETRY;
+        return;
+    }
+    read_owner(answer, owner);
+    const bool ours = !owner[0] || is_sibling(a, owner);
+    a->claim_trouble[0] = '\0';
+    a->claim_at = now + (ours ? CLAIM_RECHECK_OURS : CLAIM_RECHECK_OTHER);
+    council_set_claim(c->council, ours ? COUNCIL_CLAIM_OURS : COUNCIL_CLAIM_OTHER,
+                      ours ? "" : owner);
+    cluster_mark_dirty(c);
+}
+
+/* Writes our cluster name below the identifier unless a name is there. */
+static void claim_identifier(struct cluster *c)
+{
+    struct cluster_agree *a = &c->seat.agree;
+    const uint64_t identifier = system_identifier(c);
+    const struct register_txn t = {.n_compares = 1,
+                                   .n_changes = 1,
+                                   .compares = {{.key = "cluster", .revision = 0}},
+                                   .changes = {{.key = "cluster", .value = c->conf.name}}};
+    char place[TOPO_NAME_MAX];
+    if (!identifier || a->claim_under_way || !c->council->store || c->council->trouble ||
+        (identifier == a->identifier && clock_now(c->clock) < a->claim_at))
+        return;
+    a->identifier = identifier;
+    a->claim_under_way = true;
+    /* No cluster's name begins with a dot. */
+    snprintf(place, sizeof(place), ".system/%llu", (unsigned long long)identifier);
+    store_txn(c->store, place, &t, on_claim_answer, c);
+}
+
+const char *cluster_claim_trouble(const struct cluster *c)
+{
+    const char *trouble = c->seat.agree.claim_trouble;
+    const bool pending = c->council && c->council->agreement.claim == COUNCIL_CLAIM_PENDING;
+    return pending && trouble[0] ? trouble : NULL;
+}
+
+/* ---- reports ---- */
+
+bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
+{
+    const struct council *k = c->council;
+    if (!k || !council_difference(k))
+        return false;
+    strbuf_addf(b, "the configuration differs, so this tanist cannot be the leader%s: %s. ",
+                council_writes_barred(k) ? " and takes no writes" : "", council_difference(k));
+    const char *dissenter = council_dissenter(k, clock_now(c->clock));
+    if (k->agreement.claim == COUNCIL_CLAIM_OTHER)
+        strbuf_addf(b,
+                    "Correct the name; for a copy of that cluster set another prefix; to rename "
+                    "it, stop its members and delete the key %s/.system/%llu/cluster",
+                    c->seat.agree.prefix, (unsigned long long)c->seat.agree.identifier);
+    else if (dissenter)
+        strbuf_addf(b, "Correct the file, or make the same change on every member (next: %s)",
+                    dissenter);
+    else
+        strbuf_adds(b, "Correct the file, or make the same change on every member");
+    return true;
+}
+
+static void log_difference(struct cluster *c)
+{
+    struct cluster_agree *a = &c->seat.agree;
+    const char *difference = council_difference(c->council);
+    char text[4 * COUNCIL_DIFFERENCE_MAX];
+    struct strbuf b;
+    if (strcmp(a->logged, difference ? difference : "") == 0)
+        return;
+    str_copy(a->logged, sizeof(a->logged), difference ? difference : "");
+    strbuf_init(&b, text, sizeof(text));
+    if (cluster_describe_difference(c, &b))
+        log_event(LOG_WARNING, "member.differs", LOG_KV({"cluster", c->conf.name}), 1, "%s", text);
+    else
+        log_event(LOG_NOTICE, "member.agrees", LOG_KV({"cluster", c->conf.name}), 1,
+                  "the configuration is the cluster's");
+}
+
+void cluster_agree_tick(struct cluster *c)
+{
+    BUG_ON(!c->council);
+    if (!c->closing && !c->seat.parting)
+        claim_identifier(c);
+    log_difference(c);
+}

@@ -1,0 +1,206 @@
+#include "cluster_errand.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/coordination/errand.h"
+#include "replication/etcd/store.h"
+
+/* Commands that were given to a member that does not decide: carried to the decider, and its report back (core/coordination/errand.h). */
+
+struct errand_run {
+    struct cluster *c;
+    struct errand_job job;
+    bool busy;
+};
+
+struct cluster_errands {
+    struct errands core;
+    struct {
+        manager_done_cb done;
+        void *arg;
+    } asks[ERRAND_ASKS_MAX];
+    struct errand_run runs[ERRAND_SLOTS];
+};
+
+/* ---- a command as text: KIND LOSS DELAY NODE ---- */
+
+static const struct {
+    const char *name;
+    enum manager_cmd_kind kind;
+} kinds[] = {{"switchover", MANAGER_SWITCHOVER},
+             {"failover", MANAGER_FAILOVER},
+             {"cancel", MANAGER_CANCEL},
+             {"adopt", MANAGER_ADOPT},
+             {"drain", MANAGER_DRAIN},
+             {"undrain", MANAGER_UNDRAIN},
+             {"maintenance-on", MANAGER_MAINTENANCE_ON},
+             {"maintenance-off", MANAGER_MAINTENANCE_OFF}};
+
+static void write_command(const struct manager_cmd *cmd, char out[ERRAND_WHAT_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, out, ERRAND_WHAT_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (kinds[i].kind == cmd->kind)
+            strbuf_adds(&b, kinds[i].name);
+    strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss, (long long)cmd->delay, cmd->node);
+}
+
+/* The next word; *p is moved behind the blank after it. */
+static bool take_word(const char **p, char *out, size_t cap)
+{
+    const size_t n = strcspn(*p, " ");
+    if (n >= cap || !(*p)[n])
+        return false;
+    memcpy(out, *p, n);
+    out[n] = '\0';
+    *p += n + 1;
+    return true;
+}
+
+static bool read_command(const char *p, struct manager_cmd *out)
+{
+    char kind[24], loss[4], delay[24];
+    uint64_t us = 0;
+    *out = (struct manager_cmd){0};
+    if (!take_word(&p, kind, sizeof(kind)) || !take_word(&p, loss, sizeof(loss)) ||
+        !take_word(&p, delay, sizeof(delay)) || !str_to_u64(delay, &us) || us > INT64_MAX / 2 ||
+        !str_copy(out->node, sizeof(out->node), p))
+        return false;
+    out->accept_data_loss = strcmp(loss, "1") == 0;
+    out->delay = (usec_t)us;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (strcmp(kinds[i].name, kind) == 0)
+            out->kind = kinds[i].kind;
+    return out->kind != 0;
+}
+
+/* ---- here a command was given ---- */
+
+void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
+                          void *arg)
+{
+    char what[ERRAND_WHAT_MAX];
+    struct err e = {0};
+    write_command(cmd, what);
+    const int i = errands_ask(&c->errands->core, what, clock_now(c->clock));
+    if (i < 0) {
+        err_set(&e, ERR_LIMIT, "%d commands are already waiting for the leader", ERRAND_ASKS_MAX);
+        done(arg, &e, "");
+        return;
+    }
+    c->errands->asks[i].done = done;
+    c->errands->asks[i].arg = arg;
+    cluster_council_tick(c);
+}
+
+static void tell_results(struct cluster *c)
+{
+    struct errand *r = malloc(sizeof(*r));
+    BUG_ON(!r);
+    int i;
+    while ((i = errands_result(&c->errands->core, c->council, clock_now(c->clock), r)) >= 0) {
+        struct err e = {0};
+        if (r->code)
+            err_set(&e, r->code, "%s", r->error);
+        c->errands->asks[i].done(c->errands->asks[i].arg, &e, r->report);
+    }
+    free(r);
+}
+
+/* ---- here it is run ---- */
+
+static void on_run(void *arg, const struct err *e, const char *text)
+{
+    struct errand_run *r = arg;
+    r->busy = false;
+    errands_done(&r->c->errands->core, &r->job, e, text);
+    if (!r->c->closing)
+        cluster_mark_dirty(r->c);
+}
+
+static void start_job(struct cluster *c, const struct errand_job *j)
+{
+    struct errand_run *r = &c->errands->runs[j->slot];
+    struct manager_cmd cmd;
+    struct err e = {0};
+    if (r->busy)
+        err_set(&e, ERR_STATE, "an earlier command has not ended");
+    else if (!read_command(j->what, &cmd))
+        err_set(&e, ERR_INVALID, "the leader does not know this command");
+    if (e.code) {
+        errands_done(&c->errands->core, j, &e, "");
+        return;
+    }
+    *r = (struct errand_run){.c = c, .job = *j, .busy = true};
+    cmd.cluster = c->index;
+    log_event(LOG_INFO, "command.carried", LOG_KV({"cluster", c->conf.name}), 1,
+              "from another tanist: %s", j->what);
+    cluster_command(c, &cmd, on_run, r);
+}
+
+/* ---- between the council and the store ---- */
+
+void cluster_errands_see(struct cluster *c, const struct register_answer *a)
+{
+    errands_see(&c->errands->core, c->council, a, clock_now(c->clock));
+}
+
+static void on_errand_answer(void *arg, const struct register_answer *a)
+{
+    struct cluster *c = arg;
+    if (c->closing)
+        return;
+    errands_learn(&c->errands->core, c->council, a, clock_now(c->clock));
+    if (c->seat.parting) {
+        cluster_parted(c);
+        return;
+    }
+    if (a->outcome == REGISTER_REFUSED)
+        council_ring(c->council);
+    cluster_errands_work(c);
+    cluster_council_tick(c);
+}
+
+void cluster_errands_ask(struct cluster *c)
+{
+    struct register_txn t;
+    if (errands_next(&c->errands->core, c->council, clock_now(c->clock), &t))
+        store_txn(c->store, c->conf.name, &t, on_errand_answer, c);
+}
+
+bool cluster_errands_wait(const struct cluster *c)
+{
+    return c->errands->core.under_way;
+}
+
+void cluster_errands_work(struct cluster *c)
+{
+    struct errand_job j;
+    while (errands_job(&c->errands->core, c->council, clock_now(c->clock), &j))
+        start_job(c, &j);
+    tell_results(c);
+}
+
+/* ---- life ---- */
+
+struct cluster_errands *cluster_errands_new(void)
+{
+    struct cluster_errands *e = calloc(1, sizeof(*e));
+    BUG_ON(!e);
+    errands_init(&e->core);
+    return e;
+}
+
+void cluster_errands_end(struct cluster *c, const struct err *e)
+{
+    for (int i = 0; c->errands && i < ERRAND_ASKS_MAX; i++)
+        if (c->errands->core.asks[i].number) {
+            c->errands->core.asks[i].number = 0;
+            c->errands->asks[i].done(c->errands->asks[i].arg, e, "");
+        }
+}

@@ -1,0 +1,122 @@
+#include "cluster.h"
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+
+/* The shell of core/decide/prepare.h: a switchover by command waits here, while decisions and repairs go on as usual. */
+
+/* Between two extra probes of all nodes. */
+static const usec_t PROBE_GAP = 20 * USEC_PER_MS;
+
+void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b)
+{
+    if (writer < 0 || next < 0)
+        return;
+    const struct view_node *n = &c->view.nodes[next];
+    if (n->lag.known && n->lag.time > PREPARE_ROUND)
+        strbuf_addf(b, "%s is %lld s behind in replay: writes go on until it has caught up\n",
+                    n->name, (long long)(n->lag.time / USEC_PER_SEC));
+    const uint64_t absent = c->failover_policy.step_down ? 0 : view_absent(&c->view, writer);
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if ((absent >> i & 1) && !c->view.nodes[i].obs.receiver_slot[0])
+            strbuf_addf(
+                b,
+                "%s does not answer. If it streams as a superuser and without a slot, stop %s "
+                "before you start it, or it will need a rewind\n",
+                cluster_node_name(c, i), cluster_node_name(c, writer));
+}
+
+void cluster_prepare_end(struct cluster *c, const char *why)
+{
+    const struct cluster_command command = c->preparing.command;
+    struct err e = {0};
+    if (!command.active)
+        return;
+    c->preparing.command.active = false;
+    c->runs[true][false].n++;
+    log_event(LOG_ERROR, "switchover.aborted",
+              LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, c->topo.writer)},
+                     {"from", c->preparing.writer},
+                     {"result", failover_result_name(FAILOVER_KEPT)}),
+              4, "nothing was promoted, and no write was held: %s", why);
+    err_set(&e, ERR_REFUSED, "aborted: %s", why);
+    command.done(command.arg, &e, "");
+}
+
+int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
+                          const struct cluster_command *command, struct err *e)
+{
+    BUG_ON(r->kind != FAILOVER_SWITCHOVER);
+    struct cluster_preparing *p = &c->preparing;
+    if (p->command.active)
+        return err_set(e, ERR_REFUSED, "a switchover is under way (waiting for a replica)");
+    const int rc = cluster_run_check(c, r, e);
+    if (rc != 0)
+        return rc;
+    const usec_t now = clock_now(c->clock);
+    *p = (struct cluster_preparing){
+        .command = *command, .accept_loss = r->accept_loss, .probed_at = now};
+    str_copy(p->writer, sizeof(p->writer), cluster_node_name(c, c->topo.writer));
+    str_copy(p->named, sizeof(p->named), r->named < 0 ? "" : cluster_node_name(c, r->named));
+    prepare_start(&p->wait, now, c->failover_policy.catchup_timeout);
+    log_event(LOG_NOTICE, "switchover.preparing",
+              LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
+              "waiting for %s to replay what %s has; writes go on",
+              p->named[0] ? p->named : "a replica", p->writer);
+    cluster_probe_all(c);
+    return 0;
+}
+
+/* Why the wait has no meaning any more; NULL if it has. */
+static const char *overtaken(const struct cluster *c)
+{
+    const struct cluster_preparing *p = &c->preparing;
+    if (cluster_authority(c) != AUTHORITY_HELD || c->retired)
+        return "another tanist is now the leader";
+    if (c->decide_policy.mode == FAILOVER_FOLLOW)
+        return "another manager changes this cluster";
+    if (failover_running(&c->failover) || c->topo.writer < 0 ||
+        view_find(&c->view, p->writer) != c->topo.writer)
+        return "the primary was lost meanwhile";
+    return p->named[0] && view_find(&c->view, p->named) < 0 ? "the named node was removed" : NULL;
+}
+
+void cluster_prepare_tick(struct cluster *c)
+{
+    struct cluster_preparing *p = &c->preparing;
+    if (!p->command.active)
+        return;
+    const char *why = overtaken(c);
+    if (why) {
+        cluster_prepare_end(c, why);
+        return;
+    }
+    const usec_t now = clock_now(c->clock);
+    struct failover_request r = {.kind = FAILOVER_SWITCHOVER,
+                                 .named = p->named[0] ? view_find(&c->view, p->named) : -1,
+                                 .accept_loss = p->accept_loss};
+    struct candidate_list list;
+    struct err e = {0};
+    const int writer = cluster_rank(c, &r, &list);
+    switch (prepare_step(&p->wait, &c->view, writer, &list, now)) {
+    case PREPARE_READY:
+        r.level = p->wait.level;
+        if (cluster_run_command(c, &r, &p->command, &e) == 0)
+            p->command.active = false;
+        break;
+    case PREPARE_LATE:
+        if (cluster_run_check(c, &r, &e) == 0)
+            err_set(&e, ERR_REFUSED, "%s did not catch up in replay within catchup_timeout",
+                    cluster_node_name(c, list.n ? list.order[0] : -1));
+        break;
+    case PREPARE_WAIT:
+        if (now - p->probed_at >= PROBE_GAP) {
+            p->probed_at = now;
+            cluster_probe_all(c);
+        }
+        cluster_decide_in(c, PROBE_GAP);
+        return;
+    }
+    cluster_prepare_end(c, e.text);
+}

@@ -1,0 +1,67 @@
+/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then priority, weight, name. */
+#ifndef TANIST_CORE_CANDIDATE_H
+#define TANIST_CORE_CANDIDATE_H
+
+#include <stdbool.h>
+
+#include "replication/core/observe/view.h"
+
+enum candidate_reason {
+    CANDIDATE_OK = 0,
+    CANDIDATE_IS_WRITER, /* the present or old writer itself */
+    CANDIDATE_EXCLUDED,  /* a promotion of it failed in this run */
+    CANDIDATE_UNKNOWN,   /* never observed */
+    CANDIDATE_DOWN,      /* down or suspect now */
+    CANDIDATE_NOT_REPLICA,
+    CANDIDATE_FOREIGN,        /* another system identifier */
+    CANDIDATE_TIMELINE,       /* still on an older one than the cluster */
+    CANDIDATE_REFILLING,      /* has not received again what it replayed on an older timeline */
+    CANDIDATE_LAG,            /* lacks more than failover_max_lag of the last known position */
+    CANDIDATE_NOT_PROMOTABLE, /* promotable = off */
+    CANDIDATE_DELAYED,        /* recovery_min_apply_delay: it is there to be late */
+    CANDIDATE_DRAINED,
+    CANDIDATE_VERSION,     /* older than PostgreSQL 13 */
+    CANDIDATE_NOT_NAMED,   /* the operator named another node */
+    CANDIDATE_NOT_REVOKED, /* quorum mode: it was not cut off the old writer in this run */
+    CANDIDATE_LIMITS, /* max_connections or the like is below the primary's: a promotion ends it */
+    CANDIDATE_PAUSED, /* the same may be why its replay is paused: the primary was never seen */
+    CANDIDATE_NO_ALTER_SYSTEM,
+    CANDIDATE_NO_PROMOTE,
+    CANDIDATE_NOT_STREAMING, /* the primary runs, and the replica receives nothing of it */
+    CANDIDATE_BEHIND,        /* switchover: its replay did not keep up */
+    CANDIDATE_NR
+};
+
+struct candidate_rules {
+    uint64_t system_identifier; /* 0: any */
+    uint32_t timeline;          /* of the last writer; 0: the newest among the replicas */
+    lsn_t writer_lsn;           /* last known flush position of the writer; 0: unknown, no bound */
+    int writer;                 /* node that may not be chosen; -1 none */
+    int named;                  /* only this one; -1 any */
+    uint64_t excluded;          /* bit i: node i */
+    uint64_t only;              /* bit i: node i may be chosen; 0: any */
+    uint64_t stopped;           /* bit i: the run has stopped the WAL receiver of node i */
+    uint64_t level;             /* switchover, bit i: node i keeps up (prepare.h); 0: not known */
+    uint64_t max_lag;           /* failover_max_lag in bytes */
+    bool accept_loss;           /* the operator said so: max_lag does not apply */
+    bool
+        will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
+};
+
+struct candidate_list {
+    int n;                                        /* eligible */
+    int order[TOPO_NODES_MAX];                    /* best first */
+    enum candidate_reason reason[TOPO_NODES_MAX]; /* for each node of the view */
+    uint64_t missing[TOPO_NODES_MAX];             /* bytes behind writer_lsn */
+};
+
+/* Best candidate or -1. */
+int candidate_rank(const struct view *v, const struct candidate_rules *r,
+                   struct candidate_list *out);
+/* < 0 when a is better than b; never 0 for a != b. Both eligible. */
+int candidate_compare(const struct view *v, int a, int b);
+
+const char *candidate_reason_name(enum candidate_reason r);
+const char *candidate_reason_text(enum candidate_reason r);
+
+#endif

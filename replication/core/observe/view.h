@@ -1,0 +1,118 @@
+/* Everything known about one cluster at one moment: the decider's only input besides policy and memory. Pure.
+ *
+ * The manager owns one view and updates it with finished probes; then it marks itself dirty and decides at its own pace. */
+#ifndef TANIST_CORE_VIEW_H
+#define TANIST_CORE_VIEW_H
+
+#include <stdbool.h>
+
+#include "health.h"
+#include "lag.h"
+#include "observe.h"
+#include "outlier.h"
+#include "replication/core/decide/patroni.h"
+#include "stall.h"
+#include "timeline.h"
+#include "visible.h"
+
+/* No server is crashed, recovered, used and crashed again within that. */
+#define VIEW_GAP USEC_PER_SEC
+
+struct view_node {
+    /* Configured; set by the manager at start and reload. */
+    char name[TOPO_NAME_MAX];
+    char zone[TOPO_NAME_MAX];
+    char host[TOPO_HOST_MAX];
+    char addr[64];
+    uint16_t port;
+    uint32_t weight;
+    int priority; /* higher is preferred among equally advanced candidates */
+    bool promotable;
+    bool drained; /* by the operator */
+
+    /* Known. */
+    int64_t server; /* as in struct topo_node */
+    struct health health;
+    char sqlstate[6];       /* of the last probe, if the node gave one */
+    bool seen;              /* obs is valid */
+    struct observation obs; /* the last good one, however old (see health) */
+    uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
+    struct lag lag;
+    usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
+    /* The same by view.inserted. */
+    usec_t complete_at;
+    struct outlier outlier;
+    struct stall stall;
+    /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
+    bool outgrown;
+    enum patroni_verdict patroni; /* set by the manager before decide */
+    bool patroni_leader;          /* likewise: its Patroni is the leader, and nothing contradicts */
+    enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */
+    /* Without a gap over VIEW_GAP it was heard in between what runs there, or that nothing does. */
+    usec_t watched_from, watched_to;
+    usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
+    usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
+    uint32_t restarts;    /* how often it was seen to have started again as a primary */
+};
+
+struct view {
+    char cluster[TOPO_NAME_MAX];
+    uint16_t n_nodes;
+    bool tilt;
+    bool follows; /* another manager promotes; set by the manager before decide */
+    bool
+        drained; /* set by the manager before decide: every worker has drained the newest published epoch */
+    usec_t heard_at;            /* set likewise: the writer answered a client of ours; 0 never */
+    struct lag_history history; /* of the present writer */
+    /* Its insert positions, for commits that do not wait for the flush. */
+    struct lag_history inserted;
+    int history_of;            /* node whose positions history holds; -1 none */
+    struct topo_sample sample; /* newest of the present writer */
+    struct visible visible;    /* of the present writer */
+    struct timeline_history
+        lineage;  /* of the present writer, or of the last one; timeline 0: not known */
+    int peers_of; /* node that peers belong to; -1 none */
+    struct observe_peers peers;
+    struct view_node nodes[TOPO_NODES_MAX];
+};
+
+void view_init(struct view *v, const char *cluster);
+/* Returns the new index, or -1 when full. The caller fills the configured fields but the name. */
+int view_add_node(struct view *v, const char *name);
+/* It answered once, with that identifier; 0: with any. */
+bool view_of_cluster(const struct view_node *n, uint64_t system_identifier);
+int view_find(const struct view *v, const char *name); /* index or -1 */
+
+/* Takes one finished probe of node i: health, observation, timeline. Returns true if anything that decide looks at
+ * changed (a reason to decide now instead of at the next tick). */
+bool view_observe(struct view *v, int i, const struct health_policy *p,
+                  const struct observation *o);
+
+/* At every tick: is it in TILT? Then whoever is silent has been so since now, whatever the clock said before. */
+void view_tilt(struct view *v, bool tilt, usec_t now);
+
+/* What an earlier run knew of node i, before its first probe: that it was on `timeline` at `lsn`. */
+void view_recall(struct view *v, int i, uint64_t system_identifier, uint32_t timeline, lsn_t lsn);
+/* Bit i: node i is a replica on that timeline, by what is known or was recalled. */
+uint64_t view_on_timeline(const struct view *v, uint32_t timeline);
+
+/* Recomputes lag of all nodes for `now`, given the present writer (TOPO_NO_WRITER keeps the last history). Also takes the
+ * writer's newest position into history and sample. Call before decide. */
+void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t now);
+
+/* Node that i's wal receiver streams from, matched by host or address and port; -1 unknown or none. */
+int view_upstream(const struct view *v, int i);
+/* Node at this address (host or numeric address, and port), other than `but`; -1 none. */
+int view_at(const struct view *v, const char *host, uint16_t port, int but);
+/* i's last position in the WAL: primary flush, replica max(receive, replay). */
+lsn_t view_position(const struct view *v, int i);
+/* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
+bool view_limits_below(const struct view *v, int i, int primary);
+/* Replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
+uint64_t view_ready(const struct view *v, int but);
+/* Bit i: node i, other than `but`, does not answer and was not last seen as a primary. */
+uint64_t view_absent(const struct view *v, int but);
+/* Replicas that stream from node i, by their own wal receivers. */
+int view_followers(const struct view *v, int i);
+
+#endif

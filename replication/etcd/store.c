@@ -1,0 +1,449 @@
+#include "store.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/list.h"
+#include "replication/base/str.h"
+#include "replication/conf/repl_conf_coordination.h"
+#include "store_http.h"
+#include "store_text.h"
+
+enum { BELL_PAUSE_MIN_MS = 100, BELL_PAUSE_MAX_MS = 5000 };
+
+static_assert((int)COORDINATION_URLS_MAX <= (int)STORE_HOSTS_MAX,
+              "each endpoint may have its own host");
+
+enum store_login {
+    LOGIN_WANTED = 1, /* before anything else */
+    LOGIN_DONE,
+    LOGIN_NEEDLESS /* no user is configured, or authentication is off there */
+};
+
+struct store {
+    struct coordination_conf conf;
+    char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
+    int n_urls, at; /* at: the endpoint that is asked next */
+    int answered;   /* the one that answered last; -1: none */
+    char password[COORDINATION_PASSWORD_MAX];
+    enum store_login login;
+    char *token; /* "" but for LOGIN_DONE */
+    struct store_http *http;
+    uv_timer_t reopen; /* bells */
+    struct list requests, bells;
+
+    /* The newest that any endpoint has shown. */
+    uint64_t store, term;
+    int64_t revision;
+
+    char trouble[REGISTER_WHY_MAX];
+    /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
+    bool writes_fail;
+    bool closing;
+    int parts; /* that have to close */
+    void (*done)(void *arg);
+    void *done_arg;
+};
+
+struct request {
+    struct list_node node;
+    struct store *store;
+    struct store_call *call;
+    char cluster[TOPO_NAME_MAX], *body;
+    bool changes;
+    bool renewed; /* logged in for it once: a second time would not help */
+    int endpoint, tries;
+    uint64_t began; /* ms of the loop */
+    int64_t
+        at_revision; /* what had been seen when it was sent: an answer that knows less is stale */
+    uint64_t at_term;
+    store_answer_cb done;
+    void *arg;
+};
+
+struct bell {
+    struct list_node node;
+    struct store *store;
+    struct store_call *call; /* NULL: closed until open_at */
+    char cluster[TOPO_NAME_MAX];
+    int endpoint;
+    uint64_t open_at; /* ms of the loop */
+    uint64_t pause;
+    void (*ring)(void *arg);
+    void *arg;
+};
+
+/* ---- Endpoints ----------------------------------------------------------------------------------------------------- */
+
+static void bell_close(struct bell *b, uint64_t pause);
+
+static void set_trouble(struct store *s, int endpoint, const char *why)
+{
+    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.310s", s->urls[endpoint], why);
+}
+
+/* Whatever failed there, the next endpoint is asked from now on; the bells go along. */
+static void leave_endpoint(struct store *s, int endpoint)
+{
+    if (s->at != endpoint || s->n_urls == 1)
+        return;
+    s->at = (endpoint + 1) % s->n_urls;
+    LIST_FOR_EACH (at, &s->bells) {
+        struct bell *b = LIST_ENTRY(at, struct bell, node);
+        if (b->call && b->endpoint == endpoint)
+            bell_close(b, 0);
+    }
+}
+
+static void post(struct store *s, const char *path, struct store_post *p, struct store_call **call)
+{
+    char url[COORDINATION_URL_MAX + 32];
+    snprintf(url, sizeof(url), "%s%s", s->urls[s->at], path);
+    p->url = url;
+    p->token = s->token;
+    *call = store_http_post(s->http, p);
+}
+
+static void set_login(struct store *s, enum store_login login, char *token)
+{
+    if (s->token) {
+        explicit_bzero(s->token, strlen(s->token));
+        free(s->token);
+    }
+    s->login = login;
+    s->token = token ? token : strdup("");
+    BUG_ON(!s->token);
+}
+
+/* ---- Transactions -------------------------------------------------------------------------------------------------- */
+
+static void request_send(struct request *r);
+
+static void request_answer(struct request *r, const struct register_answer *a)
+{
+    const store_answer_cb done = r->done;
+    void *arg = r->arg;
+    list_remove(&r->store->requests, &r->node);
+    free(r->body);
+    free(r);
+    done(arg, a);
+}
+
+static void request_fail(struct request *r, const char *why)
+{
+    struct register_answer a = {.outcome = REGISTER_UNKNOWN};
+    r->store->writes_fail |= r->changes;
+    (void)str_copy(a.why, sizeof(a.why), why);
+    request_answer(r, &a);
+}
+
+/* `harmless`: nobody can have changed anything because of it, so it may be asked again elsewhere. Else a repetition that is refused
+ * would hide that the first one was done. */
+static void request_elsewhere(struct request *r, bool harmless, const char *why)
+{
+    struct store *s = r->store;
+    set_trouble(s, r->endpoint, why);
+    leave_endpoint(s, r->endpoint);
+    const uint64_t spent = uv_now(s->reopen.loop) - r->began;
+    if (harmless && ++r->tries < s->n_urls && spent + STORE_PATIENCE_MS <= STORE_TOTAL_MS)
+        request_send(r);
+    else
+        request_fail(r, s->trouble);
+}
+
+/* A reading may come from a member that is behind; what changes something went through the consensus, and if it shows less than
+ * before, the store itself went back. */
+static bool is_stale(const struct request *r, const struct register_answer *a, uint64_t term)
+{
+    return !r->changes && a->store == r->store->store &&
+           (a->revision < r->at_revision || term < r->at_term);
+}
+
+static void learn_marks(struct store *s, const struct request *r, const struct register_answer *a,
+                        uint64_t term)
+{
+    const bool other = a->store != s->store || a->revision < r->at_revision;
+    s->store = a->store;
+    s->revision = other || a->revision > s->revision ? a->revision : s->revision;
+    s->term = other || term > s->term ? term : s->term;
+}
+
+static void on_txn_end(void *arg, const struct store_http_end *end)
+{
+    struct request *r = arg;
+    struct store *s = r->store;
+    struct register_answer a;
+    struct store_failure f;
+    char *memory;
+    uint64_t term;
+    r->call = NULL;
+    if (!end->whole) {
+        request_elsewhere(r, !end->sent || !r->changes, end->why);
+    } else if (!store_text_answer(end->text, end->n, s->conf.prefix, r->cluster, &a, &term, &memory,
+                                  &f)) {
+        if (store_text_wants_login(&f) && s->conf.user[0] && !r->renewed) {
+            r->renewed = true;
+            set_login(s, LOGIN_WANTED, NULL);
+            request_send(r);
+        } else {
+            request_elsewhere(r, !r->changes, f.why);
+        }
+    } else if (is_stale(r, &a, term)) {
+        free(memory);
+        request_elsewhere(r, true, "the member is behind the others");
+    } else {
+        learn_marks(s, r, &a, term);
+        s->answered = r->endpoint;
+        s->writes_fail &= !r->changes;
+        if (!s->writes_fail)
+            s->trouble[0] = '\0';
+        request_answer(r, &a);
+        free(memory);
+    }
+}
+
+static void on_login_end(void *arg, const struct store_http_end *end)
+{
+    struct request *r = arg;
+    struct store_failure f = {0};
+    r->call = NULL;
+    char *token = end->whole ? store_text_token(end->text, end->n, &f) : NULL;
+    if (token || f.code == STORE_CODE_STATE) {
+        set_login(r->store, token ? LOGIN_DONE : LOGIN_NEEDLESS, token);
+        r->renewed = true;
+        request_send(r);
+    } else if (f.code == STORE_CODE_INVALID) { /* wrong everywhere */
+        set_trouble(r->store, r->endpoint, f.why);
+        request_fail(r, r->store->trouble);
+    } else {
+        request_elsewhere(r, true, end->whole ? f.why : end->why);
+    }
+}
+
+static void request_send(struct request *r)
+{
+    struct store *s = r->store;
+    r->endpoint = s->at;
+    r->at_revision = s->revision;
+    r->at_term = s->term;
+    const bool login = s->login == LOGIN_WANTED;
+    struct store_post p = {.patience_ms = STORE_PATIENCE_MS, .on_end = on_txn_end, .arg = r};
+    if (login) {
+        p.body = store_text_login(s->conf.user, s->password);
+        p.patience_ms = STORE_LOGIN_MS;
+        p.on_end = on_login_end;
+    } else {
+        p.body = strdup(r->body);
+        BUG_ON(!p.body);
+    }
+    post(s, login ? "/v3/auth/authenticate" : "/v3/kv/txn", &p, &r->call);
+}
+
+void store_txn(struct store *s, const char *cluster, const struct register_txn *t,
+               store_answer_cb done, void *arg)
+{
+    BUG_ON(s->closing);
+    struct request *r = calloc(1, sizeof(*r));
+    BUG_ON(!r || !str_copy(r->cluster, sizeof(r->cluster), cluster));
+    r->store = s;
+    r->body = store_text_txn(s->conf.prefix, cluster, t);
+    r->changes = t->n_changes > 0;
+    r->began = uv_now(s->reopen.loop);
+    r->done = done;
+    r->arg = arg;
+    list_push_back(&s->requests, &r->node);
+    request_send(r);
+}
+
+/* ---- Bells --------------------------------------------------------------------------------------------------------- */
+
+static void on_reopen(uv_timer_t *t);
+
+/* One timer for the bell that is due first. */
+static void schedule_bells(struct store *s)
+{
+    const uint64_t now = uv_now(s->reopen.loop);
+    uint64_t first = UINT64_MAX;
+    LIST_FOR_EACH (at, &s->bells) {
+        const struct bell *b = LIST_ENTRY(at, struct bell, node);
+        if (!b->call && b->open_at < first)
+            first = b->open_at;
+    }
+    if (first == UINT64_MAX)
+        uv_timer_stop(&s->reopen);
+    else
+        uv_timer_start(&s->reopen, on_reopen, first > now ? first - now : 0, 0);
+}
+
+static void bell_close(struct bell *b, uint64_t pause)
+{
+    if (b->call)
+        store_http_cancel(b->call);
+    b->call = NULL;
+    b->open_at = uv_now(b->store->reopen.loop) + pause;
+    schedule_bells(b->store);
+}
+
+/* The reason is left to the next transaction, whose error says more. */
+static void bell_failed(struct bell *b)
+{
+    const uint64_t pause = b->pause;
+    b->pause = pause * 2 < BELL_PAUSE_MAX_MS ? pause * 2 : BELL_PAUSE_MAX_MS;
+    bell_close(b, pause);
+    leave_endpoint(b->store, b->endpoint);
+}
+
+static void on_bell_line(void *arg, const char *line, size_t n)
+{
+    struct bell *b = arg;
+    struct store_failure f;
+    if (store_text_watched(line, n, &f)) {
+        b->pause = BELL_PAUSE_MIN_MS;
+        b->ring(b->arg);
+    } else {
+        bell_failed(b);
+    }
+}
+
+static void on_bell_end(void *arg, const struct store_http_end *end)
+{
+    struct bell *b = arg;
+    (void)end;
+    b->call = NULL;
+    bell_failed(b);
+}
+
+static void bell_open(struct bell *b)
+{
+    struct store *s = b->store;
+    if (s->login == LOGIN_WANTED) { /* transactions see to it */
+        bell_close(b, BELL_PAUSE_MIN_MS);
+        return;
+    }
+    b->endpoint = s->at;
+    struct store_post p = {.body = store_text_watch(s->conf.prefix, b->cluster),
+                           .on_line = on_bell_line,
+                           .on_end = on_bell_end,
+                           .arg = b};
+    post(s, "/v3/watch", &p, &b->call);
+}
+
+static void on_reopen(uv_timer_t *t)
+{
+    struct store *s = t->data;
+    const uint64_t now = uv_now(t->loop);
+    LIST_FOR_EACH (at, &s->bells) {
+        struct bell *b = LIST_ENTRY(at, struct bell, node);
+        if (!b->call && b->open_at <= now)
+            bell_open(b);
+    }
+    schedule_bells(s);
+}
+
+void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), void *arg)
+{
+    BUG_ON(s->closing);
+    struct bell *b = calloc(1, sizeof(*b));
+    BUG_ON(!b || !str_copy(b->cluster, sizeof(b->cluster), cluster));
+    b->store = s;
+    b->pause = BELL_PAUSE_MIN_MS;
+    b->ring = ring;
+    b->arg = arg;
+    list_push_back(&s->bells, &b->node);
+    bell_close(b, 0);
+}
+
+/* ---- Life ---------------------------------------------------------------------------------------------------------- */
+
+int store_reload(struct store *s, struct err *e)
+{
+    if (coordination_password(&s->conf, s->password, e) != 0)
+        return err_wrap(e, "[coordination]: password_file");
+    return 0;
+}
+
+static int prepare(struct store *s, struct err *e)
+{
+    const char *setting = "";
+    if (coordination_check(&s->conf, &setting, e) != 0)
+        return err_wrap(e, "[coordination]: %s", setting);
+    s->n_urls = coordination_urls(&s->conf, s->urls, e);
+    if (s->n_urls <= 0)
+        return err_set(e, ERR_INVALID, "[coordination]: etcd has no URL");
+    return store_reload(s, e);
+}
+
+static void store_free(struct store *s)
+{
+    if (s->token)
+        explicit_bzero(s->token, strlen(s->token));
+    free(s->token);
+    explicit_bzero(s->password, sizeof(s->password));
+    free(s);
+}
+
+struct store *store_new(uv_loop_t *loop, const struct coordination_conf *conf, struct err *e)
+{
+    struct store *s = calloc(1, sizeof(*s));
+    BUG_ON(!s);
+    s->conf = *conf;
+    s->answered = -1;
+    set_login(s, conf->user[0] ? LOGIN_WANTED : LOGIN_NEEDLESS, NULL);
+    const struct store_http_files files = {s->conf.ca_file, s->conf.cert_file, s->conf.key_file};
+    if (prepare(s, e) != 0 || !(s->http = store_http_new(loop, &files, e))) {
+        store_free(s);
+        return NULL;
+    }
+    list_init(&s->requests);
+    list_init(&s->bells);
+    BUG_ON(uv_timer_init(loop, &s->reopen) != 0);
+    s->reopen.data = s;
+    return s;
+}
+
+static void on_part_closed(void *arg)
+{
+    struct store *s = arg;
+    if (--s->parts > 0)
+        return;
+    void (*done)(void *) = s->done;
+    void *done_arg = s->done_arg;
+    store_free(s);
+    done(done_arg);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    on_part_closed(handle->data);
+}
+
+void store_close(struct store *s, void (*done)(void *arg), void *arg)
+{
+    BUG_ON(s->closing);
+    s->closing = true;
+    s->done = done;
+    s->done_arg = arg;
+    s->parts = 2;
+    LIST_FOR_EACH (at, &s->requests) {
+        request_fail(LIST_ENTRY(at, struct request, node), "the etcd client is being closed");
+    }
+    LIST_FOR_EACH (at, &s->bells) {
+        free(LIST_ENTRY(at, struct bell, node));
+    }
+    list_init(&s->bells);
+    store_http_close(s->http, on_part_closed, s);
+    uv_close((uv_handle_t *)&s->reopen, on_timer_closed);
+}
+
+const char *store_endpoint(const struct store *s)
+{
+    return s->answered < 0 ? "" : s->urls[s->answered];
+}
+
+const char *store_trouble(const struct store *s)
+{
+    return s->trouble;
+}

@@ -1,0 +1,100 @@
+/* The live record of one node: its addresses, its probe, and when to probe next. Manager's loop only.
+ *
+ * Heap object owned by a cluster (cluster.h), which is told of everything through node_sink. */
+#ifndef TANIST_NODE_H
+#define TANIST_NODE_H
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "await.h"
+#include "replication/base/clock.h"
+#include "replication/base/err.h"
+#include "replication/core/observe/health.h"
+#include "node_address.h"
+#include "replication/action/office.h"
+#include "patroni_api.h"
+#include "replication/pg/probe.h"
+#include "replication/conf/repl_conf.h"
+
+struct node;
+
+struct node_sink {
+    void (*on_result)(void *arg, struct node *n, const struct probe_result *r);
+    void (*on_sample)(void *arg, struct node *n, const struct probe_sample *s);
+    void (*on_reached)(void *arg, struct node *n); /* what node_await asked for */
+    void (*on_addr)(void *arg, struct node *n);    /* node_addr or node_server changed */
+    void (*on_patroni)(void *arg);                 /* patroni.known changed */
+    void *arg;
+};
+
+struct node {
+    struct node_conf conf;
+    int index; /* in the view and in the topology */
+    struct node_sink sink;
+    uv_loop_t *loop;
+    const struct clock *clock;
+    uv_timer_t timer;
+    struct probe probe;
+    /* A second opinion: when the established connection has been silent for half of its time, a new connection is asked
+     * as well, so that two witnesses are heard within one check_timeout. */
+    struct probe second;
+    struct await await;
+    struct office office;
+    struct patroni_api patroni;
+    struct observation
+        miss; /* what the first witness had to say, kept until the other one is heard */
+    bool has_miss, first_failed;
+    int excused; /* probes in a row that do not count (cluster_observe.c) */
+    struct observe_slots
+        slots; /* as the last answer said; of a replica only if some of ours are idle */
+    struct probe_target target;
+    struct node_address address;
+    /* What on_addr reported last. */
+    char published_addr[PROBE_ADDR_LEN];
+    int64_t published_server;
+    bool probe_when_resolved;
+    usec_t timeout; /* of the next probe */
+
+    /* Counters for SHOW NODES. */
+    uint64_t probes, failures;
+    usec_t last_duration;
+
+    int closing;
+    void (*on_closed)(void *arg);
+    void *closed_arg;
+};
+
+/* Returns owned, or NULL without memory. */
+struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct node_conf *conf,
+                      const char *monitor, const struct node_sink *sink);
+/* The configuration changed; drops the connection when the place or the credentials did. */
+void node_reconfigure(struct node *n, const struct node_conf *conf, const char *monitor);
+/* When the question was sent that is not answered yet; 0: none is open. */
+usec_t node_asked_at(const struct node *n);
+/* Arms the timer for the moment that the failure detector advises. */
+void node_schedule(struct node *n, const struct health *h, const struct health_policy *p);
+/* Probes now, whatever the schedule says. */
+void node_probe(struct node *n, usec_t timeout);
+/* Whether probes write a heartbeat when the node is a primary: on the announced writer only. */
+void node_beat(struct node *n, bool on);
+/* False when no sample can be taken now. */
+bool node_sample(struct node *n, usec_t timeout, const struct probe_ask *ask);
+/* on_reached follows when this replica has replayed lsn; or never. Of servers from AWAIT_VERSION_MIN on. */
+void node_await(struct node *n, lsn_t lsn);
+/* This tanist decides, in this term: the node shall know, for as long as it does. 0: it does not any more. */
+void node_claim(struct node *n, uint32_t term);
+/* The address in use; empty for sockets and while unresolved. */
+const char *node_addr(const struct node *n);
+/* The server that the probes observe (TOPO_SERVER_SQL); 0 before the first answer. */
+int64_t node_server(const struct node *n);
+/* Returns true if conn, which was opened to the node of this name, belongs to n and to its current server. */
+bool node_owns(const struct node *n, const char *name, const struct pgconn *conn);
+/* Reports that a connection to the node has failed: its address may lead to another server. */
+void node_suspect(struct node *n);
+/* Call at every tick of the cluster. With `follows`, another manager may move the address at any time. */
+void node_tick(struct node *n, usec_t timeout, bool follows);
+/* Frees n in the end. */
+void node_close(struct node *n, void (*on_closed)(void *arg), void *arg);
+
+#endif

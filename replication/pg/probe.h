@@ -1,0 +1,110 @@
+/* One node's persistent control connection and the questions asked over it: probes (everything of core/observe/observe.h) and
+ * samples (WAL positions only, cheap). Owned by a struct node; manager's loop only.
+ *
+ * One question is under way at a time. A question asked while another runs is remembered and asked next; two of a kind
+ * become one. Every answer, failures included, comes through the callbacks. */
+#ifndef TANIST_PROBE_H
+#define TANIST_PROBE_H
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "replication/core/observe/observe.h"
+#include "replication/core/observe/timeline.h"
+#include "replication/core/observe/visible.h"
+#include "pgconn.h"
+
+enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };
+
+/* Where and as whom; lent by the node, may change between probes. */
+struct probe_target {
+    char conninfo[1024];
+    char host[TOPO_HOST_MAX];
+    uint16_t port;
+    bool is_socket;
+    int n_addrs, at; /* at: the address that worked last */
+    char addrs[PROBE_ADDRS_MAX][PROBE_ADDR_LEN];
+    int64_t server; /* as in struct pgconn_target */
+};
+
+struct probe_result {
+    struct observation obs;
+    bool has_peers; /* a primary; peers are set */
+    struct observe_peers peers;
+    struct observe_slots slots;
+};
+
+struct probe_sample {
+    usec_t sent_at, received_at;
+    enum topo_role role;
+    lsn_t flush_or_replay, insert_or_receive;
+    struct visible_sample visible; /* a primary; next 0: not known */
+    struct visible_said said;      /* a replica */
+};
+
+/* What a sample tells besides positions. */
+struct probe_ask {
+    bool details;               /* a primary: all that runs */
+    const struct visible *runs; /* a replica: does it have the ends of these? NULL: not asked */
+    lsn_t replayed;             /* it had replayed that before */
+};
+
+struct probe_events {
+    void (*on_result)(void *arg, const struct probe_result *r);
+    /* NULL: it failed, probe instead; timed_out: for want of an answer. */
+    void (*on_sample)(void *arg, const struct probe_sample *s, bool timed_out);
+    void (*on_lost)(void *arg, const struct err *e); /* the idle connection ended */
+    void *arg;
+};
+
+enum probe_state {
+    PROBE_IDLE = 1,
+    PROBE_CONNECTING,
+    PROBE_OBSERVING,
+    PROBE_BEATING,
+    PROBE_PEERS,
+    PROBE_SLOTS,
+    PROBE_HISTORY,
+    PROBE_SAMPLING
+};
+
+struct probe {
+    uv_loop_t *loop;
+    const struct clock *clock;
+    struct probe_target *target; /* lends until probe_close */
+    struct probe_events events;
+    enum probe_state state;
+    bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
+    struct pgconn *conn;
+    uint32_t
+        history_of; /* the timeline whose history was asked for over this connection; 0: none */
+    struct timeline_history history; /* timeline 0: we may not read it */
+    int tries;                       /* addresses tried by this connect */
+    bool retried;
+    usec_t deadline; /* of the probe under way */
+    bool asked;      /* the sample under way asks about transactions */
+    bool again;      /* a probe was asked for during a sample */
+    usec_t again_timeout;
+    struct probe_sample sample;
+    struct probe_result result;
+    int closing; /* connections whose close is awaited */
+    bool closed;
+    void (*on_closed)(void *arg);
+};
+
+/* Where to connect to, borrowing from t. False: its name is not resolved yet. */
+bool probe_place(const struct probe_target *t, struct pgconn_target *out) MUST_CHECK;
+
+void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
+                struct probe_target *target, const struct probe_events *events);
+/* Asks everything; connects first when needed. */
+void probe_run(struct probe *p, usec_t timeout);
+/* Asks for WAL positions if the connection is there and nothing else is asked; returns false otherwise. */
+bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask);
+bool probe_busy(const struct probe *p);
+/* Drops the connection (the target changed); the next probe connects anew. */
+void probe_disconnect(struct probe *p);
+/* Calls events.arg's on_closed when every handle is gone; no other callback comes after this call. */
+void probe_close(struct probe *p, void (*on_closed)(void *arg));
+
+#endif

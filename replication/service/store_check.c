@@ -1,0 +1,147 @@
+#include "store_check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/cluster/cluster_agree.h"
+#include "replication/conf/repl_conf_coordination.h"
+#include "replication/etcd/store.h"
+
+enum { RETRY_MS = 100 };
+
+/* What one transaction brought. */
+struct check_result {
+    bool answered, failed;
+    char why[REGISTER_WHY_MAX];
+    /* The identity of the etcd cluster. */
+    uint64_t store;
+    /* The recorded settings; empty: none. */
+    char settings[COUNCIL_SETTINGS_MAX];
+};
+
+struct check {
+    const struct repl_conf *conf;
+    FILE *out;
+    int timeout_s;
+    uv_loop_t loop;
+    struct check_result result;
+    /* The identity of the first endpoint that answered; 0: none has. */
+    uint64_t first_store;
+};
+
+static void on_check_answer(void *arg, const struct register_answer *a)
+{
+    struct check_result *r = arg;
+    r->answered = true;
+    r->failed = a->outcome == REGISTER_UNKNOWN;
+    r->store = a->store;
+    r->settings[0] = '\0';
+    (void)str_copy(r->why, sizeof(r->why), r->failed ? a->why : "");
+    for (int i = 0; i < a->n_rows; i++)
+        if (strcmp(a->rows[i].key, "settings") == 0)
+            (void)str_copy(r->settings, sizeof(r->settings), a->rows[i].value);
+}
+
+/* Sends a write whose condition never holds, since no key has revision 1. etcd checks the permission and its quota all the same.
+ * A name lookup or a TLS handshake may outlast one request, so a failure is retried until the deadline. */
+static void try_write(struct check *k, struct store *s, const char *place, uint64_t deadline_ns)
+{
+    static const struct register_txn never = {.n_compares = 1,
+                                              .n_changes = 1,
+                                              .compares = {{.key = "check", .revision = 1}},
+                                              .changes = {{.key = "check", .value = "never"}}};
+    for (;;) {
+        k->result.answered = false;
+        uv_update_time(&k->loop);
+        store_txn(s, place, &never, on_check_answer, &k->result);
+        while (!k->result.answered)
+            (void)uv_run(&k->loop, UV_RUN_ONCE);
+        if (!k->result.failed || uv_hrtime() >= deadline_ns)
+            return;
+        uv_sleep(RETRY_MS);
+    }
+}
+
+static void warn_of_difference(const struct check *k, const char *cluster)
+{
+    char why[COUNCIL_DIFFERENCE_MAX];
+    struct strbuf b;
+    if (!k->result.settings[0])
+        return;
+    char *own = cluster_shared_settings(k->conf, cluster);
+    const struct council_settings_pair texts = {.own = own, .recorded = k->result.settings};
+    strbuf_init(&b, why, sizeof(why));
+    if (council_settings_compare(texts, &b) != COUNCIL_EQUAL)
+        fprintf(k->out,
+                "warning: cluster %s: this tanist cannot be the leader until every member has the "
+                "same settings: %s\n",
+                cluster, why);
+    free(own);
+}
+
+/* Returns false if the endpoint is of no use. */
+static bool ask_endpoint(struct check *k, struct store *s, const char *url)
+{
+    const uint64_t deadline_ns = uv_hrtime() + (uint64_t)k->timeout_s * 1000000000;
+    try_write(k, s, ".system/0", deadline_ns);
+    for (int i = 0; i < k->conf->n_clusters && !k->result.failed; i++) {
+        try_write(k, s, k->conf->clusters[i].name, deadline_ns);
+        if (!k->first_store)
+            warn_of_difference(k, k->conf->clusters[i].name);
+    }
+    if (k->result.failed) {
+        fprintf(k->out, "error: etcd %s\n", k->result.why);
+        return false;
+    }
+    if (k->first_store && k->first_store != k->result.store) {
+        fprintf(k->out, "error: etcd %s: belongs to another etcd cluster than the URLs before it\n",
+                url);
+        return false;
+    }
+    k->first_store = k->result.store;
+    fprintf(k->out, "etcd %s: ok\n", url);
+    return true;
+}
+
+static void on_store_closed(void *arg)
+{
+    (void)arg;
+}
+
+static bool check_endpoint(struct check *k, const char *url)
+{
+    struct err e = {0};
+    struct coordination_conf one = k->conf->coordination;
+    (void)str_copy(one.etcd, sizeof(one.etcd), url);
+    struct store *s = store_new(&k->loop, &one, &e);
+    if (!s) {
+        fprintf(k->out, "error: %s\n", e.text);
+        return false;
+    }
+    const bool good = ask_endpoint(k, s, url);
+    store_close(s, on_store_closed, NULL);
+    (void)uv_run(&k->loop, UV_RUN_DEFAULT);
+    return good;
+}
+
+int store_check(const struct repl_conf *conf, int timeout_s, FILE *out)
+{
+    char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
+    struct err e = {0};
+    const int n = coordination_urls(&conf->coordination, urls, &e);
+    BUG_ON(n < 0 || timeout_s < 0);
+    if (n == 0)
+        return 0;
+    struct check *k = calloc(1, sizeof(*k));
+    BUG_ON(!k || uv_loop_init(&k->loop) != 0);
+    k->conf = conf;
+    k->out = out;
+    k->timeout_s = timeout_s;
+    int errors = 0;
+    for (int i = 0; i < n; i++)
+        errors += !check_endpoint(k, urls[i]);
+    BUG_ON(uv_loop_close(&k->loop) != 0);
+    free(k);
+    return errors;
+}

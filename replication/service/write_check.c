@@ -1,0 +1,93 @@
+#include "write_check.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/manager_private.h"
+#include "query.h"
+
+static const usec_t TIMEOUT = 5 * USEC_PER_SEC;
+/* A monitoring role that is read-only by ALTER ROLE keeps its suspicion alive for ever. */
+static const usec_t READ_ONLY_INTERVAL = 10 * USEC_PER_SEC;
+
+/* Spills about 1 MB to a temporary file in the data directory. That needs no privilege, table or
+ * WAL. A client's error alone proves nothing: its own temporary files may have filled the disk,
+ * and any function can raise 53100. */
+static const char DISK_SQL[] =
+    "SELECT pg_catalog.count(*) FROM pg_catalog.generate_series(1, CASE WHEN"
+    " pg_catalog.set_config('work_mem', '64kB', true) <> '' AND"
+    " pg_catalog.set_config('temp_tablespaces', '', true) = '' THEN 80000 END)";
+
+/* A row if the default holds for the whole server, and no role or database has its own. */
+static const char READ_ONLY_SQL[] =
+    "SELECT 1 FROM pg_catalog.pg_settings WHERE name = 'default_transaction_read_only'"
+    " AND setting = 'on' AND source IN ('configuration file', 'command line') AND NOT EXISTS"
+    " (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) s"
+    " WHERE s ~* '^default_transaction_read_only=(of|f|n|0)')";
+
+bool write_check_confirmed(const struct cluster *c, enum write_check_kind kind)
+{
+    BUG_ON((unsigned)kind >= WRITE_CHECK_NR);
+    const struct write_check *k = &c->readiness.checks[kind];
+    if (!k->confirmed || k->node != c->topo.writer)
+        return false;
+    return kind != WRITE_CHECK_READ_ONLY || c->view.nodes[k->node].obs.read_only;
+}
+
+/* Without an answer of the server the last result stands. */
+static void on_disk_checked(void *arg, const struct query_result *r, const struct err *e)
+{
+    struct write_check *k = arg;
+    k->running = NULL;
+    if (r || e->sqlstate[0])
+        k->confirmed = !r && strcmp(e->sqlstate, "53100") == 0;
+}
+
+static void on_read_only_checked(void *arg, const struct query_result *r, const struct err *e)
+{
+    struct write_check *k = arg;
+    (void)e;
+    k->not_before = clock_now(k->running->clock) + READ_ONLY_INTERVAL;
+    k->running = NULL;
+    if (r)
+        k->confirmed = query_n_rows(r) > 0;
+}
+
+static void start_check(struct manager *m, struct cluster *c, enum write_check_kind kind)
+{
+    struct write_check *k = &c->readiness.checks[kind];
+    const bool disk = kind == WRITE_CHECK_DISK;
+    const struct query_spec spec = {
+        .cluster = c->index, .sql = disk ? DISK_SQL : READ_ONLY_SQL, .timeout = TIMEOUT};
+    struct err ignored = {0};
+    if (k->running || clock_now(c->clock) < k->not_before)
+        return;
+    k->confirmed = write_check_confirmed(c, kind);
+    k->node = c->topo.writer;
+    if (manager_query(m, &spec, disk ? on_disk_checked : on_read_only_checked, k, &ignored) == 0)
+        k->running = c;
+}
+
+void manager_hint_disk_full(struct manager *m, int cluster)
+{
+    BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
+    atomic_fetch_or_explicit(&m->disk_hints, UINT64_C(1) << cluster, memory_order_relaxed);
+}
+
+void manager_check_writes(struct manager *m)
+{
+    loop_assert_owner(m->loop);
+    const uint64_t hints = atomic_exchange_explicit(&m->disk_hints, 0, memory_order_relaxed);
+    for (int i = 0; i < m->n_clusters && !m->closing; i++) {
+        struct cluster *c = m->clusters[i];
+        const struct view_node *primary =
+            c->topo.writer < 0 ? NULL : &c->view.nodes[c->topo.writer];
+        /* Otherwise the query service would ask a replica. */
+        if (!primary || primary->health.verdict != HEALTH_OK)
+            continue;
+        if (((hints >> i) & 1) || write_check_confirmed(c, WRITE_CHECK_DISK))
+            start_check(m, c, WRITE_CHECK_DISK);
+        if (primary->obs.read_only && !failover_running(&c->failover))
+            start_check(m, c, WRITE_CHECK_READ_ONLY);
+    }
+}
