@@ -22,11 +22,35 @@ static void free_deferred(struct loop *l)
     }
 }
 
+void loop_schedule(struct loop *l, struct loop_task *t)
+{
+    BUG_ON(!t->run);
+    if (!loop_scheduled(t))
+        list_push_back(&l->tasks, &t->node);
+}
+
+void loop_unschedule(struct loop *l, struct loop_task *t)
+{
+    if (loop_scheduled(t))
+        list_remove(&l->tasks, &t->node);
+}
+
+static void run_tasks(struct loop *l)
+{
+    for (int i = 0; i < LOOP_TASKS_AT_ONCE && !list_empty(&l->tasks); i++) {
+        struct loop_task *t = LIST_ENTRY(list_pop_front(&l->tasks), struct loop_task, node);
+        t->run(t);
+    }
+}
+
 /* Frees happen here and not in a check handle: after the wait, close callbacks still follow, and a loop that goes to
  * sleep would keep what its timers gave up. */
 static void on_before(uv_prepare_t *h)
 {
     struct loop *l = h->data;
+    run_tasks(l);
+    if (UNLIKELY(!list_empty(&l->tasks)))
+        uv_async_send(&l->wake);
     free_deferred(l);
     atomic_fetch_add_explicit(&l->turns, 1, memory_order_relaxed);
 }
@@ -35,6 +59,7 @@ static void on_after(uv_check_t *h)
 {
     struct loop *l = h->data;
     atomic_fetch_add_explicit(&l->turns, 1, memory_order_relaxed);
+    run_tasks(l);
 }
 
 struct loop_msg *loop_take_msgs(struct loop *l)
@@ -81,6 +106,7 @@ int loop_init(struct loop *l, const char *name, int id, struct err *e)
     memset(l, 0, sizeof(*l));
     l->name = name;
     l->id = id;
+    list_init(&l->tasks);
     l->owner = uv_thread_self();
     for (int i = 0; i < LOOP_SLOTS; i++)
         atomic_init(&l->slots[i], NULL);

@@ -15,6 +15,7 @@
 #include "attrs.h"
 #include "clock.h"
 #include "err.h"
+#include "list.h"
 
 struct loop;
 
@@ -34,6 +35,16 @@ struct loop_free {
     struct loop_free *next;
     void (*free)(struct loop_free *f);
 };
+
+/* Work that runs when the current callback has returned, before the loop next waits for events.
+ * Embedded in its owner. A zeroed task is not queued. */
+struct loop_task {
+    struct list_node node;
+    void (*run)(struct loop_task *t);
+};
+
+/* Tasks that run in one go. The others follow after the loop has polled its sockets. */
+enum { LOOP_TASKS_AT_ONCE = 4096 };
 
 struct loop {
     uv_loop_t uv;
@@ -55,6 +66,7 @@ struct loop {
     struct loop_msg *head, *tail; /* under mutex */
     uint32_t queued;              /* under mutex */
     struct loop_free *frees;
+    struct list tasks;
     loop_mail_cb on_mail;
     _Atomic(void *) slots[LOOP_SLOTS]; /* exchange acq_rel, both sides */
     _Atomic uint64_t turns;            /* relaxed; read by the manager's stall check */
@@ -91,6 +103,16 @@ void *loop_take_mail(struct loop *l, int slot) MUST_CHECK;
 /* Any thread. Grows twice a turn; odd while callbacks run, even while the loop waits or does not run. Odd and unchanged
  * for long is a stall. */
 uint64_t loop_turns(const struct loop *l);
+
+/* Owner. Appends t to the run queue, unless it is there. Tasks that are queued by the events of one
+ * poll run in order, after all of those events. A task may queue tasks, itself included. */
+void loop_schedule(struct loop *l, struct loop_task *t);
+/* Owner. Takes t out of the run queue, if it is there. Required before its memory is freed. */
+void loop_unschedule(struct loop *l, struct loop_task *t);
+static inline bool loop_scheduled(const struct loop_task *t)
+{
+    return list_linked(&t->node);
+}
 
 /* Owner thread only. */
 void loop_defer_free(struct loop *l, struct loop_free *f);

@@ -373,13 +373,73 @@ static void full_queue_refuses(void **state)
     free(all);
 }
 
+struct job {
+    struct loop_task task;
+    struct loop *loop;
+    char name;
+    int repeats;
+    char *trace;
+};
+
+static void job_run(struct loop_task *t)
+{
+    struct job *j = CONTAINER_OF(t, struct job, task);
+    if (j->trace)
+        j->trace[strlen(j->trace)] = j->name;
+    if (j->repeats-- > 0)
+        loop_schedule(j->loop, t);
+    else if (j->name == 'z')
+        loop_stop(j->loop);
+}
+
+static void tasks_run_once_and_in_order(void **state)
+{
+    struct loop l;
+    struct err e;
+    char trace[8] = "";
+    struct job a = {.task.run = job_run, .loop = &l, .name = 'a', .repeats = 1, .trace = trace};
+    struct job b = {.task.run = job_run, .loop = &l, .name = 'b', .trace = trace};
+    struct job z = {.task.run = job_run, .loop = &l, .name = 'z', .trace = trace};
+    (void)state;
+    assert_int_equal(loop_init(&l, "tasks", 0, &e), 0);
+    loop_schedule(&l, &a.task);
+    loop_schedule(&l, &b.task);
+    loop_schedule(&l, &z.task);
+    loop_schedule(&l, &a.task);
+    loop_unschedule(&l, &b.task);
+    loop_unschedule(&l, &b.task);
+    loop_run_here(&l);
+    assert_string_equal(trace, "aza");
+    loop_fini(&l);
+}
+
+static void a_long_queue_neither_blocks_nor_sleeps(void **state)
+{
+    struct loop l;
+    struct err e;
+    struct job z = {
+        .task.run = job_run, .loop = &l, .name = 'z', .repeats = 9 * LOOP_TASKS_AT_ONCE};
+    (void)state;
+    assert_int_equal(loop_init(&l, "tasks", 0, &e), 0);
+    loop_schedule(&l, &z.task);
+    loop_run_here(&l);
+    assert_int_equal(z.repeats, -1);
+    assert_true(loop_turns(&l) >= 10);
+    loop_fini(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(threads_post_and_mail), cmocka_unit_test(late_mail_and_messages_are_taken),
-        cmocka_unit_test(mail_before_callback),  cmocka_unit_test(deferred_frees),
-        cmocka_unit_test(deferred_at_the_end),   cmocka_unit_test(ring_of_loops),
+        cmocka_unit_test(threads_post_and_mail),
+        cmocka_unit_test(late_mail_and_messages_are_taken),
+        cmocka_unit_test(mail_before_callback),
+        cmocka_unit_test(deferred_frees),
+        cmocka_unit_test(deferred_at_the_end),
+        cmocka_unit_test(ring_of_loops),
         cmocka_unit_test(full_queue_refuses),
+        cmocka_unit_test(tasks_run_once_and_in_order),
+        cmocka_unit_test(a_long_queue_neither_blocks_nor_sleeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
