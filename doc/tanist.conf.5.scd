@@ -210,6 +210,9 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 *server_reset_query_always* (on or off; default on)
 	on: every server connection begins with RESET ALL when it serves another session than before\. off: only if one of the two may use settings that tanist does not track; functions changed directly on a node are noticed within half a minute\.
 
+*share_reads* (on or off; default on)
+	Short reads outside of a transaction, from sessions with equal settings, go to a server together on one connection\. off: every request has a connection to itself\.
+
 *pool_size* (number, 1 \.\. 100000; default 20)
 	Maximum number of server connections for each node, database and user, whatever the number of workers\.
 

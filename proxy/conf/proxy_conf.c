@@ -228,6 +228,9 @@ static const struct conf_setting pool_rows[] = {
      .doc = "on: every server connection begins with RESET ALL when it serves another session than "
             "before. off: only if one of the two may use settings that tanist does not track; "
             "functions changed directly on a node are noticed within half a minute."},
+    {ROW(struct pool_conf, share_reads), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
+     .doc = "Short reads outside of a transaction, from sessions with equal settings, go to a "
+            "server together on one connection. off: every request has a connection to itself."},
     {ROW(struct pool_conf, pool_size), .type = CONF_INT, .def = "20", .min = 1, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Maximum number of server connections for each node, database and user, whatever the "

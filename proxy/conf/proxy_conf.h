@@ -100,6 +100,7 @@ struct
     int pool_mode;   /* enum pool_mode */
     int backend_pid; /* enum backend_pid */
     bool server_reset_query_always;
+    bool share_reads;
     int64_t pool_size, min_pool_size, reserve_pool_size;
     usec_t reserve_pool_timeout; /* 0: the reserve is not used */
     /* 0: none */
