@@ -10,7 +10,6 @@
 #include "control.h"
 #include "explain.h"
 #include "proxy/context/proxy.h"
-#include "proxy/daemon/successor.h"
 #include "console.h"
 #include "known.h"
 
@@ -176,7 +175,7 @@ void commands_manager(struct console_call *call)
 
 /* ---- Pools -------------------------------------------------------------------------------------------------------- */
 
-static void commands_on_control(void *arg, const struct err *e)
+static void commands_on_result(void *arg, const struct err *e)
 {
     struct console_call *call = arg;
     if (e->code != 0)
@@ -227,7 +226,7 @@ static void commands_run_control(void *arg, bool absent)
                               .client = call->parsed.client,
                               .asker = call->req.client};
     (void)str_copy(req.database, sizeof req.database, call->parsed.database);
-    control_run(call->proxy->control, &req, commands_on_control, call);
+    control_run(call->proxy->control, &req, commands_on_result, call);
 }
 
 /* What undoes an order is known by the order. */
@@ -245,30 +244,22 @@ void commands_control(struct console_call *call)
 void commands_shutdown(struct console_call *call)
 {
     struct proxy *p = call->proxy;
+    const struct daemon_ops *daemon = call->daemon;
     /* The answer first: afterwards nobody may be left to send it. */
     console_answer_tag(call, "SHUTDOWN");
-    proxy_leave(p);
-}
-
-static void commands_on_successor(void *arg, const struct err *e)
-{
-    struct console_call *call = arg;
-    if (e->code == 0)
-        console_answer_tag(call, call->command->words);
-    else
-        commands_failed(call, e, NULL);
+    daemon->shutdown(p);
 }
 
 void commands_restart(struct console_call *call)
 {
-    successor_start(call->proxy->successor, commands_on_successor, call);
+    call->daemon->restart(call->proxy, commands_on_result, call);
 }
 
 void commands_takeover(struct console_call *call)
 {
     struct err e = {0};
-    (void)!successor_meet(call->proxy->successor, &e);
-    commands_on_successor(call, &e);
+    (void)call->daemon->takeover(call->proxy, &e);
+    commands_on_result(call, &e);
 }
 
 /* ---- EXPLAIN ROUTE ------------------------------------------------------------------------------------------------ */

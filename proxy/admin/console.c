@@ -20,15 +20,17 @@
 
 struct console {
     struct proxy *proxy;
+    const struct daemon_ops *daemon;
     uint32_t calls; /* under way */
     struct averages averages;
 };
 
-struct console *console_new(struct proxy *p)
+struct console *console_new(struct proxy *p, const struct daemon_ops *daemon)
 {
     struct console *c = calloc(1, sizeof *c);
     if (c) {
         c->proxy = p;
+        c->daemon = daemon;
         averages_init(&c->averages, p->started_at);
     }
     return c;
@@ -274,6 +276,7 @@ static struct console_call *console_call_new(struct console *c, const struct con
     char *text = (char *)(call + 1);
     call->console = c;
     call->proxy = c->proxy;
+    call->daemon = c->daemon;
     call->req = *req;
     call->req.sql = memcpy(text, req->sql, sql);
     call->req.user = memcpy(text + sql, req->user, user);

@@ -13,6 +13,7 @@
 #include "proxy/wire/errresp.h"
 #include "answer.h"
 #include "console_parse.h"
+#include "daemon_ops.h"
 
 struct averages;
 struct console;
@@ -43,8 +44,8 @@ struct console_req {
     void (*result)(void *arg, const struct console_result *r);
 };
 
-/* Lends p until console_free. NULL without memory. */
-struct console *console_new(struct proxy *p) MUST_CHECK;
+/* Lends p and daemon until console_free. NULL without memory. */
+struct console *console_new(struct proxy *p, const struct daemon_ops *daemon) MUST_CHECK;
 void console_free(struct console *c); /* no call may be under way */
 
 void console_run(struct console *c, const struct console_req *req);
@@ -54,6 +55,7 @@ void console_run(struct console *c, const struct console_req *req);
 struct console_call {
     struct console *console;
     struct proxy *proxy;
+    const struct daemon_ops *daemon;
     struct console_req req; /* texts owned by the call */
     struct console_parsed parsed;
     const struct console_command *command;

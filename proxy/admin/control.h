@@ -8,28 +8,12 @@
 #include <stdint.h>
 
 #include "replication/base/err.h"
-#include "proxy/conf/proxy_conf.h"
+#include "proxy/context/gates.h"
 
 struct control;
 struct pool_group;
 struct proxy;
 struct worker;
-
-enum { CONTROL_NAMES_MAX = 256 };
-
-struct control_gate {
-    char database[CONF_NAME_MAX];
-    bool paused, disabled;
-    usec_t paused_at, disabled_at;
-};
-
-/* What is in force. The manager has one, and each worker. */
-struct control_gates {
-    bool all_paused;
-    usec_t all_paused_at;
-    int n;
-    struct control_gate gates[CONTROL_NAMES_MAX];
-};
 
 bool control_paused(const struct control_gates *c, const char *database);
 bool control_disabled(const struct control_gates *c, const char *database);

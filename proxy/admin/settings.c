@@ -8,40 +8,41 @@
 #include "replication/base/table.h"
 #include "proxy/core/session/look.h"
 #include "proxy/context/proxy.h"
-#include "proxy/daemon/reload.h"
 #include "console.h"
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */
 
-static void on_adopted(void *arg, struct table *t)
+static void report_needs_restart(struct console_call *call)
 {
-    struct console_call *call = arg;
-    if (!*call->needs_restart) {
-        table_free(t);
-        console_answer_tag(call, "RELOAD");
-        return;
-    }
+    static const char *const columns[] = {"report"};
+    struct table *t = table_new(columns, 1);
     if (t)
         table_cellf(t, "reloaded, but a change of %s needs a restart; the old value stays",
                     call->needs_restart);
     console_answer_report(call, t);
 }
 
+static void on_reloaded(void *arg, const struct err *e)
+{
+    struct console_call *call = arg;
+    if (e->code == ERR_INVALID)
+        console_answer_error(
+            call, ERRRESP_CONFIG_FILE_ERROR, e->text,
+            "The old configuration stays in force; `tanist check` shows every error.");
+    else if (e->code != 0)
+        console_answer_error(call, ERRRESP_NOT_IN_PREREQUISITE_STATE, e->text,
+                             "The old configuration stays in force.");
+    else if (*call->needs_restart)
+        report_needs_restart(call);
+    else
+        console_answer_tag(call, "RELOAD");
+}
+
 void settings_reload(struct console_call *call)
 {
-    struct err e = {0};
     struct strbuf restart;
     strbuf_init(&restart, call->needs_restart, sizeof call->needs_restart);
-    if (reload(call->proxy, &restart, &e) == 0) {
-        reload_await(call->proxy, on_adopted, call);
-    } else if (e.code == ERR_INVALID) {
-        console_answer_error(
-            call, ERRRESP_CONFIG_FILE_ERROR, e.text,
-            "The old configuration stays in force; `tanist check` shows every error.");
-    } else { /* nothing is wrong with the file */
-        console_answer_error(call, ERRRESP_NOT_IN_PREREQUISITE_STATE, e.text,
-                             "The old configuration stays in force.");
-    }
+    call->daemon->reload(call->proxy, &restart, on_reloaded, call);
 }
 
 /* ---- SET ---------------------------------------------------------------------------------------------------------- */

@@ -15,7 +15,7 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "proxy/conf/system_paths.h"
-#include "proxy/context/proxy.h"
+#include "proxy/daemon/proxy.h"
 #include "proxy/daemon/service.h"
 #include "proxy/daemon/successor.h"
 #include "proxy/daemon/takeover.h"

@@ -1,4 +1,5 @@
-/* The whole daemon: manager loop on the main thread, workers, listeners, console. Owner: proxy_run.
+/* The data of the whole process: manager loop on the main thread, workers, listeners, console.
+ * Owner: proxy_run (daemon/proxy.h).
  *
  * Functions are for the manager's thread unless they say otherwise. */
 #ifndef TANIST_PROXY_PROXY_H
@@ -10,10 +11,11 @@
 #include "replication/base/loop.h"
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/daemon/stop.h"
 #include "proxy/wire/crypto.h"
 #include "proxy/pool/failed_checks.h"
 #include "proxy/pool/read_locks.h"
+#include "console_ops.h"
+#include "stop_state.h"
 
 struct auth_store;
 struct catalogs;
@@ -45,6 +47,7 @@ struct proxy {
     struct members *members;
     int member; /* our number among several tanists (members.h), before the workers start; 0: we are alone */
     struct console *console;
+    const struct console_ops *console_ops;
     struct auth_store *auth;
     struct roles *roles; /* made and freed with auth */
     struct catalogs *catalogs;
@@ -93,24 +96,9 @@ static inline void proxy_count_client(struct proxy *p, bool crowded, int by)
     atomic_fetch_add_explicit(crowded ? &p->n_crowd : &p->n_clients, by, memory_order_relaxed);
 }
 
-/* What a process may be given by the one that starts it, or by the one before it. Owned; may be NULL. */
-struct proxy_heritage {
-    struct inherited *sockets;
-    struct takeover *takeover;
-    char **successor; /* the command that takes over from this process (RESTART); lent */
-};
-
-/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the heritage. */
-int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
-              const struct proxy_heritage *heritage);
-/* Lets clients in: behind that nothing can fail. */
-void proxy_open(struct proxy *p);
-/* Ends at once, or (leave) by a planned stop (stop.h). */
-void proxy_shutdown(struct proxy *p);
-void proxy_leave(struct proxy *p);
-
-/* Runs fn on every worker's thread, each filling a table of these columns, then done with all rows on the manager's
- * thread, which takes the table. */
+/* Runs fn on every worker's thread to fill a table of these columns. Then runs done on the manager's
+ * thread with all rows; done takes the table, which is NULL without memory. While the process is
+ * stopping, done runs at once and gets no rows. */
 void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,
                   void (*fn)(struct worker *w, struct table *t),
                   void (*done)(void *arg, struct table *t), void *arg);

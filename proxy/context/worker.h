@@ -1,5 +1,5 @@
-/* A data-plane thread: its loop, its snapshots, its clients and its servers. Everything here is for the worker's own
- * thread unless it says otherwise. */
+/* The data of a data-plane thread: its loop, its snapshots, its clients and its servers. Everything
+ * here is for the worker's own thread unless it says otherwise. daemon/worker.h runs the thread. */
 #ifndef TANIST_PROXY_WORKER_H
 #define TANIST_PROXY_WORKER_H
 
@@ -12,7 +12,6 @@
 #include "replication/base/prng.h"
 #include "replication/base/slab.h"
 #include "replication/publish/publish.h"
-#include "proxy/admin/control.h"
 #include "proxy/core/route/balance.h"
 #include "proxy/core/sql/classify_memo.h"
 #include "proxy/core/route/freshness.h"
@@ -22,13 +21,13 @@
 #include "proxy/net/gather.h"
 #include "proxy/net/inbuf.h"
 #include "proxy/pool/prepared.h"
-#include "proxy.h"
 #include "proxy/pool/rule_state.h"
 #include "proxy/pool/spread.h"
 #include "proxy/pool/counters.h"
+#include "gates.h"
+#include "proxy.h"
 
 struct client;
-struct client_entry;
 struct pool_group;
 struct pool_watch;
 struct tls_ctx;
@@ -121,25 +120,6 @@ struct worker {
     _Atomic int64_t n_clients; /* relaxed; read by the listener to choose the least loaded */
 };
 
-struct worker *worker_new(struct proxy *p, int id, struct err *e) MUST_CHECK;
-int worker_start(struct worker *w, struct err *e) MUST_CHECK;
-/* Any thread: sessions that are between two transactions end, the others as soon as they are; to be said again and again. */
-void worker_leave(struct worker *w);
-/* Any thread: the same, but they go on to the process at the other end of `heir`; those that cannot stay. Takes the descriptor. */
-void worker_hand_over(struct worker *w, int heir);
-/* Any thread: closes every client and server, then ends the loop. */
-void worker_stop(struct worker *w);
-void worker_join(struct worker *w);
-/* After all workers were joined: runs what was still under way to it. */
-void worker_drain(struct worker *w);
-void worker_free(struct worker *w);
-
-/* Any thread: hands over an accepted socket; the worker closes it if it cannot keep it. */
-void worker_give_client(struct worker *w, int fd, const struct client_entry *entry);
-
-/* Any thread: a client that comes from the process before this one. Takes fd, and the session's bytes (free). */
-void worker_give_session(struct worker *w, int fd, uint8_t *session, size_t n);
-
 /* A number for a client or a server that no other one of the process gets. */
 static inline uint64_t worker_serial(struct worker *w)
 {
@@ -170,8 +150,9 @@ static inline const struct topology *worker_topo(const struct worker *w, int clu
 /* The client of a cancel key or of an answer that was under way; NULL if it is gone. */
 struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial);
 
-/* Statements that replicas refused. */
+/* Returns whether a replica refused this statement within WORKER_LEARNED_FOR. */
 bool worker_learned(const struct worker *w, struct slice sql);
+/* Records that a replica refused this statement. It may displace the record of another one. */
 void worker_learn(struct worker *w, struct slice sql);
 
 #endif

@@ -21,7 +21,7 @@
 #include "proxy/net/stream.h"
 #include "proxy/net/tls.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 enum {
     SOCKETS_MAX = 64,

@@ -1,4 +1,4 @@
-#include "proxy/context/proxy.h"
+#include "proxy.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -11,6 +11,7 @@
 #include "replication/publish/publish.h"
 #include "replication/service/status.h"
 #include "proxy/admin/console.h"
+#include "proxy/admin/console_client.h"
 #include "proxy/client/auth.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/admin/control.h"
@@ -23,89 +24,13 @@
 #include "proxy/client/members.h"
 #include "reload.h"
 #include "service.h"
+#include "stop.h"
 #include "successor.h"
 #include "takeover.h"
 #include "proxy/context/test_switches.h"
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 enum { TICK_MS = 1000 };
-
-/* -- gather ------------------------------------------------------------------------------------------------------------ */
-
-struct gathering {
-    struct proxy *proxy;
-    int waiting;
-    struct table *all;
-    void (*fn)(struct worker *w, struct table *t);
-    void (*done)(void *arg, struct table *t);
-    void *arg;
-};
-
-struct part {
-    struct loop_msg msg;
-    struct gathering *of;
-    struct worker *w;
-    struct table *t;
-};
-
-static void on_part(struct loop_msg *m, struct loop *on)
-{
-    struct part *k = CONTAINER_OF(m, struct part, msg);
-    struct gathering *g = k->of;
-    (void)on;
-    for (int r = 0; g->all && k->t && r < table_n_rows(k->t); r++)
-        for (int c = 0; c < table_n_cols(k->t); c++)
-            table_copy(g->all, k->t, r, c);
-    table_free(k->t);
-    free(k);
-    if (--g->waiting > 0)
-        return;
-    g->done(g->arg, g->all);
-    free(g);
-}
-
-static void on_fill(struct loop_msg *m, struct loop *on)
-{
-    struct part *k = CONTAINER_OF(m, struct part, msg);
-    struct worker *w = on->data;
-    if (k->t)
-        k->of->fn(w, k->t);
-    k->msg.run = on_part;
-    if (!loop_post(&w->proxy->loop, &k->msg))
-        BUG("the manager's queue is full");
-}
-
-void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,
-                  void (*fn)(struct worker *w, struct table *t),
-                  void (*done)(void *arg, struct table *t), void *arg)
-{
-    struct gathering *g = calloc(1, sizeof(*g));
-    BUG_ON(!g);
-    *g = (struct gathering){
-        .proxy = p, .all = table_new(columns, n_columns), .fn = fn, .done = done, .arg = arg};
-    g->waiting = 1;
-    for (int i = 0; i < p->n_workers && !p->stopping; i++) {
-        struct part *k = calloc(1, sizeof(*k));
-        if (!k)
-            continue;
-        k->of = g;
-        k->w = p->workers[i];
-        k->t = table_new(columns, n_columns);
-        k->msg.run = on_fill;
-        g->waiting++;
-        if (!loop_post(&p->workers[i]->loop, &k->msg)) {
-            table_free(k->t);
-            free(k);
-            g->waiting--;
-        }
-    }
-    if (--g->waiting == 0) {
-        done(arg, g->all);
-        free(g);
-    }
-}
-
-/* -- start and stop -------------------------------------------------------------------------------------------------------- */
 
 static void on_members_closed(void *arg)
 {
@@ -156,13 +81,12 @@ void proxy_leave(struct proxy *p)
 static void on_signal(uv_signal_t *h, int signum)
 {
     struct proxy *p = h->data;
-    struct err e = {0};
     if (signum == SIGTERM)
         proxy_leave(p);
     else if (signum != SIGHUP)
         proxy_shutdown(p);
-    else if (reload(p, NULL, &e) < 0)
-        log_error("config.refused", "reload: %s", e.text);
+    else
+        reload_by_signal(p);
 }
 
 static void on_tick(uv_timer_t *t)
@@ -226,6 +150,11 @@ static int start_workers(struct proxy *p, struct err *e)
     return 0;
 }
 
+static const struct daemon_ops daemon_ops = {.reload = reload_by_command,
+                                             .shutdown = proxy_leave,
+                                             .restart = successor_start,
+                                             .takeover = successor_meet};
+
 static int proxy_init(struct proxy *p, struct err *e)
 {
     int rc = loop_init(&p->loop, "manager", -1, e);
@@ -240,7 +169,8 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->successor = successor_new(p);
     p->auth = auth_new(p);
     p->catalogs = catalogs_new(p);
-    p->console = console_new(p);
+    p->console = console_new(p, &daemon_ops);
+    p->console_ops = &console_client_ops;
     p->members = members_new(&p->loop, members_rows, p);
     if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
         !p->catalogs || !p->console || !p->members ||
@@ -266,6 +196,7 @@ void proxy_open(struct proxy *p)
 {
     listeners_commit(p->listeners);
     http_commit(p->http);
+    http_move(p->http);
 }
 
 /* Messages that came after the loop had ended. */

@@ -160,23 +160,7 @@ static int load_and_apply(struct proxy *p, struct strbuf *restart, struct err *e
     return 0;
 }
 
-static void no_rows(struct worker *w, struct table *t)
-{
-    (void)w;
-    (void)t;
-}
-
-void reload_await(struct proxy *p, void (*done)(void *arg, struct table *t), void *arg)
-{
-    static const char *const columns[] = {"report"};
-    /* The reload may have come by the HTTP socket that it closes. */
-    if (http_moves(p->http))
-        done(arg, table_new(columns, 1));
-    else /* A worker adopts the configuration before it runs a later message. */
-        proxy_gather(p, columns, 1, no_rows, done, arg);
-}
-
-int reload(struct proxy *p, struct strbuf *restart, struct err *e)
+static int reload(struct proxy *p, struct strbuf *restart, struct err *e)
 {
     service_reloading();
     const int rc = load_and_apply(p, restart, e);
@@ -185,4 +169,52 @@ int reload(struct proxy *p, struct strbuf *restart, struct err *e)
     if (rc == 0)
         p->reloaded_at = clock_wall();
     return rc;
+}
+
+void reload_by_signal(struct proxy *p)
+{
+    struct err e = {0};
+    if (reload(p, NULL, &e) < 0)
+        log_error("config.refused", "reload: %s", e.text);
+    else
+        http_move(p->http);
+}
+
+struct adoption {
+    struct proxy *proxy;
+    daemon_done done;
+    void *arg;
+};
+
+static void no_rows(struct worker *w, struct table *t)
+{
+    (void)w;
+    (void)t;
+}
+
+static void on_adopted(void *arg, struct table *t)
+{
+    struct adoption *a = arg;
+    table_free(t);
+    /* The answer comes first: the command may have come by the HTTP socket that the move closes. */
+    a->done(a->arg, &(struct err){0});
+    http_move(a->proxy->http);
+    free(a);
+}
+
+void reload_by_command(struct proxy *p, struct strbuf *restart, daemon_done done, void *arg)
+{
+    static const char *const columns[] = {"none"};
+    struct err e = {0};
+    struct adoption *a = malloc(sizeof(*a));
+    if (!a)
+        err_set(&e, ERR_NOMEM, "no memory");
+    if (!a || reload(p, restart, &e) < 0) {
+        free(a);
+        done(arg, &e);
+        return;
+    }
+    *a = (struct adoption){.proxy = p, .done = done, .arg = arg};
+    /* A worker adopts the configuration before it runs a later message. */
+    proxy_gather(p, columns, 1, no_rows, on_adopted, a);
 }

@@ -2,17 +2,13 @@
 #ifndef TANIST_PROXY_RELOAD_H
 #define TANIST_PROXY_RELOAD_H
 
-#include "replication/base/err.h"
+#include "proxy/admin/daemon_ops.h"
 
-struct proxy;
-struct strbuf;
-struct table;
-
-/* Reads the configuration again: 0, or ERR_INVALID with the first diagnostic, or why somebody refuses it; then the old one stays in
- * force. Settings that need a restart keep their value; their names are added to `restart` (NULL: only the log tells). */
-int reload(struct proxy *p, struct strbuf *restart, struct err *e) MUST_CHECK;
-
-/* Calls done when every worker has the configuration of the last reload. done takes an empty report, or NULL without memory. */
-void reload_await(struct proxy *p, void (*done)(void *arg, struct table *t), void *arg);
+/* Reads the configuration again, and calls done when every worker has it. On an error the old one
+ * stays in force; the error is ERR_INVALID with the first diagnostic if the file is at fault.
+ * Settings that need a restart keep their value, and their names are added to `restart`. */
+void reload_by_command(struct proxy *p, struct strbuf *restart, daemon_done done, void *arg);
+/* Reloads in the same way, but waits for no worker and reports only to the log. */
+void reload_by_signal(struct proxy *p);
 
 #endif

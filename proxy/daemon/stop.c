@@ -5,11 +5,10 @@
 #include "listener.h"
 #include "proxy/client/members.h"
 #include "proxy/pool/limits.h"
-#include "proxy/context/proxy.h"
+#include "proxy.h"
 #include "successor.h"
 #include "takeover.h"
-#include "proxy/wire/startup.h"
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 enum { STEP_MS = 20 };
 
@@ -17,24 +16,6 @@ enum { STEP_MS = 20 };
 static const usec_t DELAY_AUTO = 7 * USEC_PER_SEC;
 static const usec_t CHECK_AGE_MAX = 60 * USEC_PER_SEC;
 static const usec_t LOGIN_TIME = 250 * USEC_PER_MS;
-
-/* -- health checks -------------------------------------------------------------------------------- */
-
-void stop_record_check(struct stop *s)
-{
-    atomic_store_explicit(&s->checked_at, clock_now(clock_real()), memory_order_relaxed);
-}
-
-bool stop_fails_login_check(struct stop *s, const struct startup *packet)
-{
-    /* HAProxy's pgsql-check sends a user and nothing else. Drivers name a database as well. */
-    if (packet->n_pairs != 1)
-        return false;
-    stop_record_check(s);
-    return atomic_load_explicit(&s->announced, memory_order_relaxed);
-}
-
-/* -- phases --------------------------------------------------------------------------------------- */
 
 /* A delay helps only if a load balancer watches, and has another tanist to send clients to. */
 static usec_t delay_of(const struct proxy *p, usec_t now)

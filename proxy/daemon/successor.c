@@ -18,10 +18,10 @@
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/limits.h"
-#include "proxy/context/proxy.h"
+#include "proxy.h"
 #include "service.h"
 #include "takeover.h"
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 enum { AGAIN_MS = 20 };
 
@@ -52,8 +52,8 @@ struct successor {
     struct proxy *proxy;
     struct child *child; /* NULL: none runs */
     enum successor_state state;
-    struct way *way;     /* NULL: none */
-    successor_done done; /* of who has asked for it; NULL: nobody waits */
+    struct way *way;  /* NULL: none */
+    daemon_done done; /* of who has asked for it; NULL: nobody waits */
     void *arg;
     uv_timer_t again;
     usec_t served_at;
@@ -83,7 +83,7 @@ bool successor_serves(const struct successor *s)
 
 static void answer(struct successor *s, const struct err *e)
 {
-    const successor_done done = s->done;
+    const daemon_done done = s->done;
     s->done = NULL;
     if (done)
         done(s->arg, e);
@@ -313,8 +313,9 @@ static int send_sockets(const struct successor *s, int fd, struct err *e)
     return passage_send(fd, "sockets", TAKEOVER_VERSION, fds, n, e);
 }
 
-int successor_meet(struct successor *s, struct err *e)
+int successor_meet(struct proxy *p, struct err *e)
 {
+    struct successor *s = p->successor;
     char dir[CONF_PATH_MAX], path[CONF_PATH_MAX + 16];
     const int rc = check(s, e);
     if (rc < 0)
@@ -380,8 +381,9 @@ static void on_exit_status(uv_process_t *h, int64_t status, int signal)
     answer(s, &e);
 }
 
-void successor_start(struct successor *s, successor_done done, void *arg)
+void successor_start(struct proxy *p, daemon_done done, void *arg)
 {
+    struct successor *s = p->successor;
     struct err e = {0};
     struct child *c = NULL;
     uv_stdio_container_t io[3];

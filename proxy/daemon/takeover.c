@@ -14,8 +14,8 @@
 #include "proxy/client/members.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
-#include "proxy/context/proxy.h"
-#include "proxy/context/worker.h"
+#include "proxy.h"
+#include "worker.h"
 
 enum { MEET_MS = 5000, DECIDE_MS = 10000, LOOK_MS = 10, HEAR_MAX = 64 /* in one turn */ };
 

@@ -1,4 +1,4 @@
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "proxy/admin/control.h"
 #include "proxy/client/kept_request.h"
 #include "proxy/client/own_answers.h"
 #include "proxy/pool/cancel.h"
@@ -26,30 +27,6 @@
 #include "proxy/wire/errresp.h"
 
 enum { JANITOR_MS = 100 };
-
-struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial)
-{
-    struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
-    return c && c->session.serial == serial ? c : NULL;
-}
-
-bool worker_learned(const struct worker *w, struct slice sql)
-{
-    if (!w->has_learned)
-        return false;
-    const uint64_t h = slice_hash(sql);
-    const size_t at = h % WORKER_LEARNED;
-    return w->learned[at] == h && worker_now() < w->learned_until[at];
-}
-
-void worker_learn(struct worker *w, struct slice sql)
-{
-    const uint64_t h = slice_hash(sql);
-    w->learned[h % WORKER_LEARNED] = h;
-    w->learned_until[h % WORKER_LEARNED] = worker_now() + WORKER_LEARNED_FOR;
-    w->stats.learned++;
-    w->has_learned = true;
-}
 
 /* -- mailbox ---------------------------------------------------------------------------------------------------------- */
 

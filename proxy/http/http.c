@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/loop.h"
 #include "replication/base/str.h"
@@ -26,7 +27,11 @@ struct http {
     struct proxy *proxy;
     struct httpd *httpd; /* NULL: off */
     int fd;              /* its socket; -1: none */
+    /* The place of the configuration in force. */
     struct place place;
+    /* Until the move, httpd is still at the previous place, and the new socket (or -1) waits here. */
+    bool move_due;
+    int move_fd;
     struct token token;
     struct {
         int fd; /* -1: none */
@@ -73,12 +78,13 @@ static void http_on_move(uv_timer_t *t)
 {
     struct http *h = t->data;
     struct err e = {0};
+    BUG_ON(!h->move_due);
     if (h->httpd)
         httpd_stop(h->httpd);
     h->httpd = NULL;
-    h->place = h->next.place;
-    h->fd = h->next.fd;
-    h->next.fd = -1;
+    h->fd = h->move_fd;
+    h->move_fd = -1;
+    h->move_due = false;
     if (h->fd < 0) {
         history_stop(&h->history);
         return;
@@ -109,17 +115,32 @@ int http_prepare(struct http *h, const struct config *c, struct err *e)
     return h->next.fd < 0 ? h->next.fd : 0;
 }
 
+static void cancel_move(struct http *h)
+{
+    uv_timer_stop(&h->move);
+    if (h->move_fd >= 0)
+        close(h->move_fd);
+    h->move_fd = -1;
+    h->move_due = false;
+}
+
 void http_commit(struct http *h)
 {
     h->token = h->next.token;
     crypto_wipe(&h->next.token, sizeof(h->next.token));
-    if (!place_eq(&h->next.place, &h->place))
-        uv_timer_start(&h->move, http_on_move, 0, 0);
+    if (place_eq(&h->next.place, &h->place))
+        return;
+    cancel_move(h);
+    h->place = h->next.place;
+    h->move_due = true;
+    h->move_fd = h->next.fd;
+    h->next.fd = -1;
 }
 
-bool http_moves(const struct http *h)
+void http_move(struct http *h)
 {
-    return uv_is_active((const uv_handle_t *)&h->move);
+    if (h->move_due)
+        uv_timer_start(&h->move, http_on_move, 0, 0);
 }
 
 void http_abort(struct http *h)
@@ -136,7 +157,7 @@ int http_new(struct proxy *p, struct http **out, struct err *e)
     if (!h)
         return err_set(e, ERR_NOMEM, "no memory for HTTP");
     h->proxy = p;
-    h->fd = h->next.fd = -1;
+    h->fd = h->move_fd = h->next.fd = -1;
     uv_timer_init(&p->loop.uv, &h->move);
     streams_init(&h->streams, &p->loop.uv, p->manager);
     history_init(&h->history, p);
@@ -152,6 +173,7 @@ int http_fd(const struct http *h)
 
 void http_leave(struct http *h)
 {
+    cancel_move(h);
     if (h->httpd)
         httpd_stop(h->httpd);
     h->httpd = NULL;

@@ -13,15 +13,16 @@ struct config;
 struct http;
 struct proxy;
 
-/* Listens if the configuration asks for it, and answers from http_commit on. ERR_IO says which address and why. */
+/* Listens if the configuration asks for it, and answers from http_commit and http_move on. ERR_IO says which address and why. */
 int http_new(struct proxy *p, struct http **out, struct err *e) MUST_CHECK;
 
 /* A reload, in two steps because others may refuse it: opens a new port and reads the token; then takes them over. */
 int http_prepare(struct http *h, const struct config *c, struct err *e) MUST_CHECK;
 void http_commit(struct http *h);
 void http_abort(struct http *h);
-/* True if the loop's next turn closes the present socket, with the requests that have no answer by then. */
-bool http_moves(const struct http *h);
+/* If a commit has changed the address or port, the loop's next turn closes the present socket, with
+ * the requests that have no answer by then. Clients of the new socket wait in its backlog so long. */
+void http_move(struct http *h);
 
 /* Its socket, for another process; -1: none. And: that one answers from now on. */
 int http_fd(const struct http *h);
