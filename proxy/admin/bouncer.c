@@ -12,7 +12,7 @@
 #include "proxy/context/proxy.h"
 #include "stats.h"
 #include "averages.h"
-#include "console.h"
+#include "console_call.h"
 #include "merge.h"
 
 static const char tag[] = "SHOW";

@@ -10,7 +10,7 @@
 #include "control.h"
 #include "explain.h"
 #include "proxy/context/proxy.h"
-#include "console.h"
+#include "console_call.h"
 #include "known.h"
 
 /* Reports are for people: one row for each line, so that psql and the command line show them as they are. */
@@ -244,7 +244,7 @@ void commands_control(struct console_call *call)
 void commands_shutdown(struct console_call *call)
 {
     struct proxy *p = call->proxy;
-    const struct daemon_ops *daemon = call->daemon;
+    const struct daemon_ops *daemon = call->console->daemon;
     /* The answer first: afterwards nobody may be left to send it. */
     console_answer_tag(call, "SHUTDOWN");
     daemon->shutdown(p);
@@ -252,13 +252,13 @@ void commands_shutdown(struct console_call *call)
 
 void commands_restart(struct console_call *call)
 {
-    call->daemon->restart(call->proxy, commands_on_result, call);
+    call->console->daemon->restart(call->proxy, commands_on_result, call);
 }
 
 void commands_takeover(struct console_call *call)
 {
     struct err e = {0};
-    (void)call->daemon->takeover(call->proxy, &e);
+    (void)call->console->daemon->takeover(call->proxy, &e);
     commands_on_result(call, &e);
 }
 

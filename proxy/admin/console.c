@@ -1,29 +1,22 @@
 #include "console.h"
 
+#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
 #include "proxy/context/proxy.h"
 #include "proxy/version.h"
-#include "answer.h"
 #include "averages.h"
 #include "bouncer.h"
 #include "commands.h"
+#include "console_call.h"
 #include "costs.h"
 #include "rule_counts.h"
 #include "settings.h"
 #include "show.h"
 #include "traffic.h"
-
-struct console {
-    struct proxy *proxy;
-    const struct daemon_ops *daemon;
-    uint32_t calls; /* under way */
-    struct averages averages;
-};
 
 struct console *console_new(struct proxy *p, const struct daemon_ops *daemon)
 {
@@ -43,94 +36,6 @@ void console_free(struct console *c)
     BUG_ON(c->calls);
     averages_fini(&c->averages);
     free(c);
-}
-
-struct averages *console_averages(struct console *c)
-{
-    return &c->averages;
-}
-
-/* ---- Answers ------------------------------------------------------------------------------------------------------ */
-
-/* The one place where a call ends. */
-static void console_end(struct console_call *call)
-{
-    BUG_ON(call->console->calls == 0);
-    call->console->calls--;
-    free(call);
-}
-
-static void console_finish(struct console_call *call, uint8_t *bytes, size_t n)
-{
-    void (*done)(void *, uint8_t *, size_t) = call->req.done;
-    void *arg = call->req.arg;
-    console_end(call);
-    done(arg, bytes, bytes ? n : 0);
-}
-
-/* False: the asker wants bytes. */
-static bool console_hand_over(struct console_call *call, const struct errresp *err,
-                              const struct table *t)
-{
-    if (!call->req.result)
-        return false;
-    /* The texts of err may belong to the call. */
-    call->req.result(call->req.arg, &(struct console_result){.err = err, .table = t});
-    console_end(call);
-    return true;
-}
-
-void console_answer_rows(struct console_call *call, struct table *t, const char *tag)
-{
-    if (!t) {
-        console_answer_error(call, ERRRESP_OUT_OF_MEMORY, "out of memory", NULL);
-        return;
-    }
-    size_t n = 0;
-    if (!console_hand_over(call, NULL, t)) {
-        uint8_t *bytes = answer_table(t, tag, call->req.form, &n);
-        console_finish(call, bytes, n);
-    }
-    table_free(t);
-}
-
-void console_answer_report(struct console_call *call, struct table *t)
-{
-    if (!t) {
-        console_answer_error(call, ERRRESP_OUT_OF_MEMORY, "out of memory", NULL);
-        return;
-    }
-    size_t n = 0;
-    if (!console_hand_over(call, NULL, t)) {
-        uint8_t *bytes = answer_report(t, call->command->words, call->req.form, &n);
-        console_finish(call, bytes, n);
-    }
-    table_free(t);
-}
-
-void console_answer_tag(struct console_call *call, const char *tag)
-{
-    size_t n = 0;
-    if (console_hand_over(call, NULL, NULL))
-        return;
-    uint8_t *bytes = answer_tag(tag, call->req.form, &n);
-    console_finish(call, bytes, n);
-}
-
-void console_answer_errresp(struct console_call *call, struct errresp err)
-{
-    size_t n = 0;
-    err.severity = ERRRESP_SEV_ERROR;
-    if (console_hand_over(call, &err, NULL))
-        return;
-    uint8_t *bytes = answer_error(&err, call->req.form, &n);
-    console_finish(call, bytes, n);
-}
-
-void console_answer_error(struct console_call *call, enum errresp_code code, const char *message,
-                          const char *hint)
-{
-    console_answer_errresp(call, (struct errresp){.code = code, .message = message, .hint = hint});
 }
 
 /* ---- What drivers send by themselves ------------------------------------------------------------------------------ */
@@ -265,30 +170,6 @@ static bool console_allowed(const struct console_call *call)
     return false;
 }
 
-/* The call with copies of the request's texts behind it, in one piece. */
-static struct console_call *console_call_new(struct console *c, const struct console_req *req)
-{
-    size_t sql = strlen(req->sql) + 1, user = strlen(req->user) + 1,
-           database = strlen(req->database) + 1;
-    struct console_call *call = calloc(1, sizeof *call + sql + user + database);
-    if (!call)
-        return NULL;
-    char *text = (char *)(call + 1);
-    call->console = c;
-    call->proxy = c->proxy;
-    call->daemon = c->daemon;
-    call->req = *req;
-    call->req.sql = memcpy(text, req->sql, sql);
-    call->req.user = memcpy(text + sql, req->user, user);
-    call->req.database = memcpy(text + sql + user, req->database, database);
-    if (req->parsed) {
-        call->parsed = *req->parsed;
-        call->parsed.sql = call->req.sql;
-    }
-    c->calls++;
-    return call;
-}
-
 static void console_refuse(struct console_call *call)
 {
     LOG_AT(LOG_WARNING, "console.refused",
@@ -325,9 +206,7 @@ void console_run(struct console *c, const struct console_req *req)
         return;
     }
     if (call->parsed.id == CONSOLE_EMPTY) {
-        size_t n = 0;
-        uint8_t *bytes = answer_empty(call->req.form, &n);
-        console_finish(call, bytes, n);
+        console_answer_empty(call);
         return;
     }
     call->command = console_command(call->parsed.id);

@@ -15,7 +15,6 @@
 #include "console_parse.h"
 #include "daemon_ops.h"
 
-struct averages;
 struct console;
 struct proxy;
 struct table;
@@ -49,28 +48,5 @@ struct console *console_new(struct proxy *p, const struct daemon_ops *daemon) MU
 void console_free(struct console *c); /* no call may be under way */
 
 void console_run(struct console *c, const struct console_req *req);
-
-/* ---- For show.c and commands.c: a call answers exactly once and is gone then. ---- */
-
-struct console_call {
-    struct console *console;
-    struct proxy *proxy;
-    const struct daemon_ops *daemon;
-    struct console_req req; /* texts owned by the call */
-    struct console_parsed parsed;
-    const struct console_command *command;
-    char needs_restart[256]; /* RELOAD: the settings that kept their old value */
-};
-
-struct averages *console_averages(struct console *c);
-void console_answer_rows(struct console_call *call, struct table *t,
-                         const char *tag); /* takes t; NULL: no memory */
-void console_answer_report(struct console_call *call,
-                           struct table *t); /* the same, with the command's tag */
-void console_answer_tag(struct console_call *call, const char *tag);
-void console_answer_error(struct console_call *call, enum errresp_code code, const char *message,
-                          const char *hint);
-/* With all that an error can say: the severity is ERROR. */
-void console_answer_errresp(struct console_call *call, struct errresp err);
 
 #endif

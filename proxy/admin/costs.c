@@ -4,7 +4,7 @@
 #include "replication/base/table_sort.h"
 #include "proxy/context/proxy.h"
 #include "stats.h"
-#include "console.h"
+#include "console_call.h"
 #include "merge.h"
 
 static const char tag[] = "SHOW";

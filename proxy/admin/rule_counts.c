@@ -9,7 +9,7 @@
 #include "proxy/conf/routing_rules.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
-#include "console.h"
+#include "console_call.h"
 
 #define COUNTER_COLUMNS \
     "requests", "primary", "refused", "waited", "rejected", "timeouts", "in_flight", "waiting"

@@ -8,7 +8,7 @@
 #include "replication/base/table.h"
 #include "proxy/core/session/look.h"
 #include "proxy/context/proxy.h"
-#include "console.h"
+#include "console_call.h"
 
 /* ---- RELOAD ------------------------------------------------------------------------------------------------------- */
 
@@ -42,7 +42,7 @@ void settings_reload(struct console_call *call)
 {
     struct strbuf restart;
     strbuf_init(&restart, call->needs_restart, sizeof call->needs_restart);
-    call->daemon->reload(call->proxy, &restart, on_reloaded, call);
+    call->console->daemon->reload(call->proxy, &restart, on_reloaded, call);
 }
 
 /* ---- SET ---------------------------------------------------------------------------------------------------------- */

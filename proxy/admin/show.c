@@ -8,7 +8,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/version.h"
 #include "bouncer.h"
-#include "console.h"
+#include "console_call.h"
 
 static const char tag[] = "SHOW";
 

@@ -12,7 +12,7 @@
 #include "stats.h"
 #include "averages.h"
 #include "bouncer.h"
-#include "console.h"
+#include "console_call.h"
 #include "merge.h"
 
 static const char tag[] = "SHOW";
@@ -40,7 +40,7 @@ static void traffic_add(struct table *out, const char *name, long long n)
 static void traffic_on_stats(void *arg, struct table *t)
 {
     struct console_call *call = arg;
-    struct averages *averages = console_averages(call->console);
+    struct averages *averages = &call->console->averages;
     const usec_t now = clock_now(clock_real());
     struct table *merged = traffic_merged(t, 1);
     struct table *stats = merged ? averages_add(averages, merged, now) : NULL;
