@@ -71,7 +71,7 @@ void api_stream(const struct exchange *x)
     if (strcmp(httpd_method(x->r), "HEAD") == 0)
         reply_text(x->r, 200, "text/event-stream", &(struct outbuf){0});
     else
-        streams_open(http_streams(x->http), x);
+        streams_open(x->streams, x);
 }
 
 static void api_list_arguments(struct outbuf *b, enum console_id id)

@@ -321,7 +321,7 @@ static void health_on_pulse(void *arg, struct table *t)
 void health_live(const struct exchange *x)
 {
     static const char *const columns[] = {"none"};
-    struct pulse *p = http_pulse(x->http);
+    struct pulse *p = x->pulse;
     const usec_t now = clock_now(clock_real());
     if (p->open && now - p->since > PULSE_MAX_US) {
         health_say(x->r, 503, "a worker thread does not answer");

@@ -77,7 +77,7 @@ void history_fini(struct history *h)
 /* A row for each sample and cluster, the oldest first. */
 void history_show(const struct exchange *x)
 {
-    const struct history *h = http_history(x->http);
+    const struct history *h = x->history;
     struct outbuf b = {0};
     bool first = true;
     outbuf_adds(&b, "[");

@@ -44,29 +44,15 @@ struct http {
     struct pulse pulse;
 };
 
-struct proxy *http_proxy(struct http *h)
+static void on_request(void *arg, struct httpd_request *r)
 {
-    return h->proxy;
-}
-
-struct streams *http_streams(struct http *h)
-{
-    return &h->streams;
-}
-
-struct history *http_history(struct http *h)
-{
-    return &h->history;
-}
-
-struct pulse *http_pulse(struct http *h)
-{
-    return &h->pulse;
-}
-
-const struct token *http_token(const struct http *h)
-{
-    return &h->token;
+    struct http *h = arg;
+    routes_run(&(struct exchange){.proxy = h->proxy,
+                                  .token = &h->token,
+                                  .streams = &h->streams,
+                                  .history = &h->history,
+                                  .pulse = &h->pulse,
+                                  .r = r});
 }
 
 static bool place_eq(const struct place *a, const struct place *b)
@@ -89,7 +75,7 @@ static void http_on_move(uv_timer_t *t)
         history_stop(&h->history);
         return;
     }
-    if (httpd_start(&h->proxy->loop, h->fd, routes_run, h, &h->httpd, &e) < 0) {
+    if (httpd_start(&h->proxy->loop, h->fd, on_request, h, &h->httpd, &e) < 0) {
         h->place.port = 0; /* the next reload tries again */
         h->fd = -1;
         log_error("http.failed", "no HTTP: %s", e.text);

@@ -11,15 +11,17 @@
 #include "outbuf.h"
 
 struct history;
-struct http;
 struct page;
 struct proxy;
 struct streams;
 
 /* Lent during the handler; only r stays until the answer. */
 struct exchange {
-    struct http *http;
     struct proxy *proxy;
+    const struct token *token;
+    struct streams *streams;
+    const struct history *history;
+    struct pulse *pulse;
     struct httpd_request *r;
     const char *rest; /* of the path, behind that of the route */
     bool may_read, may_change;
@@ -32,19 +34,12 @@ struct pulse {
 };
 enum { PULSE_MAX_US = 5000000 };
 
-/* routes.c: the handler of every request. */
-void routes_run(void *http, struct httpd_request *r);
+/* Sets the rights and the rest of the path in x, then runs its route or refuses it. */
+void routes_run(struct exchange *x);
 /* JSON objects, as api_list has them. */
 void routes_list(struct outbuf *b);
 /* Answers that the request lacks the token. */
 void routes_need_token(const struct exchange *x);
-
-/* http.c */
-struct proxy *http_proxy(struct http *h);
-const struct token *http_token(const struct http *h);
-struct streams *http_streams(struct http *h);
-struct history *http_history(struct http *h);
-struct pulse *http_pulse(struct http *h);
 
 /* ---- reply.c ---- */
 

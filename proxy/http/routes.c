@@ -157,7 +157,7 @@ static void routes_refuse_token(const struct exchange *x)
 
 void routes_need_token(const struct exchange *x)
 {
-    const bool exists = *http_token(x->http)->text;
+    const bool exists = *x->token->text;
     routes_refuse(x,
                   &(struct reply_error){
                       .status = exists ? 401 : 403,
@@ -178,29 +178,27 @@ static void routes_none(const struct exchange *x, unsigned others)
         reply_error(x->r, &(struct reply_error){.status = 404, .error = "there is no such path"});
 }
 
-void routes_run(void *http, struct httpd_request *r)
+void routes_run(struct exchange *x)
 {
-    struct exchange x = {.http = http, .proxy = http_proxy(http), .r = r};
-    const enum token_verdict token =
-        token_check(http_token(http), httpd_header(r, "Authorization"));
-    x.may_change = token == TOKEN_RIGHT;
-    const enum site_verdict site = routes_site(&x);
-    x.may_read =
-        site == SITE_OK && (x.may_change || x.proxy->conf->http.reading == HTTP_READING_OPEN);
+    const enum token_verdict token = token_check(x->token, httpd_header(x->r, "Authorization"));
+    x->may_change = token == TOKEN_RIGHT;
+    const enum site_verdict site = routes_site(x);
+    x->may_read =
+        site == SITE_OK && (x->may_change || x->proxy->conf->http.reading == HTTP_READING_OPEN);
     unsigned others;
-    const struct route *route = routes_find(&x, &others);
-    const struct page *page = route || others ? NULL : page_find(httpd_path(r));
+    const struct route *route = routes_find(x, &others);
+    const struct page *page = route || others ? NULL : page_find(httpd_path(x->r));
     const bool open = route && route->access == ACCESS_ALL;
     if (!open && site != SITE_OK)
-        routes_refuse_site(&x, site);
+        routes_refuse_site(x, site);
     else if (page)
-        page_show(&x, page);
+        page_show(x, page);
     else if (!route)
-        routes_none(&x, others);
+        routes_none(x, others);
     else if (!open && token == TOKEN_WRONG)
-        routes_refuse_token(&x);
-    else if (route->access == ACCESS_READ && !x.may_read)
-        routes_need_token(&x);
+        routes_refuse_token(x);
+    else if (route->access == ACCESS_READ && !x->may_read)
+        routes_need_token(x);
     else
-        route->run(&x);
+        route->run(x);
 }
