@@ -75,7 +75,7 @@ static void retry_request(struct client *c, const struct err *e)
         return;
     if (!batch_opened(c->batch)) {
         client_batch_reset(c, c->batch->retry);
-        client_process(c);
+        client_wake(c);
     } else if (!c->replay || !client_replay_lost(c, true)) {
         client_run_again(c, c->batch->retry);
     }
@@ -135,7 +135,7 @@ static void end_failed_request(struct client *c)
     c->ready_at = worker_now();
     client_batch_reset(c, false);
     client_skip_request(c);
-    client_process(c);
+    client_wake(c);
 }
 
 /* -- waiting ---------------------------------------------------------------------------------------------------------- */
@@ -157,7 +157,7 @@ static void on_answered(struct session *ss, const struct err *refused)
     if (c->batch->setup == BATCH_SETUP_FAILED)
         end_failed_request(c);
     else
-        client_process(c);
+        client_wake(c);
 }
 
 static bool must_wait(const struct client *c)

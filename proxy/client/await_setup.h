@@ -17,7 +17,7 @@ struct err;
 
 enum await_setup {
     SETUP_PROTECTS = 1, /* the request may be sent */
-    SETUP_AWAITED,      /* client_process runs again when the server has answered */
+    SETUP_AWAITED,      /* the client is woken when the server has answered */
     SETUP_NO_MEMORY
 };
 

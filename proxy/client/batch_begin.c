@@ -75,7 +75,7 @@ static bool link_ready(struct client *c, size_t end, bool flush)
         return false;
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now))) {
         client_let_go(c); /* the permit ran out while it waited for the server */
-        c->run = RUNS_AGAIN;
+        client_wake(c);
         return false;
     }
     if (LIKELY(c->session.subs.count == 0))
@@ -125,7 +125,7 @@ void client_on_matched(struct session *ss, const struct err *refused)
     if (!await_setup_on_settings(c, refused))
         return;
     batch_move(c->batch, BATCH_LINKED);
-    client_process(c);
+    client_wake(c);
 }
 
 bool client_batch_begin(struct client *c, size_t *answered)

@@ -182,8 +182,8 @@ void client_on_ready(struct client *c, uint8_t status)
         client_tell_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
         return;
-    if (c->in.n > 0 || c->st.paused || c->run != RUN_NOT)
-        client_process(c);
+    if (c->in.n > 0 || c->st.paused)
+        client_wake(c);
     else
         client_request_rest(c);
 }

@@ -64,6 +64,9 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     struct client *c = pid ? find(w, pid, k) : NULL;
     if (!c)
         return false;
+    /* A woken request neither waits nor runs yet, and the cancel would miss it. */
+    if (client_woken(c))
+        client_process(c);
     if (c->state == CLIENT_RELAY)
         cancel_server(c->relay);
     if (c->state == CLIENT_CONSOLE)

@@ -347,7 +347,7 @@ bool client_route_linked(struct client *c)
     }
     c->batch->retry = true;
     c->wait.until = 0;
-    c->run = RUNS_AGAIN; /* it chooses again, the primary now */
+    client_wake(c); /* it chooses again, the primary now */
     return false;
 }
 

@@ -68,7 +68,30 @@ static void on_drained(struct stream *st)
     else if (c->relay)
         stream_resume(&c->relay->st);
     if (c->state == CLIENT_READY && !c->doubt)
+        client_wake(c);
+}
+
+/* A grant only wakes, so a server connection that is given back at once does not recurse through the pool's queue. */
+static void on_woken(struct loop_task *t)
+{
+    struct client *c = CONTAINER_OF(t, struct client, task);
+    if (c->state >= CLIENT_READY) {
         client_process(c);
+    } else if (c->state == CLIENT_VERIFYING) {
+        if (c->session.server && !c->session.then)
+            client_login_verify(c);
+    } else if (c->session.lease.homing == HOMING && !c->session.lease.in) {
+        if (c->session.server)
+            home_found(c);
+        c->session.lease.homing = HOMING_DONE;
+        client_login_welcome(c);
+    }
+}
+
+void client_wake(struct client *c)
+{
+    if (c->state != CLIENT_CLOSED)
+        loop_schedule(&c->w->loop, &c->task);
 }
 
 static void on_hangup(struct stream *st)
@@ -161,6 +184,7 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
         return NULL;
     }
     c->w = w;
+    c->task.run = on_woken;
     c->tls_ctx = entry->tls;
     c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
     c->needs_tls = entry->needs_tls;
@@ -233,6 +257,7 @@ void client_close(struct client *c, const char *why)
     relay_end_client(c);
     lease_forget_last(&c->session.lease);
     c->state = CLIENT_CLOSED;
+    loop_unschedule(&w->loop, &c->task);
     stream_close(&c->st);
     tls_ctx_unref(c->tls_ctx);
     client_login_free(c);
@@ -271,17 +296,9 @@ void client_on_server(struct lease *l, struct server *s)
         client_doubt_on_server(c);
         return;
     }
-    if (c->state == CLIENT_VERIFYING) {
-        client_login_verify(c);
-        return;
-    }
-    if (c->session.lease.homing == HOMING) {
-        home_found(c);
-        client_login_welcome(c);
-        return;
-    }
-    batch_move(c->batch, BATCH_LINKED);
-    client_process(c);
+    if (c->state == CLIENT_READY)
+        batch_move(c->batch, BATCH_LINKED);
+    client_wake(c);
 }
 
 void client_on_refused(struct lease *l, const struct err *e)
@@ -307,7 +324,7 @@ void client_on_refused(struct lease *l, const struct err *e)
         else if (c->state < CLIENT_READY)
             client_login_welcome(c);
         else
-            client_process(c);
+            client_wake(c);
         return;
     }
     const bool final = pool_error_is_final(e);
@@ -325,7 +342,7 @@ void client_on_refused(struct lease *l, const struct err *e)
     if (!c->batch->retry) {
         /* A replica that takes no logins now: another node. One that has an older password yet: the primary. */
         c->batch->retry = final;
-        client_process(c);
+        client_wake(c);
         return;
     }
     const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT);
@@ -352,7 +369,7 @@ void client_on_left(struct session *ss, const struct err *refused)
     if (c->state == CLIENT_CLOSED)
         return;
     c->skip = errored ? SKIP_TO_SYNC : SKIP_NOTHING; /* the client has not sent its Sync yet */
-    client_process(c);
+    client_wake(c);
 }
 
 void client_retry(struct client *c)

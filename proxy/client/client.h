@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "replication/base/list.h"
+#include "replication/base/loop.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/route/route.h"
@@ -85,9 +86,6 @@ enum client_skip {
     SKIP_QUERY /* only one, which is still to be read */
 };
 
-/* Its requests are worked on, by a caller up the stack, who begins anew if something has changed. */
-enum client_run { RUN_NOT = 0, RUNS, RUNS_AGAIN };
-
 /* What it waits for; the queue that it stands in is its lease's. */
 struct wait {
     usec_t until;            /* in worker.fresh: it gives up then; 0: it does not wait there */
@@ -119,9 +117,9 @@ struct client {
     enum client_state state;
 
     /* Its requests. */
-    enum client_run run;
-    struct inbuf in;     /* not used yet */
-    const uint8_t *view; /* while they are worked on: the rest of in, or of the worker's buffer */
+    struct loop_task task; /* in the worker's run queue: client_wake */
+    struct inbuf in;       /* not used yet */
+    const uint8_t *view;   /* while they are worked on: the rest of in, or of the worker's buffer */
     size_t view_n;
     size_t inspected;      /* bytes of view that batch accounts for already */
     struct batch *batch;   /* kept_request.h */
@@ -222,7 +220,17 @@ void client_close(struct client *c, const char *why);
 /* Its database is another one since a reload, or the daemon stops: it is disconnected, unless it is in the middle of something. */
 bool client_leaves_moved(struct client *c);
 
-/* Requests: works on what there is until more is needed or somebody must be waited for. */
+/* Puts the client into its worker's run queue: it goes on when the current event is over. Callable from anywhere, also for a
+ * closed client. Other events may come first, so the caller leaves a state that is complete. */
+void client_wake(struct client *c);
+
+static inline bool client_woken(const struct client *c)
+{
+    return loop_scheduled(&c->task);
+}
+
+/* Works on the client's input until more is needed or somebody must be waited for. Only for the handler of an event of the
+ * loop itself (a socket, a task, a message); whatever the request loop can reach calls client_wake. */
 void client_process(struct client *c);
 void client_on_readable(struct stream *st);
 

@@ -40,7 +40,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
             stream_send(&c->st, k->bytes, k->n);
             if (k->form != ANSWER_SIMPLE)
                 extended_answered(c->console_ext, k->bytes, k->n);
-            client_process(c);
+            client_wake(c);
         } else {
             client_close(c, "no memory for the answer");
         }

@@ -314,7 +314,7 @@ void client_begin_idle_failed(struct client *c)
     c->begin.moves_idle = false;
     table_locks_uncount(c);
     client_batch_reset(c, false);
-    client_process(c);
+    client_wake(c);
 }
 
 /* True if the batch may have taken a snapshot. Analysing a query takes one too. */

@@ -56,7 +56,7 @@ static bool is_owed_answers(const struct client *c, usec_t now)
         return true;
     if (c->state != CLIENT_READY)
         return false;
-    if (c->session.lease.in || c->session.then || c->doubt)
+    if (c->session.lease.in || c->session.then || c->doubt || client_woken(c))
         return true;
     if (!s || client_copies_in(c) || c->forward_left > 0)
         return false;
@@ -107,7 +107,7 @@ static void probe(struct client *c, usec_t now)
 void hangup_notice(struct client *c, const char *why)
 {
     const usec_t now = worker_now();
-    BUG_ON(c->run != RUN_NOT);
+    BUG_ON(c->view != NULL);
     if (c->hangup.at == 0)
         c->hangup.at = now;
     if (!has_work(c, now))

@@ -122,7 +122,7 @@ void client_run_again(struct client *c, bool on_primary)
     client_batch_reset(c, on_primary);
     c->group->stats.retries++;
     if (ok)
-        client_process(c);
+        client_wake(c);
     else
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to run the statement again", NULL);
 }

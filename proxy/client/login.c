@@ -304,7 +304,7 @@ void client_login_welcome(struct client *c)
         LOG_AT(LOG_INFO, "client.login",
                LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
                "client logged in");
-    client_process(c);
+    client_wake(c);
 }
 
 static void on_verified(struct session *ss, const struct err *e)

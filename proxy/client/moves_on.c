@@ -32,7 +32,7 @@ enum { ROOM = 16 * 1024 }; /* for most sessions */
 
 static bool may_go(const struct client *c)
 {
-    return c->state == CLIENT_READY && c->run == RUN_NOT && !c->st.tls && !c->st.dead &&
+    return c->state == CLIENT_READY && !c->view && !c->st.tls && !c->st.dead &&
            stream_kept(&c->st) == 0 && c->in.n == 0 && c->forward_left == 0 &&
            !batch_opened(c->batch) && !c->batch->started && c->skip == SKIP_NOTHING &&
            c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication &&
@@ -199,5 +199,5 @@ void client_arrived(struct client *c)
     if (listen_any(&c->session)) /* what came in between is lost */
         client_session_ops.missed(&c->session, 0);
     if (c->state != CLIENT_CLOSED)
-        client_process(c);
+        client_wake(c);
 }

@@ -24,7 +24,7 @@ static bool may_hear(const struct client *c)
 {
     const struct session *ss = &c->session;
     return c->state == CLIENT_READY && ss->tx == 'I' && c->batch->phase == BATCH_RESTS &&
-           !c->batch->started && !ss->lease.in && !ss->then;
+           !c->batch->started && !ss->lease.in && !ss->then && !client_woken(c);
 }
 
 static uint8_t *note_room(struct client *c, size_t n)

@@ -134,7 +134,7 @@ void client_told(struct client *c)
 {
     c->lost_runs = 0;
     answer_and_skip(c);
-    client_process(c);
+    client_wake(c);
 }
 
 void client_lose_transaction(struct client *c, enum client_tx_end end)
@@ -151,7 +151,7 @@ void client_lose(struct client *c)
     c->group->stats.lost++;
     client_batch_reset(c, false);
     client_lose_transaction(c, TX_LOST);
-    client_process(c);
+    client_wake(c);
 }
 
 void client_error(struct client *c, int code, const char *message, const char *hint)
@@ -176,7 +176,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
         answer_and_skip(c);
     else
         client_skip_request(c);
-    client_process(c);
+    client_wake(c);
 }
 
 /* Without a transaction its server knows nothing of the batch yet. A session that is bound cannot go on elsewhere. */
@@ -187,7 +187,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
         send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
         client_batch_reset(c, false);
         client_skip_request(c);
-        c->run = RUNS_AGAIN;
+        client_wake(c);
         return;
     }
     if (c->session.server &&

@@ -76,7 +76,7 @@ static const char *violation(const struct client *c, enum client_phase p)
 
 void client_check(struct client *c)
 {
-    if (c->state != CLIENT_READY)
+    if (c->state != CLIENT_READY || client_woken(c))
         return;
     const enum client_phase p = phase_of(c);
     const char *what = violation(c, p);

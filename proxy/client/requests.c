@@ -217,7 +217,7 @@ static bool look_ahead(struct client *c, const struct frame *f)
     if (c->on_replica) {
         const enum begin_look look = client_begin_look(c);
         if (look == BEGIN_LEAVES)
-            c->run = RUNS_AGAIN;
+            client_wake(c);
         if (look != BEGIN_GOES_ON)
             return false;
     }
@@ -438,10 +438,9 @@ static void run(struct client *c)
         return;
     }
     do {
-        c->run = RUNS;
+        loop_unschedule(&c->w->loop, &c->task);
         step_all(c);
-    } while (c->run == RUNS_AGAIN && c->state == CLIENT_READY);
-    c->run = RUN_NOT;
+    } while (client_woken(c));
     if (c->session.server)
         gather_flush(&c->w->gather);
     if (c->state == CLIENT_CLOSED)
@@ -470,16 +469,13 @@ static void run(struct client *c)
         client_rules_settle(c);
     client_request_rest(c);
     client_check(c);
-    if (UNLIKELY(c->missed_notifications))
+    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
         client_tell_notes(c);
 }
 
 void client_process(struct client *c)
 {
-    if (c->run != RUN_NOT) {
-        c->run = RUNS_AGAIN;
-        return;
-    }
+    BUG_ON(c->state == CLIENT_READY && c->view);
     if (c->state == CLIENT_CONSOLE) {
         client_console_process(c);
         return;
@@ -487,6 +483,8 @@ void client_process(struct client *c)
     if (c->state != CLIENT_READY)
         return;
     if (UNLIKELY(c->doubt != NULL)) {
+        if (c->in.n > 0)
+            stream_pause(&c->st);
         client_doubt_step(c);
         return;
     }
@@ -523,9 +521,11 @@ void client_on_readable(struct stream *st)
         client_process(c);
         return;
     }
-    if (c->state == CLIENT_CONSOLE) {
+    if (UNLIKELY(c->state == CLIENT_CONSOLE || c->doubt)) {
         if (inbuf_keep(&c->in, at, (size_t)got))
             client_process(c);
+        else
+            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
     c->view = at;

@@ -111,7 +111,7 @@ static void look_again(struct worker *w, int cluster)
         /* No server is granted for SHOW tanist.floor, which would end the wait of its request. */
         if (awaited == AWAITS_FLOOR)
             c->session.lease.asked_at = 0;
-        client_process(c);
+        client_wake(c);
     }
 }
 

@@ -1,5 +1,5 @@
 /* Clients that wait for newer WAL positions: one list for each worker and cluster, and one timer for each worker. When a
- * snapshot ends a wait, or its time is over, client_process is called. Worker's thread. */
+ * snapshot ends a wait, or its time is over, the client is woken. Worker's thread. */
 #ifndef TANIST_CLIENT_ROUTE_WAIT_H
 #define TANIST_CLIENT_ROUTE_WAIT_H
 

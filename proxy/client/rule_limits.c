@@ -173,7 +173,7 @@ void client_rules_on_wake(struct rule_claim *claim)
         if (rule && *rule->refuse)
             fail_capped(c, FAILURE_REFUSED);
     }
-    client_process(c);
+    client_wake(c);
 }
 
 bool client_rules_admit(struct client *c)
@@ -198,7 +198,7 @@ bool client_rules_admit_linked(struct client *c)
     if (take_slot(c))
         return true;
     client_let_go(c);
-    c->run = RUNS_AGAIN;
+    client_wake(c);
     return false;
 }
 
@@ -253,7 +253,7 @@ static void end_wait(struct client *c, enum rule_failure failure)
         client_wait_end(c);
         c->session.lease.asked_at = 0;
     }
-    client_process(c);
+    client_wake(c);
 }
 
 bool client_rules_cancel(struct client *c)

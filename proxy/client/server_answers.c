@@ -463,7 +463,7 @@ static void after_scan(struct chunk *k)
     } else if (k->ready) {
         client_on_ready(c, s->tx);
     } else if (s->copy != COPY_NOT || c->in.n > 0) {
-        client_process(c);
+        client_wake(c);
     }
 }
 

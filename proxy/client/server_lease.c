@@ -59,7 +59,7 @@ static void linked(struct lease *l, struct server *s)
 static void writable(struct lease *l, struct server *s)
 {
     (void)s;
-    client_process(client_of(l));
+    client_wake(client_of(l));
 }
 
 static void lost(struct lease *l, struct server *s, const struct err *e, bool aborted)
@@ -72,7 +72,9 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     c->session.then = NULL;
     c->session.server = NULL;
     server_give_up(s, why);
-    if (!termination_awaits(c, aborted))
+    if (l->homing == HOMING) /* the login goes on without a home */
+        client_wake(c);
+    else if (!termination_awaits(c, aborted))
         client_on_server_lost(c, aborted, why);
 }
 

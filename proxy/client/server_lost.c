@@ -46,7 +46,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
 {
     switch (a) {
     case LOSS_NOTHING:
-        client_process(c);
+        client_wake(c);
         return;
     case LOSS_AGAIN:
         client_run_again(c, false);
@@ -58,7 +58,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         c->group->stats.lost++;
         client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_TOLD : TX_LOST);
         if (!batch_opened(c->batch)) {
-            client_process(c);
+            client_wake(c);
             return;
         }
         client_say(c, &client_lost_transaction);

@@ -307,7 +307,6 @@ void client_startup_on_bytes(struct client *c)
     }
     c->in.n += (size_t)got;
     size_t used = 0;
-    c->run = RUNS; /* requests behind the login wait until its own bytes are taken off */
     while (c->in.n > used) {
         size_t n = 0;
         if (c->state == CLIENT_STARTUP)
@@ -320,9 +319,8 @@ void client_startup_on_bytes(struct client *c)
             break;
         used += n;
     }
-    c->run = RUN_NOT;
     if (!inbuf_keep(&c->in, c->in.p ? c->in.p + used : NULL, c->in.n - used))
         client_close(c, "no memory");
     else if (c->state >= CLIENT_READY && c->in.n > 0)
-        client_process(c);
+        client_wake(c);
 }

@@ -142,7 +142,7 @@ static void move_if_idle(struct client *c)
         c->in.n > 0 || c->skip != SKIP_NOTHING || c->begin.moves_idle)
         return;
     c->begin.moves_idle = c->begin.leaves = true;
-    client_process(c);
+    client_wake(c);
 }
 
 /* A move that waits for a connection must not hold up the client, whose COMMIT needs none. */
@@ -153,7 +153,7 @@ static void give_up_move(struct client *c)
     c->session.lease.asked_at = 0;
     c->begin.moves_idle = false;
     client_batch_reset(c, false);
-    client_process(c);
+    client_wake(c);
 }
 
 /* -- changes ---------------------------------------------------------------------------------------------------------- */

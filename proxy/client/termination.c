@@ -84,5 +84,5 @@ void termination_tick(struct client *c, usec_t now)
     if (waits && was.loss != TERMINATION_UNUSED)
         client_on_server_lost(c, was.loss == TERMINATION_ABORTED, message);
     else if (waits)
-        client_process(c);
+        client_wake(c);
 }

@@ -157,11 +157,14 @@ static void send_unfinished(struct client *c)
     const bool stands = n > 0 && n == c->stands_at;
     c->stands_at = (uint32_t)n;
     if (UNLIKELY(stands))
-        client_process(c);
+        client_wake(c);
 }
 
 static void look(struct client *c, usec_t now)
 {
+    /* A woken client is between two states. The next tick sees where it has got to. */
+    if (UNLIKELY(client_woken(c)))
+        return;
     if (UNLIKELY(c->hangup.at))
         hangup_tick(c, now);
     if (c->state == CLIENT_CLOSED)
@@ -214,7 +217,7 @@ static void look(struct client *c, usec_t now)
             stream_expect_any(&c->session.server->st);
         txn_release_idle(c, now);
         send_unfinished(c);
-        if (c->state == CLIENT_READY)
+        if (c->state == CLIENT_READY && !client_woken(c))
             table_locks_tick(c);
         return;
     }

@@ -119,7 +119,7 @@ static void forget_rest(struct client *c)
 {
     const size_t left = c->replay->left;
     c->replay->left = 0;
-    if (c->run != RUN_NOT) { /* they are in the view */
+    if (c->view) { /* they are in the view */
         BUG_ON(left > c->view_n);
         c->view += left;
         c->view_n -= left;
@@ -175,7 +175,7 @@ bool client_replay_lost(struct client *c, bool lost)
     session_set_unnamed(&c->session, r->unnamed);
     client_batch_reset(c, false);
     c->group->stats.retries++;
-    client_process(c);
+    client_wake(c);
     return true;
 }
 

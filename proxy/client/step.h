@@ -1,0 +1,51 @@
+/* The result of one step of the request loop (requests.c): the bytes that it has used, or why it could use none. */
+#ifndef TANIST_CLIENT_STEP_H
+#define TANIST_CLIENT_STEP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum step_stop {
+    /* Bytes were used, and the loop goes on. */
+    STEP_GOES_ON = 0,
+    /* Nothing was used, but the client's state has changed: the loop looks at the same bytes again. */
+    STEP_RESTART,
+    /* The client is closed. */
+    STEP_CLOSED,
+    /* The message or the batch is incomplete. */
+    STEP_NEEDS_INPUT,
+
+    /* The client is blocked. Its socket is not read, and whoever ends the wait calls client_wake. */
+
+    /* It stands in a queue: for a server connection, a primary, a WAL position. */
+    STEP_QUEUED,
+    /* The server must answer what it has got, or take in what is buffered for it. */
+    STEP_AWAITS_SERVER,
+    /* The client must read the answers that are buffered for it. */
+    STEP_AWAITS_CLIENT,
+    /* It keeps its server connection and waits for a write lease or for the cap of a rule. */
+    STEP_AWAITS_PERMIT
+};
+
+struct step {
+    /* Bytes of the view. Positive exactly with STEP_GOES_ON. */
+    size_t used;
+    enum step_stop stop;
+};
+
+static inline struct step step_used(size_t n)
+{
+    return (struct step){.used = n};
+}
+
+static inline struct step step_stops(enum step_stop why)
+{
+    return (struct step){.stop = why};
+}
+
+static inline bool step_blocks(enum step_stop why)
+{
+    return why >= STEP_QUEUED;
+}
+
+#endif
