@@ -149,7 +149,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
 {
     struct question *q = CONTAINER_OF(m, struct question, msg);
     struct worker *w = on->data;
-    struct client *c = worker_client(w, q->slot, q->serial);
+    struct client *c = client_find(w, q->slot, q->serial);
     if (q->known.until)
         *known_at(w, q->cluster, q->user) = q->known;
     if (c)

@@ -5,6 +5,7 @@
 #include "members.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/server.h"
+#include "proxy/context/console_ops.h"
 #include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "client.h"
@@ -70,7 +71,7 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     if (c->state == CLIENT_RELAY)
         cancel_server(c->relay);
     if (c->state == CLIENT_CONSOLE)
-        client_console_withdraw(c, true);
+        w->proxy->console_ops->cancel(c);
     if (c->state != CLIENT_READY)
         return true;
     if (c->rules && client_rules_cancel(c))
@@ -87,7 +88,7 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
 static void on_forwarded(struct loop_msg *m, struct loop *on)
 {
     struct forward *f = CONTAINER_OF(m, struct forward, msg);
-    struct client *c = worker_client(on->data, f->from_slot, f->from_serial);
+    struct client *c = client_find(on->data, f->from_slot, f->from_serial);
     if (c)
         client_close(c, "cancel request");
     free(f);

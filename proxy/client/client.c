@@ -8,7 +8,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "proxy/admin/extended.h"
+#include "proxy/context/console_ops.h"
 #include "proxy/net/tls.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
@@ -41,6 +41,18 @@ const char *client_state_name(const struct client *c)
         return "waiting";
     return c->session.server || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ? "active"
                                                                                        : "idle";
+}
+
+struct client *client_find(const struct worker *w, uint32_t slot, uint64_t serial)
+{
+    struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
+    return c && c->session.serial == serial ? c : NULL;
+}
+
+bool client_waits_for_write_lease(const struct client *c)
+{
+    const struct server *s = c->session.server;
+    return s && (batch_opened(c->batch) || c->in.n > 0) && !server_permitted(s);
 }
 
 static void on_stream_ready(struct stream *st) /* TLS is up; the start-up packet follows */
@@ -250,7 +262,7 @@ void client_close(struct client *c, const char *why)
     track_writes_finish(c, 'I');
     home_client_gone(c);
     if (c->state == CLIENT_CONSOLE)
-        client_console_withdraw(c, false);
+        w->proxy->console_ops->close(c);
     if (c->session.server)
         client_let_go(c);
     BUG_ON(c->session.server != NULL);
@@ -270,8 +282,6 @@ void client_close(struct client *c, const char *why)
     client_replay_free(c);
     if (c->rules)
         client_rules_free(c);
-    extended_free(c->console_ext);
-    c->console_ext = NULL;
     client_async_end(c);
     if (c->group) {
         c->group->n_clients--;

@@ -291,10 +291,11 @@ void client_login_free(struct client *c);
 size_t client_lost_request(struct client *c, const uint8_t *p, size_t n);
 /* timeouts.c: some clients' times at each call, from the janitor; all of them within a few calls. */
 void client_timeouts_tick(struct worker *w, usec_t now);
-/* console_client.c */
-void client_console_process(struct client *c);
-/* Nobody waits for its command any more. cancels: what a PAUSE has paused so far goes on. */
-void client_console_withdraw(const struct client *c, bool cancels);
+/* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */
+struct client *client_find(const struct worker *w, uint32_t slot, uint64_t serial);
+
+/* Returns true if a request of the client is stopped because this daemon has no write lease. */
+bool client_waits_for_write_lease(const struct client *c);
 
 const char *client_state_name(const struct client *c);
 

@@ -10,6 +10,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
+#include "proxy/context/console_ops.h"
 #include "proxy/context/worker.h"
 #include "await_setup.h"
 #include "batch_begin.h"
@@ -477,7 +478,7 @@ void client_process(struct client *c)
 {
     BUG_ON(c->state == CLIENT_READY && c->view);
     if (c->state == CLIENT_CONSOLE) {
-        client_console_process(c);
+        c->w->proxy->console_ops->process(c);
         return;
     }
     if (c->state != CLIENT_READY)

@@ -71,7 +71,7 @@ static void count_clients(struct lap *l, struct worker *w)
     HASH_ITER(hh, w->groups, g, tmp)
     l->clients += is_meant(l, g) ? g->n_clients : 0;
     /* Its own session does not count: a database may be the template while one is in it. */
-    const struct client *c = w == l->from ? worker_client(w, l->slot, l->serial) : NULL;
+    const struct client *c = w == l->from ? client_find(w, l->slot, l->serial) : NULL;
     if (c && is_meant(l, c->group))
         l->clients--;
 }
@@ -249,7 +249,7 @@ static void look(struct worker *w, struct vacate *v, usec_t now)
 {
     if (v->asking)
         return;
-    if (v->state == VACATE_RUNS && !worker_client(w, v->slot, v->serial)) {
+    if (v->state == VACATE_RUNS && !client_find(w, v->slot, v->serial)) {
         v->state = VACATE_OVER;
         settle(w, v);
     } else if (v->state == VACATE_RUNS) {
