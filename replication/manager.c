@@ -6,6 +6,12 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/cluster/cluster.h"
+#include "replication/cluster/cluster_command.h"
+#include "replication/cluster/cluster_configure.h"
+#include "replication/cluster/cluster_council.h"
+#include "replication/cluster/cluster_observe.h"
+#include "replication/cluster/cluster_retire.h"
 #include "manager_private.h"
 #include "replication/etcd/store.h"
 

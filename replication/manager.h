@@ -31,7 +31,7 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
 void manager_hint(struct manager *m, int cluster, int node);
 /* Any thread: a node sent an error that a full disk may have caused. The next manager_check_writes() finds out more. */
 void manager_hint_disk_full(struct manager *m, int cluster);
-/* Manager thread, about once a second: runs the checks of write_check.h that are due. */
+/* Manager thread, about once a second: runs the checks of service/write_check.c that are due. */
 void manager_check_writes(struct manager *m);
 
 /* Any thread, cheap, coalesced: a session waits for a fresh sample of the writer's position (and of replicas'

@@ -1,11 +1,11 @@
-/* The manager's own struct, for manager.c, query.c and status.c only. */
+/* The manager's own struct, for manager.c and service/ only. */
 #ifndef TANIST_MANAGER_PRIVATE_H
 #define TANIST_MANAGER_PRIVATE_H
 
 #include <stdatomic.h>
 
 #include "replication/service/channels_private.h"
-#include "replication/cluster/cluster.h"
+#include "replication/cluster/cluster_state.h"
 #include "replication/service/events.h"
 #include "manager.h"
 #include "replication/service/query_private.h"

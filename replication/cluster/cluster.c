@@ -2,28 +2,28 @@
 
 #include <stdlib.h>
 
+#include "cluster_action.h"
+#include "cluster_command.h"
+#include "cluster_configure.h"
+#include "cluster_council.h"
+#include "cluster_errand.h"
+#include "cluster_etcd.h"
+#include "cluster_failover.h"
+#include "cluster_follow.h"
+#include "cluster_outlier.h"
+#include "cluster_prepare.h"
+#include "cluster_publish.h"
+#include "cluster_quorum.h"
+#include "cluster_readiness.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "cluster_errand.h"
 
 static const usec_t IN_DOUBT_MAX = 10 * USEC_PER_SEC;
 
 static void tick_start(struct cluster *c);
 
 /* ---- decide ---- */
-
-struct failover_input cluster_input(struct cluster *c)
-{
-    return (struct failover_input){
-        .view = &c->view,
-        .topology = &c->topo,
-        .policy = &c->failover_policy,
-        .authority = cluster_authority(c),
-        .random = cluster_random(),
-        .now = clock_now(c->clock),
-    };
-}
 
 static void log_verdict(struct cluster *c, const struct decision *d)
 {
@@ -160,24 +160,6 @@ static void on_soon(uv_timer_t *t)
     cluster_decide(t->data);
 }
 
-void cluster_decide_in(struct cluster *c, usec_t wait)
-{
-    if (!c->dirty && !c->closing)
-        uv_timer_start(&c->soon, on_soon, (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
-}
-
-void cluster_mark_dirty(struct cluster *c)
-{
-    cluster_decide_in(c, 0);
-    c->dirty = true;
-}
-
-void cluster_probe_all(struct cluster *c)
-{
-    for (int i = 0; i < c->n_nodes; i++)
-        node_probe(c->nodes[i], health_probe_timeout(&c->view.nodes[i].health, &c->health_policy));
-}
-
 /* After a run the followers connect to the new writer within moments: do not wait for the next interval to see it. */
 static void probe_unreadable(struct cluster *c)
 {
@@ -254,6 +236,7 @@ static void timers_init(struct cluster *c)
         BUG_ON(uv_timer_init(&c->loop->uv, timers[i]) != 0);
         timers[i]->data = c;
     }
+    c->on_soon = on_soon;
 }
 
 struct cluster *cluster_new(const struct cluster_env *env, const struct repl_conf *conf, int index,
@@ -281,8 +264,10 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     view_init(&c->view, c->conf.name);
     timers_init(c);
     cluster_add_nodes(c, conf);
-    if (r->cluster[0])
+    if (r->cluster[0]) {
         cluster_take_record(c, r);
+        cluster_plan_take(c, r);
+    }
     free(r);
     c->topo.epoch = c->memory.epoch;
     c->topo.version = c->version_reserved;

@@ -1,14 +1,15 @@
-#include "cluster.h"
+#include "cluster_action.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster_failover.h"
+#include "cluster_publish.h"
+#include "cluster_quorum.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/slots.h"
-
-/* Actions on nodes: those of a run, and the repairs between runs. */
 
 #define BIT(i) (UINT64_C(1) << (i))
 
@@ -21,15 +22,6 @@ static const usec_t REJOIN_TIMEOUT = 3600 * USEC_PER_SEC;
 static const usec_t WITNESS_AGAIN = 60 * USEC_PER_SEC;
 static const usec_t REPAIR_TIMEOUT = 10 * USEC_PER_SEC;
 
-void cluster_place(const struct cluster *c, int node, struct action_place *out)
-{
-    const struct node *n = c->nodes[node];
-    *out = (struct action_place){.port = (uint16_t)n->conf.port, .server = node_server(n)};
-    str_copy(out->name, sizeof(out->name), n->conf.name);
-    str_copy(out->host, sizeof(out->host), n->conf.host);
-    str_copy(out->addr, sizeof(out->addr), node_addr(n));
-    str_copy(out->conninfo, sizeof(out->conninfo), c->conf.monitor);
-}
 /* ---- actions ---- */
 
 /* One action under way; names instead of indices, because a reload may move nodes between start and end. */

@@ -1,8 +1,9 @@
-#include "cluster.h"
+#include "cluster_adopt.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/adopt.h"

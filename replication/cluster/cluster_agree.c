@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "cluster.h"
 #include "replication/etcd/store.h"
 
 /* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */

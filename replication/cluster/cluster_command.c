@@ -1,12 +1,15 @@
-#include "cluster.h"
+#include "cluster_command.h"
 
 #include <stdio.h>
 
+#include "cluster_adopt.h"
+#include "cluster_errand.h"
+#include "cluster_failover.h"
+#include "cluster_prepare.h"
+#include "cluster_publish.h"
+#include "cluster_slots.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "cluster_errand.h"
-
-/* What operators command: runs with their reports, drained nodes, maintenance. */
 
 static const usec_t PLAN_LATE =
     60 * USEC_PER_SEC; /* a plan that could not begin for so long is given up */
@@ -15,25 +18,6 @@ static const usec_t PLAN_LATE =
     {                             \
         "cluster", (c)->conf.name \
     }
-
-int cluster_rank(const struct cluster *c, const struct failover_request *r,
-                 struct candidate_list *list)
-{
-    const int writer = cluster_last_primary(c);
-    const struct candidate_rules rules = {
-        .system_identifier = c->memory.system_identifier,
-        .timeline = c->memory.timeline,
-        .writer_lsn = writer >= 0 ? view_position(&c->view, writer) : c->memory.writer_lsn,
-        .writer = writer,
-        .named = r->named,
-        /* The quorum proves what the candidate has, as in the failover itself. */
-        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
-        .accept_loss = r->accept_loss,
-        .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
-    };
-    (void)candidate_rank(&c->view, &rules, list);
-    return writer;
-}
 
 static void candidates_text(struct cluster *c, const struct failover_request *r, struct strbuf *b)
 {
@@ -58,26 +42,6 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
             strbuf_addf(b, "  -  %s  %s\n", cluster_node_name(c, i),
                         candidate_reason_text(list.reason[i]));
     }
-}
-
-int cluster_run_command(struct cluster *c, const struct failover_request *r,
-                        const struct cluster_command *command, struct err *e)
-{
-    /* The command is noted first: a run may end within its start. */
-    const struct cluster_command was = c->command;
-    c->command = *command;
-    const int rc = cluster_run_start(c, r, e);
-    if (rc != 0)
-        c->command = was;
-    return rc;
-}
-
-int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e)
-{
-    const struct failover_input in = cluster_input(c);
-    if (!failover_running(&c->failover))
-        c->failover.memory = c->memory;
-    return failover_start(&c->failover, r, &in, NULL, e);
 }
 
 static void command_run(struct cluster *c, const struct manager_cmd *cmd, int named,

@@ -1,10 +1,13 @@
-#include "cluster.h"
+#include "cluster_configure.h"
 
+#include "cluster.h"
+#include "cluster_council.h"
+#include "cluster_follow.h"
+#include "cluster_observe.h"
+#include "cluster_publish.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-
-/* What a cluster takes from the configuration, at the start and at a reload: policies and nodes. */
 
 void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
 {

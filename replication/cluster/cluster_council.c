@@ -1,157 +1,24 @@
-#include "cluster.h"
+#include "cluster_council.h"
 
 #include <stdlib.h>
 
+#include "cluster.h"
+#include "cluster_agree.h"
+#include "cluster_command.h"
+#include "cluster_errand.h"
+#include "cluster_etcd.h"
+#include "cluster_failover.h"
+#include "cluster_observe.h"
+#include "cluster_publish.h"
+#include "cluster_quorum.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "cluster_agree.h"
-#include "cluster_errand.h"
 #include "replication/core/coordination/assigned.h"
 #include "replication/core/coordination/seats.h"
 #include "replication/etcd/store.h"
 
-/* One cluster's seat among several tanists: asks the store what core/coordination/council.h wants to know, publishes what the state says, and
- * has the decider's record written before what it announces is done. Without [coordination] there is no council, and all of this
- * answers as a single daemon must. */
-
 static const usec_t PART_MAX = USEC_PER_SEC;
-
-static void pump(struct cluster *c);
-
-/* ---- the record ---- */
-
-/* What all members share. Epochs, versions and positions of followers are each daemon's own. */
-static void record_text(const struct cluster *c, const struct decide_memory *m, char *out,
-                        size_t cap)
-{
-    struct err e = {0};
-    struct journal_record *r = calloc(1, sizeof(*r));
-    BUG_ON(!r);
-    cluster_fill_record(c, m, r);
-    r->memory.epoch = 0;
-    r->version_reserved = 0;
-    r->n_followers = 0;
-    BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, and it fits the journal */
-    free(r);
-}
-
-static bool says(const struct council_state *s, const char *writer, bool holding)
-{
-    return strcmp(s->writer, writer) == 0 && s->holding == holding;
-}
-
-static bool propose(struct cluster *c, const char *writer, bool holding,
-                    const struct decide_memory *m)
-{
-    struct council_state *s = calloc(1, sizeof(*s));
-    BUG_ON(!s);
-    str_copy(s->writer, sizeof(s->writer), writer);
-    s->holding = holding;
-    if (strcmp(c->fork.node, writer) == 0) {
-        s->frontier = c->fork.frontier;
-        s->replayed = c->fork.replayed;
-    }
-    record_text(c, m, s->record, sizeof(s->record));
-    const bool done = council_record(c->council, s, clock_now(c->clock));
-    free(s);
-    pump(c);
-    return done;
-}
-
-bool cluster_recorded(struct cluster *c, const struct decide_memory *m)
-{
-    struct council *k = c->council;
-    if (!k)
-        return true;
-    /* An assignment that is under way brings its own record. */
-    if (k->wished && !says(&k->wish, k->state.writer, k->state.holding))
-        return false;
-    return propose(c, k->state.writer, k->state.holding, m);
-}
-
-/* ---- who is the writer ---- */
-
-static void propose_writer(struct cluster *c, int writer, bool holding)
-{
-    const struct council *k = c->council;
-    const char *name = writer < 0 ? "" : c->view.nodes[writer].name;
-    struct decide_memory m = failover_running(&c->failover) ? c->failover.memory : c->memory;
-    const struct decide_publish what = {
-        .writer = writer, .holding = holding, .now = clock_now(c->clock), .began = c->began};
-    if (k->wished && says(&k->wish, name, holding))
-        return;
-    (void)decide_topology(&c->view, &c->memory, &c->topo, &what, &c->scratch);
-    decide_remember(&m, &c->scratch);
-    (void)propose(c, name, holding, &m);
-}
-
-void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
-{
-    struct council *k = c->council;
-    const struct view_node *w = writer < 0 ? NULL : &c->view.nodes[writer];
-    const char *name = w ? w->name : "";
-    /* Whoever chose it looked some moments ago: only a primary is announced. */
-    const bool fits = !w || (w->seen && w->obs.role == ROLE_PRIMARY);
-    if (k && fits) {
-        c->seat.epoch_min = epoch_min;
-        str_copy(c->seat.wanted, sizeof(c->seat.wanted), name);
-        if (!k->state.reign || !says(&k->state, name, holding))
-            propose_writer(c, writer, holding);
-    }
-    cluster_publish(c, writer, holding, epoch_min);
-}
-
-void cluster_assigned(const struct cluster *c, struct decide_publish *what)
-{
-    if (!c->council)
-        return;
-    const struct assigned a = {
-        .state = &c->council->state,
-        .view = &c->view,
-        .memory = &c->memory,
-        .last = &c->topo,
-        .drained = publish_all_drained(c->publish, c->index, c->topo.epoch),
-        .decides = cluster_authority(c) == AUTHORITY_HELD,
-        .wanted = c->seat.wanted,
-        .epoch_min = c->seat.epoch_min,
-    };
-    assigned_publish(&a, what);
-}
-
-bool cluster_others_drained(const struct cluster *c)
-{
-    const struct council *k = c->council;
-    const struct cluster_seat *s = &c->seat;
-    if (!k)
-        return true;
-    /* A snapshot from before the state may have an epoch that is high enough, and the old writer still. */
-    const bool here = s->reign == k->state.reign && strcmp(s->wanted, k->state.writer) == 0 &&
-                      publish_all_drained(c->publish, c->index, s->epoch);
-    return here && !k->wished && council_barrier(k, k->state.reign, clock_now(c->clock), NULL);
-}
-
-usec_t cluster_heard_at(const struct cluster *c)
-{
-    const usec_t here = publish_heard_at(c->publish, c->index);
-    const usec_t there = c->council ? council_heard_at(c->council) : 0;
-    return here > there ? here : there;
-}
-
-usec_t cluster_silent_until(const struct cluster *c)
-{
-    return c->council && !council_counted(c->council) ? council_silent_until(c->council) : 0;
-}
-
-enum authority cluster_authority(const struct cluster *c)
-{
-    return c->council ? council_authority(c->council, clock_now(c->clock)) : AUTHORITY_HELD;
-}
-
-const char *cluster_decider(const struct cluster *c)
-{
-    return c->council->decider[0] ? c->council->decider : "nobody";
-}
 
 /* ---- what the store shows ---- */
 
@@ -224,11 +91,6 @@ static void take_state(struct cluster *c)
         cluster_probe_all(c);
     }
     cluster_mark_dirty(c);
-}
-
-uint32_t cluster_term(const struct cluster *c)
-{
-    return (uint32_t)c->seat.term;
 }
 
 void cluster_claim_nodes(struct cluster *c)
@@ -322,28 +184,12 @@ static void on_answer(void *arg, const struct register_answer *a)
     cluster_council_tick(c);
 }
 
-static void pump(struct cluster *c)
-{
-    struct register_txn t;
-    if (cluster_errands_wait(c))
-        return;
-    const usec_t now = clock_now(c->clock), look_at = council_look_at(c->council);
-    if (council_next(c->council, now, cluster_random(), &t)) {
-        store_txn(c->store, c->conf.name, &t, on_answer, c);
-    } else if (!c->seat.parting) {
-        /* The bell may tell of a step of a failover: the next tick is too late for that. */
-        if (look_at != USEC_NEVER && look_at > now)
-            cluster_decide_in(c, look_at - now);
-        cluster_errands_ask(c);
-    }
-}
-
 static void on_bell(void *arg)
 {
     struct cluster *c = arg;
     council_ring(c->council);
     if (!c->closing && !c->seat.parting)
-        pump(c);
+        cluster_etcd_send(c);
 }
 
 /* Clients notice first that a writer is gone, and they may all be at members that do not decide. */
@@ -413,7 +259,7 @@ void cluster_council_tick(struct cluster *c)
     if (c->seat.revision == k->state_revision && (drained || council_counted(k)))
         council_follow(k);
     publish_permit(c->publish, c->index, council_permit(k));
-    pump(c);
+    cluster_etcd_send(c);
 }
 
 /* ---- life ---- */
@@ -451,6 +297,7 @@ void cluster_council_configure(struct cluster *c, const struct repl_conf *conf)
         name_self(&self, &conf->coordination, conf->version);
         council_init(c->council, &self, &none);
         c->council->newest = c->seat.journaled;
+        c->seat.on_answer = on_answer;
         c->errands = cluster_errands_new();
         store_bell(c->store, c->conf.name, on_bell, c);
     }
@@ -463,10 +310,9 @@ void cluster_council_resign(struct cluster *c)
     if (!c->council)
         return;
     c->seat.may_decide = c->council->policy.decides = false;
-    pump(c);
+    cluster_etcd_send(c);
 }
 
-/* Says good-bye, so that nobody waits for us. Then, or after a while, the cluster is closed. */
 bool cluster_council_part(struct cluster *c)
 {
     const usec_t now = clock_now(c->clock);
@@ -478,6 +324,6 @@ bool cluster_council_part(struct cluster *c)
     }
     if (now >= c->seat.part_until)
         return true;
-    pump(c);
+    cluster_etcd_send(c);
     return false;
 }

@@ -3,28 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster.h"
+#include "cluster_command.h"
+#include "cluster_council.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/core/coordination/errand.h"
-#include "replication/etcd/store.h"
-
-/* Commands that were given to a member that does not decide: carried to the decider, and its report back (core/coordination/errand.h). */
-
-struct errand_run {
-    struct cluster *c;
-    struct errand_job job;
-    bool busy;
-};
-
-struct cluster_errands {
-    struct errands core;
-    struct {
-        manager_done_cb done;
-        void *arg;
-    } asks[ERRAND_ASKS_MAX];
-    struct errand_run runs[ERRAND_SLOTS];
-};
 
 /* ---- a command as text: KIND LOSS DELAY NODE ---- */
 
@@ -166,18 +150,6 @@ static void on_errand_answer(void *arg, const struct register_answer *a)
     cluster_council_tick(c);
 }
 
-void cluster_errands_ask(struct cluster *c)
-{
-    struct register_txn t;
-    if (errands_next(&c->errands->core, c->council, clock_now(c->clock), &t))
-        store_txn(c->store, c->conf.name, &t, on_errand_answer, c);
-}
-
-bool cluster_errands_wait(const struct cluster *c)
-{
-    return c->errands->core.under_way;
-}
-
 void cluster_errands_work(struct cluster *c)
 {
     struct errand_job j;
@@ -193,6 +165,7 @@ struct cluster_errands *cluster_errands_new(void)
     struct cluster_errands *e = calloc(1, sizeof(*e));
     BUG_ON(!e);
     errands_init(&e->core);
+    e->on_answer = on_errand_answer;
     return e;
 }
 

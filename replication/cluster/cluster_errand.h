@@ -2,7 +2,7 @@
 #ifndef TANIST_CLUSTER_ERRAND_H
 #define TANIST_CLUSTER_ERRAND_H
 
-#include "cluster.h"
+#include "cluster_state.h"
 #include "replication/core/coordination/registers.h"
 
 struct cluster_errands *cluster_errands_new(void); /* freed by free */
@@ -13,9 +13,6 @@ void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, mana
 
 /* The council has got this answer. */
 void cluster_errands_see(struct cluster *c, const struct register_answer *a);
-/* Asks the store if there is something to ask; while it waits, the council asks nothing. */
-void cluster_errands_ask(struct cluster *c);
-bool cluster_errands_wait(const struct cluster *c);
 /* Runs what is ours to run, and tells what has ended. In a turn of its own. */
 void cluster_errands_work(struct cluster *c);
 /* Whoever waits gets e. */

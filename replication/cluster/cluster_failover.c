@@ -1,15 +1,17 @@
-#include "cluster.h"
+#include "cluster_failover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster_action.h"
+#include "cluster_etcd.h"
+#include "cluster_publish.h"
+#include "cluster_quorum.h"
+#include "replication/action/crash_at.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/action/crash_at.h"
-
-/* The shell of the failover machine: executes its effects, feeds results back, and tells people what happens. */
 
 static const usec_t SETTLE = 5 * USEC_PER_SEC;
 static const usec_t DEMOTE_TIMEOUT = 600 * USEC_PER_SEC;
@@ -17,10 +19,6 @@ static const usec_t CHECKPOINT_TIMEOUT = 600 * USEC_PER_SEC;
 
 static void pump(struct cluster *c);
 
-const char *cluster_node_name(const struct cluster *c, int i)
-{
-    return i >= 0 && i < c->view.n_nodes ? c->view.nodes[i].name : "none";
-}
 /* ---- events into the machine ---- */
 
 static void queue_event(struct cluster *c, const struct failover_event *ev)
@@ -499,7 +497,7 @@ void cluster_run_drop(struct cluster *c)
     end_command(c, &e, "");
 }
 
-int cluster_run_start(struct cluster *c, const struct failover_request *r, struct err *e)
+static int run_start(struct cluster *c, const struct failover_request *r, struct err *e)
 {
     const struct failover_input in = cluster_input(c);
     c->failover.memory = c->memory;
@@ -525,11 +523,31 @@ int cluster_run_start(struct cluster *c, const struct failover_request *r, struc
     return 0;
 }
 
+int cluster_run_command(struct cluster *c, const struct failover_request *r,
+                        const struct cluster_command *command, struct err *e)
+{
+    /* The command is noted first: a run may end within its start. */
+    const struct cluster_command was = c->command;
+    c->command = *command;
+    const int rc = run_start(c, r, e);
+    if (rc != 0)
+        c->command = was;
+    return rc;
+}
+
+int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e)
+{
+    const struct failover_input in = cluster_input(c);
+    if (!failover_running(&c->failover))
+        c->failover.memory = c->memory;
+    return failover_start(&c->failover, r, &in, NULL, e);
+}
+
 void cluster_failover_start(struct cluster *c)
 {
     struct err e = {0};
     const struct failover_request r = {.kind = FAILOVER_UNPLANNED, .named = -1};
-    if (cluster_run_start(c, &r, &e) == 0)
+    if (run_start(c, &r, &e) == 0)
         return;
     log_event(LOG_WARNING, "failover.refused", LOG_KV(RUN_KV(c)), 1, "%s", e.text);
     cluster_assign(c, c->decision.writer, c->decision.holding, 0);

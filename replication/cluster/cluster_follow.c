@@ -1,6 +1,6 @@
-/* Another manager: noticing it, and following what Patroni says (core/decide/patroni.h). */
-#include "cluster.h"
+#include "cluster_follow.h"
 
+#include "cluster_failover.h"
 #include "replication/base/log.h"
 
 /* For so long after the leader was last certain, Patroni is polled at every tick. */
@@ -76,9 +76,4 @@ void cluster_follow_tick(struct cluster *c)
         if (poll.interval == 0 && c->view.nodes[i].patroni_leader && i != c->topo.writer)
             node_probe(n, c->health_policy.check_timeout);
     }
-}
-
-void cluster_patroni_answered(void *arg)
-{
-    cluster_mark_dirty(arg);
 }

@@ -1,10 +1,10 @@
-#include "cluster.h"
+#include "cluster_observe.h"
 
+#include "cluster_follow.h"
+#include "cluster_slots.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-
-/* What comes in: probe results, samples, addresses, hints. All of it is only recorded here. */
 
 enum { EXCUSED_MAX = 3 };
 
@@ -228,6 +228,20 @@ static void on_sample(void *arg, struct node *node, const struct probe_sample *s
         cluster_mark_dirty(c);
 }
 
+static void on_addr(void *arg, struct node *node)
+{
+    struct cluster *c = arg;
+    struct view_node *n = &c->view.nodes[node->index];
+    str_copy(n->addr, sizeof(n->addr), node_addr(node));
+    n->server = node_server(node);
+    cluster_mark_dirty(c);
+}
+
+static void on_patroni(void *arg)
+{
+    cluster_mark_dirty(arg);
+}
+
 /* ---- hints and samples ---- */
 
 /* Many clients may meet the same error: a node that has answered this very moment is asked again a little later. */
@@ -247,6 +261,13 @@ void cluster_hint(struct cluster *c, uint64_t nodes)
         else
             node_probe(c->nodes[i], health_probe_timeout(&n->health, &c->health_policy));
     }
+}
+
+void cluster_connect_failed(struct cluster *c, const char *node, const struct err *e)
+{
+    const int i = view_find(&c->view, node);
+    if (e->code == ERR_STATE && i >= 0 && i < c->n_nodes)
+        node_suspect(c->nodes[i]);
 }
 
 static void sample_round(struct cluster *c);
@@ -298,7 +319,7 @@ struct node_sink cluster_sink(struct cluster *c)
     return (struct node_sink){.on_result = on_result,
                               .on_sample = on_sample,
                               .on_reached = on_reached,
-                              .on_addr = cluster_node_moved,
-                              .on_patroni = cluster_patroni_answered,
+                              .on_addr = on_addr,
+                              .on_patroni = on_patroni,
                               .arg = c};
 }

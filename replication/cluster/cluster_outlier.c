@@ -1,5 +1,6 @@
+#include "cluster_outlier.h"
+
 #include "replication/base/log.h"
-#include "cluster.h"
 
 /* Replicas that answer worse than the others (core/observe/outlier.h): what is asked and answered is told to each one's record, and a
  * tick judges all of them. */

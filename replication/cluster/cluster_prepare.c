@@ -1,10 +1,9 @@
-#include "cluster.h"
+#include "cluster_prepare.h"
 
+#include "cluster_failover.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-
-/* The shell of core/decide/prepare.h: a switchover by command waits here, while decisions and repairs go on as usual. */
 
 /* Between two extra probes of all nodes. */
 static const usec_t PROBE_GAP = 20 * USEC_PER_MS;

@@ -1,14 +1,14 @@
-#include "cluster.h"
+#include "cluster_publish.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster_etcd.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
-
-/* What leaves a decision: first the journal, then the snapshot. */
+#include "replication/core/coordination/assigned.h"
 
 enum { VERSIONS_RESERVED = 1000000 };
 
@@ -17,32 +17,6 @@ enum { VERSIONS_RESERVED = 1000000 };
 static void reserve_versions(struct cluster *c)
 {
     c->version_reserved = c->topo.version + VERSIONS_RESERVED;
-}
-
-void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
-                         struct journal_record *r)
-{
-    str_copy(r->cluster, sizeof(r->cluster), c->conf.name);
-    r->memory = *m;
-    r->version_reserved = c->version_reserved;
-    r->maintenance = c->maintenance;
-    r->planned = (int)c->planned.state;
-    if (c->plan_at) {
-        r->switchover_at = c->plan_wall;
-        str_copy(r->switchover_to, sizeof(r->switchover_to), c->plan.node);
-    }
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        if (c->view.nodes[i].drained)
-            str_copy(r->drained[r->n_drained++], TOPO_NAME_MAX, c->view.nodes[i].name);
-    }
-    const uint64_t followers = view_on_timeline(&c->view, m->timeline);
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        if (!((followers >> i) & 1))
-            continue;
-        struct journal_follower *f = &r->followers[r->n_followers++];
-        f->lsn = c->view.nodes[i].obs.replay_lsn;
-        str_copy(f->name, sizeof(f->name), c->view.nodes[i].name);
-    }
 }
 
 static int journal_locally(struct cluster *c, const struct decide_memory *m, struct err *e)
@@ -120,7 +94,6 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
     log_event(LOG_INFO, "journal.read",
               LOG_KV({"cluster", c->conf.name}, {"epoch", epoch}, {"writer", r->memory.writer}), 3,
               "state of an earlier run was read");
-    cluster_plan_take(c, r);
 }
 
 /* A journal that is damaged or may not be read ends the start: to forget which node was the writer could let an old primary serve. */
@@ -177,6 +150,40 @@ static void log_epoch(const struct cluster *c, const struct topology *t)
               5, "topology with epoch %s, primary %s", epoch, writer);
 }
 
+/* With etcd, the primary that is published is the one that the shared state names. */
+static void follow_shared_state(const struct cluster *c, struct decide_publish *what)
+{
+    if (!c->council)
+        return;
+    const struct assigned a = {
+        .state = &c->council->state,
+        .view = &c->view,
+        .memory = &c->memory,
+        .last = &c->topo,
+        .drained = publish_all_drained(c->publish, c->index, c->topo.epoch),
+        .decides = cluster_authority(c) == AUTHORITY_HELD,
+        .wanted = c->seat.wanted,
+        .epoch_min = c->seat.epoch_min,
+    };
+    assigned_publish(&a, what);
+}
+
+/* After the primary's node has moved to another server, no primary is published until every worker
+ * has left the old server. */
+static void hold_if_moved(struct cluster *c, struct decide_publish *what)
+{
+    const struct topo_node *published = c->topo.writer >= 0 ? &c->topo.nodes[c->topo.writer] : NULL;
+    const int i = published ? view_find(&c->view, published->name) : -1;
+    if (i >= 0 && c->view.nodes[i].server != published->server)
+        c->writer_moved = true;
+    else if (c->writer_moved && publish_all_drained(c->publish, c->index, c->topo.epoch))
+        c->writer_moved = false;
+    if (c->writer_moved && what->writer >= 0) {
+        what->writer = TOPO_NO_WRITER;
+        what->holding = true;
+    }
+}
+
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
@@ -186,8 +193,8 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
                                   .epoch_min = epoch_min,
                                   .now = clock_now(c->clock),
                                   .began = c->began};
-    cluster_assigned(c, &what);
-    cluster_hold_if_moved(c, &what);
+    follow_shared_state(c, &what);
+    hold_if_moved(c, &what);
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);
@@ -217,4 +224,19 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
         log_epoch(c, &c->topo);
     if (c->topo.writer >= 0 && c->topo.writer != was)
         cluster_mark_dirty(c); /* lags are measured against the new writer */
+}
+
+void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
+{
+    struct council *k = c->council;
+    const struct view_node *w = writer < 0 ? NULL : &c->view.nodes[writer];
+    const char *name = w ? w->name : "";
+    /* Whoever chose it looked some moments ago: only a primary is announced. */
+    const bool fits = !w || (w->seen && w->obs.role == ROLE_PRIMARY);
+    if (k && fits) {
+        c->seat.epoch_min = epoch_min;
+        str_copy(c->seat.wanted, sizeof(c->seat.wanted), name);
+        cluster_propose_writer(c, writer, holding);
+    }
+    cluster_publish(c, writer, holding, epoch_min);
 }

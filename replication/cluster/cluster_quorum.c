@@ -1,26 +1,18 @@
-#include "cluster.h"
+#include "cluster_quorum.h"
 
 #include <stdio.h>
-#include <sys/random.h>
 
+#include "cluster_action.h"
+#include "cluster_etcd.h"
+#include "cluster_publish.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-
-/* Quorum mode in steady times: the cohort's next step, its intent in the journal first. */
 
 static const usec_t APPLY_TIMEOUT = 5 * USEC_PER_SEC;
 static const usec_t APPLY_PAUSE = 500 * USEC_PER_MS;
 
 enum { STEPS_MAX = 4 }; /* of the record in one turn; more come with the next probe */
-
-uint64_t cluster_random(void)
-{
-    uint64_t x = 0;
-    while (x == 0 && getrandom(&x, sizeof(x), 0) != (ssize_t)sizeof(x))
-        x = 0; /* only a signal can interrupt it once the kernel's pool is seeded */
-    return x;
-}
 
 static struct quorum_look look(const struct cluster *c)
 {

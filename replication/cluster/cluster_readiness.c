@@ -1,6 +1,7 @@
 #include "cluster_readiness.h"
 
-#include "cluster.h"
+#include "cluster_state.h"
+#include "replication/base/bug.h"
 
 /* After a promotion, replicas reconnect and members renew their permits within this time. */
 static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
@@ -13,9 +14,13 @@ static usec_t stall_limit(const struct cluster *c)
     return c->health_policy.check_timeout > STALL_MIN ? c->health_policy.check_timeout : STALL_MIN;
 }
 
-int cluster_last_primary(const struct cluster *c)
+bool cluster_check_confirmed(const struct cluster *c, enum write_check_kind kind)
 {
-    return c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
+    BUG_ON((unsigned)kind >= WRITE_CHECK_NR);
+    const struct write_check *k = &c->readiness.checks[kind];
+    if (!k->confirmed || k->node != c->topo.writer)
+        return false;
+    return kind != WRITE_CHECK_READ_ONLY || c->view.nodes[k->node].obs.read_only;
 }
 
 static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
@@ -115,8 +120,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .writes_barred = c->council && council_writes_barred(c->council),
         .primary = primary_state(c, primary),
         .published = c->topo.writer >= 0,
-        .disk_full = write_check_confirmed(c, WRITE_CHECK_DISK),
-        .read_only = write_check_confirmed(c, WRITE_CHECK_READ_ONLY),
+        .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),
+        .read_only = cluster_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
         .n_nodes = c->n_nodes,
         .n_candidates = s->candidates.n,

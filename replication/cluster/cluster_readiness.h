@@ -5,9 +5,20 @@
 
 #include "replication/core/decide/readiness.h"
 #include "replication/core/decide/sync_standbys.h"
-#include "replication/service/write_check.h"
+
+enum write_check_kind { WRITE_CHECK_DISK = 0, WRITE_CHECK_READ_ONLY, WRITE_CHECK_NR };
 
 struct cluster;
+
+/* One check of one cluster (service/write_check.c). Zeroed at first. */
+struct write_check {
+    /* A query is under way for this cluster; NULL: none is. */
+    struct cluster *running;
+    /* The node that was queried last. */
+    int node;
+    bool confirmed;
+    usec_t not_before;
+};
 
 /* What is remembered between assessments. Part of struct cluster; zeroed at first. */
 struct cluster_readiness {
@@ -28,7 +39,7 @@ struct cluster_readiness {
  * returned: workers learn of a stop by themselves. */
 struct readiness cluster_readiness(struct cluster *c, bool stopping);
 
-/* Returns the index of the node that was announced as the primary last, or -1. */
-int cluster_last_primary(const struct cluster *c);
+/* Returns true if the suspicion was confirmed for the present primary. */
+bool cluster_check_confirmed(const struct cluster *c, enum write_check_kind kind);
 
 #endif

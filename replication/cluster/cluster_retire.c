@@ -1,9 +1,8 @@
-/* Another process of this machine takes over: first this one stops deciding, then it lets go of the files in state_dir, whose lock tells who
- * decides. So there are never two. */
-#include "cluster.h"
+#include "cluster_retire.h"
 
 #include <unistd.h>
 
+#include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/statefile.h"
 

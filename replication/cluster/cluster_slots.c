@@ -1,9 +1,7 @@
-#include "cluster.h"
+#include "cluster_slots.h"
 
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-
-/* Slots that others made: what a change of the primary means for them is said before and after it. */
 
 static const char *fate(const struct observe_slot *s)
 {

@@ -1,6 +1,6 @@
 /* The live record of one node: its addresses, its probe, and when to probe next. Manager's loop only.
  *
- * Heap object owned by a cluster (cluster.h), which is told of everything through node_sink. */
+ * Heap object owned by a cluster (cluster_state.h), which is told of everything through node_sink. */
 #ifndef TANIST_NODE_H
 #define TANIST_NODE_H
 

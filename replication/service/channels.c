@@ -8,6 +8,7 @@
 #include "replication/base/list.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/cluster/cluster_observe.h"
 #include "replication/manager_private.h"
 #include "replication/pg/pgconn.h"
 

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/list.h"
 #include "replication/base/str.h"
+#include "replication/cluster/cluster_observe.h"
 #include "replication/manager_private.h"
 #include "replication/pg/pgconn.h"
 

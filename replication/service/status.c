@@ -6,6 +6,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/advice.h"
+#include "replication/cluster/cluster_quorum.h"
+#include "replication/cluster/cluster_readiness.h"
 #include "replication/manager_private.h"
 
 static void cell_ms(struct table *t, usec_t v)

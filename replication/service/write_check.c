@@ -1,8 +1,12 @@
-#include "write_check.h"
-
+/* Confirms two suspicions about a primary that answers its probes: that its data disk is full,
+ * and that it is read-only by default. Each needs a query that is too costly for every probe, so
+ * it runs only after a hint, and again for as long as it confirms it. Manager's loop only.
+ *
+ * manager.h declares the two entry points. */
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/cluster/cluster_readiness.h"
 #include "replication/manager_private.h"
 #include "query.h"
 
@@ -24,15 +28,6 @@ static const char READ_ONLY_SQL[] =
     " AND setting = 'on' AND source IN ('configuration file', 'command line') AND NOT EXISTS"
     " (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) s"
     " WHERE s ~* '^default_transaction_read_only=(of|f|n|0)')";
-
-bool write_check_confirmed(const struct cluster *c, enum write_check_kind kind)
-{
-    BUG_ON((unsigned)kind >= WRITE_CHECK_NR);
-    const struct write_check *k = &c->readiness.checks[kind];
-    if (!k->confirmed || k->node != c->topo.writer)
-        return false;
-    return kind != WRITE_CHECK_READ_ONLY || c->view.nodes[k->node].obs.read_only;
-}
 
 /* Without an answer of the server the last result stands. */
 static void on_disk_checked(void *arg, const struct query_result *r, const struct err *e)
@@ -62,7 +57,7 @@ static void start_check(struct manager *m, struct cluster *c, enum write_check_k
     struct err ignored = {0};
     if (k->running || clock_now(c->clock) < k->not_before)
         return;
-    k->confirmed = write_check_confirmed(c, kind);
+    k->confirmed = cluster_check_confirmed(c, kind);
     k->node = c->topo.writer;
     if (manager_query(m, &spec, disk ? on_disk_checked : on_read_only_checked, k, &ignored) == 0)
         k->running = c;
@@ -85,7 +80,7 @@ void manager_check_writes(struct manager *m)
         /* Otherwise the query service would ask a replica. */
         if (!primary || primary->health.verdict != HEALTH_OK)
             continue;
-        if (((hints >> i) & 1) || write_check_confirmed(c, WRITE_CHECK_DISK))
+        if (((hints >> i) & 1) || cluster_check_confirmed(c, WRITE_CHECK_DISK))
             start_check(m, c, WRITE_CHECK_DISK);
         if (primary->obs.read_only && !failover_running(&c->failover))
             start_check(m, c, WRITE_CHECK_READ_ONLY);

@@ -1,0 +1,17 @@
+/* Actions on nodes: those of a failover, and the repairs between failovers. Manager's loop only. */
+#ifndef TANIST_CLUSTER_ACTION_H
+#define TANIST_CLUSTER_ACTION_H
+
+#include "cluster_state.h"
+
+/* Starts an action on `node`; `to` is the node that it refers to, or -1. Returns 0 if it is under
+ * way. Its result goes to the failover machine, unless it is a `repair`. */
+int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, int to,
+                   usec_t timeout, bool repair);
+/* Fences old primaries that came back, and points stray replicas at the primary. Not during a
+ * failover. */
+void cluster_repair(struct cluster *c);
+/* Suspends the repairs of replicas for a few seconds. */
+void cluster_rest(struct cluster *c, usec_t now);
+
+#endif

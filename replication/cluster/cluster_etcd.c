@@ -1,0 +1,97 @@
+#include "cluster_etcd.h"
+
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/etcd/store.h"
+
+static void send_errand(struct cluster *c)
+{
+    struct register_txn t;
+    if (errands_next(&c->errands->core, c->council, clock_now(c->clock), &t))
+        store_txn(c->store, c->conf.name, &t, c->errands->on_answer, c);
+}
+
+void cluster_etcd_send(struct cluster *c)
+{
+    struct register_txn t;
+    BUG_ON(!c->council);
+    if (c->errands->core.under_way)
+        return;
+    const usec_t now = clock_now(c->clock), look_at = council_look_at(c->council);
+    if (council_next(c->council, now, cluster_random(), &t)) {
+        store_txn(c->store, c->conf.name, &t, c->seat.on_answer, c);
+    } else if (!c->seat.parting) {
+        /* The bell may tell of a step of a failover: the next tick is too late for that. */
+        if (look_at != USEC_NEVER && look_at > now)
+            cluster_decide_in(c, look_at - now);
+        send_errand(c);
+    }
+}
+
+/* What all members share. Epochs, versions and positions of followers are each daemon's own. */
+static void record_text(const struct cluster *c, const struct decide_memory *m, char *out,
+                        size_t cap)
+{
+    struct err e = {0};
+    struct journal_record *r = calloc(1, sizeof(*r));
+    BUG_ON(!r);
+    cluster_fill_record(c, m, r);
+    r->memory.epoch = 0;
+    r->version_reserved = 0;
+    r->n_followers = 0;
+    BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, and it fits the journal */
+    free(r);
+}
+
+static bool says(const struct council_state *s, const char *writer, bool holding)
+{
+    return strcmp(s->writer, writer) == 0 && s->holding == holding;
+}
+
+static bool propose(struct cluster *c, const char *writer, bool holding,
+                    const struct decide_memory *m)
+{
+    struct council_state *s = calloc(1, sizeof(*s));
+    BUG_ON(!s);
+    str_copy(s->writer, sizeof(s->writer), writer);
+    s->holding = holding;
+    if (strcmp(c->fork.node, writer) == 0) {
+        s->frontier = c->fork.frontier;
+        s->replayed = c->fork.replayed;
+    }
+    record_text(c, m, s->record, sizeof(s->record));
+    const bool done = council_record(c->council, s, clock_now(c->clock));
+    free(s);
+    cluster_etcd_send(c);
+    return done;
+}
+
+bool cluster_recorded(struct cluster *c, const struct decide_memory *m)
+{
+    struct council *k = c->council;
+    if (!k)
+        return true;
+    /* An assignment that is under way brings its own record. */
+    if (k->wished && !says(&k->wish, k->state.writer, k->state.holding))
+        return false;
+    return propose(c, k->state.writer, k->state.holding, m);
+}
+
+void cluster_propose_writer(struct cluster *c, int writer, bool holding)
+{
+    BUG_ON(!c->council);
+    const struct council *k = c->council;
+    const char *name = writer < 0 ? "" : c->view.nodes[writer].name;
+    struct decide_memory m = failover_running(&c->failover) ? c->failover.memory : c->memory;
+    const struct decide_publish what = {
+        .writer = writer, .holding = holding, .now = clock_now(c->clock), .began = c->began};
+    if (k->state.reign && says(&k->state, name, holding))
+        return;
+    if (k->wished && says(&k->wish, name, holding))
+        return;
+    (void)decide_topology(&c->view, &c->memory, &c->topo, &what, &c->scratch);
+    decide_remember(&m, &c->scratch);
+    (void)propose(c, name, holding, &m);
+}

@@ -1,0 +1,18 @@
+/* Another manager: noticing it, and following what Patroni says (core/decide/patroni.h).
+ * Manager's loop only. */
+#ifndef TANIST_CLUSTER_FOLLOW_H
+#define TANIST_CLUSTER_FOLLOW_H
+
+#include "cluster_state.h"
+
+/* Changes to follow mode if n shows a sign of another manager, because two managers would promote
+ * two nodes. That lasts until a reload at which no node shows one. */
+void cluster_respect_manager(struct cluster *c, const struct view_node *n,
+                             const struct node_conf *conf);
+/* Starts the requests to Patroni, and the lookups and checks of addresses, that are due. Call it at
+ * every tick. */
+void cluster_follow_tick(struct cluster *c);
+/* Puts the mode and Patroni's verdicts into the view. Call it before each decision. */
+void cluster_judge_patroni(struct cluster *c);
+
+#endif

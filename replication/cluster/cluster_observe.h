@@ -1,0 +1,18 @@
+/* What comes in: probe results, samples, addresses, hints. All of it is only recorded here.
+ * Manager's loop only. */
+#ifndef TANIST_CLUSTER_OBSERVE_H
+#define TANIST_CLUSTER_OBSERVE_H
+
+#include "cluster_state.h"
+
+/* Returns the callbacks by which a node reports to c. */
+struct node_sink cluster_sink(struct cluster *c);
+/* Clients have met errors on these nodes (bit i: node i): probes them now, or very soon. */
+void cluster_hint(struct cluster *c, uint64_t nodes);
+/* A control connection to this node has failed. If it reached another server, the node's address
+ * is checked. */
+void cluster_connect_failed(struct cluster *c, const char *node, const struct err *e);
+/* Samples the nodes' WAL positions, as soon as `need` allows after the last round. */
+void cluster_want_sample(struct cluster *c, enum sample_need need);
+
+#endif

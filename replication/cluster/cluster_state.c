@@ -1,0 +1,153 @@
+#include "cluster_state.h"
+
+#include <sys/random.h>
+
+#include "replication/base/str.h"
+
+/* ---- nodes ---- */
+
+const char *cluster_node_name(const struct cluster *c, int i)
+{
+    return i >= 0 && i < c->view.n_nodes ? c->view.nodes[i].name : "none";
+}
+
+int cluster_last_primary(const struct cluster *c)
+{
+    return c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
+}
+
+void cluster_place(const struct cluster *c, int node, struct action_place *out)
+{
+    const struct node *n = c->nodes[node];
+    *out = (struct action_place){.port = (uint16_t)n->conf.port, .server = node_server(n)};
+    str_copy(out->name, sizeof(out->name), n->conf.name);
+    str_copy(out->host, sizeof(out->host), n->conf.host);
+    str_copy(out->addr, sizeof(out->addr), node_addr(n));
+    str_copy(out->conninfo, sizeof(out->conninfo), c->conf.monitor);
+}
+
+int cluster_rank(const struct cluster *c, const struct failover_request *r,
+                 struct candidate_list *list)
+{
+    const int writer = cluster_last_primary(c);
+    const struct candidate_rules rules = {
+        .system_identifier = c->memory.system_identifier,
+        .timeline = c->memory.timeline,
+        .writer_lsn = writer >= 0 ? view_position(&c->view, writer) : c->memory.writer_lsn,
+        .writer = writer,
+        .named = r->named,
+        /* The quorum proves what the candidate has, as in the failover itself. */
+        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
+        .accept_loss = r->accept_loss,
+        .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
+    };
+    (void)candidate_rank(&c->view, &rules, list);
+    return writer;
+}
+
+void cluster_probe_all(struct cluster *c)
+{
+    for (int i = 0; i < c->n_nodes; i++)
+        node_probe(c->nodes[i], health_probe_timeout(&c->view.nodes[i].health, &c->health_policy));
+}
+
+/* ---- members ---- */
+
+enum authority cluster_authority(const struct cluster *c)
+{
+    return c->council ? council_authority(c->council, clock_now(c->clock)) : AUTHORITY_HELD;
+}
+
+uint32_t cluster_term(const struct cluster *c)
+{
+    return (uint32_t)c->seat.term;
+}
+
+const char *cluster_decider(const struct cluster *c)
+{
+    return c->council->decider[0] ? c->council->decider : "nobody";
+}
+
+bool cluster_others_drained(const struct cluster *c)
+{
+    const struct council *k = c->council;
+    const struct cluster_seat *s = &c->seat;
+    if (!k)
+        return true;
+    /* A snapshot from before the state may have an epoch that is high enough, and the old writer still. */
+    const bool here = s->reign == k->state.reign && strcmp(s->wanted, k->state.writer) == 0 &&
+                      publish_all_drained(c->publish, c->index, s->epoch);
+    return here && !k->wished && council_barrier(k, k->state.reign, clock_now(c->clock), NULL);
+}
+
+usec_t cluster_heard_at(const struct cluster *c)
+{
+    const usec_t here = publish_heard_at(c->publish, c->index);
+    const usec_t there = c->council ? council_heard_at(c->council) : 0;
+    return here > there ? here : there;
+}
+
+usec_t cluster_silent_until(const struct cluster *c)
+{
+    return c->council && !council_counted(c->council) ? council_silent_until(c->council) : 0;
+}
+
+/* ---- decisions ---- */
+
+uint64_t cluster_random(void)
+{
+    uint64_t x = 0;
+    while (x == 0 && getrandom(&x, sizeof(x), 0) != (ssize_t)sizeof(x))
+        x = 0; /* only a signal can interrupt it once the kernel's pool is seeded */
+    return x;
+}
+
+struct failover_input cluster_input(struct cluster *c)
+{
+    return (struct failover_input){
+        .view = &c->view,
+        .topology = &c->topo,
+        .policy = &c->failover_policy,
+        .authority = cluster_authority(c),
+        .random = cluster_random(),
+        .now = clock_now(c->clock),
+    };
+}
+
+void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
+                         struct journal_record *r)
+{
+    str_copy(r->cluster, sizeof(r->cluster), c->conf.name);
+    r->memory = *m;
+    r->version_reserved = c->version_reserved;
+    r->maintenance = c->maintenance;
+    r->planned = (int)c->planned.state;
+    if (c->plan_at) {
+        r->switchover_at = c->plan_wall;
+        str_copy(r->switchover_to, sizeof(r->switchover_to), c->plan.node);
+    }
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        if (c->view.nodes[i].drained)
+            str_copy(r->drained[r->n_drained++], TOPO_NAME_MAX, c->view.nodes[i].name);
+    }
+    const uint64_t followers = view_on_timeline(&c->view, m->timeline);
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        if (!((followers >> i) & 1))
+            continue;
+        struct journal_follower *f = &r->followers[r->n_followers++];
+        f->lsn = c->view.nodes[i].obs.replay_lsn;
+        str_copy(f->name, sizeof(f->name), c->view.nodes[i].name);
+    }
+}
+
+void cluster_decide_in(struct cluster *c, usec_t wait)
+{
+    if (!c->dirty && !c->closing)
+        uv_timer_start(&c->soon, c->on_soon, (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
+}
+
+void cluster_mark_dirty(struct cluster *c)
+{
+    cluster_decide_in(c, 0);
+    c->dirty = true;
+}

@@ -1,0 +1,293 @@
+/* The state of one cluster's control plane, and what can be read from it: nodes, view, memory,
+ * failover machine and the last snapshot. The lowest file of this folder. Owned by the manager;
+ * manager's loop only. The proxy uses manager.h, status.h and query.h instead. */
+#ifndef TANIST_CLUSTER_STATE_H
+#define TANIST_CLUSTER_STATE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <uv.h>
+
+#include "cluster_agree.h"
+#include "cluster_readiness.h"
+#include "journal.h"
+#include "replication/action/actions.h"
+#include "replication/base/loop.h"
+#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/errand.h"
+#include "replication/core/failover/failover.h"
+#include "replication/core/decide/planned.h"
+#include "replication/core/decide/prepare.h"
+#include "replication/core/decide/rejoin.h"
+#include "replication/core/decide/slots.h"
+#include "replication/core/observe/term.h"
+#include "replication/manager.h"
+#include "replication/monitor/node.h"
+#include "replication/publish/publish.h"
+
+enum {
+    CLUSTER_EVENTS_MAX = 512,
+    CLUSTER_REPORT_MAX = 8192,
+    CLUSTER_TICK_MS = 100,
+    CLUSTER_RUN_TICK_MS = 20,
+    CLUSTER_STALL_MS = 200 /* a tick that is later than this: the loop stood still */
+};
+
+/* An operator's command that waits for the machine, and what its report needs. */
+struct cluster_command {
+    bool active;
+    enum manager_cmd_kind kind;
+    manager_done_cb done;
+    void *arg;
+};
+
+/* A switchover that waits for a replica to keep up, while command.active. No writer is held yet. */
+struct cluster_preparing {
+    struct cluster_command command;
+    /* Names, because a reload may move the nodes. `named` is empty for any replica. */
+    char writer[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
+    bool accept_loss;
+    struct prepare wait;
+    usec_t probed_at;
+};
+
+/* DRAIN and UNDRAIN are answered when every worker knows. */
+enum { CLUSTER_WAITS_MAX = 8 };
+struct cluster_wait {
+    manager_done_cb done; /* NULL: none */
+    void *arg;
+    char node[TOPO_NAME_MAX];
+    bool drained;
+    usec_t until;
+};
+
+/* Runs that ended, and how long they held writes; by planned and by success. */
+struct cluster_runs {
+    uint64_t n;
+    usec_t held;
+};
+
+/* Moments of a run, for the report and the log. */
+struct cluster_run {
+    usec_t detected_at, held_at, drained_at, promote_sent_at, promoted_at, announced_at;
+    usec_t step_down_at; /* demote = sql: the old primary was told to restart */
+    uint64_t lost_bytes;
+    lsn_t lost_from, lost_to;
+    bool lost_known;
+    /* A silent member had a permit after the last moment that the promoted node is known to cover. */
+    bool lost_unseen;
+    usec_t
+        lost_time; /* asynchronous mode: commits of so long before the end may be lost; 0: not known */
+    int from, to; /* nodes */
+};
+
+/* Wishes for samples, bit i: of cluster i. Set by any thread (fetch_or acq_rel), which then wakes the manager; cleared by the
+ * manager when a round begins, so that one wake serves all that wish before it. */
+enum sample_need {
+    SAMPLE_NONE = 0,
+    SAMPLE_OF_USE,  /* nobody waits, but it would spare somebody the wait */
+    SAMPLE_TO_TURN, /* somebody waits to choose another replica */
+    SAMPLE_AWAITED, /* somebody waits for what it wrote or saw */
+    SAMPLE_NR
+};
+struct cluster_wishes {
+    _Atomic uint64_t samples[SAMPLE_NR];
+    _Atomic uint64_t shows; /* somebody waits for what the writer shows (core/observe/visible.h) */
+};
+
+struct strbuf;
+struct store;
+
+/* This daemon's place among several (cluster_council.c). */
+struct cluster_seat {
+    int64_t revision; /* of the state that was taken last */
+    uint64_t reign;   /* of it, */
+    uint64_t epoch;   /* and the epoch of its first snapshot */
+    bool may_decide;  /* by the configuration, and no stop has begun */
+    uint64_t term;    /* in which we decided when it was looked at last; 0: we did not */
+    enum council_trouble trouble;
+    char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
+    uint64_t epoch_min;         /* for it */
+    uint64_t let_go_reign;      /* our workers have drained all before this reign, */
+    usec_t let_go_at;           /* since then */
+    bool record_awaited;        /* a run waits until its step is recorded */
+    bool parting;               /* no decisions any more */
+    usec_t part_until;
+    struct council_mark journaled;
+    struct cluster_agree agree;
+    /* When a failure of etcd is logged next (0: there is none), and whether it was. */
+    usec_t etcd_log_at;
+    bool etcd_logged;
+    /* Receives etcd's answers to the council's requests. */
+    void (*on_answer)(void *arg, const struct register_answer *a);
+};
+
+/* A forwarded command that this member runs as the leader. */
+struct errand_run {
+    struct cluster *c;
+    struct errand_job job;
+    bool busy;
+};
+
+/* Forwarded commands (cluster_errand.c). */
+struct cluster_errands {
+    struct errands core;
+    struct {
+        manager_done_cb done;
+        void *arg;
+    } asks[ERRAND_ASKS_MAX];
+    struct errand_run runs[ERRAND_SLOTS];
+    /* Receives etcd's answers to the requests of `core`. */
+    void (*on_answer)(void *arg, const struct register_answer *a);
+};
+
+struct cluster {
+    int index; /* in the configuration and of the publish slot */
+    struct loop *loop;
+    const struct clock *clock;
+    struct publish *publish;
+    struct actions *actions;
+    struct cluster_wishes *wishes;
+    struct store *store;     /* borrowed; NULL: this daemon is alone, */
+    struct council *council; /* and there is no council */
+    struct cluster_seat seat;
+    struct cluster_errands *errands; /* NULL without a council */
+
+    struct cluster_conf conf;
+    struct failover_conf failover_conf;
+    struct health_policy health_policy;
+    struct lag_policy lag_policy;
+    struct outlier_policy outlier_policy;
+    usec_t slow_start; /* for SHOW NODES */
+    struct decide_policy decide_policy;
+    struct failover_policy failover_policy;
+
+    int n_nodes;
+    struct node *nodes[TOPO_NODES_MAX];
+    struct view view;
+    struct tilt tilt;
+    usec_t ticked_at, stalled_at; /* the last tick; the end of the last stall of our own loop */
+
+    /* What is journaled. */
+    char state_dir[512]; /* empty: nothing is kept */
+    int lock;            /* keeps others from our files there; -1: none */
+    bool retired;        /* another process decides, and writes them (cluster_retire.c) */
+    bool journal_broken; /* said so once */
+    struct decide_memory memory;
+    uint64_t version_reserved;
+    uint64_t followers; /* bit i: node i is there as a replica on the writer's timeline */
+    bool maintenance;
+    struct planned planned;
+    bool
+        interrupted; /* an earlier process ended in the middle of a run: it may have left a soft fence behind */
+
+    struct cluster_readiness readiness;
+    struct decision decision;
+    enum decide_verdict said; /* verdict that was logged last */
+    struct topology topo;     /* published last */
+    struct topology scratch;
+    bool writer_moved;        /* see hold_if_moved in cluster_publish.c */
+    usec_t leader_certain_at; /* when the writer's Patroni last said that it leads; 0: never */
+    struct term_fork fork;    /* of the last promotion */
+    usec_t writerless_at;     /* since when there is no writer; of no meaning while there is one */
+
+    struct failover failover;
+    struct failover_effects effects;
+    struct failover_event events[CLUSTER_EVENTS_MAX];
+    int first_event, n_events;
+    bool pumping;
+    uint64_t drain_epoch; /* 0: no barrier is awaited */
+    usec_t drain_deadline;
+    int run_ticks;
+    struct cluster_run run;
+    struct cluster_runs runs[2][2];
+    struct cluster_command command;
+    struct cluster_preparing preparing;
+    struct manager_cmd plan; /* a switchover that begins at plan_at */
+    usec_t plan_at;          /* 0: none */
+    usec_t plan_wall;        /* the same by the wall clock, for the journal */
+    struct cluster_wait waits[CLUSTER_WAITS_MAX];
+    usec_t began; /* nodes that are first seen soon after have not been away */
+
+    /* Repairs outside of runs: bit i while an action on node i is under way, and when the next one may start. */
+    uint64_t repairing;
+    uint64_t slotless; /* followers whose slot could not be made: they are pointed without one */
+    usec_t repair_at[TOPO_NODES_MAX];
+    usec_t witness_at[TOPO_NODES_MAX]; /* not sooner: the role may have no right to do it */
+    struct slots_idle idle[TOPO_NODES_MAX];
+    char idle_slot[TOPO_NAME_MAX];        /* for DROP_SLOT */
+    struct observe_slots slots_of_others; /* on the writer, when it was asked last */
+    int slots_seen_on;
+    usec_t
+        silent_since[TOPO_NODES_MAX], /* a replica that points at the writer but does not stream */
+        diverged_since
+            [TOPO_NODES_MAX]; /* a replica with WAL that the writer's history does not have */
+
+    /* Quorum mode (cluster_quorum.c). */
+    struct quorum_policy quorum_policy;
+    struct quorum_watch watch;
+    struct quorum_step quorum_step;
+    enum quorum_reason quorum_said;
+    bool quorum_clearing, confirming;
+    uint64_t weak_covered; /* so many of the commits below `on` are on the quorum */
+    usec_t apply_at;
+
+    usec_t ended_at; /* of the last run */
+    bool promoted_last;
+    usec_t rejoin_at[TOPO_NODES_MAX]; /* not sooner */
+
+    usec_t settle_until; /* after a run: watch the followers closely */
+
+    enum sample_need sample_need; /* for the next round of samples */
+    enum sample_need sampled_for; /* what the last one was for */
+    usec_t sampled_at;            /* its start */
+    uint64_t sampling;            /* bit i: node i has not answered it */
+
+    uv_timer_t tick, soon, sample_timer;
+    /* The task that `soon` runs: the next decision. */
+    uv_timer_cb on_soon;
+    bool dirty;
+    int dropping; /* nodes that a reload removed and whose close is awaited */
+    int closing;  /* handles and nodes whose close is awaited; 0 while open */
+    void (*on_closed)(void *arg);
+    void *closed_arg;
+};
+
+/* Returns the name of node i (borrowed), or "none" if there is no such node. */
+const char *cluster_node_name(const struct cluster *c, int i);
+/* Returns the index of the node that was announced as the primary last, or -1. */
+int cluster_last_primary(const struct cluster *c);
+/* Fills in how to connect to a node, which must exist. The result may hold a password. */
+void cluster_place(const struct cluster *c, int node, struct action_place *out);
+/* Ranks the candidates for r. Returns the present or last primary, or -1. */
+int cluster_rank(const struct cluster *c, const struct failover_request *r,
+                 struct candidate_list *list);
+/* Probes every node now. The results come later. */
+void cluster_probe_all(struct cluster *c);
+
+/* Returns whether this member is the leader now. A daemon without etcd always is. */
+enum authority cluster_authority(const struct cluster *c);
+/* Returns the leader term that actions on nodes carry; 0 without etcd, or if another member leads. */
+uint32_t cluster_term(const struct cluster *c);
+/* Returns the leader's name (borrowed), or "nobody". The cluster must have a council. */
+const char *cluster_decider(const struct cluster *c);
+/* Returns true if all other members have drained the previous primary, or there is no etcd. */
+bool cluster_others_drained(const struct cluster *c);
+/* Returns when the primary last answered a client of any member. */
+usec_t cluster_heard_at(const struct cluster *c);
+/* Asynchronous mode: returns until when silent members may have acknowledged commits, or 0. */
+usec_t cluster_silent_until(const struct cluster *c);
+
+/* Returns a random number other than 0. */
+uint64_t cluster_random(void);
+/* Returns the input for one step of the failover machine. It points into c. */
+struct failover_input cluster_input(struct cluster *c);
+/* Fills r, which must be zeroed, with m and with everything else that the journal keeps. */
+void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
+                         struct journal_record *r);
+/* Schedules a decision. It runs from the loop, never within this call. */
+void cluster_mark_dirty(struct cluster *c);
+/* Schedules a decision after `wait`, unless cluster_mark_dirty() has scheduled one. */
+void cluster_decide_in(struct cluster *c, usec_t wait);
+
+#endif
