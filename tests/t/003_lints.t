@@ -1,0 +1,90 @@
+# The lints of the folders find violations that are planted in a small tree.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TestEnv qw($top);
+use File::Basename qw(dirname);
+use File::Path qw(make_path);
+use IPC::Run ();
+use Test::More;
+
+my $tree = "$ENV{TESTDIR}/tmp_check/tree";
+make_path($tree);
+chdir $tree or die "$tree: $!\n";
+
+sub put
+{
+    my ($file, $text) = @_;
+    make_path(dirname($file));
+    open my $out, '>', $file or die "$file: $!\n";
+    print $out $text;
+    return close $out;
+}
+
+# Writes and compiles STEM.c, which defines one function and calls the others.
+sub unit
+{
+    my ($stem, $name, @callees) = @_;
+    put("$stem.c", join('', map { "void $_(void);\n" } @callees) . "void $name(void) {" . join('', map { "$_();" } @callees) . "}\n");
+    make_path(dirname("build/$stem"));
+    return system('cc', '-c', '-o', "build/$stem.o", "$stem.c") == 0 || die "cc $stem.c failed\n";
+}
+
+# Returns the exit code and the complaints.
+sub lint
+{
+    my ($name, @args) = @_;
+    IPC::Run::run([ "$top/tests/tools/lint-$name", @args ], '>', \my $out, '2>', \my $err);
+    return ($? >> 8) . " $err";
+}
+
+# ---- lint-calls ----
+
+put('tests/folders', "# bottom first\nreplication  low\nproxy  high\n");
+unit('replication/low', 'low');
+unit("proxy/f$_", "f$_", 'low', 'f' . ($_ + 1) % 10) for 0 .. 9;
+is(lint('calls', 'build'), '0 ', 'calls downwards and a circle of ten files pass');
+
+unit('replication/up', 'up', 'f0');
+is(lint('calls', 'build'), "1 replication/up.c: uses f0 of proxy/f0.c, but replication is below proxy\n", 'a call upwards');
+unlink 'replication/up.c';
+is(lint('calls', 'build'), '0 ', 'an object without its source does not count');
+
+unit('proxy/new/x', 'x');
+is(lint('calls', 'build'), "1 tests/folders: proxy/new has sources, but is not listed\n", 'a folder that is not listed');
+unlink 'proxy/new/x.c';
+
+unit('proxy/f9', 'f9', 'f10');
+unit('proxy/f10', 'f10', 'f0');
+like(lint('calls', 'build'), qr{^1 11 files call each other in a circle.* proxy/f10\.c }, 'a circle of eleven files');
+
+unlink 'build/proxy/f10.o';
+like(lint('calls', 'build'), qr{^[1-9].*run 'make' first}s, 'a missing object');
+
+# ---- lint-includes ----
+
+put($_, '') for qw(proxy/own.h replication/base/loop.h);
+put('proxy/net/deeper/tls.c', qq{#include <openssl/ssl.h>\n#include "proxy/own.h"\n});
+put('proxy/core/quiet.c', qq{/* malloc(1) */\nchar q = '"', *s = "time(0)";\n});
+is(lint('includes'), '0 ', 'an adapter in any folder, comments and strings pass');
+
+for (
+    [ 'proxy/core/sql/a.c',   'void *p = malloc(1);',               'proxy/core/sql may not call malloc' ],
+    [ 'proxy/import/a.c',     'long t = time(0);',                  'proxy/import may not call time' ],
+    [ 'replication/core/a.c', '#include <unistd.h>',                'replication/core may not include <unistd.h>' ],
+    [ 'replication/base/a.c', '#include <uv.h>',                    'replication/base may not include <uv.h>' ],
+    [ 'proxy/wire/a.h',       '#include "replication/base/loop.h"', 'proxy/wire may not include replication/base/loop.h' ],
+    [ 'replication/a.c',      '#include "proxy/own.h"',             'replication may not include proxy/own.h' ],
+    [ 'proxy/a.c',            '#include <libpq-fe.h>',              'only its adapter may include <libpq-fe.h>' ],
+    [ 'proxy/own.c',          '#include <stdio.h>',                 'the first include must be "own.h"' ],
+    [ 'proxy/net/a.c',        '#include "../own.h"',                '"../own.h" is neither in this folder nor a path from the top' ],
+) {
+    my ($file, $line, $complaint) = @$_;
+    put($file, "/* two\n * lines */\n$line\n");
+    is(lint('includes'), "1 $file:3: $complaint\n", $complaint);
+    unlink $file;
+}
+
+chdir $top or die "$top: $!\n";
+done_testing();
