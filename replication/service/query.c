@@ -48,6 +48,8 @@ struct line {
     struct list waiting;
     struct request *current;
     usec_t used_at;
+    /* The connection is not closed for being idle before this time (query_spec.keep). */
+    usec_t kept_until;
     struct err last_error;
 };
 
@@ -293,7 +295,8 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     request_end(l, q, r, &err);
     if (l->service->closing)
         return;
-    if (l->has_dbname && list_empty(&l->waiting) && !pgconn_busy(l->conn))
+    if (l->has_dbname && list_empty(&l->waiting) && !pgconn_busy(l->conn) &&
+        l->used_at >= l->kept_until)
         line_disconnect(
             l); /* a database of clients: who drops or renames it waits until others have left */
     line_step(l);
@@ -366,7 +369,7 @@ static void on_timer(uv_timer_t *t)
         line_expire(l, now);
         line_step(l);
         if (!l->current && list_empty(&l->waiting) && !pgconn_busy(l->conn) &&
-            now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX))
+            now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX) && now >= l->kept_until)
             line_free(l);
         else
             rests &= !l->has_dbname; /* its connection would keep the database from being dropped */
@@ -431,6 +434,8 @@ int manager_query(struct manager *m, const struct query_spec *spec, query_cb cb,
     struct request *q = request_new(spec, cb, arg, clock_now(m->clock));
     if (!q)
         return err_set(e, ERR_NOMEM, "out of memory");
+    if (spec->keep > 0)
+        l->kept_until = clock_now(m->clock) + spec->keep;
     s->pending++;
     err_clear(&l->last_error);
     list_push_back(&l->waiting, &q->link);

@@ -28,6 +28,9 @@ struct query_spec {
      * else any readable node. */
     lsn_t replica_at;
     usec_t timeout;
+    /* The connection to dbname stays open for so long from now, for the next query. Meanwhile it
+     * blocks a DROP DATABASE that bypasses tanist. 0: it ends with the answer. */
+    usec_t keep;
 };
 
 /* r is NULL when e->code is not 0. */
