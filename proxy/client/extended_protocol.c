@@ -296,12 +296,14 @@ static void keep_closed(struct client *c, struct named *n)
     struct batch *b = c->batch;
     if (n->batch_no == c->session.batch_no)
         return;
-    if (b->n_closed == BATCH_CLOSED_MAX) {
+    if (c->session.sql->n_closed == NAMES_CLOSED_MAX) {
         client_retain_end(c);
         return;
     }
     named_ref(n);
     b->closed[b->n_closed++] = n;
+    named_ref(n);
+    c->session.sql->closed[c->session.sql->n_closed++] = n;
 }
 
 /* The server is asked afterwards. It skips what comes behind an error. */

@@ -11,7 +11,7 @@ bool advisory_locks_changed(const struct session *ss, uint8_t status)
 {
     const struct batch *b = ss->batch;
     return (b->facts & FACT_LOCKS) && ((ss->touches | (ss->releases & ss->pinned)) & TOUCH_LOCKS) &&
-           (status == 'T' || (status == 'E' && b->completed > 0)) &&
+           (status == TX_OPEN || (status == TX_FAILED && b->completed > 0)) &&
            ss->group->conf.pool_mode != POOL_SESSION;
 }
 
@@ -24,9 +24,9 @@ static void set_pin(struct session *ss, bool holds)
 static bool may_query(const struct session *ss)
 {
     const struct batch *b = ss->batch;
-    return ss->server->tx == 'T' && !ss->refill && !b->cancel_sent &&
+    return ss->server->tx == TX_OPEN && !ss->refill && !b->cancel_sent &&
            b->completed >= b->n_statements && !(b->facts & BATCH_COMMITS) &&
-           (ss->tx != 'I' || (b->each & CLASS_TX_BEGIN));
+           (ss->tx != TX_IDLE || (b->each & CLASS_TX_BEGIN));
 }
 
 static void on_answered(struct session *ss, const struct err *refused)

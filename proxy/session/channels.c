@@ -168,9 +168,13 @@ static void on_claimed(struct session *ss, const struct err *refused)
 
 bool session_claims(struct session *ss)
 {
+    struct server *s = ss->server;
+    if (LIKELY(ss->subs.count == 0)) {
+        s->noted_by = ss->serial;
+        return true;
+    }
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
-    const struct server *s = ss->server;
-    const bool reads = ss->batch->read && ss->tx == 'I' && !ss->deferred;
+    const bool reads = ss->batch->read && ss->tx == TX_IDLE && !ss->deferred;
     if (reads || s->noted_by == ss->serial || !t || s->pool->node != t->writer || !listen_sync(ss))
         return true;
     ss->then = on_claimed;

@@ -136,7 +136,7 @@ static bool gives(const struct session *ss)
 static bool put_guarded(struct session *ss)
 {
     struct server *s = ss->server;
-    if (s->tx != 'T' || !gives(ss))
+    if (s->tx != TX_OPEN || !gives(ss))
         return put(ss, false);
     return server_hide(s, "SAVEPOINT tanist_names") && put(ss, false) &&
            server_hide(s, "ROLLBACK TO tanist_names; RELEASE tanist_names");

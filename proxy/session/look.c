@@ -129,7 +129,7 @@ unsigned session_unread_changes(const struct session *ss)
  * to them, in the same transaction and savepoint, so it ends as the RESET does. */
 bool session_refills(const struct session *ss, uint8_t status)
 {
-    return status == 'T' || (status == 'I' && ss->group->conf.pool_mode == POOL_SESSION);
+    return status == TX_OPEN || (status == TX_IDLE && ss->group->conf.pool_mode == POOL_SESSION);
 }
 
 static void refill(struct session *ss)
@@ -158,7 +158,7 @@ void session_look(struct session *ss)
     }
     if (UNLIKELY(ss->facts & FACT_ALL_SETTINGS))
         session_composes(s);
-    if (UNLIKELY(s->tx != 'I') && advisory_locks_settle(ss))
+    if (UNLIKELY(s->tx != TX_IDLE) && advisory_locks_settle(ss))
         return;
     if (ss->refill && session_refills(ss, s->tx)) {
         refill(ss);

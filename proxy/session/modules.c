@@ -25,7 +25,7 @@ static bool has_value(const struct session *ss, struct slice name)
 static bool may_load(const struct session *ss, struct slice name)
 {
     const struct catalog_ref *ref = ss->group->catalog;
-    return ss->tx == 'I' || !ss->server ||
+    return ss->tx == TX_IDLE || !ss->server ||
            (ref && (catalog_setting(&ref->cat, name) & CATALOG_BIT_MODULE));
 }
 

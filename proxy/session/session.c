@@ -32,7 +32,7 @@ void session_init(struct session *ss, struct worker *w, const struct session_ops
     ss->w = w;
     ss->ops = ops;
     ss->serial = worker_serial(w);
-    ss->tx = 'I';
+    session_set_status(ss, TX_IDLE);
     list_init(&ss->subs);
 }
 
@@ -62,6 +62,56 @@ bool session_begin(struct session *ss)
     return true;
 }
 
+bool session_join(struct session *ss, struct pool_group *g, const struct params *startup)
+{
+    BUG_ON(ss->group != NULL);
+    ss->group = g;
+    if (!startup)
+        return true;
+    ss->params = pool_params(g, startup);
+    ss->base = params_take(ss->params);
+    return ss->params != NULL;
+}
+
+bool session_verify(struct session *ss, session_then *then)
+{
+    struct server *s = ss->server;
+    char sql[GATHER_SCRATCH / 2];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+    /* The role's default isolation may be one that a replica refuses. */
+    strbuf_adds(&b, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
+    /* The reset comes first: what a value leaves out, as of DateStyle, must not be another session's. */
+    if (!params_diff_sql(params_said(NULL), &ss->params->p, &b) ||
+        !server_ask(s, "RESET role;RESET session_authorization;RESET ALL", TAG_NONE) ||
+        !session_ask(ss, sql, then))
+        return false;
+    params_become(&s->params, ss->params);
+    return true;
+}
+
+void session_verified(struct session *ss)
+{
+    struct server *s = ss->server;
+    ss->setup_failures = 0;
+    params_become(&ss->params->told, s->reports);
+    /* The settings are spelled as the server spells them afterwards. */
+    if (session_begin(ss))
+        params_become(&s->params, ss->params);
+    else
+        s->close_after = true;
+}
+
+bool session_set_params(struct session *ss, const struct params *p)
+{
+    struct params_ref *changed = pool_params(ss->group, p);
+    if (!changed)
+        return false;
+    params_unref(ss->params);
+    ss->params = changed;
+    return true;
+}
+
 bool session_read_query(const struct session *ss, struct slice next, struct lexer *lx)
 {
     const uint8_t *msg = (const uint8_t *)next.p;
@@ -88,7 +138,7 @@ bool session_prepares_first(const struct session *ss, struct slice next)
 
 bool session_failed(const struct session *ss)
 {
-    return ss->tx == 'E' && !ss->deferred;
+    return ss->tx == TX_FAILED && !ss->deferred;
 }
 
 /* -- noticing ------------------------------------------------------------------------------------------------------- */
@@ -204,6 +254,37 @@ void session_note(struct session *ss, const struct classification *k)
     }
 }
 
+void session_note_statement(struct session *ss, const struct classification *k, bool runs)
+{
+    if (UNLIKELY(k->touches | k->releases) && runs)
+        session_note(ss, k);
+    if (UNLIKELY(ss->made.all != NULL) && k->defines && runs)
+        session_defines(ss);
+    /* The session's channels must be on the server before its first savepoint, or a rollback to that takes them away. */
+    if (UNLIKELY(ss->subs.count > 0) && (k->bits & CLASS_TX_SAVEPOINT))
+        ss->touches |= TOUCH_LISTEN;
+    if (k->reason == REASON_UTILITY && ss->group)
+        ss->defines |= DEFINES_NUMBERS;
+    /* A session that has temporary objects mostly drops one of those. */
+    if (!(k->releases & ss->pinned & TOUCH_TEMP))
+        ss->defines |= k->defines;
+}
+
+void session_note_touches(struct session *ss, unsigned touches)
+{
+    ss->touches |= touches;
+}
+
+void session_note_partial(struct session *ss)
+{
+    ss->asks |= TOUCH_SETTINGS;
+}
+
+void session_unnote(struct session *ss, unsigned touches)
+{
+    ss->touches = touches;
+}
+
 void session_noticed_nothing(struct session *ss)
 {
     ss->touches = ss->releases = ss->facts = ss->asks = 0;
@@ -228,7 +309,9 @@ bool session_is_bound(const struct session *ss)
 
 void session_forget(struct session *ss)
 {
+    session_settle_unnamed(ss);
     session_noticed_nothing(ss);
+    ss->tx_wrote = false;
     ss->pinned &= ~(unsigned)TOUCH_SEQUENCE;
     ss->pin = look_pin(ss->pinned);
     ss->asking = ASKING_NOTHING;
@@ -242,7 +325,7 @@ bool session_must_look(const struct session *ss, uint8_t status)
         return true;
     if (UNLIKELY(ss->batch->facts & FACT_LOCKS) && advisory_locks_changed(ss, status))
         return true;
-    return status == 'I' &&
+    return status == TX_IDLE &&
            UNLIKELY(ss->touches || (ss->releases & ss->pinned) || ss->subs.count > 0) &&
            ss->group->conf.pool_mode != POOL_SESSION;
 }
@@ -298,7 +381,7 @@ bool session_precede(struct session *ss, struct slice next)
         return false;
     if (UNLIKELY(ss->asks & TOUCH_MODULE) && !modules_load(ss))
         return false;
-    if (UNLIKELY(ss->subs.count > 0) && !session_replay_channels(ss, next, ss->tx != 'I'))
+    if (UNLIKELY(ss->subs.count > 0) && !session_replay_channels(ss, next, ss->tx != TX_IDLE))
         return false;
     return LIKELY(!ss->sql->naming) || session_send_names(ss);
 }
@@ -316,7 +399,7 @@ void session_wrote(struct session *ss)
 
 bool session_lends(const struct session *ss, usec_t rested)
 {
-    return ss->pinned == TOUCH_SEQUENCE && ss->tx == 'I' && !ss->then &&
+    return ss->pinned == TOUCH_SEQUENCE && ss->tx == TX_IDLE && !ss->then &&
            pipeline_empty(&ss->server->pl) &&
            (ss->unasked == 0 || ss->unasked == UNASKED_MAX ||
             rested >= ASKED_WITHIN_MS * USEC_PER_MS);

@@ -3,7 +3,10 @@
  * The session knows its settings (params) and what pins it. Statements that may change either are noticed
  * (session_note); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
  * (session_look, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
- * label (server->params) of a server that nobody uses equals its real settings. */
+ * label (server->params) of a server that nobody uses equals its real settings.
+ *
+ * Only files of this folder assign to the fields of struct session; others read them. `lease` and `floor` are objects of their own
+ * modules (pool/lease.h, core/route/freshness.h). */
 #ifndef TANIST_SESSION_SESSION_H
 #define TANIST_SESSION_SESSION_H
 
@@ -17,6 +20,7 @@
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
+#include "names.h"
 
 struct batch;
 struct classification;
@@ -26,13 +30,8 @@ struct worker;
 
 struct session;
 
-/* Which prepared statements SQL names (sql_names.c). */
-enum session_naming {
-    NAMES_NONE = 0,
-    NAMES_ONE,
-    NAMES_ALL,   /* several, or nobody knows which */
-    NAMES_VIEWED /* by a look at pg_prepared_statements */
-};
+/* The status of a transaction, with the letters of ReadyForQuery. */
+enum tx_status { TX_IDLE = 'I', TX_OPEN = 'T', TX_FAILED = 'E' };
 
 enum session_replayed { REPLAYED_NOT = 0, REPLAYED_ALL, REPLAYED_ONE /* in place of all */ };
 enum session_undo {
@@ -77,23 +76,13 @@ struct session_ops {
     void (*missed)(struct session *ss, unsigned ms);
 };
 
-/* What SQL says of prepared statements in one batch (sql_names.c). Zero is: nothing. */
-struct sql_names {
-    enum session_naming naming;
-    struct pstmt *drops;   /* a DEALLOCATE that is under way by Execute; with a reference */
-    struct named *refused; /* the last that the server did not take; with a reference */
-    struct named_map seen; /* by PREPARE, as the server says at the batch's end */
-    struct sqlname_set seen_on_server;
-    char name[NAMED_LEN_MAX + 1]; /* NAMES_ONE */
-};
-
 struct session {
     /* Lent by whoever has it. */
     const struct session_ops *ops;
     struct worker *w;
     struct pool_group *group; /* NULL until its login */
     const struct batch *batch;
-    struct sql_names *sql; /* of that batch */
+    struct batch_names *sql; /* of that batch */
     uint64_t serial;
 
     /* What it is, and stays between two transactions: carry.c writes it down for another process. */
@@ -109,7 +98,7 @@ struct session {
     bool wrote; /* at all, so that some server may have its currval() */
 
     /* The rest ties it to a transaction or a server, and means nothing while it rests (session_rests). */
-    uint8_t tx;        /* what the client believes: I, T or E */
+    uint8_t tx;        /* enum tx_status, as the client was told */
     bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
     bool tx_wrote;     /* since the transaction began */
     uint8_t unasked;   /* transactions that wrote since it last asked for currval() */
@@ -162,6 +151,65 @@ static inline struct session *session_at(const struct server *s)
     return s->lease ? session_of(s->lease) : NULL;
 }
 
+/* -- the server connection (link.c) ----------------------------------------------------------------------------------- */
+
+/* Makes s the session's server connection. It must have none. */
+void session_link(struct session *ss, struct server *s);
+/* Returns the linked connection to its pool, which cleans it as `left` says. Answers that are still to come are ignored. */
+void session_give_back(struct session *ss, struct server_left left, usec_t now);
+/* Closes the linked connection, which is broken or unusable. why goes to the log. */
+void session_give_up(struct session *ss, const char *why);
+/* Makes the session wait until the linked connection has answered all that was sent; `then` is called by session_answered. */
+void session_await(struct session *ss, session_then *then);
+/* Ends that wait, and calls its continuation, which may close the client. Returns false if the session did not wait. */
+bool session_answered(struct session *ss, const struct err *refused);
+/* Records that the client was told the settings that the linked connection has reported. */
+void session_reports_told(struct session *ss);
+
+/* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
+
+/* Sets the status of the transaction. Nothing else does. */
+void session_set_status(struct session *ss, enum tx_status status);
+/* Says that the next batch must take the transaction's BEGIN to its server; and that no BEGIN is owed any more. */
+void session_defer_begin(struct session *ss);
+void session_end_deferral(struct session *ss);
+/* Lends the session the record of its current batch, until the next call. */
+void session_use_batch(struct session *ss, const struct batch *b, struct batch_names *names);
+/* Forgets what was noted for the current batch alone, which is over or will be inspected again. */
+void session_batch_reset(struct session *ss);
+/* Counts a batch whose first message is about to go to the linked connection. */
+void session_batch_begins(struct session *ss);
+/* Takes in the batch's ReadyForQuery. The session's status is still the earlier one afterwards. */
+void session_batch_ends(struct session *ss, enum tx_status status);
+/* Takes in the answer to a Sync of ours that cut the batch short, the status too. */
+void session_batch_cut(struct session *ss);
+/* Follows session_batch_ends when no transaction is open any more. */
+void session_transaction_ends(struct session *ss, bool on_replica);
+/* Returns what the session's DDL has changed since the last call: bits of enum classify_defines. */
+unsigned session_take_defines(struct session *ss);
+
+/* -- noticing ---------------------------------------------------------------------------------------------------------- */
+
+/* Notes what a statement of the batch may change. runs: it is not refused for standing in a failed transaction. */
+void session_note_statement(struct session *ss, const struct classification *k, bool runs);
+/* Notes that the batch may change these too: bits of enum classify_touch. */
+void session_note_touches(struct session *ss, unsigned touches);
+/* Notes that a part of the batch has not arrived, so that it may read any setting. */
+void session_note_partial(struct session *ss);
+/* Takes back what was noted since ss->touches had this value: those statements will not run on this connection. */
+void session_unnote(struct session *ss, unsigned touches);
+
+/* -- login and settings ------------------------------------------------------------------------------------------------ */
+
+/* Puts a new session into its group. startup: its start-up parameters; NULL if session_take_up follows. False: no memory. */
+bool session_join(struct session *ss, struct pool_group *g, const struct params *startup);
+/* Asks the linked connection to take the start-up parameters; `then` follows. False: they are too long. */
+bool session_verify(struct session *ss, session_then *then) MUST_CHECK;
+/* Begins the session with what that connection has reported. */
+void session_verified(struct session *ss);
+/* Replaces the session's settings without a server. False: no memory. */
+bool session_set_params(struct session *ss, const struct params *p) MUST_CHECK;
+
 /* The client is in: its settings are its start-up parameters, as the server spells them. False: no memory. */
 bool session_begin(struct session *ss) MUST_CHECK;
 /* A statement of a batch: what it may change. */
@@ -170,7 +218,7 @@ void session_note(struct session *ss, const struct classification *k);
 void session_parsed(struct session *ss, const struct classification *k);
 /* Adds to an EXECUTE what it may do. */
 void session_executes(const struct session *ss, struct classification *k);
-/* Nothing of it happened after all: the transaction is lost with its server. */
+/* Undoes what the transaction and its unanswered requests did to the session: they are lost with their server. */
 void session_forget(struct session *ss);
 
 /* Would it be lost with its server? (What currval() says is given up.) */
@@ -219,11 +267,6 @@ void session_learn_values(struct pool_group *g, const uint8_t *rest, size_t len)
  * there. False: no room. */
 bool session_precede(struct session *ss, struct slice next) MUST_CHECK;
 
-/* The unnamed statement is this one now, NULL: none. Takes references of its own. */
-void session_set_unnamed(struct session *ss, struct pstmt *p);
-/* Every request was answered or given up: what was sent behind an error has not happened. */
-void session_settle_unnamed(struct session *ss);
-
 void session_init(struct session *ss, struct worker *w, const struct session_ops *ops);
 void session_free(struct session *ss);
 
@@ -232,7 +275,7 @@ void session_free(struct session *ss);
 bool session_replay_channels(struct session *ss, struct slice next, bool within) MUST_CHECK;
 /* A command of a transaction in which its channels were put on the server is complete: that may have ended it. */
 void session_on_tag(struct session *ss, const char *tag, size_t n);
-/* A linked session that listens is about to write: what came from that server before must have been heard, so that it knows
+/* A linked session is about to send a batch. If it listens and may write, what came from that server before must have been heard, so that it knows
  * its own. False: it waits, and the batch goes on then. */
 bool session_claims(struct session *ss) MUST_CHECK;
 /* It has all that was sent until it asked, and its new channels are heard if they can be. */

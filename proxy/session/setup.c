@@ -48,7 +48,7 @@ static bool open_group(struct session *ss)
 {
     struct server *s = ss->server;
     struct gather *g = &ss->w->gather;
-    BUG_ON(!s || s->tx != 'I');
+    BUG_ON(!s || s->tx != TX_IDLE);
     if (!server_expect(s, PL_SETUP, 0, 0))
         return false;
     if (gather_empty(g))
@@ -114,4 +114,28 @@ bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipel
                                 .earlier = ss->setup_failures,
                                 .pipelined = pipelined,
                                 .shared = s->links > 1 && s->used_by != ss->serial});
+}
+
+void setup_count_failure(struct session *ss)
+{
+    ss->setup_failures++;
+}
+
+void setup_give_up(struct session *ss)
+{
+    ss->setup_failures = 0;
+}
+
+bool setup_on_done(struct session *ss)
+{
+    BUG_ON(ss->server->setups == 0);
+    return --ss->server->setups == 0;
+}
+
+void setup_on_failed(struct session *ss)
+{
+    session_set_status(ss, ss->server->tx);
+    ss->matched = false;
+    if (ss->tx == TX_IDLE)
+        ss->replayed = REPLAYED_NOT;
 }

@@ -32,4 +32,15 @@ bool setup_send_committed(struct session *ss, const char *sql) MUST_CHECK;
  * pipelined: as in struct setup_failure. */
 bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipelined);
 
+/* Counts a connection on which the setup of the current request failed; and ends that count, when the request is given up. */
+void setup_count_failure(struct session *ss);
+void setup_give_up(struct session *ss);
+
+/* Takes in the end of one group of pipelined setup. Returns true if it was the last. */
+bool setup_on_done(struct session *ss) MUST_CHECK;
+
+/* Takes in that setup failed on a connection that the session keeps, and that all of it is answered: the status is the server's,
+ * and the next request gets its setup anew. */
+void setup_on_failed(struct session *ss);
+
 #endif

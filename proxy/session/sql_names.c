@@ -53,46 +53,9 @@ void session_defines(struct session *ss)
     ss->touches |= TOUCH_PREPARED;
 }
 
-static void forget_refusal(struct session *ss)
+void session_note_any_name(struct session *ss)
 {
-    if (ss->sql->refused)
-        named_unref(ss->sql->refused);
-    ss->sql->refused = NULL;
-}
-
-void session_names_reset(struct session *ss)
-{
-    struct sql_names *sql = ss->sql;
-    if (LIKELY(!sql->naming && !sql->drops && !sql->refused && !sql->seen.all &&
-               !sql->seen_on_server.e))
-        return;
-    pstmt_unref(sql->drops);
-    forget_refusal(ss);
-    named_clear(&sql->seen);
-    sqlname_fini(&sql->seen_on_server);
-    *sql = (struct sql_names){0};
-}
-
-/* -- the unnamed one -------------------------------------------------------------------------------------------------- */
-
-static void replace(struct pstmt **at, struct pstmt *p)
-{
-    struct pstmt *old = *at;
-    *at = p ? pstmt_ref(p) : NULL;
-    pstmt_unref(old);
-}
-
-void session_set_unnamed(struct session *ss, struct pstmt *p)
-{
-    replace(&ss->unnamed, p);
-    replace(&ss->unnamed_done, p);
-}
-
-void session_settle_unnamed(struct session *ss)
-{
-    ss->awaiting = 0;
-    if (ss->unnamed != ss->unnamed_done)
-        replace(&ss->unnamed, ss->unnamed_done);
+    names_at_least(ss, NAMES_ALL);
 }
 
 /* -- without a server ------------------------------------------------------------------------------------------------- */
@@ -120,7 +83,7 @@ bool session_deallocates(struct session *ss, struct slice sql)
 {
     struct slice name;
     char buf[LEX_NAME_MAX + 1];
-    if (ss->tx == 'E' || ((ss->touches | ss->pinned) & TOUCH_PREPARED) ||
+    if (ss->tx == TX_FAILED || ((ss->touches | ss->pinned) & TOUCH_PREPARED) ||
         !deallocates(ss, sql, buf, &name))
         return false;
     struct named *made = named_find(&ss->made, name), *parsed = named_find(&ss->named, name);
@@ -147,9 +110,10 @@ void session_doubts_name(struct server *s, const struct named *n, uint64_t id)
 void session_keep_refusal(struct session *ss, struct named *n, const uint8_t *msg, size_t len)
 {
     named_refused(n, msg, len);
-    forget_refusal(ss);
-    ss->sql->refused = n;
     named_ref(n);
+    if (ss->sql->refused)
+        named_unref(ss->sql->refused);
+    ss->sql->refused = n;
 }
 
 static struct slice refusal_of(const struct named *n, struct slice message)

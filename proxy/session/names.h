@@ -1,0 +1,97 @@
+/* A session's prepared statements, as the rest of tanist uses them: those named by Parse or by PREPARE, and the unnamed one.
+ * Worker's thread. pool/prepared.h says how server connections share them. */
+#ifndef TANIST_SESSION_NAMES_H
+#define TANIST_SESSION_NAMES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+#include "proxy/pool/prepared.h"
+
+struct msg_parse;
+struct server;
+struct session;
+
+/* Which prepared statements the SQL of a batch names. */
+enum session_naming {
+    NAMES_NONE = 0,
+    NAMES_ONE,
+    NAMES_ALL,   /* several, or nobody knows which */
+    NAMES_VIEWED /* by a look at pg_prepared_statements */
+};
+
+enum { NAMES_FORESEEN_MAX = 8, NAMES_CLOSED_MAX = 8 };
+
+/* What one batch does with prepared statements. Zero is: nothing. Each pointer holds a reference. */
+struct batch_names {
+    /* Parse messages that were inspected, and perhaps not sent yet: the last unnamed one, and named ones. */
+    struct pstmt *unnamed;
+    unsigned n_foreseen;
+    struct {
+        uint64_t hash;
+        struct pstmt *stmt;
+    } foreseen[NAMES_FORESEEN_MAX];
+
+    /* For session_undo_batch: the unnamed statement at its beginning, and older names that it closed. */
+    struct pstmt *unnamed_before;
+    unsigned n_closed;
+    struct named *closed[NAMES_CLOSED_MAX];
+
+    /* What its SQL says (sql_names.c). */
+    enum session_naming naming;
+    struct pstmt *drops;   /* a DEALLOCATE that is under way by Execute */
+    struct named *refused; /* the last that the server did not take */
+    struct named_map seen; /* by PREPARE, as the server says at the batch's end */
+    struct sqlname_set seen_on_server;
+    char name[NAMED_LEN_MAX + 1]; /* NAMES_ONE */
+};
+#define sql_names batch_names
+
+/* Returns the statement that a name means, borrowed, or NULL. The empty name is the unnamed statement. */
+struct pstmt *session_statement(const struct session *ss, struct slice name);
+
+/* -- inspecting a batch ahead of sending it ---------------------------------------------------------------------------- */
+
+/* Notes a Parse of the batch. False: the batch has too many named ones to tell them apart. */
+bool session_foresee(struct session *ss, struct slice name, struct pstmt *p) MUST_CHECK;
+/* As session_statement, but behind the Parse messages that were noted. */
+struct pstmt *session_foreseen(const struct session *ss, struct slice name);
+/* Notes a Query that cannot be inspected, and so may name any statement. */
+void session_note_any_name(struct session *ss);
+
+/* -- the unnamed statement --------------------------------------------------------------------------------------------- */
+
+/* Makes p the unnamed statement, or none for NULL, by a request that no server sees. Takes references of its own. */
+void session_set_unnamed(struct session *ss, struct pstmt *p);
+/* Drops the unnamed statement, as does the Query that is being sent to the linked connection with TAG_QUERY. */
+void session_query_sent(struct session *ss);
+/* Forgets what unanswered requests would have done to it: all were answered, skipped or given up. */
+void session_settle_unnamed(struct session *ss);
+
+/* -- requests that are answered without a server ----------------------------------------------------------------------- */
+
+/* Gives the session the statement, in place of one of that name. A server prepares it at its first use. False: no memory. */
+bool session_parse_locally(struct session *ss, const struct msg_parse *m) MUST_CHECK;
+/* Drops a name that Parse made, if there is one. */
+void session_close_locally(struct session *ss, struct slice name);
+
+/* -- running requests again -------------------------------------------------------------------------------------------- */
+
+/* Remembers what session_undo_batch needs. Call it before the first message of a batch that may run again. */
+void session_mark_batch(struct session *ss);
+/* Puts the statements back as they were at that mark. */
+void session_undo_batch(struct session *ss);
+/* Drops the names that batch number `first` and later ones made, and makes `unnamed` the unnamed statement. */
+void session_undo_since(struct session *ss, uint64_t first, struct pstmt *unnamed);
+
+/* -- on a connection that is not linked to the session ----------------------------------------------------------------- */
+
+/* Returns true, and its name there, if s has the session's named statement and a Bind needs nothing else. Sends nothing. */
+bool session_statement_ready(const struct session *ss, struct server *s, struct slice name,
+                             char out[PSTMT_NAME_MAX]) MUST_CHECK;
+/* As session_set_unnamed, for a request that goes to s. What s has as its unnamed statement is unknown from now on. */
+void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *p);
+
+#endif

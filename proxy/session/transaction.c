@@ -1,0 +1,80 @@
+/* What the beginning and the end of a batch or a transaction do to a session. */
+#include "session.h"
+
+#include "replication/base/bug.h"
+#include "proxy/core/session/batch.h"
+
+void session_set_status(struct session *ss, enum tx_status status)
+{
+    BUG_ON(status != TX_IDLE && status != TX_OPEN && status != TX_FAILED);
+    ss->tx = (uint8_t)status;
+}
+
+void session_defer_begin(struct session *ss)
+{
+    ss->deferred = true;
+}
+
+void session_end_deferral(struct session *ss)
+{
+    ss->deferred = false;
+}
+
+void session_use_batch(struct session *ss, const struct batch *b, struct batch_names *names)
+{
+    ss->batch = b;
+    ss->sql = names;
+}
+
+void session_batch_reset(struct session *ss)
+{
+    ss->asks = 0;
+    session_names_reset(ss);
+}
+
+void session_batch_begins(struct session *ss)
+{
+    BUG_ON(!ss->server);
+    ss->batch_no++;
+}
+
+void session_batch_ends(struct session *ss, enum tx_status status)
+{
+    const struct batch *b = ss->batch;
+    struct server *s = ss->server;
+    BUG_ON(!s);
+    session_settle_unnamed(ss);
+    if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
+        s->unnamed = s->unnamed_done = 0;
+    ss->setup_failures = 0;
+    ss->tx_wrote |= (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) != 0;
+    /* The statement that would have reset the role has failed, or is undone. */
+    if (status == TX_FAILED)
+        ss->facts &= ~(unsigned)FACT_RESETS_ROLE;
+    if (UNLIKELY(ss->touches & TOUCH_LISTEN) && status != TX_IDLE)
+        ss->told_listening = true;
+}
+
+void session_batch_cut(struct session *ss)
+{
+    session_settle_unnamed(ss);
+    session_set_status(ss, ss->server->tx);
+}
+
+/* A transaction on a replica wrote nothing, whatever its statements were called. One that failed may have called nextval(). */
+void session_transaction_ends(struct session *ss, bool on_replica)
+{
+    if (ss->tx_wrote && !on_replica)
+        session_wrote(ss);
+    ss->tx_wrote = false;
+}
+
+unsigned session_take_defines(struct session *ss)
+{
+    const unsigned defines = ss->defines;
+    ss->defines = 0;
+    /* VACUUM and its like change pg_class without a transaction id, and wait for no flush. */
+    if (defines & DEFINES_NUMBERS)
+        ss->floor.dirty_async = true;
+    return defines;
+}
