@@ -70,6 +70,8 @@ struct proxy {
     _Atomic int64_t n_crowd;    /* relaxed; came when these were there, and are about to be told */
     _Atomic uint64_t
         defaults; /* relaxed; counts ALTER ROLE, DATABASE and SYSTEM: older servers wait for the news (roles.h) */
+    /* Tests only, before the workers start: reads share a connection without a history of short calls. */
+    bool shares_at_once;
     bool check_labels;    /* server_check.c; before the workers start */
     _Atomic uint64_t ddl; /* relaxed; counts statements that may have changed a catalog */
     _Atomic int32_t async_sessions

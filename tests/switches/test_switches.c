@@ -1,6 +1,7 @@
 /* The switches of tanist-test, in its environment:
  *
  *     TANIST_CHECK_LABELS      asks each released server connection whether its state is the tracked one
+ *     TANIST_SHARE_AT_ONCE     reads share a connection without a history of short calls
  *     TANIST_NO_PERMIT=FILE    the first cluster has no write lease while the file exists */
 #include "proxy/context/test_switches.h"
 
@@ -13,6 +14,7 @@
 void test_switches_start(struct proxy *p)
 {
     p->check_labels = getenv("TANIST_CHECK_LABELS") != NULL;
+    p->shares_at_once = getenv("TANIST_SHARE_AT_ONCE") != NULL;
 }
 
 void test_switches_tick(struct proxy *p)
