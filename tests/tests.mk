@@ -198,6 +198,10 @@ check-regress: all ## PostgreSQL's own regression and isolation suites through t
 check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
 	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
 
+bench: all ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_SCALE=$(SCALE) BENCH_ONLY='$(value ONLY)' BENCH_TARGETS='$(TARGETS)' \
+	  BENCH_PGBOUNCER='$(PGBOUNCER)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/throughput.pl
+
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
 
@@ -215,8 +219,9 @@ bench-applications: all ## wrong answers and reads on replicas of real programs 
 	BENCH_ONLY='$(ONLY)' BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
 
-bench-cpu: all ## CPU for 1000 transactions, beside pgbouncer (ROUNDS=5 SECONDS=3)
-	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/cpu.pl
+bench-cpu: ONLY = ^select, 16|extended|prepared|TPC-B
+bench-cpu: TARGETS = defaults
+bench-cpu: bench ## the rows of bench that compare CPU in each protocol (ROUNDS=5 SECONDS=3)
 
 bench-rules: all ## CPU for a statement with one rule and with a thousand (ROUNDS=5 COUNT=20000)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/rules.pl
@@ -270,6 +275,6 @@ compdb: ## write compile_commands.json
 
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff check-consistency soak chaos chaos-members check-drivers asan tsan \
-	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench-failover bench-steady \
+	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

@@ -1,0 +1,318 @@
+#!/usr/bin/perl
+# Throughput, CPU and memory of tanist beside pgbouncer and a direct connection, as the Markdown table of doc/figures.md.
+#
+#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command
+#
+# A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
+# that gets slower meets both. pgbouncer always runs, because every ratio is to it. Without TARGETS, a row leaves out the targets that
+# say little about it, and the whole table takes about ten minutes.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Bench qw(pgbench cpu server_pids script median);
+use Routes qw(wait_catalog);
+use TestEnv qw($top poll_until);
+use IPC::Run ();
+use List::Util qw(any max min sum0);
+use POSIX ();
+use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use Test::More;
+use Time::HiRes qw(sleep time);
+
+my $rounds  = $ENV{BENCH_ROUNDS}  || 5;
+my $seconds = $ENV{BENCH_SECONDS} || 3;
+my $scale   = $ENV{BENCH_SCALE}   || 20;
+my $only    = $ENV{BENCH_ONLY}    || '.';
+my @chosen  = split /[, ]+/, $ENV{BENCH_TARGETS} // '';
+
+my @compared = qw(direct unshared defaults);
+for my $name (@chosen) {
+    any { $_ eq $name } 'pgbouncer', @compared or die "TARGETS: $name is none of pgbouncer @compared\n";
+}
+
+# ---- Workloads ----
+
+my $pick_account = "\\set aid random(1, 100000 * $scale)\n";
+my $select       = "${pick_account}SELECT abalance FROM pgbench_accounts WHERE aid = :aid;\n";
+my $sleepy       = 'SELECT abalance, pg_sleep(:ms / 1000.0) FROM pgbench_accounts WHERE aid = :aid';
+
+# A row has the options of pgbench, or scripts with their weights. `p99` asks for the latency of the first script. The rows that write come
+# last, so that no read meets a replica that replays or a table that was just written.
+my @workloads = (
+    { name => 'select, 1 client', clients => 1, options => ['-S'] },
+    (map { +{ name => "select, $_ clients", clients => $_, options => ['-S'] } } 16, 64, 256),
+    (map { +{ name => "select, 64 clients, $_", clients => 64, options => [ '-S', '-M', $_ ] } } qw(extended prepared)),
+    {   name    => '64 clients, 1 % of the selects take 200 ms',
+        clients => 64,
+        scripts => [ map { [ "$pick_account\\set ms $_->[0]\n$sleepy;\n", $_->[1] ] } [ 0, 99 ], [ 200, 1 ] ],
+        p99     => 1,
+        targets => [qw(unshared defaults)],
+    },
+    {   name    => 'pipelines of 20 selects, 16 clients',
+        clients => 16,
+        options => [qw(-M extended)],
+        scripts => [ [ "\\startpipeline\n" . $select x 20 . "\\endpipeline\n", 1 ] ],
+        targets => [qw(unshared defaults)],
+    },
+    { name => 'logins with one select, 8 clients', clients => 8, options => [qw(-C -S)], targets => ['defaults'] },
+    {   name    => 'large results of 10 MB, 1 client',
+        clients => 1,
+        scripts => [ [ "SELECT n, repeat('-', 80) FROM generate_series(1, 100000) n;\n", 1 ] ],
+        targets => ['defaults'],
+    },
+    (map { +{ name => "TPC-B, 16 clients, $_", clients => 16, options => [ '-M', $_ ], writes => 1, targets => ['defaults'] } }
+            qw(simple prepared)),
+);
+
+# ---- Servers ----
+
+# The servers take the pools of three proxies, and these clients beside them.
+my $direct_clients_max = 100;
+
+my $c = TanistCluster->new(replicas => 2, conf => <<'CONF');
+max_connections = 200
+shared_buffers = 512MB
+huge_pages = off
+synchronous_commit = off
+full_page_writes = off
+wal_log_hints = off
+checkpoint_timeout = 1h
+max_wal_size = 16GB
+jit = off
+max_parallel_workers_per_gather = 0
+CONF
+
+# Bench.pm and the client functions of Tanist.pm need nothing of a target but its address.
+my %target = (direct => Tanist->new(name => 'direct', port => $c->node('pg1')->port), pgbouncer => Tanist->new(name => 'pgbouncer'));
+my $dir = $target{pgbouncer}->dir;
+
+# The checkpoint flushes what asynchronous commits have left, so the replicas are idle afterwards.
+sub settle_servers
+{
+    $c->sql('pg1', $_, 'app') for 'TRUNCATE pgbench_history', 'VACUUM pgbench_branches, pgbench_tellers', 'CHECKPOINT';
+    $c->wait_catchup;
+    return;
+}
+
+pgbench($target{direct}, qw(-i -q -F 90 -s), $scale);
+$c->sql('pg1', $_, 'app') for 'CREATE EXTENSION pg_prewarm', 'VACUUM (FREEZE, ANALYZE)';
+settle_servers();
+$c->sql($_, q{SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_accounts_pkey')}, 'app') for $c->names;
+
+# ---- Proxies ----
+
+# The file is written here because the settings of the test library are not the defaults.
+sub new_tanist
+{
+    my ($name, $more) = @_;
+    my $state = PostgreSQL::Test::Utils::tempdir_short();
+    my $port  = PostgreSQL::Test::Cluster::get_free_port();
+    append_to_file("$state/pgpass", "*:*:*:tanist:tanist-secret\n");
+    chmod 0600, "$state/pgpass";
+    my $nodes = join '', map { "[node $_]\nhost = 127.0.0.1\nport = " . $c->node($_)->port . "\n" } $c->names;
+    return Tanist->new(cluster => $c, name => $name, port => $port, conf => <<"CONF" . $nodes . $more);
+[tanist]
+state_dir = $state
+log_format = logfmt
+[listen main]
+port = $port
+[cluster prod]
+monitor = 'user=tanist dbname=postgres passfile=$state/pgpass'
+[database *]
+cluster = prod
+CONF
+}
+
+$target{defaults} = new_tanist('defaults', '');
+# Only one daemon may manage the failover of a cluster.
+$target{unshared} = new_tanist('unshared', "[pool *]\nshare_reads = off\n[failover]\nmode = manual\n");
+
+sub find_pgbouncer
+{
+    my $cache = ($ENV{XDG_CACHE_HOME} // '/var/tmp') . '/tanist-servers-' . getpwuid $<;
+    IPC::Run::run([ "$top/tests/tools/real-pgbouncer", $cache ], '>', \my $command) or die "pgbouncer cannot be had; name one with PGBOUNCER\n";
+    return $command;
+}
+
+my @pgbouncer = split ' ', $ENV{BENCH_PGBOUNCER} || find_pgbouncer();
+my $pgbouncer_run;
+
+# With a plain password here, pgbouncer would derive the SCRAM keys at every login.
+append_to_file("$dir/users", sprintf qq{"app" "%s"\n}, $c->sql('pg1', q{SELECT rolpassword FROM pg_authid WHERE rolname = 'app'}));
+append_to_file("$dir/ini", sprintf <<"INI", $target{direct}->port, $target{pgbouncer}->port);
+[databases]
+app = host=127.0.0.1 port=%d
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %d
+unix_socket_dir =
+pidfile = $dir/pid
+auth_type = scram-sha-256
+auth_file = $dir/users
+pool_mode = transaction
+default_pool_size = 20
+max_prepared_statements = 200
+max_client_conn = 4000
+log_connections = 0
+log_disconnections = 0
+log_stats = 0
+INI
+
+# The process of each proxy that runs.
+my %pid;
+
+sub start_proxy
+{
+    my ($name) = @_;
+    my $t = $target{$name};
+    if ($name eq 'pgbouncer') {
+        unlink "$dir/pid";
+        $pgbouncer_run = IPC::Run::start([ qw(setpriv --pdeathsig KILL), @pgbouncer, "$dir/ini" ], '<', \undef, '>&', $t->log_file);
+        poll_until(sub { ($t->psql('app', 'SELECT 1'))[0] == 0 });
+        $pid{$name} = 0 + slurp_file("$dir/pid");
+        return;
+    }
+    $t->start;
+    wait_catalog($t, 'app');
+    my (undef, $route) = $t->cli('explain', '-d', 'app', $sleepy =~ s/:\w+/1/gr);
+    $route =~ /^class\s+read/m or die "$name does not take the slow select for a read:\n$route\n";
+    $pid{$name} = $t->pid;
+    return;
+}
+
+sub stop_proxy
+{
+    my ($name) = @_;
+    $name eq 'pgbouncer' ? $pgbouncer_run->kill_kill : $target{$name}->stop;
+    delete $pid{$name};
+    return;
+}
+
+# ---- Measuring ----
+
+# Seconds of CPU of all nodes. A backend that has ended counts among the children of its postmaster.
+sub server_cpu
+{
+    my @postmasters = map { (server_pids($_))[0] } $c->nodes;
+    my $ticks = sum0(map { (split ' ', slurp_file("/proc/$_/stat") =~ s/.*\) //sr)[ 13, 14 ] } @postmasters);
+    return $ticks / POSIX::sysconf(POSIX::_SC_CLK_TCK()) + sum0(map { eval { cpu($_) } // 0 } server_pids($c->nodes));
+}
+
+sub sample_cpu { my ($name) = @_; return { at => time, proxy => cpu($pid{$name} // ()), servers => server_cpu() } }
+
+# Milliseconds within which 99 % of the runs of the first script ended. It removes pgbench's logs.
+sub p99_of_logs
+{
+    my @logs = glob "$dir/latency.*";
+    my @us = sort { $a <=> $b } map { slurp_file($_) =~ /^\d+ \d+ (\d+) 0 /mg } @logs;
+    unlink @logs;
+    return $us[ 0.99 * @us ] / 1000;
+}
+
+# One run of pgbench: transactions a second, microseconds of CPU for each in the proxy and in the servers, and the p99 if the row has one.
+sub run_pgbench
+{
+    my ($w, $name, $duration) = @_;
+    settle_servers() if $w->{writes};
+    my @command = ('pgbench', '-n', '-T', $duration, '-c', $w->{clients}, '-j', min(2, $w->{clients}), @{ $w->{options} });
+    push @command, '-l', "--log-prefix=$dir/latency" if $w->{p99};
+    my ($out, $began) = ('', time);
+    my $run = IPC::Run::start([ @command, $target{$name}->conninfo('app', gssencmode => 'disable') ],
+        '<', \undef, '>&', \$out, IPC::Run::timeout($duration + $TestEnv::timeout));
+
+    # CPU is sampled in the middle of the run, which leaves out the logins.
+    my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($name) } 0.35, 0.95;
+    $run->finish or die "$w->{name}, $name: $out\n";
+    my ($rate) = $out =~ /^tps = ([\d.]+)/m or die "$w->{name}, $name: no transaction ended in $duration s\n";
+    my $transactions = $rate * ($to->{at} - $from->{at});
+    return { rate => $rate, p99 => $w->{p99} && p99_of_logs(), map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(proxy servers) };
+}
+
+# KiB of resident memory for a client that has run one statement. The proxy is started anew, because clients would fit into the memory that
+# a load has freed. The first clients pay for what all of them share.
+sub idle_kib
+{
+    my ($name) = @_;
+    stop_proxy($name);
+    start_proxy($name);
+    my $count = min(2000, POSIX::sysconf(POSIX::_SC_OPEN_MAX()) - 200);
+    my (@clients, @kib);
+    for my $more (100, $count) {
+        for (1 .. $more) {
+            push @clients, $target{$name}->wire('app');
+            $clients[-1]->query('SELECT 1')->{error} and die "$name refused the statement of an idle client\n";
+        }
+        push @kib, slurp_file("/proc/$pid{$name}/status") =~ /^RssAnon:\s+(\d+)/m;
+    }
+    $_->terminate for @clients;
+    return ($kib[1] - $kib[0]) / $count;
+}
+
+# ---- The table ----
+
+# A line goes out without the mark of a TAP comment, so that it can be pasted.
+sub print_line { my ($line) = @_; print { Test::More->builder->output } "$line\n"; return }
+sub print_row { my @cells = @_; return print_line('| ' . join(' | ', @cells) . ' |') }
+
+sub whole_number { my ($n) = @_; return sprintf('%.0f', $n) =~ s/(?<=\d)(?=(?:\d{3})+$)/,/gr }
+sub median_of { my ($runs, $key) = @_; return median(map { $_->{$key} } @$runs) }
+
+sub ratio_cell
+{
+    my ($runs, $pgbouncer_runs, $key) = @_;
+    return '' unless $runs;
+    my @ratios = map { $runs->[$_]{$key} / $pgbouncer_runs->[$_]{$key} } 0 .. $#$runs;
+    return sprintf '%.2f (%.2f to %.2f)', median(@ratios), min(@ratios), max(@ratios);
+}
+
+sub cpu_cell
+{
+    my ($runs) = @_;
+    return $runs ? join ' + ', map { whole_number(median_of($runs, $_)) } qw(proxy servers) : '';
+}
+
+sub measure_workload
+{
+    my ($w, @names) = @_;
+    my $n = 0;
+    for my $script (@{ $w->{scripts} }) {
+        my (undef, $file) = script($target{pgbouncer}, ($w->{name} =~ s/\W+/_/gr) . $n++, $script->[0]);
+        push @{ $w->{options} }, '-f', "$file\@$script->[1]";
+    }
+
+    # The warm-up fills the pools and the caches of the backends. The logins of many clients take a part of it.
+    run_pgbench($w, $_, min($seconds, $w->{clients} > 64 ? 2 : 1)) for grep { $_ ne 'direct' } @names;
+    my %runs;
+    for (1 .. $rounds) {
+        push @{ $runs{$_} }, run_pgbench($w, $_, $seconds) for @names;
+        push @names, shift @names;
+    }
+    my $base = $runs{pgbouncer};
+    print_row($w->{name}, whole_number(median_of($base, 'rate')) . '/s',
+        (map { ratio_cell($runs{$_}, $base, 'rate') } @compared), map { cpu_cell($runs{$_}) } qw(pgbouncer unshared defaults));
+    print_row('p99 of the other selects (less is better)', sprintf('%.1f ms', median_of($base, 'p99')),
+        (map { ratio_cell($runs{$_}, $base, 'p99') } @compared), ('') x 3) if $w->{p99};
+    return;
+}
+
+my @wanted = @chosen ? grep { my $name = $_; any { $_ eq $name } @chosen } @compared : @compared;
+start_proxy($_) for 'pgbouncer', grep { $_ ne 'direct' } reverse @wanted;
+
+my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
+print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
+print_row('workload', 'pgbouncer', 'direct', 'sharing off', 'defaults', 'CPU, pgbouncer', 'CPU, sharing off', 'CPU, defaults');
+print_line('|---' x 8 . '|');
+for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
+    my @names = @chosen ? @wanted : @{ $w->{targets} // \@compared };
+    measure_workload($w, 'pgbouncer', grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
+}
+my $idle = 'memory of an idle client';
+print_row($idle, (map { $pid{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } 'pgbouncer', @compared), ('') x 3) if $idle =~ /$only/;
+print_line('');
+
+stop_proxy($_) for sort keys %pid;
+pass('measured');
+done_testing();
