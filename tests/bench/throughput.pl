@@ -15,8 +15,10 @@ use Tanist;
 use Bench qw(pgbench cpu server_pids script median);
 use Routes qw(wait_catalog);
 use TestEnv qw($top poll_until);
+use Digest::SHA qw(hmac_sha256 sha256);
 use IPC::Run ();
 use List::Util qw(any max min sum0);
+use MIME::Base64 qw(encode_base64);
 use POSIX ();
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
@@ -57,7 +59,7 @@ my @workloads = (
         scripts => [ [ "\\startpipeline\n" . $select x 20 . "\\endpipeline\n", 1 ] ],
         targets => [qw(unshared defaults)],
     },
-    { name => 'logins with one select, 8 clients', clients => 8, options => [qw(-C -S)], targets => ['defaults'] },
+    { name => 'logins with one select, 8 clients', clients => 8, options => [qw(-C -S)], user => 'other', targets => ['defaults'] },
     {   name    => 'large results of 10 MB, 1 client',
         clients => 1,
         scripts => [ [ "SELECT n, repeat('-', 80) FROM generate_series(1, 100000) n;\n", 1 ] ],
@@ -97,8 +99,14 @@ sub settle_servers
     return;
 }
 
+# pgbench's time includes its logins. The role app gets a SCRAM secret of one iteration, so that 256 logins do not eat a run; the row of
+# logins uses the role other, which has the usual 4096.
+my $salted = hmac_sha256('salt' . pack('N', 1), 'app-secret');
+$c->sql('pg1', sprintf q{ALTER ROLE app PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'},
+    map { encode_base64($_, '') } 'salt', sha256(hmac_sha256('Client Key', $salted)), hmac_sha256('Server Key', $salted));
+
 pgbench($target{direct}, qw(-i -q -F 90 -s), $scale);
-$c->sql('pg1', $_, 'app') for 'CREATE EXTENSION pg_prewarm', 'VACUUM (FREEZE, ANALYZE)';
+$c->sql('pg1', $_, 'app') for 'GRANT app TO other', 'CREATE EXTENSION pg_prewarm', 'VACUUM (FREEZE, ANALYZE)';
 settle_servers();
 $c->sql($_, q{SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_accounts_pkey')}, 'app') for $c->names;
 
@@ -141,7 +149,7 @@ my @pgbouncer = split ' ', $ENV{BENCH_PGBOUNCER} || find_pgbouncer();
 my $pgbouncer_run;
 
 # With a plain password here, pgbouncer would derive the SCRAM keys at every login.
-append_to_file("$dir/users", sprintf qq{"app" "%s"\n}, $c->sql('pg1', q{SELECT rolpassword FROM pg_authid WHERE rolname = 'app'}));
+append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'")) for qw(app other);
 append_to_file("$dir/ini", sprintf <<"INI", $target{direct}->port, $target{pgbouncer}->port);
 [databases]
 app = host=127.0.0.1 port=%d
@@ -183,11 +191,14 @@ sub start_proxy
     return;
 }
 
+# It makes no assertion, whose line would stand in the middle of the table.
 sub stop_proxy
 {
     my ($name) = @_;
-    $name eq 'pgbouncer' ? $pgbouncer_run->kill_kill : $target{$name}->stop;
     delete $pid{$name};
+    return $pgbouncer_run->kill_kill if $name eq 'pgbouncer';
+    my $status = $target{$name}->stop(check => 0) // 'too early';
+    $status eq '0' or die "$name ended badly: $status\n";
     return;
 }
 
@@ -220,13 +231,13 @@ sub run_pgbench
     my @command = ('pgbench', '-n', '-T', $duration, '-c', $w->{clients}, '-j', min(2, $w->{clients}), @{ $w->{options} });
     push @command, '-l', "--log-prefix=$dir/latency" if $w->{p99};
     my ($out, $began) = ('', time);
-    my $run = IPC::Run::start([ @command, $target{$name}->conninfo('app', gssencmode => 'disable') ],
+    my $run = IPC::Run::start([ @command, $target{$name}->conninfo('app', user => $w->{user}, gssencmode => 'disable') ],
         '<', \undef, '>&', \$out, IPC::Run::timeout($duration + $TestEnv::timeout));
 
     # CPU is sampled in the middle of the run, which leaves out the logins.
     my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($name) } 0.35, 0.95;
     $run->finish or die "$w->{name}, $name: $out\n";
-    my ($rate) = $out =~ /^tps = ([\d.]+)/m or die "$w->{name}, $name: no transaction ended in $duration s\n";
+    my ($rate) = $out =~ /^tps = ([\d.]+)/m or die "$w->{name}, $name: no transaction ended in $duration s: $out\n";
     my $transactions = $rate * ($to->{at} - $from->{at});
     return { rate => $rate, p99 => $w->{p99} && p99_of_logs(), map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(proxy servers) };
 }
@@ -283,8 +294,8 @@ sub measure_workload
         push @{ $w->{options} }, '-f', "$file\@$script->[1]";
     }
 
-    # The warm-up fills the pools and the caches of the backends. The logins of many clients take a part of it.
-    run_pgbench($w, $_, min($seconds, $w->{clients} > 64 ? 2 : 1)) for grep { $_ ne 'direct' } @names;
+    # The warm-up fills the pools and the caches of the backends.
+    run_pgbench($w, $_, 1) for grep { $_ ne 'direct' } @names;
     my %runs;
     for (1 .. $rounds) {
         push @{ $runs{$_} }, run_pgbench($w, $_, $seconds) for @names;
