@@ -74,7 +74,7 @@ export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
 
 check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job (five minutes)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@$(MAKE) --no-print-directory $(JOBS) -O lint-includes lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
+	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
 	@$(MAKE) --no-print-directory e2e TESTS=check
 
 check-all: deps ## every end-to-end test but those of check-release, in parallel
@@ -237,9 +237,12 @@ bench-classify: ## nanoseconds per statement of the classifier
 
 # ---- Lints -----------------------------------------------------------------------------------------------------
 
-lint: lint-includes lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
+lint: lint-calls lint-includes lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
 
-lint-includes: ## the dependency law of the folders
+lint-calls: $(B)/tanist ## calls go down the folders of tests/folders, and circles are small
+	@tests/tools/lint-calls $(B)
+
+lint-includes: ## pure folders, adapters of libraries, spelling of includes
 	@tests/tools/lint-includes
 
 lint-headers: ## every header compiles alone
@@ -279,5 +282,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-classify lint lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb
