@@ -1,10 +1,13 @@
-/* What the files of the pool share: pool.c (groups), pool_wait.c (who gets a server), pool_handover.c (between workers and
+/* What the files of the pool share: pool_group.c, pool.c, pool_wait.c (who gets a server), pool_handover.c (between workers and
  * pools), pool_janitor.c (time). Worker's thread. */
 #ifndef TANIST_POOL_POOL_PRIVATE_H
 #define TANIST_POOL_POOL_PRIVATE_H
 
 #include "proxy/core/poolpolicy.h"
 #include "pool.h"
+
+/* Sets the shared limits above a pool from the settings and from what its node reports. */
+void pool_set_limits(struct pool *p, const struct config *c);
 
 /* How many clients wait for a server of it, and since when the first of them does (now: nobody does). */
 size_t pool_demand(const struct pool *p);

@@ -364,14 +364,6 @@ void pool_refuse_all(struct list *queue, const struct err *e)
     }
 }
 
-bool pool_error_is_final(const struct err *e)
-{
-    return e->code == ERR_AUTH || strncmp(e->sqlstate, "28", 2) == 0 ||
-           strncmp(e->sqlstate, "3D", 2) == 0 || strncmp(e->sqlstate, "42", 2) == 0 ||
-           strcmp(e->sqlstate, "08P01") == 0 ||
-           strcmp(e->sqlstate, "55000") == 0; /* the database allows no connections */
-}
-
 uint64_t pool_avoid_now(struct pool_group *g)
 {
     const usec_t now = worker_now();

@@ -106,6 +106,14 @@ static void share(const struct pool_group *g)
 
 /* -- what nodes say to it --------------------------------------------------------------------------------------------- */
 
+bool pool_error_is_final(const struct err *e)
+{
+    return e->code == ERR_AUTH || strncmp(e->sqlstate, "28", 2) == 0 ||
+           strncmp(e->sqlstate, "3D", 2) == 0 || strncmp(e->sqlstate, "42", 2) == 0 ||
+           strcmp(e->sqlstate, "08P01") == 0 ||
+           strcmp(e->sqlstate, "55000") == 0; /* the database allows no connections */
+}
+
 /* Replicas may have an older password yet. */
 static bool decides(const struct pool *p)
 {
@@ -151,13 +159,4 @@ bool role_spares(const struct server *s)
         return false;
     g->role.due |= g->role.key == ROLE_KEY_DOUBTED;
     return true;
-}
-
-void role_make_room(struct pool *p)
-{
-    const struct pool_group *g = p->group;
-    if (g->role.prove_after && !g->welcome && p->full && list_empty(&p->login) &&
-        !list_empty(&p->idle))
-        server_close(LIST_ENTRY(list_last(&p->idle), struct server, node),
-                     "the pool is full, and a login must be proven");
 }

@@ -43,6 +43,7 @@ struct watch {
 struct roles {
     struct proxy *proxy;
     void (*moved)(struct proxy *p, int cluster);
+    void (*on_news)(struct worker *w, struct role_news *news);
     uv_timer_t timer;
     struct watch watches[REPL_CLUSTERS_MAX];
     struct roles_look looks[PROXY_WORKERS_MAX][REPL_CLUSTERS_MAX]; /* each worker's own */
@@ -115,7 +116,7 @@ static void finish(struct watch *k, const struct query_result *r, const struct e
                                          .distrusted_at = k->distrusted_at,
                                          .blind = !r};
         for (int i = 0; i < p->n_workers && !p->stopping; i++)
-            roles_tell(p->workers[i], news);
+            k->of->on_news(p->workers[i], news);
         if (atomic_fetch_sub_explicit(&news->refs, 1, memory_order_acq_rel) == 1)
             free(news);
     }
@@ -295,13 +296,15 @@ static void on_timer(uv_timer_t *t)
             look(&r->watches[i]);
 }
 
-struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster))
+struct roles *roles_watch(struct proxy *p, void (*moved)(struct proxy *p, int cluster),
+                          void (*on_news)(struct worker *w, struct role_news *news))
 {
     struct roles *r = calloc(1, sizeof(*r));
     if (!r)
         return NULL;
     r->proxy = p;
     r->moved = moved;
+    r->on_news = on_news;
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         r->watches[i] = (struct watch){.of = r, .cluster = i};
     uv_timer_init(&p->loop.uv, &r->timer);

@@ -76,8 +76,6 @@ bool role_key_worked(const struct server *s);
 void role_key_failed(const struct server *s, struct err *e);
 /* The next login is to prove that there can be others. */
 void role_key_doubt(struct pool_group *g);
-/* The next login is to be proven, and the pool is full: an idle server makes room for it. */
-void role_make_room(struct pool *p);
 /* A server is about to be closed although it works. True: it must stay, as perhaps no other one can take its place. */
 bool role_spares(const struct server *s);
 

@@ -7,54 +7,6 @@
 #include "roles_private.h"
 #include "proxy/context/worker.h"
 
-/* -- asking ----------------------------------------------------------------------------------------------------------- */
-
-static void want(struct worker *w, int cluster, const struct pool_group *g)
-{
-    struct role_want *q = calloc(1, sizeof(*q));
-    if (!q)
-        return;
-    q->proxy = w->proxy;
-    q->cluster = cluster;
-    if (g) {
-        str_copy(q->database, sizeof(q->database), g->dbname);
-        str_copy(q->user, sizeof(q->user), g->user);
-    }
-    q->msg.run = roles_on_want;
-    if (!loop_post(&w->proxy->loop, &q->msg))
-        free(q);
-}
-
-bool roles_known(struct pool_group *g)
-{
-    const struct roles_look *l = roles_look_of(g->w, g->cluster);
-    const uint64_t defaults = atomic_load_explicit(&g->w->proxy->defaults, memory_order_relaxed);
-    if (worker_now() < l->fresh_until && (l->blind || (g->role.known && l->defaults >= defaults)))
-        return true;
-    if (!g->role.asked)
-        want(g->w, g->cluster, g->role.known ? NULL : g);
-    g->role.asked = true;
-    return false;
-}
-
-void roles_changed(struct worker *w, int cluster)
-{
-    want(w, cluster, NULL);
-}
-
-bool roles_settled(const struct pool_group *g)
-{
-    return g->role.known && roles_look_of(g->w, g->cluster)->defaults >=
-                                atomic_load_explicit(&g->w->proxy->defaults, memory_order_relaxed);
-}
-
-bool roles_pending(const struct pool_group *g)
-{
-    return g->role.known && !roles_look_of(g->w, g->cluster)->blind && !roles_settled(g);
-}
-
-/* -- news ------------------------------------------------------------------------------------------------------------- */
-
 /* Servers of before are not used again, nor is what they told for some start-up parameters. */
 static void renew(struct pool_group *g)
 {
@@ -148,7 +100,8 @@ static void on_delivery(struct loop_msg *m, struct loop *on)
     free(d);
 }
 
-void roles_tell(struct worker *w, struct role_news *news)
+/* Manager's thread. */
+static void post_news(struct worker *w, struct role_news *news)
 {
     struct delivery *d = calloc(1, sizeof(*d));
     if (!d)
@@ -160,4 +113,9 @@ void roles_tell(struct worker *w, struct role_news *news)
         atomic_fetch_sub_explicit(&news->refs, 1, memory_order_relaxed);
         free(d);
     }
+}
+
+struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster))
+{
+    return roles_watch(p, moved, post_news);
 }

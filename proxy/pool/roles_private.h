@@ -1,4 +1,4 @@
-/* Between roles.c (the manager's thread) and roles_learn.c (workers). */
+/* Between roles.c (the manager's thread) and the workers' roles_ask.c and roles_learn.c. */
 #ifndef TANIST_POOL_ROLES_PRIVATE_H
 #define TANIST_POOL_ROLES_PRIVATE_H
 
@@ -36,8 +36,10 @@ struct role_news {
 /* Of the worker; for its own thread. */
 struct roles_look *roles_look_of(const struct worker *w, int cluster);
 int role_row_compare(const void *a, const void *b);
-/* Takes a reference on news. */
-void roles_tell(struct worker *w, struct role_news *news);
+/* Starts to watch the roles of all clusters. on_news is called for each answer and worker, and takes a reference if it keeps
+ * the news. Returns NULL without memory. */
+struct roles *roles_watch(struct proxy *p, void (*moved)(struct proxy *p, int cluster),
+                          void (*on_news)(struct worker *w, struct role_news *news));
 
 /* From a worker: look, and at this database and user if they are given. */
 struct role_want {
