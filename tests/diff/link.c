@@ -133,10 +133,22 @@ static bool cut(struct link *l)
     return true;
 }
 
-bool link_pump(struct link *l)
+void link_cancel(const struct link *l, const struct target *t)
 {
-    if (l->fd < 0)
-        return false;
+    uint8_t msg[32];
+    struct writer w = writer_of(msg, sizeof(msg));
+    startup_write_cancel(&w, l->pid, l->key, sizeof(l->key));
+    struct pollfd p = {.fd = dial(t), .events = POLLIN};
+    if (p.fd < 0 || send(p.fd, msg, w.n, MSG_NOSIGNAL) != (ssize_t)w.n ||
+        poll(&p, 1, LOGIN_MS) <= 0) {
+        fprintf(stderr, "a cancel request to port %d failed\n", t->port);
+        exit(3);
+    }
+    close(p.fd);
+}
+
+void link_send(struct link *l)
+{
     while (l->sent < l->out.n) {
         const ssize_t n =
             send(l->fd, l->out.p + l->sent, l->out.n - l->sent, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -150,6 +162,13 @@ bool link_pump(struct link *l)
     }
     if (l->sent == l->out.n)
         l->sent = l->out.n = 0;
+}
+
+bool link_pump(struct link *l)
+{
+    if (l->fd < 0)
+        return false;
+    link_send(l);
     for (;;) {
         buf_room(&l->in, RECV);
         const ssize_t n = recv(l->fd, l->in.p + l->in.n, RECV, MSG_DONTWAIT);
@@ -249,8 +268,11 @@ static int on_login_message(struct link *l, struct scram_client *sc, const struc
     case 'R':
         return on_auth(l, sc, f, password) < 0 ? -1 : 1;
     case 'K':
-        if (decode_key_data(l->in.p + FRAME_HEADER, f->body_len, &k) == 0)
-            l->pid = k.pid;
+        if (decode_key_data(l->in.p + FRAME_HEADER, f->body_len, &k) < 0 ||
+            k.key_len != sizeof(l->key))
+            return -1;
+        l->pid = k.pid;
+        memcpy(l->key, k.key, sizeof(l->key));
         return 1;
     case 'Z':
         l->tx = l->in.p[FRAME_HEADER];

@@ -33,6 +33,7 @@ struct link {
     bool errored;   /* an ErrorResponse since the last ReadyForQuery */
     uint8_t tx;     /* of the last ReadyForQuery */
     uint32_t pid;
+    uint8_t key[4];
     const struct buf *copy; /* sent at each CopyInResponse */
 };
 
@@ -43,6 +44,11 @@ int link_open(struct link *l, const struct target *t, const char *const *pairs);
 void link_close(struct link *l, bool abrupt);
 void link_forget_step(struct link *l);
 
+/* Sends a cancel request for l to t, and returns when the peer has closed that connection. A failure ends the program. */
+void link_cancel(const struct link *l, const struct target *t);
+
+/* Sends as much of l->out as the socket takes, and reads nothing. */
+void link_send(struct link *l);
 /* Moves bytes: sends what is to be sent, takes in what is there. false: the peer closed. */
 bool link_pump(struct link *l);
 bool link_has_output(const struct link *l);

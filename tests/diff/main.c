@@ -1,4 +1,4 @@
-/* The differential tester; tests/t/240_differential.t starts the servers and calls it. */
+/* The differential tester; tests/t/240_differential.t and 243_differential_shared.t start the servers and call it. */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "concurrent.h"
 #include "grammar.h"
 #include "round.h"
 
@@ -19,6 +20,7 @@ enum {
 struct options {
     struct tester_options t;
     struct round_options r;
+    struct concurrent_options c;
     uint64_t statements;
     uint64_t round; /* only this one, if one is given */
     bool one;
@@ -32,7 +34,9 @@ static const char usage[] =
     "  --only FEATURE,... --without FEATURE,... --lag none|pause --pool-size N (2) --pins "
     "set,temp,... --check N\n"
     "  --differences N (1, then stop) --shrink MS (60000; 0: print the whole history) "
-    "--superuser --exact-unpin\n";
+    "--superuser --exact-unpin\n"
+    "  --concurrent SESSIONS (16 to 64; takes only --statements, --seed and) --period N (40 "
+    "rounds)\n";
 
 static uint64_t number(const char *s)
 {
@@ -87,6 +91,8 @@ enum option_value {
     O_CHECK,
     O_DIFFERENCES,
     O_SHRINK,
+    O_CONCURRENT,
+    O_PERIOD,
     O_SUPERUSER,
     O_EXACT_UNPIN
 };
@@ -113,6 +119,8 @@ static const struct option_row {
             {"check", O_CHECK},
             {"differences", O_DIFFERENCES},
             {"shrink", O_SHRINK},
+            {"concurrent", O_CONCURRENT},
+            {"period", O_PERIOD},
             {"superuser", O_SUPERUSER},
             {"exact-unpin", O_EXACT_UNPIN}};
 
@@ -146,6 +154,13 @@ static bool set_run(struct options *o, int option, const char *arg)
         return true;
     case O_SHRINK:
         o->r.shrink_ms = (unsigned)number(arg);
+        return true;
+    case O_CONCURRENT:
+        o->c.n_sessions = (int)number(arg);
+        return o->c.n_sessions >= CONCURRENT_SESSIONS_MIN &&
+               o->c.n_sessions <= CONCURRENT_SESSIONS_MAX;
+    case O_PERIOD:
+        o->c.period = (unsigned)number(arg);
         return true;
     case O_SUPERUSER:
         o->r.superuser = true;
@@ -234,12 +249,19 @@ int main(int argc, char **argv)
     struct options o = {
         .t = {.n_clients = 6, .pool_size = 2, .pin_mask = PINS},
         .r = {.seed = 1, .features = ~UINT64_C(0), .steps = 1000, .shrink_ms = 60000},
+        .c = {.period = 40},
         .statements = 20000,
         .differences = 1};
     char *known[KNOWN_MAX];
     int n_known = 0, found = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
     parse_options(&o, argc, argv);
+    if (o.c.n_sessions) {
+        o.c.seed = o.r.seed;
+        o.c.statements = o.statements;
+        concurrent_run(&o.t, &o.c);
+        return 0;
+    }
     o.t.sequences = (o.r.features & F(SEQ)) != 0;
     grammar_check();
     tester_open(&tester, &o.t);
