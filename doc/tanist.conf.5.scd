@@ -207,8 +207,8 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 *backend_pid* (virtual \| server; default virtual)
 	The process id that a client receives at login\. virtual: a number that no server has\. server: that of a server of the primary, where the session then runs whenever it is free, so that pids mean what they mean without tanist (pg\_blocking\_pids, pg\_terminate\_backend, NOTIFY)\. It costs a server for each session up to pool\_size; further sessions get a number that no server has\.
 
-*server_reset_query_always* (on or off; default on)
-	on: every server connection begins with RESET ALL when it serves another session than before\. off: only if one of the two may use settings that tanist does not track; functions changed directly on a node are noticed within half a minute\.
+*server_reset_query_always* (on or off; default off)
+	on: every server connection begins with RESET ALL when it serves another session than before, and no reads share one\. off: only if one of the two may use settings that tanist does not track; code changed directly on a node is noticed within two seconds\.
 
 *share_reads* (on or off; default on)
 	Short reads outside of a transaction, from sessions with equal settings, go to a server together on one connection\. off: every request has a connection to itself\.

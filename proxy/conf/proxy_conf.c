@@ -223,11 +223,12 @@ static const struct conf_setting pool_rows[] = {
             "free, so that pids mean what they mean without tanist (pg_blocking_pids, "
             "pg_terminate_backend, NOTIFY). It costs a server for each session up to pool_size; "
             "further sessions get a number that no server has."},
-    {ROW(struct pool_conf, server_reset_query_always), .type = CONF_BOOL, .def = "on",
+    {ROW(struct pool_conf, server_reset_query_always), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "on: every server connection begins with RESET ALL when it serves another session than "
-            "before. off: only if one of the two may use settings that tanist does not track; "
-            "functions changed directly on a node are noticed within half a minute."},
+            "before, and no reads share one. off: only if one of the two may use settings that "
+            "tanist does not track; "
+            "code changed directly on a node is noticed within two seconds."},
     {ROW(struct pool_conf, share_reads), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Short reads outside of a transaction, from sessions with equal settings, go to a "
             "server together on one connection. off: every request has a connection to itself."},

@@ -30,6 +30,8 @@ struct entry {
     struct catalog_watch watch;
     char version[32], loading_version[32];
     char moved[MOVED_MAX]; /* what catalog_sql_moved said when it was asked last */
+    /* What catalog_sql_code said before `current` was loaded; empty: not known, or it has said something else since. */
+    char code[CATALOG_CODE_MAX], loading_code[CATALOG_CODE_MAX];
     bool busy;
     bool on_replica;  /* a replica is asked for the names */
     bool gone;        /* it is forgotten as soon as it is not busy */
@@ -89,7 +91,7 @@ void catalogs_free(struct catalogs *c)
 
 /* -- worker's side ------------------------------------------------------------------------------------------------------ */
 
-/* What code may have set on them under a name that is known only now. */
+/* Code that the last catalog did not describe may have set anything on them. */
 static void doubt(struct list *l)
 {
     LIST_FOR_EACH (n, l) {
@@ -123,10 +125,12 @@ static void on_delivery(struct loop_msg *m, struct loop *on)
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->groups, g, tmp)
     if (g->cluster == n->cluster && strcmp(g->dbname, n->dbname) == 0) {
+        const bool is_new = g->catalog != n->ref;
         catalog_unref(g->catalog);
         g->catalog = catalog_take(n->ref);
         if (g->catalog) {
-            learn_settings(g);
+            if (is_new)
+                learn_settings(g);
             pool_want_welcome(g);
         } else /* its database is gone, or nobody uses it */
             (void)pool_group_forget(g);
@@ -186,11 +190,12 @@ static struct entry *entry_get(struct catalogs *c, int cluster, const char *dbna
 }
 
 /* why is NULL after a success. */
-static enum check_verdict record_check(const struct entry *e, const struct err *why)
+static enum check_verdict record_check(const struct entry *e, enum background_kind kind,
+                                       const struct err *why)
 {
     static const struct err none;
     const struct background_check check = {
-        .kind = BACKGROUND_CATALOG, .cluster = e->cluster, .database = e->dbname};
+        .kind = kind, .cluster = e->cluster, .database = e->dbname};
     return failed_checks_record(e->owner->proxy, check, why ? why : &none);
 }
 
@@ -198,7 +203,8 @@ static enum check_verdict record_check(const struct entry *e, const struct err *
  * (catalogs_miss). */
 static void forget(struct entry *e)
 {
-    record_check(e, NULL);
+    record_check(e, BACKGROUND_CATALOG, NULL);
+    record_check(e, BACKGROUND_CODE, NULL);
     HASH_DEL(e->owner->all, e);
     catalog_unref(e->current);
     e->current = NULL;
@@ -222,7 +228,7 @@ static void finish(struct entry *e, const struct err *why)
     if (why && why->code != ERR_CANCELED)
         log_warning("catalog.failed", "catalog of database %s: %s", e->dbname, why->text);
     /* Code may have changed unnoticed. Only a new catalog takes the mark away. */
-    if (record_check(e, why) == CHECK_BROKEN && e->current) {
+    if (record_check(e, BACKGROUND_CATALOG, why) == CHECK_BROKEN && e->current) {
         atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
         e->watch.changed = true;
     }
@@ -230,7 +236,7 @@ static void finish(struct entry *e, const struct err *why)
         return;
     if (e->watch.awaited)
         deliver(e);
-    e->watch.awaited = e->watch.missed = e->watch.moved = false;
+    e->watch.awaited = e->watch.missed = e->watch.moved = e->watch.code_differs = false;
 }
 
 static void ask_next(struct catalogs *c);
@@ -297,8 +303,13 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
         break;
     atomic_init(&ref->outdated, (e->changed & DEFINES_CODE) != 0);
     ref->as_of = e->version_asked_at;
+    const bool same_code = e->current && e->code[0] && strcmp(e->code, e->loading_code) == 0;
+    ref->code_at = same_code ? e->current->code_at : e->asked_at;
+    atomic_init(&ref->verified_until,
+                e->loading_code[0] ? e->version_asked_at + CATALOG_WATCH_BOUND : 0);
     catalog_unref(e->current);
     e->current = ref;
+    str_copy(e->code, sizeof(e->code), e->loading_code);
     str_copy(e->version, sizeof(e->version), e->loading_version);
     e->watch.loaded_at = worker_now();
     e->watch.vain = 0;
@@ -307,6 +318,22 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
              "catalog of database %s: %u function names, %u names for the primary", e->dbname,
              ref->cat.n_functions, ref->cat.n_relations);
     finish_and_go_on(e, NULL);
+}
+
+/* Takes an answer of catalog_sql_code that was asked for at asked_at. False: the catalog describes other code, and is not verified
+ * ever again, since only a new one makes workers reset what that code has left. */
+static bool verify_code(struct entry *e, const char *code, usec_t asked_at)
+{
+    if (!code || !e->current)
+        return true;
+    const bool same = strcmp(code, e->code) == 0;
+    atomic_store_explicit(&e->current->verified_until, same ? asked_at + CATALOG_WATCH_BOUND : 0,
+                          memory_order_relaxed);
+    if (!same) {
+        e->code[0] = '\0';
+        e->watch.code_differs = true;
+    }
+    return same;
 }
 
 static void on_version(void *arg, const struct query_result *r, const struct err *err)
@@ -320,10 +347,11 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         return;
     }
     const char *version = query_text(r, 0, 0), *at = query_text(r, 0, 1),
-               *moved = query_text(r, 0, 2);
+               *moved = query_text(r, 0, 2), *code = query_text(r, 0, 3);
+    const bool same_code = verify_code(e, code, e->version_asked_at);
     str_copy(e->moved, sizeof(e->moved), moved ? moved : "");
     /* Sessions tell the server's counters up to seconds late, so behind a command it is loaded whatever the version says. */
-    if (e->current && version && strcmp(version, e->version) == 0 && !w->changed) {
+    if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed) {
         w->vain += w->missed;
         finish_and_go_on(e, NULL);
     } else if (!catalog_watch_may_load(w, worker_now())) {
@@ -336,6 +364,7 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         e->changed = w->changed ? e->changed : 0;
         e->asked_at = worker_now();
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
+        str_copy(e->loading_code, sizeof(e->loading_code), code ? code : "");
         /* It takes a while on a big catalog, and a snapshot on the primary would keep VACUUM from cleaning meanwhile. */
         const bool settings = e->current && e->current->cat.settings_n > 0;
         const bool replica = at && w->failures == 0 && !settings && lsn_parse(at, &lsn);
@@ -430,12 +459,59 @@ static void look(struct catalogs *c, int cluster, usec_t now)
         free(l);
 }
 
+/* The entry is named, not pointed to: it may be forgotten before the answer. */
+struct code_check {
+    struct catalogs *of;
+    int cluster;
+    char dbname[CONF_NAME_MAX];
+    usec_t at;
+};
+
+static void on_code(void *arg, const struct query_result *r, const struct err *err)
+{
+    struct code_check *k = arg;
+    struct entry *e = entry_find(k->of, k->cluster, k->dbname);
+    if (e) {
+        catalog_watch_code_checked(&e->watch, k->at, worker_now(), err->code != 0);
+        record_check(e, BACKGROUND_CODE, err);
+        if (!err->code && query_n_rows(r) == 1 && !verify_code(e, query_text(r, 0, 0), k->at))
+            ask_next(k->of);
+    }
+    free(k);
+}
+
+static void check_code(struct entry *e, usec_t now)
+{
+    struct err err = {0};
+    struct code_check *k = malloc(sizeof(*k));
+    if (!k)
+        return;
+    *k = (struct code_check){.of = e->owner, .cluster = e->cluster, .at = now};
+    str_copy(k->dbname, sizeof(k->dbname), e->dbname);
+    const struct query_spec spec = {.cluster = e->cluster,
+                                    .dbname = e->dbname,
+                                    .sql = catalog_sql_code,
+                                    .timeout = CATALOG_WATCH_BOUND,
+                                    .keep = CATALOG_WATCH_BOUND};
+    if (manager_query(e->owner->proxy->manager, &spec, on_code, k, &err) < 0)
+        free(k);
+    else
+        e->watch.code_next_at = USEC_NEVER;
+}
+
 void catalogs_tick(struct catalogs *c)
 {
     const usec_t now = worker_now();
+    unsigned n_checked = 0;
     struct entry *e, *tmp;
     HASH_ITER(hh, c->all, e, tmp)
     {
+        const unsigned demand =
+            e->current ? atomic_exchange_explicit(&e->current->demand, 0, memory_order_relaxed) : 0;
+        if (catalog_watch_code_due(&e->watch, now, demand, n_checked)) {
+            check_code(e, now);
+            n_checked++;
+        }
         const bool used = now - used_at(e) < CATALOG_WATCH_FRESH;
         if (used && !c->looking[e->cluster] &&
             now - c->looked_at[e->cluster] >= CATALOG_WATCH_FRESH)
@@ -485,6 +561,9 @@ static void on_news(struct loop_msg *m, struct loop *on)
     struct note *n = CONTAINER_OF(m, struct note, msg);
     struct proxy *p = n->proxy;
     struct entry *e = entry_find(p->catalogs, n->cluster, n->dbname);
+    /* A check of code would come back to the database that a command is waiting for. */
+    if (n->news == NEWS_WANTED && e && e->current)
+        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
     if (p->stopping)
         ;
     else if (n->news == NEWS_WANTED)

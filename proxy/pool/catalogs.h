@@ -14,7 +14,7 @@ struct worker;
 
 struct catalogs *catalogs_new(struct proxy *p);
 void catalogs_free(struct catalogs *c);
-/* Manager's thread, from a timer. */
+/* Manager's thread, every second: twice within CATALOG_WATCH_BOUND. */
 void catalogs_tick(struct catalogs *c);
 
 /* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */

@@ -26,11 +26,15 @@ static const struct {
                               "the catalog of each database in use is checked separately"},
     [BACKGROUND_LOCKS] = {"locks",
                           "a pool whose connections all wait for locks does not use its reserve"},
+    [BACKGROUND_CODE] = {"code", "server connections are reset at every change of session"},
 };
 
 static const char *effect_of(const struct failed_check *f)
 {
-    return f->verdict == CHECK_BROKEN ? kinds[f->kind].effect : "the last result stays in use";
+    /* A check of code expires, whatever the reason of its failure. */
+    return f->verdict == CHECK_BROKEN || f->kind == BACKGROUND_CODE
+               ? kinds[f->kind].effect
+               : "the last result stays in use";
 }
 
 static bool is_current(const struct failed_check *f, usec_t now)
@@ -58,8 +62,8 @@ static struct failed_check *find_entry(struct failed_checks *all, struct backgro
 static struct failed_check *add_entry(struct failed_checks *all, struct background_check check,
                                       usec_t now)
 {
-    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 2),
-                  "a full table has an entry of a catalog");
+    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 3),
+                  "a full table has an entry of a database");
     struct failed_check *place = NULL;
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
         struct failed_check *f = &all->entries[i];
@@ -67,7 +71,7 @@ static struct failed_check *add_entry(struct failed_checks *all, struct backgrou
             place = f;
             break;
         }
-        if (f->kind == BACKGROUND_CATALOG && (!place || f->last_at < place->last_at))
+        if (f->database[0] && (!place || f->last_at < place->last_at))
             place = f;
     }
     BUG_ON(!place);

@@ -16,13 +16,14 @@ enum background_kind {
     BACKGROUND_CATALOG,   /* catalogs.c: functions and relations of one database */
     BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
     BACKGROUND_LOCKS,     /* stuck.c: whether all connections of a pool wait for locks */
+    BACKGROUND_CODE,      /* catalogs.c: whether the code of one database has changed */
     BACKGROUND_NR
 };
 
 struct background_check {
     enum background_kind kind;
     int cluster;
-    /* For BACKGROUND_CATALOG; NULL otherwise. */
+    /* For BACKGROUND_CATALOG and BACKGROUND_CODE; NULL otherwise. */
     const char *database;
 };
 
@@ -36,7 +37,7 @@ struct failed_check {
     struct err error;
 };
 
-/* Beyond this many, a failing catalog takes the place of the one that failed longest ago. */
+/* Beyond this many, a failing check of a database takes the place of the one that failed longest ago. */
 enum { FAILED_CHECKS_MAX = 128 };
 
 /* Zero is: none. */

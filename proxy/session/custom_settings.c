@@ -2,22 +2,29 @@
  *
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
  * look; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
- * others lets it forget everything (RESET ALL), in the same packet as what follows. With server_reset_query_always = off that
- * is left out unless such code is known to have run there, or the session's own batch may ask for a setting.
+ * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
+ * describe the node's code (catalog_ref_is_verified), no code that sets has run there, and the session's own batch asks for no
+ * setting. A new catalog marks every used server as unsure (catalogs.c), which covers what ran before the change was noticed.
  *
  * Custom settings that a server has heard of: nothing makes PostgreSQL forget such a name: where it was set once it is
  * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its label does not tell any
  * more, and a session that asks (TOUCH_CUSTOM) without having them itself gets a server that has not heard of them. */
+#include "custom_settings.h"
+
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
+#include "proxy/core/sql/catalog_watch.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/decode.h"
+#include "proxy/context/worker.h"
 #include "session.h"
 
 static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session */
@@ -29,25 +36,66 @@ void session_composes(struct server *s)
         s->knew = s->pool->group->custom.len;
 }
 
+/* A replica that replays late runs code that the catalog, which describes the primary, no longer has. */
+static bool may_run_older_code(const struct server *s)
+{
+    const struct pool_group *g = s->pool->group;
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    const int node = s->pool->node;
+    if (g->conf.server_reset_query_always || (t && node == t->writer))
+        return false;
+    return !t || node >= t->n_nodes || !g->catalog ||
+           !catalog_watch_replayed(g->catalog->code_at, t->nodes[node].fresh_at,
+                                   t->nodes[node].complete_at);
+}
+
+/* Must a server that others have used be reset before the session's batch? */
+static bool needs_reset(const struct session *ss, const struct server *s)
+{
+    const struct pool_group *g = ss->group;
+    const bool begins = ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
+    if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
+        (begins && g->custom.len > 0))
+        return true;
+    return s->unsure || !g->catalog || !catalog_ref_is_verified(g->catalog, worker_now());
+}
+
 bool session_takes_over(struct session *ss)
 {
     struct server *s = ss->server;
-    if (s->used_by == ss->serial)
-        return false;
-    const bool others = s->used_by != 0,
-               begins = ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
-    if (others &&
-        (s->unsure || (ss->asks & TOUCH_SETTINGS) || ss->group->conf.server_reset_query_always ||
-         (begins && ss->group->custom.len > 0)))
+    const bool others = s->used_by != 0 && s->used_by != ss->serial;
+    if (others && needs_reset(ss, s))
         return true;
     s->used_by = others ? SEVERAL : ss->serial;
+    s->unsure |= may_run_older_code(s);
     return false;
 }
 
 void session_forgets(struct server *s, const struct session *ss)
 {
     s->used_by = ss ? ss->serial : 0;
-    s->unsure = false;
+    s->unsure = may_run_older_code(s);
+}
+
+const char *session_reset_sql(const struct server *s)
+{
+    /* The session user is reported by the server whenever it changes. The role is not, and RESET ALL leaves both alone. */
+    const bool same_user = !s->unsure && reports_user(s) == s->login_user &&
+                           !params_get(params_said(s->params), "session_authorization");
+    return same_user ? "RESET role;RESET ALL;"
+                     : "RESET role;RESET session_authorization;RESET ALL;";
+}
+
+bool session_can_share(const struct session *ss, const struct server *s)
+{
+    BUG_ON(s->pool->group != ss->group);
+    return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
+           !needs_reset(ss, s) && !may_run_older_code(s);
+}
+
+void session_shares(struct server *s)
+{
+    s->used_by = SEVERAL;
 }
 
 /* No program tells '' from NULL in tanist.*, so these names are no reason to replace a connection. */

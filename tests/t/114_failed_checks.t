@@ -22,7 +22,7 @@ my $t = Tanist->new(cluster => $c, settings => {
         auth           => { auth_query => q('SELECT * FROM public.passwords WHERE rolname = $1') },
         failover       => { mode       => 'follow' },
         tanist         => { workers    => 1 },
-        'pool *'       => { server_reset_query_always => 'off', pool_size => 1 },
+        'pool *'       => { pool_size => 1 },
     });
 $t->start;
 

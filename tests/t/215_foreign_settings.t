@@ -7,9 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Compare;
-use PostgreSQL::Test::Utils qw(slurp_file);
 use Wire;
-use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -110,23 +108,6 @@ $t->reload;
     $one->query(join ';', map { "SELECT set_config('my.$_', 'x', false)" } @names[ $_ * 50 .. $_ * 50 + 49 ]) for 0 .. 4;
     is(text($other->query("SELECT count(*) FROM unnest('{" . join(',', @names) . "}'::text[]) n WHERE recall(n) <> ''")), '0', 'of 250 names another session finds none');
     $_->terminate for $one, $other;
-}
-
-# Plain statements of plain sessions pay nothing for it, if that is what the DBA wants.
-$t->set('pool *', server_reset_query_always => 'off');
-$t->reload;
-{
-    $c->sql('pg1', $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
-    my @w = map { $t->wire } 1 .. 2;
-    my @asks = map { "SELECT $_" } 10 .. 19;
-    my @sent;
-    eventually_ok(sub { # once after the catalog was read, servers are made to forget
-        my $from = -s $c->node('pg1')->logfile;
-        $w[ $_ % 2 ]->value($asks[$_]) for 0 .. $#asks;
-        @sent = grep { !/^EXECUTE tanist_/ } slurp_file($c->node('pg1')->logfile, $from) =~ /statement: (.*)/g;
-        return "@sent" eq "@asks";
-    }, 'two sessions that take turns send what they ask, and nothing else') or diag("@sent");
-    $_->terminate for @w;
 }
 $t->stop;
 done_testing;

@@ -74,8 +74,47 @@ static void test_life(void **state)
     assert_true(catalog_watch_is_over(&w, 701 * S));
 }
 
+static void test_code(void **state)
+{
+    (void)state;
+    struct catalog_watch w = {.used_at = 100 * S, .checked_at = 100 * S, .loaded_at = 100 * S};
+    assert_false(catalog_watch_code_due(&w, 100 * S, 0, 0));
+    assert_true(catalog_watch_code_due(&w, 100 * S, 1, 0));
+    assert_false(catalog_watch_code_due(&w, 100 * S, 1, 1));
+    assert_true(catalog_watch_code_due(&w, 100 * S, CATALOG_WATCH_DEMAND_MAX, 15));
+    assert_false(catalog_watch_code_due(&w, 100 * S, 1000, 16));
+
+    /* One slow check changes nothing; two do. */
+    catalog_watch_code_checked(&w, 100 * S, 100 * S + S / 2, false);
+    assert_true(catalog_watch_code_due(&w, 101 * S, 1, 0));
+    catalog_watch_code_checked(&w, 101 * S, 101 * S + S / 2, false);
+    assert_false(catalog_watch_code_due(&w, 108 * S, 1, 0));
+    assert_true(catalog_watch_code_due(&w, 109 * S, 1, 0));
+    catalog_watch_code_checked(&w, 109 * S, 109 * S, true);
+    assert_false(catalog_watch_code_due(&w, 113 * S, 1, 0));
+    assert_true(catalog_watch_code_due(&w, 114 * S, 1, 0));
+
+    /* Other code ends the checks, and has the catalog loaded at a pace that fits its cost. */
+    w.code_differs = true;
+    w.took = S;
+    assert_false(catalog_watch_code_due(&w, 114 * S, 1, 0));
+    assert_false(catalog_watch_due(&w, 116 * S));
+    assert_true(catalog_watch_due(&w, 117 * S));
+}
+
+static void test_replayed(void **state)
+{
+    (void)state;
+    assert_false(catalog_watch_replayed(100 * S, 0, 0));
+    assert_false(catalog_watch_replayed(100 * S, 101 * S, 100 * S));
+    assert_true(catalog_watch_replayed(100 * S, 101 * S, 101 * S));
+    assert_true(catalog_watch_replayed(100 * S, 102 * S, 0));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_due), cmocka_unit_test(test_life)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_due), cmocka_unit_test(test_life),
+                                       cmocka_unit_test(test_code),
+                                       cmocka_unit_test(test_replayed)};
     return cmocka_run_group_tests_name("catalog_watch", tests, NULL, NULL);
 }

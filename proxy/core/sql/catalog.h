@@ -170,8 +170,13 @@ bool catalog_is_primary(const struct catalog *c, struct slice name);
 enum { CATALOG_SQL_MAX = 32 * 1024 };
 void catalog_write_sql(struct strbuf *b);
 /* One row; its first column, a bigint, changes when the names might have; cheap. NULL-safe to compare as text. The second is
- * the position on the primary, NULL elsewhere; the third what catalog_sql_moved says of this database. */
+ * the position on the primary, NULL elsewhere; the third what catalog_sql_moved says of this database; the fourth what
+ * catalog_sql_code says. */
 extern const char *const catalog_sql_version;
+/* One row with a text of less than CATALOG_CODE_MAX bytes that changes with the commit that changes what statements run; NULL on a
+ * replica. Its cost grows with the code of the database, not with its relations. */
+enum { CATALOG_CODE_MAX = 48 };
+extern const char *const catalog_sql_code;
 /* From any database: rows (database, a number that changes when rows of whatever table of it have changed). */
 extern const char *const catalog_sql_moved;
 

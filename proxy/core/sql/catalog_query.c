@@ -294,6 +294,25 @@ void catalog_write_sql(struct strbuf *b)
                                                                       "pg_catalog.pg_database d"
 const char *const catalog_sql_moved = MOVED " WHERE d.datallowconn";
 
+/* clang-format off */
+
+/* The counters below will not do for a bound: a backend reports them ten seconds late, or behind its next transaction. A changed row
+ * has another xmin at once. Catalogs of code are read whole, and pg_depend shows every use of a function that is not built in. Those
+ * that grow with the relations are read from their end, where new defaults, constraints and triggers are. */
+#define ALL_OF(catalog) " UNION ALL SELECT xmin FROM pg_catalog." catalog " WHERE oid >= 16384"
+#define NEWEST_OF(catalog, among, those) \
+    " UNION ALL SELECT xmin FROM (SELECT xmin, " those " AS counts FROM pg_catalog." catalog " WHERE " among \
+    " ORDER BY oid DESC LIMIT 1000) n WHERE counts"
+#define CODE \
+    "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.concat(pg_catalog.count(*), '/', pg_catalog.sum(x::text::int8)) END" \
+    " FROM (SELECT xmin FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_proc'::regclass AND refobjid >= 16384" \
+    ALL_OF("pg_proc") ALL_OF("pg_rewrite") ALL_OF("pg_policy") ALL_OF("pg_operator") ALL_OF("pg_cast") ALL_OF("pg_event_trigger") \
+    NEWEST_OF("pg_class", "relpersistence <> 't'", "relkind IN ('r', 'p', 'v', 'f', 'c')") \
+    NEWEST_OF("pg_attrdef", "true", "true") NEWEST_OF("pg_trigger", "true", "true") \
+    NEWEST_OF("pg_constraint", "true", "contype IN ('c', 'f')") NEWEST_OF("pg_type", "true", "typtype = 'd'") ") c(x)"
+const char *const catalog_sql_code = CODE;
+/* clang-format on */
+
 /* The counters live with the server and move within a second of a commit; they may fall, which is a change too. The position
  * covers what made them move. */
 const char *const catalog_sql_version = "SELECT pg_catalog.sum(" ROWS_OF(
@@ -301,7 +320,8 @@ const char *const catalog_sql_version = "SELECT pg_catalog.sum(" ROWS_OF(
     "r") ")::bigint,"
          " CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
          "pg_catalog.pg_current_wal_insert_lsn() END,"
-         " (SELECT m.rows FROM (" MOVED " WHERE d.datname = pg_catalog.current_database()) m)"
+         " (SELECT m.rows FROM (" MOVED
+         " WHERE d.datname = pg_catalog.current_database()) m), (" CODE ")"
          " FROM pg_catalog.unnest("
          "ARRAY['pg_catalog.pg_proc'::regclass, 'pg_catalog.pg_class'::regclass, "
          "'pg_catalog.pg_rewrite'::regclass, 'pg_catalog.pg_inherits'::regclass, "

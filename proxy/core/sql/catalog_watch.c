@@ -5,7 +5,13 @@ enum {
     PAUSE_FACTOR = 4,
     MISSED_DOUBLED_MAX = 3,
     FAILED_SEC_MAX = 600,
-    KEPT_SEC = 600
+    KEPT_SEC = 600,
+    /* Neither the checks of code nor the loads that they cause keep a backend busy for more than this part of the time. */
+    CODE_PAUSE_FACTOR = 16,
+    CODE_FAILED_SEC = 5,
+    DEMAND_STEP = 8,
+    /* An asynchronous commit is flushed within three times wal_writer_delay. */
+    FLUSH_SEC = 1
 };
 
 static usec_t doubled(usec_t first, unsigned times, usec_t max)
@@ -49,6 +55,9 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
         return true;
     if (w->changed)
         return catalog_watch_may_load(w, now);
+    if (w->code_differs &&
+        now - w->loaded_at >= CHANGED_SEC * USEC_PER_SEC + CODE_PAUSE_FACTOR * w->took)
+        return true;
     if (w->missed)
         return since >= doubled(USEC_PER_SEC, w->vain, USEC_PER_SEC << MISSED_DOUBLED_MAX);
     return w->moved && since >= CATALOG_WATCH_FRESH;
@@ -57,4 +66,26 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now)
 {
     return now - w->used_at > KEPT_SEC * USEC_PER_SEC;
+}
+
+bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now, unsigned demand,
+                            unsigned n_checked)
+{
+    const unsigned needed = 1 + DEMAND_STEP * n_checked;
+    return demand >= needed && needed <= CATALOG_WATCH_DEMAND_MAX && !w->code_differs &&
+           now >= w->code_next_at;
+}
+
+void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed)
+{
+    /* One slow answer says nothing about the catalogs: it may include a login. */
+    const usec_t took = now - asked_at, least = took < w->code_took ? took : w->code_took;
+    const usec_t pause = CODE_PAUSE_FACTOR * least;
+    w->code_took = failed ? 0 : took;
+    w->code_next_at = failed ? now + CODE_FAILED_SEC * USEC_PER_SEC : asked_at + pause;
+}
+
+bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at)
+{
+    return complete_at > code_at || fresh_at > code_at + FLUSH_SEC * USEC_PER_SEC;
 }

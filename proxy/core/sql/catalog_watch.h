@@ -9,6 +9,12 @@
 /* A catalog that was known to be right so long ago must be looked at before it is used again. */
 #define CATALOG_WATCH_FRESH (30 * USEC_PER_SEC)
 
+/* A check of a database's code holds for so long from the moment it was asked: the bound of doc/guarantees.md. */
+#define CATALOG_WATCH_BOUND (2 * USEC_PER_SEC)
+
+/* More demand than this makes no difference to catalog_watch_code_due. */
+enum { CATALOG_WATCH_DEMAND_MAX = 128 };
+
 struct catalog_watch {
     usec_t used_at;    /* a session used the database then, or wanted to */
     usec_t checked_at; /* it was asked last, or known to be as it was; 0: never */
@@ -20,6 +26,9 @@ struct catalog_watch {
     bool changed;      /* a command that came through the port may have changed it */
     bool missed;       /* a session names a function that it has not got */
     bool moved;        /* rows of the database have changed, in whatever table */
+    bool code_differs; /* a check has found other code than the catalog describes */
+    usec_t code_took;  /* the last check of the code */
+    usec_t code_next_at; /* no check of the code begins before */
 };
 
 /* Is it to be asked whether its catalog has changed? */
@@ -30,5 +39,14 @@ bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now);
 bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now);
 /* Has nobody used the database for long? */
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now);
+
+/* Is its code to be checked in this tick? demand: how many resets a check could have saved since the last tick. n_checked: the
+ * databases that are checked in this tick already. Each check keeps a connection, so each further one needs more demand. */
+bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now, unsigned demand,
+                            unsigned n_checked);
+/* Records the end of such a check. One that fails or takes long is repeated less often. */
+void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed);
+/* Has a replica with these times (struct topo_node) replayed the code that was committed before code_at? */
+bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at);
 
 #endif

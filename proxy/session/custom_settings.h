@@ -1,0 +1,21 @@
+/* When a server connection must be reset between two sessions, and how. Worker's thread. */
+#ifndef TANIST_SESSION_CUSTOM_SETTINGS_H
+#define TANIST_SESSION_CUSTOM_SETTINGS_H
+
+#include <stdbool.h>
+
+struct server;
+struct session;
+
+/* Returns the statements, each with its semicolon, that take from the server whatever others can have set there. */
+const char *session_reset_sql(const struct server *s);
+
+/* May the session's inspected batch run on s, which is of its group and need not be linked to it, between the batches of other
+ * sessions? True if the batch is a read that can set nothing, and no reset would be due before it or behind it. The caller compares
+ * the tracked settings. A call keeps the check of the database's code running, without which the answer is false. */
+bool session_can_share(const struct session *ss, const struct server *s);
+
+/* Records that several sessions have used the server. */
+void session_shares(struct server *s);
+
+#endif

@@ -1,0 +1,158 @@
+# Sessions take turns on a server connection without a reset while the database's code is known to set nothing. Code that is
+# changed directly on a node leaks nothing after two seconds.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use PostgreSQL::Test::Utils qw(slurp_file);
+use TestEnv qw(eventually_ok poll_until);
+use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
+use Test::More;
+
+my $BOUND = 2;
+my $SETS  = q(set_config('search_path', 'elsewhere', false));
+
+# Each has a database of its name: a statement, and the change that makes it set the search path.
+my %cases = (
+    by_function => [ 'SELECT f(1, 1)',            "CREATE OR REPLACE FUNCTION f(int, int) RETURNS text STABLE LANGUAGE plpgsql AS \$\$ BEGIN RETURN $SETS; END \$\$" ],
+    by_view     => [ 'SELECT * FROM v',           "CREATE OR REPLACE VIEW v AS SELECT $SETS AS a" ],
+    by_trigger  => [ 'INSERT INTO t VALUES (1)',  'CREATE TRIGGER sets BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION loud_trigger()' ],
+    by_policy   => [ 'SELECT count(*) FROM t',    "ALTER POLICY p ON t USING ($SETS <> '')" ],
+    by_default  => [ 'INSERT INTO t VALUES (1)',  "ALTER TABLE t ALTER b SET DEFAULT $SETS" ],
+    by_operator => [ 'SELECT 1 ### 1',            'DROP OPERATOR ### (int, int); CREATE OPERATOR ### (LEFTARG = int, RIGHTARG = int, FUNCTION = loud)' ]);
+my $QUIET = q(CREATE OR REPLACE FUNCTION f(int, int) RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN 'quiet'; END $$);
+
+my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', "CREATE DATABASE $_") for keys %cases;
+$c->sql('pg1', <<"SQL", $_) for 'app', keys %cases;
+$QUIET;
+CREATE FUNCTION loud(int, int) RETURNS text LANGUAGE sql AS \$\$ SELECT $SETS \$\$;
+CREATE FUNCTION loud_trigger() RETURNS trigger LANGUAGE plpgsql AS \$\$ BEGIN PERFORM $SETS; RETURN NEW; END \$\$;
+CREATE OPERATOR ### (LEFTARG = int, RIGHTARG = int, FUNCTION = f);
+CREATE VIEW v AS SELECT 'quiet'::text AS a;
+CREATE TABLE t (a int, b text DEFAULT 'quiet');
+INSERT INTO t VALUES (0);
+ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+CREATE POLICY p ON t USING (true);
+CREATE TABLE place AS SELECT 'here'::text AS name;
+CREATE SCHEMA elsewhere;
+CREATE TABLE elsewhere.place AS SELECT 'elsewhere'::text AS name;
+GRANT ALL ON v, t, place, elsewhere.place TO app;
+GRANT USAGE ON SCHEMA elsewhere TO app;
+SQL
+for my $node (qw(pg1 pg2)) {
+    $c->sql($node, $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
+}
+$c->wait_catchup;
+my $t = Tanist->new(cluster => $c, settings => {
+        tanist   => { workers          => 1 },
+        'pool *' => { pool_size        => 1 },
+        routing  => { read_write_split => 'off', consistency => 'eventual', max_lag => '1h' } });
+$t->start;
+
+sub now { return clock_gettime(CLOCK_MONOTONIC) }
+sub must { my ($w, @sql) = @_; for (@sql) { my $r = $w->query($_); die "$_: $r->{error}{M}\n" if $r->{error} } return }
+
+# How many resets the node has received while the code ran.
+sub resets
+{
+    my ($node, $code) = @_;
+    my $log  = $c->node($node)->logfile;
+    my $from = -s $log;
+    $code->();
+    return scalar(() = slurp_file($log, $from) =~ /: RESET ALL/g);
+}
+
+my @many = map { $t->wire } 1 .. 8;
+
+sub take_turns
+{
+    must($_, 'SELECT b FROM t WHERE a = 0') for @many;
+    must($_, 'BEGIN', 'UPDATE t SET a = a WHERE a = 0', 'SELECT b FROM t WHERE a = 0', 'INSERT INTO t VALUES (1, CURRENT_TIMESTAMP)', 'END') for @many;
+    return;
+}
+
+subtest 'at the defaults' => sub {
+    eventually_ok(sub { resets('pg1', \&take_turns) == 0 }, 'sessions take turns without a reset');
+    my $loaded = () = $t->events('catalog.loaded');
+    my $after  = now() + $BOUND;
+    eventually_ok(sub { resets('pg1', \&take_turns) == 0 && now() > $after }, 'and go on so');
+    is(scalar(() = $t->events('catalog.loaded')), $loaded, 'the catalog is not read again for that');
+
+    must($many[0], 'SELECT loud(1, 1)');
+    is(resets('pg1', sub { is($many[1]->value('SELECT name FROM place'), 'here', 'known code leaks nothing') }), 1, 'there is a reset behind it');
+    must($many[0], 'RESET search_path');
+};
+
+subtest 'server_reset_query_always = on' => sub {
+    $t->set('pool *', server_reset_query_always => 'on');
+    $t->reload;
+    take_turns();
+    is(resets('pg1', \&take_turns), 2 * @many, 'there is a reset at every change of session');
+    $t->set('pool *', server_reset_query_always => undef);
+    $t->reload;
+};
+
+subtest 'code is changed directly on the primary' => sub {
+    my %pairs = map { $_ => [ $t->wire($_), $t->wire($_) ] } keys %cases;
+    my %leaks;
+    my $turn = sub {
+        for my $db (keys %cases) {
+            $pairs{$db}[0]->query($cases{$db}[0]);
+            $leaks{$db} = 1 if $pairs{$db}[1]->value('SELECT name FROM place') ne 'here';
+        }
+    };
+    eventually_ok(sub { resets('pg1', sub { $turn->() for 1 .. 20 }) == 0 }, 'there are no resets before');
+    for my $db (keys %cases) {
+        $c->sql('pg1', $cases{$db}[1], $db);
+        $turn->() for 1 .. 10;
+    }
+    my $after = now() + $BOUND;
+    $turn->() while now() < $after;
+    %leaks = ();
+    $turn->() while now() < $after + $BOUND;
+    for my $db (sort keys %cases) {
+        ok(!$leaks{$db}, "$db: nothing leaks after the bound");
+        $_->terminate for @{ $pairs{$db} };
+    }
+};
+
+subtest 'a replica still has code that the primary has lost' => sub {
+    my ($one, $other) = @many;
+    $c->sql('pg1', $cases{by_function}[1], 'app');
+    $c->wait_catchup;
+    $c->sql('pg2', 'SELECT pg_wal_replay_pause()');
+    $c->sql('pg1', $QUIET, 'app');
+    my $mark = $t->log_offset;
+    poll_until(sub { take_turns(); grep { $_->{msg} =~ /database app:/ } $t->events('catalog.loaded', $mark) });
+    eventually_ok(sub { resets('pg1', \&take_turns) == 0 }, 'the primary needs no resets');
+
+    $t->set('routing', read_write_split => 'on');
+    $t->reload;
+    poll_until(sub { take_turns(); $one->value('SELECT f(1, 1)') eq 'elsewhere' });
+    my @places = map { must($one, 'SELECT f(1, 1)'); $other->value('SELECT name FROM place') } 1 .. 10;
+    is(scalar(grep { $_ ne 'here' } @places), 0, 'what it sets on the replica reaches no other session');
+
+    $c->sql('pg2', 'SELECT pg_wal_replay_resume()');
+    eventually_ok(sub { $one->value('SELECT f(1, 1)') eq 'quiet' && resets('pg2', \&take_turns) == 0 }, 'a replica that has caught up needs no resets');
+};
+
+subtest 'the check fails' => sub {
+    my $mark = $t->log_offset;
+    my $lock = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
+    must($lock, 'BEGIN', 'LOCK pg_event_trigger');
+    my $after = now() + $BOUND;
+    my $reads = sub { must($_, 'SELECT 1') for @many };
+    $reads->() while now() < $after;
+    my $on_replica;
+    my $on_primary = resets('pg1', sub { $on_replica = resets('pg2', $reads) });
+    is($on_primary + $on_replica, scalar @many, 'there is a reset at every change of session');
+    must($lock, 'ROLLBACK');
+    eventually_ok(sub { resets('pg2', $reads) == 0 }, 'until it succeeds again');
+};
+
+$t->stop;
+done_testing;
