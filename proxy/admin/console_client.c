@@ -34,14 +34,14 @@ struct command {
 static void on_answer(struct loop_msg *m, struct loop *on)
 {
     struct command *k = CONTAINER_OF(m, struct command, msg);
-    struct client *c = worker_client(on->data, k->slot, k->serial);
+    struct client *c = client_find(on->data, k->slot, k->serial);
     if (c) {
         c->console_busy = false;
         if (k->bytes) {
             stream_send(&c->st, k->bytes, k->n);
             if (k->form != ANSWER_SIMPLE)
                 extended_answered(c->console_ext, k->bytes, k->n);
-            client_process(c);
+            client_wake(c);
         } else {
             client_close(c, "no memory for the answer");
         }

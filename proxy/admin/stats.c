@@ -11,7 +11,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/net/tls.h"
-#include "proxy/daemon/permit.h"
 #include "proxy/context/worker.h"
 
 #define COLS(name, ...)                                    \
@@ -294,7 +293,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     table_cell(t, server ? server->pool->name : "");
     if (c->session.lease.at)
         table_cell(t, pool_waits_for(c->session.lease.at));
-    else if (permit_waits(c))
+    else if (client_waits_for_write_lease(c))
         table_cell(t, route_reason_token(RR_NO_PERMIT));
     else
         table_cell(t, c->session.lease.in ? route_reason_token((enum route_reason)c->wait.reason)

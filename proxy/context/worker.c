@@ -1,13 +1,5 @@
 #include "worker.h"
 
-#include "proxy/client/client.h"
-
-struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial)
-{
-    struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
-    return c && c->session.serial == serial ? c : NULL;
-}
-
 bool worker_learned(const struct worker *w, struct slice sql)
 {
     if (!w->has_learned)

@@ -147,9 +147,6 @@ static inline const struct topology *worker_topo(const struct worker *w, int clu
     return w->topo[cluster] ? &w->topo[cluster]->topo : NULL;
 }
 
-/* The client of a cancel key or of an answer that was under way; NULL if it is gone. */
-struct client *worker_client(struct worker *w, uint32_t slot, uint64_t serial);
-
 /* Returns whether a replica refused this statement within WORKER_LEARNED_FOR. */
 bool worker_learned(const struct worker *w, struct slice sql);
 /* Records that a replica refused this statement. It may displace the record of another one. */

@@ -9,19 +9,13 @@
 static void go_on(struct client *c)
 {
     stream_resume(&c->session.server->st);
-    client_process(c);
-}
-
-bool permit_waits(const struct client *c)
-{
-    const struct server *s = c->session.server;
-    return s && (batch_opened(c->batch) || c->in.n > 0) && !server_permitted(s);
+    client_wake(c);
 }
 
 /* A session that asks for nothing keeps its server. */
 static void give_up(struct client *c)
 {
-    if (permit_waits(c))
+    if (client_waits_for_write_lease(c))
         server_unpermitted(c->session.server);
 }
 

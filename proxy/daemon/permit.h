@@ -4,16 +4,11 @@
 #ifndef TANIST_PROXY_PERMIT_H
 #define TANIST_PROXY_PERMIT_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
-struct client;
 struct worker;
 
 /* From the janitor: who waits goes on when the permit is back. */
 void permit_tick(struct worker *w, int cluster, usec_t now);
-/* Does it wait for that with a server of its own? */
-bool permit_waits(const struct client *c);
 
 #endif
