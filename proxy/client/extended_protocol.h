@@ -8,13 +8,14 @@
 
 #include "replication/base/attrs.h"
 #include "proxy/core/session/pipeline.h"
-#include "proxy/pool/prepared.h"
+#include "step.h"
 
 struct client;
 struct frame;
 
-/* Parse, Bind, Describe, Close, Execute: `have` bytes of the body are there (all but for Bind). Bytes used of the view, 0 if more
- * are needed or the client is gone. */
+/* Forwards a Parse, Bind, Describe, Close or Execute, of whose body `have` bytes are there: all, unless it is a Bind. */
+struct step extended_forward(struct client *c, const struct frame *f, const uint8_t *body,
+                             size_t have) MUST_CHECK;
 size_t client_extended_forward(struct client *c, const struct frame *f, const uint8_t *body,
                                size_t have);
 

@@ -271,13 +271,19 @@ struct sstmt *sstmt_find(struct sstmt_set *s, uint64_t id)
     return e;
 }
 
+void sstmt_touch(struct sstmt_set *s, struct sstmt *e)
+{
+    if (list_last(&s->lru) == &e->lru)
+        return;
+    list_remove(&s->lru, &e->lru);
+    list_push_back(&s->lru, &e->lru);
+}
+
 struct sstmt *sstmt_use(struct sstmt_set *s, uint64_t id)
 {
     struct sstmt *e = sstmt_find(s, id);
-    if (e && list_last(&s->lru) != &e->lru) {
-        list_remove(&s->lru, &e->lru);
-        list_push_back(&s->lru, &e->lru);
-    }
+    if (e)
+        sstmt_touch(s, e);
     return e;
 }
 

@@ -74,6 +74,16 @@ static ALWAYS_INLINE void pstmt_unref(struct pstmt *p)
         pstmt_rests(p);
 }
 
+/* Makes *at refer to p, with a reference of its own, and drops the one that it had. Both may be NULL. */
+static inline void pstmt_assign(struct pstmt **at, struct pstmt *p)
+{
+    struct pstmt *old = *at;
+    if (old == p)
+        return;
+    *at = p ? pstmt_ref(p) : NULL;
+    pstmt_unref(old);
+}
+
 struct named_map;
 /* May a session that has these names prepare len bytes more, when all texts of the worker's sessions may take max? One session
  * gets a part of it at most; once all of it is taken, each still gets its even share. */
@@ -151,6 +161,8 @@ struct sstmt_set {
 
 void sstmt_init(struct sstmt_set *s);
 struct sstmt *sstmt_find(struct sstmt_set *s, uint64_t id);
+/* Makes e the most recently used one. */
+void sstmt_touch(struct sstmt_set *s, struct sstmt *e);
 struct sstmt *sstmt_use(struct sstmt_set *s, uint64_t id); /* finds and touches it */
 /* A new one, with a name that the server has not seen. NULL without memory. */
 struct sstmt *sstmt_add(struct sstmt_set *s, uint64_t id) MUST_CHECK;

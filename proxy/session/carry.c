@@ -7,7 +7,7 @@
 #include "listen.h"
 #include "prepare.h"
 #include "session.h"
-#include "session_private.h"
+#include "sql_names.h"
 
 bool session_rests(const struct session *ss)
 {

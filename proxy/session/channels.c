@@ -7,6 +7,9 @@
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "listen.h"
 #include "session_private.h"
@@ -43,6 +46,32 @@ void session_on_tag(struct session *ss, const char *tag, size_t n)
 }
 
 /* -- putting them on the server ------------------------------------------------------------------------------------------ */
+
+/* Begins to read what comes next, if that is a Query and all there. */
+static bool read_query(const struct session *ss, struct slice next, struct lexer *lx)
+{
+    const uint8_t *msg = (const uint8_t *)next.p;
+    struct frame f = {0};
+    struct slice sql;
+    if (frame_next(msg, next.n, FRAME_FRONTEND, &f) != FRAME_OK || f.type != MSG_F_QUERY ||
+        f.total > next.n || decode_string(msg + FRAME_HEADER, f.body_len, &sql) < 0)
+        return false;
+    lex_init(lx, sql, params_backslash(ss->told));
+    return true;
+}
+
+/* Is that a Query whose first statement is PREPARE TRANSACTION? */
+static bool prepares_first(const struct session *ss, struct slice next)
+{
+    struct lexer lx;
+    if (!read_query(ss, next, &lx))
+        return false;
+    struct lex_token t = lex_next(&lx);
+    if (!lex_is(&t, "prepare"))
+        return false;
+    t = lex_next(&lx);
+    return lex_is(&t, "transaction");
+}
 
 static void add_listen(struct strbuf *b, const char *channel)
 {
@@ -81,7 +110,7 @@ static bool unlistens_only(const struct session *ss, struct slice next, char buf
         return false;
     if (b->stmt)
         lex_init(&lx, (struct slice){b->stmt->sql, b->stmt->sql_len}, params_backslash(ss->told));
-    else if (!session_read_query(ss, next, &lx))
+    else if (!read_query(ss, next, &lx))
         return false;
     struct lex_token t = lex_next(&lx);
     if (!lex_is(&t, "unlisten"))
@@ -145,7 +174,7 @@ bool session_replay_channels(struct session *ss, struct slice next, bool within)
     const bool failed = session_failed(ss);
     if (ss->replayed || !listen_any(ss) || !needs_channels(ss) || !t ||
         ss->server->pool->node != t->writer || (failed && ss->batch->n_statements < 2) ||
-        (within && !failed && session_prepares_first(ss, next))) /* not behind a LISTEN */
+        (within && !failed && prepares_first(ss, next))) /* not behind a LISTEN */
         return true;
     listen_put_none(ss);
     if (failed) {

@@ -6,27 +6,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/frame.h"
 #include "session.h"
-
-/* The session has it now, whatever becomes of requests behind this one. */
-static void settle_unnamed(struct server *s, struct pstmt *p)
-{
-    s->unnamed_done = p ? p->id : 0;
-    struct session *ss = session_at(s);
-    if (!ss)
-        return;
-    pstmt_unref(ss->unnamed_done);
-    ss->unnamed_done = p ? pstmt_ref(p) : NULL;
-}
-
-static void on_unnamed(struct server *s, const struct pl_entry *e)
-{
-    struct pstmt *p = (struct pstmt *)(uintptr_t)e->ref;
-    if (e->tag == TAG_UNNAMED_OURS && e->fate != PL_SKIPPED)
-        s->unnamed_done = e->fate == PL_DONE && p ? p->id : 0;
-    else if (e->fate != PL_SKIPPED) /* one that failed has ended the older one all the same */
-        settle_unnamed(s, e->fate == PL_DONE ? p : NULL);
-    pstmt_unref(p);
-}
+#include "unnamed.h"
 
 static void on_name(struct server *s, const struct pl_entry *e)
 {
@@ -42,15 +22,27 @@ static void on_name(struct server *s, const struct pl_entry *e)
     if (e->tag == TAG_CLOSED && !done && !n->failed && session_at(s))
         named_restore(&session_at(s)->named, n);
     if (e->tag == TAG_DESCRIBED && session_at(s))
-        session_at(s)->awaiting = 0;
+        session_at(s)->awaiting = false;
     named_unref(n);
+}
+
+/* The server has skipped what was to put that name there, or to drop it. */
+static void doubt_name(struct server *s, const struct named *n, uint64_t id)
+{
+    const struct sqlname *e = sqlname_find(&s->sqlnames, n->name);
+    if (session_at(s))
+        session_at(s)->matched = false;
+    if (e && e->id <= SQLNAME_LEFT) /* the first that was skipped counts */
+        return;
+    if (!sqlname_add(&s->sqlnames, n->name, id))
+        s->close_after = true;
 }
 
 static void on_given(struct server *s, const struct pl_entry *e)
 {
     struct named *n = (struct named *)(uintptr_t)e->ref;
     if (e->fate == PL_SKIPPED)
-        session_doubts_name(s, n, SQLNAME_DOUBTFUL);
+        doubt_name(s, n, SQLNAME_DOUBTFUL);
     else if (e->fate == PL_FAILED || s->refused.code)
         sqlname_remove(&s->sqlnames, n->name);
     err_clear(&s->refused);
@@ -60,13 +52,10 @@ static void on_given(struct server *s, const struct pl_entry *e)
 void expect_over(struct server *s, const struct pl_entry *e)
 {
     switch ((enum entry_tag)e->tag) {
+    case TAG_QUERY:
     case TAG_UNNAMED:
     case TAG_UNNAMED_OURS:
-        on_unnamed(s, e);
-        return;
-    case TAG_QUERY:
-        if (e->fate != PL_SKIPPED)
-            settle_unnamed(s, NULL);
+        unnamed_on_answer(s, e);
         return;
     case TAG_PARSED:
     case TAG_PROBED:
@@ -86,7 +75,7 @@ void expect_over(struct server *s, const struct pl_entry *e)
         return;
     case TAG_DROPPED:
         if (e->fate != PL_DONE)
-            session_doubts_name(s, (struct named *)(uintptr_t)e->ref, SQLNAME_LEFT);
+            doubt_name(s, (struct named *)(uintptr_t)e->ref, SQLNAME_LEFT);
         named_unref((struct named *)(uintptr_t)e->ref);
         return;
     case TAG_EVICTED:

@@ -10,7 +10,8 @@
 #include "proxy/context/worker.h"
 #include "expect.h"
 #include "prepare.h"
-#include "session_private.h"
+#include "session.h"
+#include "sql_names.h"
 
 uint64_t session_made_id(const struct named *n)
 {

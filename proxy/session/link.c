@@ -2,8 +2,11 @@
 #include "session.h"
 
 #include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "proxy/pool/pool.h"
+#include "proxy/context/worker.h"
 #include "expect.h"
+#include "session_private.h"
 
 void session_link(struct session *ss, struct server *s)
 {
@@ -47,16 +50,43 @@ void session_await(struct session *ss, session_then *then)
     ss->then = then;
 }
 
-bool session_answered(struct session *ss, const struct err *refused)
-{
-    session_then *then = ss->then;
-    ss->then = NULL;
-    if (then)
-        then(ss, refused);
-    return then != NULL;
-}
-
 void session_reports_told(struct session *ss)
 {
     params_become(&ss->told, ss->server->reports);
+}
+
+bool session_ask(struct session *ss, const char *sql, session_then *then)
+{
+    const bool asked = server_ask(ss->server, sql, 0);
+    if (asked)
+        ss->then = then;
+    return asked;
+}
+
+void session_over(struct session *ss)
+{
+    ss->asking = ASKING_NOTHING;
+    ss->told_listening = false;
+    ss->cancelled = 0;
+    ss->ops->looked(ss);
+}
+
+void session_set_pins(struct session *ss, unsigned pinned)
+{
+    const enum pin before = ss->pin;
+    ss->pinned = pinned;
+    ss->pin = look_pin(pinned);
+    if (ss->pin != PIN_NONE && before == PIN_NONE)
+        ss->w->stats.pins[ss->pin]++;
+    if (ss->pin == PIN_NONE && before != PIN_NONE)
+        log_debug("session.unpinned", "client %llu is free again", (unsigned long long)ss->serial);
+    if (pinned & SESSION_STICKY)
+        ss->server->close_after = true;
+}
+
+/* RESET leads to the start-up parameters, which are settings like others for the server. What was not set by the session is set
+ * to them, in the same transaction and savepoint, so it ends as the RESET does. */
+bool session_refills(const struct session *ss, uint8_t status)
+{
+    return status == TX_OPEN || (status == TX_IDLE && ss->group->conf.pool_mode == POOL_SESSION);
 }

@@ -282,7 +282,7 @@ static void on_synced(struct worker *w, const struct hub_msg *m)
     while ((n = list_first(&w->synced)) != NULL) {
         struct session *ss = CONTAINER_OF(n, struct session, of_sync);
         sync_move(ss, NULL);
-        session_on_synced(ss);
+        session_answered(ss, NULL);
     }
 }
 

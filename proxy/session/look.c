@@ -12,6 +12,7 @@
 #include "advisory_locks.h"
 #include "listen.h"
 #include "session_private.h"
+#include "sql_names.h"
 
 enum { CHANNELS_ROOM = 4096 }; /* bytes for new ones */
 enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */
@@ -19,27 +20,6 @@ enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */
 static session_then on_looked, on_restored, on_heard;
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
-
-void session_over(struct session *ss)
-{
-    ss->asking = ASKING_NOTHING;
-    ss->told_listening = false;
-    ss->cancelled = 0;
-    ss->ops->looked(ss);
-}
-
-void session_set_pins(struct session *ss, unsigned pinned)
-{
-    const enum pin before = ss->pin;
-    ss->pinned = pinned;
-    ss->pin = look_pin(pinned);
-    if (ss->pin != PIN_NONE && before == PIN_NONE)
-        ss->w->stats.pins[ss->pin]++;
-    if (ss->pin == PIN_NONE && before != PIN_NONE)
-        log_debug("session.unpinned", "client %llu is free again", (unsigned long long)ss->serial);
-    if (pinned & SESSION_STICKY)
-        ss->server->close_after = true;
-}
 
 static bool names_setting(const struct session *ss, const char *name)
 {
@@ -82,14 +62,6 @@ static struct look_ask question(const struct session *ss)
     };
 }
 
-bool session_ask(struct session *ss, const char *sql, session_then *then)
-{
-    const bool asked = server_ask(ss->server, sql, 0);
-    if (asked)
-        ss->then = then;
-    return asked;
-}
-
 /* A RESET took away what the client asked for at its start: it is set again, and the client hears of it. */
 static bool restore(struct session *ss)
 {
@@ -123,13 +95,6 @@ unsigned session_unread_changes(const struct session *ss)
 {
     const unsigned ends = ss->pinned | (listen_any(ss) ? TOUCH_LISTEN : 0);
     return ss->touches | (ss->releases & ends);
-}
-
-/* RESET leads to the start-up parameters, which are settings like others for the server. What was not set by the session is set
- * to them, in the same transaction and savepoint, so it ends as the RESET does. */
-bool session_refills(const struct session *ss, uint8_t status)
-{
-    return status == TX_OPEN || (status == TX_IDLE && ss->group->conf.pool_mode == POOL_SESSION);
 }
 
 static void refill(struct session *ss)
@@ -230,13 +195,6 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     ss->floor.async_commit = want->unflushed;
     ss->floor.dirty_async |= ss->floor.async_commit; /* so had what has just ended, perhaps */
     return true;
-}
-
-void session_on_synced(struct session *ss)
-{
-    session_then *then = ss->then;
-    ss->then = NULL;
-    then(ss, NULL);
 }
 
 /* What was sent before is heard; the session's new channels are, if they can be. */

@@ -6,14 +6,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/context/worker.h"
 #include "prepare.h"
-#include "session_private.h"
-
-static void replace(struct pstmt **at, struct pstmt *p)
-{
-    struct pstmt *old = *at;
-    *at = p ? pstmt_ref(p) : NULL;
-    pstmt_unref(old);
-}
+#include "session.h"
 
 struct pstmt *session_statement(const struct session *ss, struct slice name)
 {
@@ -29,7 +22,7 @@ bool session_foresee(struct session *ss, struct slice name, struct pstmt *p)
 {
     struct batch_names *b = ss->sql;
     if (name.n == 0) {
-        replace(&b->unnamed, p);
+        pstmt_assign(&b->unnamed, p);
         return true;
     }
     if (b->n_foreseen == NAMES_FORESEEN_MAX)
@@ -58,11 +51,24 @@ void session_mark_batch(struct session *ss)
         ss->sql->unnamed_before = pstmt_ref(ss->unnamed_done);
 }
 
+/* A batch that runs again makes its own names again, but must find older ones. */
+void session_close_in_batch(struct session *ss, struct named *n)
+{
+    struct batch_names *b = ss->sql;
+    if (n->batch_no != ss->batch_no && b->n_closed == NAMES_CLOSED_MAX) {
+        b->irreversible = true;
+    } else if (n->batch_no != ss->batch_no) {
+        named_ref(n);
+        b->closed[b->n_closed++] = n;
+    }
+    named_remove(&ss->named, n);
+}
+
 void session_undo_since(struct session *ss, uint64_t first, struct pstmt *unnamed)
 {
     named_forget_since(&ss->named, first);
     session_set_unnamed(ss, unnamed);
-    ss->awaiting = 0;
+    ss->awaiting = false;
 }
 
 void session_undo_batch(struct session *ss)
@@ -75,8 +81,9 @@ void session_undo_batch(struct session *ss)
 void session_names_reset(struct session *ss)
 {
     struct batch_names *b = ss->sql;
-    replace(&b->unnamed, NULL);
-    replace(&b->unnamed_before, NULL);
+    pstmt_assign(&b->unnamed, NULL);
+    pstmt_assign(&b->unnamed_before, NULL);
+    b->irreversible = false;
     while (b->n_foreseen > 0)
         pstmt_unref(b->foreseen[--b->n_foreseen].stmt);
     while (b->n_closed > 0)
@@ -89,29 +96,6 @@ void session_names_reset(struct session *ss)
     named_clear(&b->seen);
     sqlname_fini(&b->seen_on_server);
     *b = (struct batch_names){0};
-}
-
-/* -- the unnamed statement -------------------------------------------------------------------------------------------- */
-
-void session_set_unnamed(struct session *ss, struct pstmt *p)
-{
-    replace(&ss->unnamed, p);
-    replace(&ss->unnamed_done, p);
-}
-
-void session_query_sent(struct session *ss)
-{
-    replace(&ss->unnamed, NULL);
-    ss->server->unnamed = 0;
-}
-
-void session_settle_unnamed(struct session *ss)
-{
-    ss->awaiting = 0;
-    if (ss->unnamed != ss->unnamed_done)
-        replace(&ss->unnamed, ss->unnamed_done);
-    if (ss->server)
-        ss->server->unnamed = ss->server->unnamed_done;
 }
 
 /* -- without a linked connection -------------------------------------------------------------------------------------- */
@@ -153,11 +137,4 @@ bool session_statement_ready(const struct session *ss, struct server *s, struct 
     if (e)
         sstmt_name(e, out);
     return e != NULL;
-}
-
-void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *p)
-{
-    BUG_ON(ss->server != NULL);
-    session_set_unnamed(ss, p);
-    s->unnamed = s->unnamed_done = 0;
 }

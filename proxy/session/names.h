@@ -36,6 +36,7 @@ struct batch_names {
 
     /* For session_undo_batch: the unnamed statement at its beginning, and older names that it closed. */
     struct pstmt *unnamed_before;
+    bool irreversible; /* it closed more than these: it cannot run again */
     unsigned n_closed;
     struct named *closed[NAMES_CLOSED_MAX];
 
@@ -61,6 +62,30 @@ struct pstmt *session_foreseen(const struct session *ss, struct slice name);
 /* Notes a Query that cannot be inspected, and so may name any statement. */
 void session_note_any_name(struct session *ss);
 
+/* Returns true if the statement names prepared ones, or its code may do so. */
+static inline bool session_names_matter(const struct classification *k)
+{
+    return k->prepared.n > 0 || (k->touches & (TOUCH_NAMES | TOUCH_PREPARED));
+}
+/* Notes such a statement of the batch, executed or only parsed. */
+void session_note_names(struct session *ss, const struct classification *k);
+/* Notes DDL of a session that has names by PREPARE. Only the server that has them from before knows what they mean to PostgreSQL
+ * afterwards, so the session is pinned. */
+void session_defines(struct session *ss);
+/* Releases all that struct batch_names holds. */
+void session_names_reset(struct session *ss);
+
+/* -- answers of the linked connection ---------------------------------------------------------------------------------- */
+
+/* Takes in that a DEALLOCATE of one name is complete. */
+void session_on_deallocated(struct session *ss);
+/* Takes in that DEALLOCATE ALL or DISCARD ALL is complete. */
+void session_drop_names(struct session *ss);
+/* Keeps the ErrorResponse to our attempt to give the server n. PostgreSQL would give it when the name is used. */
+void session_keep_refusal(struct session *ss, struct named *n, const uint8_t *msg, size_t len);
+/* Returns that ErrorResponse, or an empty slice. message: what the server says instead, that the name does not exist. */
+struct slice session_why_refused(const struct session *ss, struct slice message);
+
 /* -- the unnamed statement --------------------------------------------------------------------------------------------- */
 
 /* Makes p the unnamed statement, or none for NULL, by a request that no server sees. Takes references of its own. */
@@ -74,6 +99,8 @@ void session_settle_unnamed(struct session *ss);
 
 /* Gives the session the statement, in place of one of that name. A server prepares it at its first use. False: no memory. */
 bool session_parse_locally(struct session *ss, const struct msg_parse *m) MUST_CHECK;
+/* Between batches: returns true, and has done it, if the Query is a DEALLOCATE of a name that the session has. */
+bool session_deallocates(struct session *ss, struct slice sql);
 /* Drops a name that Parse made, if there is one. */
 void session_close_locally(struct session *ss, struct slice name);
 
@@ -81,6 +108,8 @@ void session_close_locally(struct session *ss, struct slice name);
 
 /* Remembers what session_undo_batch needs. Call it before the first message of a batch that may run again. */
 void session_mark_batch(struct session *ss);
+/* Drops a name that Parse made, for a Close of the batch. May set batch_names.irreversible. */
+void session_close_in_batch(struct session *ss, struct named *n);
 /* Puts the statements back as they were at that mark. */
 void session_undo_batch(struct session *ss);
 /* Drops the names that batch number `first` and later ones made, and makes `unnamed` the unnamed statement. */

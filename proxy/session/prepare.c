@@ -7,7 +7,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "expect.h"
 #include "session.h"
@@ -124,34 +123,6 @@ bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind, enu
     return true;
 }
 
-enum have session_prepare_named(struct session *ss, struct named *n, uint8_t type,
-                                char name[PSTMT_NAME_MAX])
-{
-    const struct sstmt *e = sstmt_use(&ss->server->prepared, n->sid);
-    if (e) {
-        sstmt_name(e, name);
-        return HAVE_IT;
-    }
-    if (ss->awaiting)
-        return HAVE_WAIT;
-    if (n->changed && sstmt_find(&ss->server->prepared, n->making))
-        return HAVE_CHANGED;
-    n->changed = false;
-    if (!session_prepare(ss, n, PL_PARSE_HIDDEN, TAG_MADE))
-        return HAVE_NO_ROOM;
-    if (n->sig == 0) { /* its own Parse was cut off before we heard what it returns */
-        n->sid = n->making;
-        e = sstmt_find(&ss->server->prepared, n->sid);
-        sstmt_name(e, name);
-        return HAVE_IT;
-    }
-    struct writer w = gather_writer(&ss->w->gather, 8);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&ss->w->gather, &w);
-    ss->awaiting = type;
-    return HAVE_WAIT;
-}
-
 void session_prepare_close(struct session *ss, const char *name)
 {
     struct writer w = gather_writer(&ss->w->gather, NAMED_LEN_MAX + 16);
@@ -189,21 +160,4 @@ bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
     encode_parse(&w, name, slice_of(sql), NULL, 0);
     gather_wrote(&ss->w->gather, &w);
     return session_expect(ss, PL_PARSE_HIDDEN, (uint64_t)(uintptr_t)n, TAG_MADE);
-}
-
-bool session_prepare_unnamed(struct session *ss)
-{
-    struct server *s = ss->server;
-    if (ss->unnamed && s->unnamed == ss->unnamed->id)
-        return true;
-    if (!ss->unnamed) { /* the session has none: neither may the server, so that it answers what it would answer */
-        struct writer w = gather_writer(&ss->w->gather, 16);
-        encode_close(&w, 'S', "");
-        gather_wrote(&ss->w->gather, &w);
-        s->unnamed = 0;
-        return session_expect_unnamed(ss, PL_CLOSE_HIDDEN, NULL, TAG_UNNAMED_OURS);
-    }
-    s->unnamed = ss->unnamed->id;
-    return session_expect_unnamed(ss, PL_PARSE_HIDDEN, ss->unnamed, TAG_UNNAMED_OURS) &&
-           session_prepare_send(ss, ss->unnamed, "");
 }

@@ -23,15 +23,6 @@ uint64_t session_fresh_sid(struct worker *w);
 bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind, enum entry_tag tag)
     MUST_CHECK;
 
-enum have { HAVE_IT, HAVE_WAIT, HAVE_CHANGED, HAVE_NO_ROOM };
-
-/* What n is called on the server. If the server lacks it, it is prepared there, and the client's request (of that type) waits
- * until it is known that it still returns what the client was told: PostgreSQL would not run it otherwise. */
-enum have session_prepare_named(struct session *ss, struct named *n, uint8_t type,
-                                char name[PSTMT_NAME_MAX]) MUST_CHECK;
-/* The unnamed statement lives in the session; another session may have used the server's in between. */
-bool session_prepare_unnamed(struct session *ss) MUST_CHECK;
-
 /* A statement of our own and its name on the server, where it is made if need be. */
 enum { SID_TAKEN = 1, SID_XID }; /* no statement of a client has these */
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,

@@ -7,11 +7,8 @@
 #include "proxy/core/raw_name.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/session/setup_retry.h"
-#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/decode.h"
-#include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
@@ -20,6 +17,7 @@
 #include "modules.h"
 #include "session_private.h"
 #include "setup.h"
+#include "sql_names.h"
 
 enum {
     /* Who asks for currval() does so right behind the INSERT. One that wrote so often without asking never will, it seems. */
@@ -110,35 +108,6 @@ bool session_set_params(struct session *ss, const struct params *p)
     params_unref(ss->params);
     ss->params = changed;
     return true;
-}
-
-bool session_read_query(const struct session *ss, struct slice next, struct lexer *lx)
-{
-    const uint8_t *msg = (const uint8_t *)next.p;
-    struct frame f = {0};
-    struct slice sql;
-    if (frame_next(msg, next.n, FRAME_FRONTEND, &f) != FRAME_OK || f.type != MSG_F_QUERY ||
-        f.total > next.n || decode_string(msg + FRAME_HEADER, f.body_len, &sql) < 0)
-        return false;
-    lex_init(lx, sql, params_backslash(ss->told));
-    return true;
-}
-
-bool session_prepares_first(const struct session *ss, struct slice next)
-{
-    struct lexer lx;
-    if (!session_read_query(ss, next, &lx))
-        return false;
-    struct lex_token t = lex_next(&lx);
-    if (!lex_is(&t, "prepare"))
-        return false;
-    t = lex_next(&lx);
-    return lex_is(&t, "transaction");
-}
-
-bool session_failed(const struct session *ss)
-{
-    return ss->tx == TX_FAILED && !ss->deferred;
 }
 
 /* -- noticing ------------------------------------------------------------------------------------------------------- */

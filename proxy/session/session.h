@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "replication/base/list.h"
 #include "proxy/core/route/freshness.h"
 #include "proxy/core/session/look.h"
@@ -103,7 +104,7 @@ struct session {
     bool tx_wrote;     /* since the transaction began */
     uint8_t unasked;   /* transactions that wrote since it last asked for currval() */
     bool matched;      /* the linked server has the session's names, and nobody else's */
-    uint8_t awaiting;  /* type of a request that waits for our Describe of its statement; 0: none */
+    bool awaiting;     /* a request waits for our Describe of its statement */
     uint8_t cancelled; /* so often a cancel has hit our question */
     /* Server connections on which the setup of its current request has failed (setup.h). */
     uint8_t setup_failures;
@@ -162,14 +163,30 @@ void session_give_up(struct session *ss, const char *why);
 /* Makes the session wait until the linked connection has answered all that was sent; `then` is called by session_answered. */
 void session_await(struct session *ss, session_then *then);
 /* Ends that wait, and calls its continuation, which may close the client. Returns false if the session did not wait. */
-bool session_answered(struct session *ss, const struct err *refused);
+static inline bool session_answered(struct session *ss, const struct err *refused)
+{
+    session_then *then = ss->then;
+    ss->then = NULL;
+    if (then)
+        then(ss, refused);
+    return then != NULL;
+}
 /* Records that the client was told the settings that the linked connection has reported. */
 void session_reports_told(struct session *ss);
 
 /* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
 
 /* Sets the status of the transaction. Nothing else does. */
-void session_set_status(struct session *ss, enum tx_status status);
+static inline void session_set_status(struct session *ss, enum tx_status status)
+{
+    BUG_ON(status != TX_IDLE && status != TX_OPEN && status != TX_FAILED);
+    ss->tx = (uint8_t)status;
+}
+/* Returns true if the linked connection is in a failed transaction. One whose BEGIN is deferred fails there later. */
+static inline bool session_failed(const struct session *ss)
+{
+    return ss->tx == TX_FAILED && !ss->deferred;
+}
 /* Says that the next batch must take the transaction's BEGIN to its server; and that no BEGIN is owed any more. */
 void session_defer_begin(struct session *ss);
 void session_end_deferral(struct session *ss);
@@ -278,34 +295,6 @@ void session_on_tag(struct session *ss, const char *tag, size_t n);
 /* A linked session is about to send a batch. If it listens and may write, what came from that server before must have been heard, so that it knows
  * its own. False: it waits, and the batch goes on then. */
 bool session_claims(struct session *ss) MUST_CHECK;
-/* It has all that was sent until it asked, and its new channels are heard if they can be. */
-void session_on_synced(struct session *ss);
-/* sql_names.c. A statement of a batch, executed or only parsed, that has a name of a prepared one in it. */
-void session_note_names(struct session *ss, const struct classification *k);
-void session_names_reset(struct session *ss);
-/* A statement changes the catalog, and the session has made names by PREPARE. Only the server that has them from before knows what they
- * mean to PostgreSQL then, so it keeps the session. */
-void session_defines(struct session *ss);
-/* Between batches: is that Query DEALLOCATE of a name that the session has? Then it is done, without a server. */
-bool session_deallocates(struct session *ss, struct slice sql);
-/* A statement of the batch was DEALLOCATE of a name, and is complete. */
-void session_on_deallocated(struct session *ss);
-/* A statement of the batch was DEALLOCATE ALL, or DISCARD ALL. */
-void session_drop_names(struct session *ss);
-/* The server has skipped what was to put that name there, or to drop it. */
-void session_doubts_name(struct server *s, const struct named *n, uint64_t id);
-/* The ErrorResponse to what was to put it there: PostgreSQL gives it when the name is used. Empty if there is none. c may be NULL. message: what the
- * server says instead, that the name is not there. */
-void session_keep_refusal(struct session *ss, struct named *n, const uint8_t *msg, size_t len);
-struct slice session_why_refused(const struct session *ss, struct slice message);
-/* Does the statement name others, or may its code do so? */
-static inline bool session_names_matter(const struct classification *k)
-{
-    return k->prepared.n > 0 || (k->touches & (TOUCH_NAMES | TOUCH_PREPARED));
-}
-/* In the middle of a batch, in front of a message about a statement that names others: what it names must be there. False: no
- * room. */
-bool session_names_within(struct session *ss) MUST_CHECK;
 enum session_sent { SESSION_SENT = 1, SESSION_WAIT, SESSION_FAILED };
 /* Makes the settings of the linked server equal to the session's, collected for the same packet as the statement; WAIT:
  * the server may refuse them, so the batch goes on when it has answered. */

@@ -14,7 +14,8 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
-#include "session_private.h"
+#include "session.h"
+#include "sql_names.h"
 
 enum {
     NAMES_MAX = 1024, /* that a session may have by PREPARE, or a server under their own names */
@@ -95,17 +96,6 @@ bool session_deallocates(struct session *ss, struct slice sql)
 }
 
 /* -- during a batch ------------------------------------------------------------------------------------------------- */
-
-void session_doubts_name(struct server *s, const struct named *n, uint64_t id)
-{
-    const struct sqlname *e = sqlname_find(&s->sqlnames, n->name);
-    if (session_at(s))
-        session_at(s)->matched = false;
-    if (e && e->id <= SQLNAME_LEFT) /* the first that was skipped counts */
-        return;
-    if (!sqlname_add(&s->sqlnames, n->name, id))
-        s->close_after = true;
-}
 
 void session_keep_refusal(struct session *ss, struct named *n, const uint8_t *msg, size_t len)
 {

@@ -4,12 +4,6 @@
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 
-void session_set_status(struct session *ss, enum tx_status status)
-{
-    BUG_ON(status != TX_IDLE && status != TX_OPEN && status != TX_FAILED);
-    ss->tx = (uint8_t)status;
-}
-
 void session_defer_begin(struct session *ss)
 {
     ss->deferred = true;
