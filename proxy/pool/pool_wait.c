@@ -10,7 +10,7 @@
 #include "stuck.h"
 #include "proxy/context/worker.h"
 
-enum { BEST_OF = 64, HANDED_ON_MAX = 1000 };
+enum { BEST_OF = 64 };
 
 /* Others are served before a client that must not notice what a server has heard of, but not for longer. */
 static const usec_t PASSED_OVER = 100 * USEC_PER_MS;
@@ -297,13 +297,7 @@ bool pool_too_many(const struct pool *p)
 
 void pool_release(struct pool *p, struct server *s)
 {
-    struct worker *w = p->group->w;
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
-    if (UNLIKELY(w->handed_on ==
-                 HANDED_ON_MAX)) { /* each hands it on within the call of the one before */
-        server_close(s, "no waiting client could use this connection");
-        return;
-    }
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
         server_close(s, "it is not to be used again");
         return;
@@ -340,9 +334,7 @@ void pool_release(struct pool *p, struct server *s)
         limit_unclaim(&p->claim);
     }
     server_link(s, l);
-    w->handed_on++;
     l->ops->granted(l, s);
-    w->handed_on--;
 }
 
 /* -- failures ------------------------------------------------------------------------------------------------------ */
