@@ -23,6 +23,9 @@ struct group_stats { /* of a database and user */
     uint64_t lost;     /* answered 40001 because the server went away */
     uint64_t weak, weak_refused; /* weak_commits.h */
     uint64_t timeouts;           /* requests cancelled and clients disconnected by a time limit */
+    uint64_t shared_reads;       /* reads that were sent behind another client's request */
+    uint64_t shared_sends;       /* sends that carried such reads */
+    uint64_t shared_repeats;     /* those of the reads that ran again on their own */
 };
 
 /* How often a time was at most 128 us, 256 us, ..., 67 s, and longer: each has its own count. */

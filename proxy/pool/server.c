@@ -321,10 +321,8 @@ static void to_list(struct server *s, enum server_state st, struct list *l)
     list_push_front(l, &s->node);
 }
 
-void server_link(struct server *s, struct lease *l)
+static void assign(struct server *s, struct lease *l)
 {
-    BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
-    to_list(s, SERVER_LINKED, &s->pool->busy);
     if (l->last != s) {
         lease_forget_last(l);
         lease_forget_last(s->last_of);
@@ -332,13 +330,27 @@ void server_link(struct server *s, struct lease *l)
     s->lease = s->last_of = l;
     l->last = s;
     l->ops->linked(l, s);
+    if (s->links++ == 0)
+        s->login_user = reports_user(s);
+    s->pool->group->stats.assignments++;
+}
+
+void server_link(struct server *s, struct lease *l)
+{
+    BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
+    to_list(s, SERVER_LINKED, &s->pool->busy);
+    assign(s, l);
     spread_link(s, l);
     s->tx = 'I';
     s->setups = 0;
-    if (s->links++ == 0)
-        s->login_user = reports_user(s);
     s->w->in_flight[s->pool->group->cluster][s->pool->node]++;
-    s->pool->group->stats.assignments++;
+}
+
+void server_relink(struct server *s, struct lease *to)
+{
+    BUG_ON(s->state != SERVER_LINKED);
+    BUG_ON(to->in || to->place);
+    assign(s, to);
 }
 
 void server_give_up(struct server *s, const char *why)

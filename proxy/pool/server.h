@@ -148,6 +148,9 @@ void server_unpermitted(struct server *s);
 size_t server_receive(struct server *s) MUST_CHECK;
 
 void server_link(struct server *s, struct lease *l);
+/* Passes a linked connection to a lease that does not wait in a queue, past the pool. Calls its `linked`; the old lease hears
+ * nothing. The pipeline and the place on the node stay as they are. */
+void server_relink(struct server *s, struct lease *to);
 
 /* In what state a server is given back. */
 struct server_left {
@@ -161,6 +164,12 @@ struct server_left {
 void server_give_back(struct server *s, const struct server_left *left, usec_t now);
 /* The same for a connection that is broken. */
 void server_give_up(struct server *s, const char *why);
+
+/* Records that nothing is known of its unnamed statement. */
+static inline void server_forget_unnamed(struct server *s)
+{
+    s->unnamed = s->unnamed_done = 0;
+}
 
 /* Pushes what the message just added to the gather will be answered with. false: too many, or no memory. */
 bool server_expect(struct server *s, enum pl_kind kind, uint64_t ref, uint32_t tag) MUST_CHECK;
@@ -196,6 +205,8 @@ void server_check_row(struct server *s, const uint8_t *body, size_t n);
 void server_check_end(struct server *s);
 /* server_rest.c: bytes arrived, and nobody has it. */
 void server_rest_on_bytes(struct server *s);
+/* The same for bytes that were received already. They replace s->in, and p must not point into it. May close or release s. */
+void server_rest_consume(struct server *s, const uint8_t *p, size_t n);
 /* server_login.c */
 void server_login_begin(struct server *s);
 void server_login_on_bytes(struct server *s);

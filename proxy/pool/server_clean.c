@@ -54,7 +54,7 @@ static void release(struct server *s)
         return;
     s->state = SERVER_CANCELING;
     s->deadline = 0;
-    s->unnamed = s->unnamed_done = 0; /* nobody knows what became of it */
+    server_forget_unnamed(s); /* nobody knows what became of it */
     s->last_used = worker_now();
     pool_release(s->pool, s);
 }

@@ -2,6 +2,7 @@
  * anybody; the ends of requests are counted, errors and settings are looked at. */
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "lease.h"
 #include "pool.h"
@@ -129,20 +130,26 @@ static bool scan(struct server *s, const uint8_t *p, size_t n, size_t *at, bool 
     return s->state != SERVER_CLOSED && *at < n;
 }
 
-void server_rest_on_bytes(struct server *s)
+void server_rest_consume(struct server *s, const uint8_t *p, size_t n)
 {
-    struct worker *w = s->w;
-    const size_t n = server_receive(s);
     size_t at = 0;
     bool stepped = false;
+    BUG_ON(s->lease || s->state == SERVER_CLOSED);
     if (n == 0)
         return;
-    while (scan(s, w->buf, n, &at, &stepped)) {
+    while (scan(s, p, n, &at, &stepped)) {
     }
     if (s->state == SERVER_CLOSED)
         return;
-    if (!inbuf_keep(&s->in, w->buf + at, n - at))
+    if (!inbuf_keep(&s->in, p + at, n - at))
         out_of_step(s, '?');
     else if (s->state == SERVER_CLEANING && stepped)
         server_clean_step(s);
+}
+
+void server_rest_on_bytes(struct server *s)
+{
+    const size_t n = server_receive(s);
+    if (n > 0)
+        server_rest_consume(s, s->w->buf, n);
 }

@@ -88,7 +88,7 @@ bool server_hide_as(struct server *s, const char *sql, uint32_t tag)
     struct writer w = gather_writer(g, strlen(sql) + 16);
     encode_query(&w, sql);
     gather_wrote(g, &w);
-    s->unnamed = s->unnamed_done = 0; /* a Query ends it */
+    server_forget_unnamed(s); /* a Query ends it */
     return !w.bad;
 }
 
@@ -99,7 +99,7 @@ bool server_ask(struct server *s, const char *sql, uint32_t tag)
     encode_query(&w, sql);
     if (w.bad || !server_expect(s, PL_HIDDEN_QUERY, 0, tag))
         return false;
-    s->unnamed = s->unnamed_done = 0;
+    server_forget_unnamed(s);
     stream_send(&s->st, out, w.n);
     return true;
 }
