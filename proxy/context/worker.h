@@ -82,7 +82,6 @@ struct worker {
     struct list cancels;    /* cancel requests under way to nodes (cancel.c) */
     struct client **slots;  /* by cancel-key slot */
     uint32_t n_slots, next_slot;
-    uint32_t handed_on;  /* servers that go from one waiting client to the next right now */
     uint64_t serial;     /* of the last client or server; see worker_serial */
     uint64_t statements; /* prepared on servers so far */
     uint32_t sweep;      /* the slot that client_timeouts_tick looks at next */
