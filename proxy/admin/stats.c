@@ -27,7 +27,8 @@ COLS(pools, "database", "user", "cl_active", "cl_waiting", "cl_active_cancel_req
         "total_sent", "total_xact_time", "total_query_time", "total_wait_time",                    \
         "total_client_parse_count", "total_server_parse_count", "total_bind_count",                \
         "total_client_login_count", "total_retries", "total_held", "total_lost", "total_in_doubt", \
-        "total_resolved", "total_timeouts", "total_weak_commits", "total_weak_refused"
+        "total_resolved", "total_timeouts", "total_weak_commits", "total_weak_refused",            \
+        "total_shared_reads", "total_shared_sends", "total_shared_repeats"
 COLS(stats, "database", GROUP_COLS);
 COLS(users, "database", "user", GROUP_COLS);
 /* key is the id again, among the columns that rows are merged by. */
@@ -165,11 +166,12 @@ void stats_rows_pools(struct worker *w, struct table *t)
 
 static void cells_group(struct table *t, const struct group_stats *s)
 {
-    const uint64_t v[] = {s->assignments,   s->xacts,         s->queries,    s->received,
-                          s->sent,          s->xact_time,     s->query_time, s->wait_time,
-                          s->client_parses, s->server_parses, s->binds,      s->logins,
-                          s->retries,       s->held,          s->lost,       s->in_doubt,
-                          s->resolved,      s->timeouts,      s->weak,       s->weak_refused};
+    const uint64_t v[] = {s->assignments,   s->xacts,         s->queries,       s->received,
+                          s->sent,          s->xact_time,     s->query_time,    s->wait_time,
+                          s->client_parses, s->server_parses, s->binds,         s->logins,
+                          s->retries,       s->held,          s->lost,          s->in_doubt,
+                          s->resolved,      s->timeouts,      s->weak,          s->weak_refused,
+                          s->shared_reads,  s->shared_sends,  s->shared_repeats};
     for (size_t i = 0; i < ARRAY_LEN(v); i++)
         table_cell_u64(t, v[i]);
 }

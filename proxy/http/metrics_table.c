@@ -164,6 +164,15 @@ const struct metric metrics[] = {
           .help = "Requests cancelled and clients disconnected by a time limit."),
     COUNT("tanist_weak_commits_total", DATABASES, "database", .column = "total_weak_commits",
           .help = "Quorum mode: transactions acknowledged with synchronous_commit below on."),
+    COUNT(
+        "tanist_shared_reads_total", DATABASES, "database", .column = "total_shared_reads",
+        .help =
+            "Reads that were sent behind the request of another client, on its server connection."),
+    COUNT("tanist_shared_sends_total", DATABASES, "database", .column = "total_shared_sends",
+          .help = "Sends that carried such reads."),
+    COUNT("tanist_shared_reads_repeated_total", DATABASES, "database",
+          .column = "total_shared_repeats",
+          .help = "Shared reads that ran again on a connection of their own."),
 
     /* Routing */
     COUNT("tanist_routes_total", ROUTES, "reason", .column = "count",

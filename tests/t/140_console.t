@@ -35,11 +35,11 @@ my %columns = (
     DATABASES => [ qw(name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode
             load_balance_hosts max_connections current_connections max_client_connections current_client_connections paused
             disabled cluster) ],
-    STATS          => [ 'database', (map { "total_$_" } @stats), (map { "avg_$_" } @averages), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused) ],
-    STATS_TOTALS   => [ 'database', (map { s/^(?=received|sent)/bytes_/r } @stats), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused) ],
+    STATS          => [ 'database', (map { "total_$_" } @stats), (map { "avg_$_" } @averages), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
+    STATS_TOTALS   => [ 'database', (map { s/^(?=received|sent)/bytes_/r } @stats), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
     STATS_AVERAGES => [ 'database', (map { s/^(?=received|sent)/bytes_/r =~ s/^(?=client_|server_parse|bind)/avg_/r } @stats),
         map { "avg_$_" } grep { !/^(?:client_|server_parse|bind)/ } @averages ],
-    STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused) ],
+    STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
     STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id primary_reason primary_cause primary_token primary_advice) ],
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
