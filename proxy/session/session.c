@@ -12,6 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
+#include "custom_settings.h"
 #include "expect.h"
 #include "listen.h"
 #include "modules.h"
@@ -426,7 +427,7 @@ static bool add_settings(struct session *ss, bool afresh, bool as_query, struct 
     struct params between;
     session_leaves_settings(ss->server, want);
     if (afresh) {
-        strbuf_adds(sql, "RESET role;RESET session_authorization;RESET ALL;");
+        strbuf_adds(sql, session_reset_sql(ss->server));
         if (ss->server->unsure)
             add_user_check(ss, sql);
         have = &nothing;
