@@ -1,6 +1,8 @@
 /* Channels of a session that listens. They are heard for it elsewhere (listen.h), so its server knows nothing of them. What LISTEN
  * adds there is learned by a look. What else may change or show them needs them on the server first: only the one that an UNLISTEN
  * names, if that is all that the request does, else all of them. */
+#include "channels.h"
+
 #include <stdio.h>
 
 #include "proxy/core/session/batch.h"
@@ -12,7 +14,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "listen.h"
-#include "session_private.h"
+#include "session.h"
 
 bool session_take_channels(struct session *ss, const struct look_seen *seen)
 {

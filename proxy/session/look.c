@@ -10,6 +10,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
+#include "channels.h"
 #include "listen.h"
 #include "session_private.h"
 #include "sql_names.h"

@@ -234,6 +234,7 @@ static bool restore_unnamed(struct session *ss, struct pstmt *p)
 
 static bool prepare_again(struct session *ss, struct named *n)
 {
+    BUG_ON(!n);
     n->changed = false;
     return session_prepare(ss, n, PL_PARSE_HIDDEN, TAG_MADE);
 }
@@ -253,6 +254,7 @@ static enum rewrite verify_result(struct session *ss, struct named *n)
 static enum rewrite refuse_changed(struct session *ss, const struct target *t)
 {
     char name[PSTMT_NAME_MAX];
+    BUG_ON(!t->named);
     if (t->facts.request == NAME_DESCRIBE) {
         if (!session_expect(ss, PL_DESCRIBE_PARAMS, 0, TAG_NONE))
             return REWRITE_NO_ROOM;

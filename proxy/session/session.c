@@ -12,6 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
+#include "channels.h"
 #include "custom_settings.h"
 #include "expect.h"
 #include "listen.h"

@@ -287,9 +287,6 @@ bool session_precede(struct session *ss, struct slice next) MUST_CHECK;
 void session_init(struct session *ss, struct worker *w, const struct session_ops *ops);
 void session_free(struct session *ss);
 
-/* A batch is about to be sent that changes what the session listens to: its channels are put on the server first, within
- * its transaction or not. False: no room. */
-bool session_replay_channels(struct session *ss, struct slice next, bool within) MUST_CHECK;
 /* A command of a transaction in which its channels were put on the server is complete: that may have ended it. */
 void session_on_tag(struct session *ss, const char *tag, size_t n);
 /* A linked session is about to send a batch. If it listens and may write, what came from that server before must have been heard, so that it knows

@@ -22,8 +22,4 @@ bool session_refills(const struct session *ss, uint8_t status);
 /* A query of ours to the linked server, at once; then: what follows when it was answered. False: no room. */
 bool session_ask(struct session *ss, const char *sql, session_then *then) MUST_CHECK;
 
-/* channels.c: what the server listens to for the session becomes the session's own, to be heard elsewhere. False: not
- * possible. */
-bool session_take_channels(struct session *ss, const struct look_seen *seen) MUST_CHECK;
-
 #endif

@@ -64,7 +64,7 @@ static void close_group(struct session *ss)
     struct writer w = gather_writer(&ss->w->gather, FRAMING_MAX);
     encode_close(&w, 'P', "");
     gather_wrote(&ss->w->gather, &w);
-    s->unnamed = s->unnamed_done = 0;
+    server_forget_unnamed(s);
     s->setups++;
 }
 

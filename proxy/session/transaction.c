@@ -39,7 +39,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     BUG_ON(!s);
     session_settle_unnamed(ss);
     if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
-        s->unnamed = s->unnamed_done = 0;
+        server_forget_unnamed(s);
     ss->setup_failures = 0;
     ss->tx_wrote |= (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) != 0;
     /* The statement that would have reset the role has failed, or is undone. */

@@ -40,7 +40,7 @@ void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *
 {
     BUG_ON(ss->server != NULL);
     session_set_unnamed(ss, p);
-    s->unnamed = s->unnamed_done = 0;
+    server_forget_unnamed(s);
 }
 
 void session_query_sent(struct session *ss)

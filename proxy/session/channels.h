@@ -1,0 +1,19 @@
+/* A session's channels on its linked server connection (channels.c). Worker's thread. */
+#ifndef TANIST_SESSION_CHANNELS_H
+#define TANIST_SESSION_CHANNELS_H
+
+#include <stdbool.h>
+
+#include "replication/base/attrs.h"
+#include "replication/base/str.h"
+
+struct look_seen;
+struct session;
+
+/* Puts the session's channels on the server, ahead of a batch that changes what it listens to. within: inside its transaction.
+ * next: the batch, as far as it is there. False: no room. */
+bool session_replay_channels(struct session *ss, struct slice next, bool within) MUST_CHECK;
+/* Makes what the server listens to the session's own channels, which are heard elsewhere. False: that is not possible. */
+bool session_take_channels(struct session *ss, const struct look_seen *seen) MUST_CHECK;
+
+#endif
