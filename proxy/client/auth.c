@@ -9,7 +9,6 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/service/query.h"
-#include "client.h"
 #include "proxy/pool/failed_checks.h"
 #include "proxy/pool/roles.h"
 #include "proxy/conf/auth_file.h"
@@ -17,6 +16,8 @@
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
+#include "client.h"
+#include "login.h"
 
 enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
 

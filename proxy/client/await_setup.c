@@ -12,8 +12,10 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
+#include "forward.h"
 #include "kept_request.h"
 #include "own_answers.h"
+#include "retry.h"
 #include "server_lease.h"
 #include "table_locks.h"
 #include "transaction_replay.h"
@@ -49,18 +51,14 @@ static bool can_change_server(const struct client *c)
 {
     const struct session *ss = &c->session;
     return ss->server->setups > 0 || ss->deferred ||
-           (ss->tx == 'I' && ss->pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION);
+           (ss->tx == TX_IDLE && ss->pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION);
 }
 
 static void close_server(struct client *c)
 {
-    struct server *s = c->session.server;
-    expect_drop(s);
-    c->session.then = NULL;
-    c->session.server = NULL;
-    session_settle_unnamed(&c->session);
+    session_give_up(&c->session, "the setup for a session failed");
     session_forget(&c->session);
-    server_give_up(s, "the setup for a session failed");
+    phase_rewind(c);
 }
 
 static void retry_request(struct client *c, const struct err *e)
@@ -69,7 +67,7 @@ static void retry_request(struct client *c, const struct err *e)
            LOG_KV({"node", c->session.server->pool->name}, {"user", c->user},
                   {"database", c->database}, {"sqlstate", e->sqlstate}),
            "server connection closed, the request goes to another one: %s", e->text);
-    c->session.setup_failures++;
+    setup_count_failure(&c->session);
     close_server(c);
     if (c->state == CLIENT_CLOSED)
         return;
@@ -84,7 +82,7 @@ static void retry_request(struct client *c, const struct err *e)
 /* The client has no server connection any more. */
 static void fail_request(struct client *c, const struct errresp *e)
 {
-    c->session.setup_failures = 0;
+    setup_give_up(&c->session);
     if (c->state == CLIENT_CLOSED)
         return;
     if (!c->batch->cancel_sent)
@@ -120,17 +118,14 @@ static void end_failed_request(struct client *c)
         return;
     }
     /* The client got an error, so its transaction must have failed on the server too. */
-    if (s->tx == 'T') {
+    if (s->tx == TX_OPEN) {
         if (server_ask(s, fails, TAG_FAILS))
-            ss->then = on_answered;
+            session_await(ss, on_answered);
         else
             client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
-    ss->tx = s->tx;
-    ss->matched = false;
-    if (s->tx == 'I')
-        ss->replayed = REPLAYED_NOT;
+    setup_on_failed(ss);
     c->inspected = 0;
     c->ready_at = worker_now();
     client_batch_reset(c, false);
@@ -157,7 +152,7 @@ static void on_answered(struct session *ss, const struct err *refused)
     if (c->batch->setup == BATCH_SETUP_FAILED)
         end_failed_request(c);
     else
-        client_wake(c);
+        phase_resume(c, PHASE_READ);
 }
 
 static bool must_wait(const struct client *c)
@@ -182,18 +177,15 @@ enum await_setup await_setup(struct client *c)
         return SETUP_PROTECTS;
     if (!server_expect(ss->server, PL_SYNC_HIDDEN, 0, TAG_NONE))
         return SETUP_NO_MEMORY;
-    struct writer w = gather_writer(&c->w->gather, 8);
-    encode_empty(&w, MSG_F_SYNC);
-    gather_wrote(&c->w->gather, &w);
-    ss->then = on_answered;
+    forward_empty(c, MSG_F_SYNC);
+    session_await(ss, on_answered);
+    phase_move(c, PHASE_PREPARING);
     return SETUP_AWAITED;
 }
 
 bool await_setup_waits(const struct client *c)
 {
-    const struct session *ss = &c->session;
-    return c->state == CLIENT_READY && ss->then && !c->doubt && !batch_opened(c->batch) &&
-           !pipeline_empty(&ss->server->pl);
+    return c->phase == PHASE_PREPARING && !pipeline_empty(&c->session.server->pl);
 }
 
 /* -- answers ---------------------------------------------------------------------------------------------------------- */
@@ -232,9 +224,7 @@ bool await_setup_on_error(struct client *c, const struct err *e)
 
 void await_setup_on_done(struct client *c)
 {
-    struct server *s = c->session.server;
-    BUG_ON(s->setups == 0);
-    if (--s->setups > 0)
+    if (!setup_on_done(&c->session))
         return;
     table_locks_on_setup(c);
     if (c->batch->retained_for_setup) {

@@ -7,10 +7,10 @@
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
-#include "await_setup.h"
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
+#include "forward.h"
 #include "inspect.h"
 #include "kept_request.h"
 #include "own_answers.h"
@@ -19,13 +19,6 @@
 #include "server_lease.h"
 #include "transaction_node.h"
 #include "weak_commits.h"
-
-void client_aim(struct client *c)
-{
-    if (gather_empty(&c->w->gather))
-        gather_begin(&c->w->gather, &c->session.server->st);
-    BUG_ON(c->w->gather.to != &c->session.server->st);
-}
 
 /* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
 static bool role_is_serializable(const struct client *c)
@@ -67,48 +60,52 @@ static bool reopen_pipeline(struct client *c)
     return LIKELY(!c->continues_pipeline) || setup_send(&c->session, "SELECT");
 }
 
-static bool link_ready(struct client *c, size_t end, bool flush)
+static enum step_stop give_up(struct client *c, const char *why)
+{
+    c->session.server->close_after = true;
+    client_let_go(c);
+    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, why, NULL);
+    return STEP_CLOSED;
+}
+
+/* Makes the newly linked server connection match the session, as far as that is possible without waiting. */
+static enum step_stop link_ready(struct client *c, struct scanned scanned)
 {
     struct server *s = c->session.server;
     const usec_t now = worker_now();
-    if ((UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c)) || !client_route_linked(c))
-        return false;
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c))
+        return STEP_RESTART;
+    const enum step_stop stop = client_route_linked(c);
+    if (stop)
+        return stop;
+    /* The write lease may have run out while the client waited for the connection. */
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now))) {
-        client_let_go(c); /* the permit ran out while it waited for the server */
-        client_wake(c);
-        return false;
+        client_let_go(c);
+        return STEP_RESTART;
     }
-    if (LIKELY(c->session.subs.count == 0))
-        s->noted_by = c->session.serial;
-    else if (!session_claims(&c->session))
-        return false;
+    if (!session_claims(&c->session)) {
+        phase_move(c, PHASE_PREPARING);
+        return STEP_AWAITS_SERVER;
+    }
     client_aim(c);
-    c->session.asks |= end == 0 ? TOUCH_SETTINGS : 0U; /* not all of it is here */
+    if (scanned.end == 0)
+        session_note_partial(&c->session);
     switch (session_send(&c->session, client_next(c))) {
     case SESSION_WAIT:
         c->batch->started = now;
-        return false;
+        phase_move(c, PHASE_PREPARING);
+        return STEP_AWAITS_SERVER;
     case SESSION_FAILED:
-        s->close_after = true;
-        client_let_go(c);
-        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "cannot set the session's parameters", NULL);
-        return false;
+        return give_up(c, "cannot set the session's parameters");
     case SESSION_SENT:
     default:
         break;
     }
-    if (!client_begin_send(c) || !reopen_pipeline(c)) {
-        s->close_after = true;
-        client_let_go(c);
-        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "cannot begin the transaction", NULL);
-        return false;
-    }
-    if (end > 0 && (!flush || s->setups > 0) && client_retain(c, end)) {
-        c->batch->retained_for_setup = flush;
-        if (c->session.unnamed_done && !c->batch->unnamed_before)
-            c->batch->unnamed_before = pstmt_ref(c->session.unnamed_done);
-    }
-    c->session.batch_no++;
+    if (!client_begin_send(c) || !reopen_pipeline(c))
+        return give_up(c, "cannot begin the transaction");
+    if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
+        c->batch->retained_for_setup = scanned.flush;
+    session_batch_begins(&c->session);
     c->request_at = c->batch->started = now;
     c->session.lease.asked_at = 0;
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
@@ -116,46 +113,37 @@ static bool link_ready(struct client *c, size_t end, bool flush)
         n->reads++;
     else
         n->writes++;
-    return true;
+    return STEP_GOES_ON;
 }
 
-void client_on_matched(struct session *ss, const struct err *refused)
+enum step_stop client_batch_scan(struct client *c, struct scanned *out)
 {
-    struct client *c = client_with(ss);
-    if (!await_setup_on_settings(c, refused))
-        return;
-    batch_move(c->batch, BATCH_LINKED);
-    client_wake(c);
-}
-
-bool client_batch_begin(struct client *c, size_t *answered)
-{
-    size_t end;
-    bool flush;
+    BUG_ON(c->session.server != NULL);
     client_batch_reset(c, c->batch->retry);
     spread_give(c->w, &c->session.lease);
-    if (client_scan(c, &end, &flush) != SCAN_ROUTE)
-        return false;
+    return client_scan(c, out);
+}
+
+enum step_stop client_batch_link(struct client *c, struct scanned scanned)
+{
+    BUG_ON(c->phase != PHASE_READ || c->session.server);
     if (c->group->conf.pool_mode == POOL_STATEMENT &&
         (c->batch->bits & (CLASS_TX_BEGIN | CLASS_TX_SAVEPOINT))) {
         client_error(c, ERRRESP_FEATURE_NOT_SUPPORTED,
                      "transaction blocks are not allowed in statement pooling mode",
                      "pool_mode = transaction of this database and user would allow them.");
-        return false;
-    }
-    if (client_begin_answers(c, end)) {
-        *answered = end;
-        return false;
+        return STEP_RESTART;
     }
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
-        return false;
+        return STEP_RESTART;
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))
-        return false;
+        return c->phase == PHASE_QUEUED ? STEP_QUEUED : STEP_RESTART;
+
     c->batch->read = client_batch_reads(c);
     const struct route_out r = client_route(c);
     if (r.kind == ROUTE_WAIT) {
         client_route_wait(c, r.reason);
-        return false;
+        return STEP_QUEUED;
     }
     client_route_note(c, &r);
     if (r.kind == ROUTE_REFUSE) {
@@ -168,37 +156,35 @@ bool client_batch_begin(struct client *c, size_t *answered)
             client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                          "no replica may serve this read now (when_no_replica = error)",
                          "SHOW LAG shows why each replica is not eligible.");
-        return false;
+        return STEP_RESTART;
     }
     if (r.kind == ROUTE_HOLD) {
         hold(c, &r);
-        return false;
+        return STEP_QUEUED;
     }
     if (r.kind == ROUTE_QUEUE || !spread_take(c->w, c->group->cluster, r.node, &c->session.lease)) {
         c->wait.reason = RR_FULL;
         spread_wait(c->w, c->group->cluster, &c->session.lease,
                     r.kind == ROUTE_QUEUE ? r.wanted : UINT64_MAX);
-        return false;
+        return STEP_QUEUED;
     }
+
     struct pool *p = pool_of(c->group, r.node);
     if (!p) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
-        return false;
+        return STEP_CLOSED;
     }
     c->wait.reason = (uint8_t)r.reason;
-    if (!pool_checkout(p, &c->session.lease))
-        return false;
-    return link_ready(c, end, flush);
+    return pool_checkout(p, &c->session.lease) ? link_ready(c, scanned) : STEP_QUEUED;
 }
 
-bool client_batch_resume(struct client *c)
+enum step_stop client_batch_resume(struct client *c)
 {
-    size_t end;
-    bool flush;
+    struct scanned scanned;
     const bool read = c->batch->read;
+    BUG_ON(!c->session.server);
     client_batch_reset(c, c->batch->retry);
-    if (client_scan(c, &end, &flush) != SCAN_ROUTE)
-        return false;
+    const enum step_stop stop = client_scan(c, &scanned);
     c->batch->read = read;
-    return link_ready(c, end, flush);
+    return stop ? stop : link_ready(c, scanned);
 }

@@ -6,18 +6,21 @@
 #include <stddef.h>
 
 #include "replication/base/attrs.h"
+#include "inspect.h"
 
 struct client;
 
-/* True when a server is linked and the batch may be forwarded. *answered: bytes of it that needed none. */
-bool client_batch_begin(struct client *c, size_t *answered) MUST_CHECK;
-/* A server came while the client waited: the batch was scanned before, but its account must be made again. */
-bool client_batch_resume(struct client *c) MUST_CHECK;
+/* Inspects the batch at the head of the view from its beginning, for a client without a server connection. Returns as client_scan. */
+enum step_stop client_batch_scan(struct client *c, struct scanned *out) MUST_CHECK;
+
+/* Routes that batch and asks the node's pool for a connection. With STEP_GOES_ON one is linked, and the batch may be forwarded.
+ * STEP_RESTART: the batch got an error, or must be routed again. */
+enum step_stop client_batch_link(struct client *c, struct scanned scanned) MUST_CHECK;
+
+/* The same for PHASE_LINKED. The batch keeps its node, but is inspected again: the catalog or the rules may have changed. */
+enum step_stop client_batch_resume(struct client *c) MUST_CHECK;
 
 /* May a replica answer what has been seen of it? */
 bool client_batch_reads(const struct client *c);
-
-/* The worker's gather collects for this client's server now. */
-void client_aim(struct client *c);
 
 #endif

@@ -1,9 +1,9 @@
-/* A batch is over: what it leaves in the session and in our books, and whether its server goes back to the pool. */
+#include "batch_end.h"
+
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
-#include "vacate.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -11,42 +11,26 @@
 #include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
+#include "definitions.h"
 #include "kept_request.h"
 #include "moves_on.h"
 #include "notifications.h"
 #include "own_answers.h"
 #include "role_changed.h"
+#include "route_options.h"
 #include "rules.h"
 #include "server_lease.h"
 #include "setting_values.h"
 #include "statement_costs.h"
+#include "transaction.h"
 #include "transaction_replay.h"
 #include "weak_commits.h"
 
 /* After DISCARD ALL a session-mode client gives its server back. */
 static bool discards(const struct client *c, uint8_t status)
 {
-    return (c->batch->facts & FACT_DISCARDS_ALL) && c->batch->error == BATCH_FINE && status == 'I';
-}
-
-void client_tell_defined(struct client *c)
-{
-    struct worker *w = c->w;
-    const unsigned defines = c->session.defines;
-    c->session.defines = 0;
-    if (defines & DEFINES_DEFAULTS) {
-        atomic_fetch_add_explicit(&w->proxy->defaults, 1, memory_order_relaxed);
-        roles_changed(w, c->group->cluster);
-    }
-    if (defines & DEFINES_NUMBERS) {
-        atomic_fetch_add_explicit(&w->proxy->ddl, 1, memory_order_relaxed);
-        /* VACUUM and its like change pg_class without a transaction id, and wait for no flush. */
-        c->session.floor.dirty_async = true;
-    }
-    if (defines & (DEFINES_NAMES | DEFINES_CODE))
-        catalogs_changed(w, c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
-    if (defines & DEFINES_DATABASE)
-        vacate_end(c, c->batch->error == BATCH_FINE);
+    return (c->batch->facts & FACT_DISCARDS_ALL) && c->batch->error == BATCH_FINE &&
+           status == TX_IDLE;
 }
 
 static void settle_batch(struct client *c, uint8_t status)
@@ -58,36 +42,25 @@ static void settle_batch(struct client *c, uint8_t status)
         client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
                                                  .reason = RR_GOES_ON,
                                                  .node = s->pool->node});
-    if (c->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))
-        c->session.tx_wrote = true;
     /* A batch that only prepares has seen the catalog. */
     c->tx_saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
                       (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
     if (UNLIKELY(w->weak))
         client_weak_settle(c, status);
-    if (status == 'E') /* what would have reset the role has failed, or is undone */
-        c->session.facts &= ~(unsigned)FACT_RESETS_ROLE;
-    if (discards(c, status))
-        s->unnamed = s->unnamed_done = 0;
     struct group_stats *st = &c->group->stats;
     st->query_time += (uint64_t)(now - c->batch->started);
     time_count(&w->stats.statements, now - c->batch->started);
     cost_end(c, now);
     if (UNLIKELY(c->batch->ruled))
         client_rules_done(c);
-    c->tx_session = status != 'I' && (c->tx_session || (c->batch->bits & CLASS_SESSION));
-    c->tx_implicit = status == 'T' && !(c->batch->each & CLASS_TX_BEGIN) &&
-                     (c->session.tx == 'I' ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);
-    if (UNLIKELY(c->session.touches & TOUCH_LISTEN) && status != 'I')
-        c->session.told_listening = true;
-    if (status == 'I')
-        c->tx_since = 0;
-    else if (c->tx_since == 0)
-        c->tx_since = c->batch->started;
+    c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
+    c->tx_implicit =
+        status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
+        (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);
     c->ready_at = now;
     if (!c->on_replica)
         publish_heard(w->proxy->publish, w->id, c->group->cluster, now);
-    if (status == 'I') {
+    if (status == TX_IDLE) {
         st->xacts++;
         st->xact_time += (uint64_t)(now - c->request_at);
         time_count(&w->stats.transactions, now - c->request_at);
@@ -96,16 +69,12 @@ static void settle_batch(struct client *c, uint8_t status)
             spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
         if (discards(c, status))
             setting_values_discard(c);
-        /* A transaction that ran on a replica wrote nothing, whatever its statements were called; one that failed may have
-         * taken numbers of sequences. */
-        if (c->session.tx_wrote && !c->on_replica)
-            session_wrote(&c->session);
-        c->session.tx_wrote = false;
+        session_transaction_ends(&c->session, c->on_replica);
         if (UNLIKELY(c->session.defines))
             client_tell_defined(c);
     }
     client_begin_settle(c, status);
-    c->session.tx = status;
+    txn_set_status(c, status, c->batch->started);
 }
 
 bool client_leaves_moved(struct client *c)
@@ -113,7 +82,7 @@ bool client_leaves_moved(struct client *c)
     const bool leaving = c->w->leaving;
     if (c->w->heir >= 0 && !leaving)
         return false; /* client_moves_on */
-    if (c->session.tx != 'I' || batch_opened(c->batch) || c->doubt ||
+    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->doubt ||
         (leaving && c->batch->started))
         return false;
     client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
@@ -130,33 +99,29 @@ void client_on_looked(struct session *ss)
     uint8_t out[REPORTS_ROOM];
     if (ss->floor.async_commit) /* a function may have set it */
         client_async_begin(c);
-    if (UNLIKELY(ss->defines) && ss->server->tx == 'I')
+    if (UNLIKELY(ss->defines) && ss->server->tx == TX_IDLE)
         client_tell_defined(c);
-    const uint8_t before = ss->tx, status = ss->server->tx;
+    const uint8_t status = ss->server->tx;
     const bool answers = !client_replay_runs(c);
     /* Our own query has failed the transaction. Without an error, its COMMIT would pass for a success. */
-    if (UNLIKELY(status == 'E') && c->batch->error == BATCH_FINE && answers)
+    if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
         client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
-    if (UNLIKELY(c->notes.n > 0) && ss->server->tx == 'I')
+    if (UNLIKELY(c->notes.n > 0) && ss->server->tx == TX_IDLE)
         client_send_notes(c);
     if (ss->told != ss->server->reports)
         client_tell_reports(c, &w);
     stream_send(&c->st, out, w.n);
-    ss->tx = status;
     if (answers)
-        client_send_ready(c);
-    ss->tx = before; /* settle_batch compares the two */
+        client_say_ready(c, status);
     client_on_ready(c, status);
 }
 
 void client_on_ready(struct client *c, uint8_t status)
 {
     struct server *s = c->session.server;
-    session_settle_unnamed(&c->session);
-    s->unnamed = s->unnamed_done; /* what was only expected of skipped requests is forgotten */
+    session_batch_ends(&c->session, status);
     c->lost_runs = 0;
-    c->session.setup_failures = 0;
     settle_batch(c, status);
     if (UNLIKELY(c->replay != NULL) && !client_replay_on_ready(c, status))
         return;
@@ -164,7 +129,7 @@ void client_on_ready(struct client *c, uint8_t status)
     const bool keeps = c->group->conf.pool_mode == POOL_SESSION && !discards(c, status) &&
                        (!c->on_replica || client_route_mode(c) == ROUTE_REPLICA);
     client_batch_reset(c, false);
-    if (status != 'I' && c->group->conf.pool_mode == POOL_STATEMENT) {
+    if (status != TX_IDLE && c->group->conf.pool_mode == POOL_STATEMENT) {
         client_fatal(c, ERRRESP_FEATURE_NOT_SUPPORTED,
                      "transaction blocks are not allowed in statement pooling mode", NULL);
         return;
@@ -173,7 +138,7 @@ void client_on_ready(struct client *c, uint8_t status)
         return;
     if (UNLIKELY(c->group->role.leaves) && client_roles_end(c))
         return;
-    if (status == 'I' && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
+    if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
         client_let_go_at(c, c->ready_at);
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->ready_at))

@@ -2,15 +2,17 @@
 
 #include <stdlib.h>
 
-#include "members.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/console_ops.h"
 #include "proxy/context/worker.h"
+#include "proxy/wire/errresp.h"
 #include "await_setup.h"
 #include "client.h"
-#include "rules.h"
 #include "commit_xid.h"
+#include "members.h"
+#include "own_answers.h"
+#include "rules.h"
 
 struct forward {
     struct loop_msg msg;
@@ -77,10 +79,12 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     if (c->rules && client_rules_cancel(c))
         return true;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
-    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))
+    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c))) {
         cancel_batch(c);
-    else if (c->session.lease.in && !c->termination.event.at)
-        client_cancel_wait(c);
+    } else if (c->phase == PHASE_QUEUED && !c->termination.event.at) {
+        client_wait_end(c);
+        client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
+    }
     return true;
 }
 

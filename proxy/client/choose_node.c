@@ -13,37 +13,17 @@
 #include "async_commits.h"
 #include "client.h"
 #include "own_answers.h"
+#include "route_options.h"
 #include "route_wait.h"
 #include "rules.h"
 #include "server_lease.h"
 #include "track_writes.h"
-#include "transaction_node.h"
 
 /* A session that was on the primary so lately will go there again: it is likely to need a fresh sample next. */
 static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
 
 /* A read that only replicas may serve asks again for a sample after this time. */
 static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
-
-enum consistency client_route_level(const struct client *c)
-{
-    if (c->own.level)
-        return c->own.level;
-    return UNLIKELY(c->rules != NULL) ? client_rules_reads(c).level : c->group->rules.level;
-}
-
-/* A listener's fixed route holds whatever the session asks for. */
-int client_route_mode(const struct client *c)
-{
-    return c->route_mode == ROUTE_AUTO && c->own.route ? c->own.route : c->route_mode;
-}
-
-usec_t client_route_max_lag(const struct client *c)
-{
-    if (c->own.has_max_lag)
-        return c->own.max_lag;
-    return c->rules ? client_rules_reads(c).max_lag : c->group->rules.max_lag;
-}
 
 /* The promise that no read is older; 0: none. */
 static usec_t bound_of(const struct client *c)
@@ -218,6 +198,13 @@ static void give_up(struct client *c)
     freshness_give_up(&c->session.floor);
 }
 
+/* Returns what a replica must have for a read that arrived at `began`. */
+static struct route_need need_of(const struct client *c, usec_t began)
+{
+    return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED ? track_writes_need(c, began)
+                                                             : (struct route_need){0};
+}
+
 /* Fixes what the batch must see, and how long it may wait for that. */
 static void begin_routing(struct client *c, usec_t now)
 {
@@ -227,11 +214,9 @@ static void begin_routing(struct client *c, usec_t now)
     /* A read that is held until a replica has a write must not chase later writes. */
     const usec_t asked_at = c->wait.reason == RR_RECENT ? c->session.lease.asked_at : 0;
     c->reads.began = now;
-    c->reads.need = (struct route_need){0};
+    c->reads.need = c->batch->read ? need_of(c, asked_at ? asked_at : now) : (struct route_need){0};
     c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);
-    if (c->batch->read && level == CONSISTENCY_ACKNOWLEDGED)
-        c->reads.need = track_writes_need(c, asked_at ? asked_at : now);
-    else if (c->batch->read && level == CONSISTENCY_GLOBAL)
+    if (c->batch->read && level == CONSISTENCY_GLOBAL)
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
 }
 
@@ -248,8 +233,7 @@ bool client_route_stays(struct client *c)
     struct route_in in = input(c, now);
     in.read = true;
     in.began = now;
-    in.need =
-        in.level == CONSISTENCY_ACKNOWLEDGED ? track_writes_need(c, now) : (struct route_need){0};
+    in.need = need_of(c, now);
     return in.topo && route_stays(&in, c->session.server->pool->node);
 }
 
@@ -309,7 +293,7 @@ void client_route_note(const struct client *c, const struct route_out *r)
 
 /* -- before and after ----------------------------------------------------------------------------------------------- */
 
-bool client_route_linked(struct client *c)
+enum step_stop client_route_linked(struct client *c)
 {
     struct server *s = c->session.server;
     const struct topology *t = worker_topo(c->w, c->group->cluster);
@@ -319,7 +303,7 @@ bool client_route_linked(struct client *c)
     c->reads.incarnation = 0;
     if (!c->on_replica) {
         c->wait.until = 0;
-        return true;
+        return STEP_GOES_ON;
     }
     const bool known = freshness_knows(&t->nodes[node], s->ready_at);
     if (known)
@@ -329,7 +313,7 @@ bool client_route_linked(struct client *c)
                        (c->session.floor.lsn || c->session.floor.open));
     if (known || !asks) {
         c->wait.until = 0;
-        return true;
+        return STEP_GOES_ON;
     }
     const usec_t now = worker_now();
     const usec_t wait = c->group->rules.freshness_wait;
@@ -339,16 +323,15 @@ bool client_route_linked(struct client *c)
     manager_want_sample(c->w->proxy->manager, c->group->cluster);
     client_let_go(c);
     if (c->state == CLIENT_CLOSED)
-        return false;
+        return STEP_CLOSED;
     if (now < until) {
         c->wait.until = until;
         client_route_wait(c, RR_NEW);
-        return false;
+        return STEP_QUEUED;
     }
     c->batch->retry = true;
     c->wait.until = 0;
-    client_wake(c); /* it chooses again, the primary now */
-    return false;
+    return STEP_RESTART;
 }
 
 /* A sample would spare the next statement a wait. Reads that follow each other on a replica need none, and who has never read

@@ -8,6 +8,7 @@
 
 #include "replication/base/clock.h"
 #include "proxy/core/route/route.h"
+#include "step.h"
 
 struct client;
 struct server;
@@ -16,18 +17,14 @@ struct server;
 struct route_out client_route(struct client *c);
 /* Counts the decision, and writes a line for it (log_routes). No SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);
-/* What the session asks for, or else its rule, listener or pool. */
-usec_t client_route_max_lag(const struct client *c);
-enum consistency client_route_level(const struct client *c);
-int client_route_mode(const struct client *c); /* enum route_mode */
 /* Would client_route return ROUTE_WAIT again? For a batch that waits. */
 bool client_route_waits(struct client *c, usec_t now);
 /* May the linked replica serve the reads that have arrived since it was chosen? */
 bool client_route_stays(struct client *c);
 
 /* The server that was linked: may the batch be sent there? A connection may be newer than all that is known of its server; then
- * the client has let go of it and waits, or chooses again. */
-bool client_route_linked(struct client *c);
+ * the client has let go of it and waits (STEP_QUEUED), or goes to the primary (STEP_RESTART). */
+enum step_stop client_route_linked(struct client *c);
 
 /* The transaction, or the statement outside of one, is over: where it ran bounds what it wrote and saw. */
 void client_route_settle(struct client *c, const struct server *s, usec_t now);

@@ -22,7 +22,8 @@
 #include "proxy/session/session.h"
 #include "deferred_begin.h"
 #include "hangup.h"
-#include "home_server.h"
+#include "phase.h"
+#include "step.h"
 #include "tanist_settings.h"
 #include "track_writes.h"
 #include "termination.h"
@@ -117,6 +118,7 @@ struct client {
     enum client_state state;
 
     /* Its requests. */
+    enum client_phase phase;
     struct loop_task task; /* in the worker's run queue: client_wake */
     struct inbuf in;       /* not used yet */
     const uint8_t *view;   /* while they are worked on: the rest of in, or of the worker's buffer */
@@ -232,11 +234,7 @@ static inline bool client_woken(const struct client *c)
 /* Works on the client's input until more is needed or somebody must be waited for. Only for the handler of an event of the
  * loop itself (a socket, a task, a message); whatever the request loop can reach calls client_wake. */
 void client_process(struct client *c);
-void client_on_readable(struct stream *st);
 
-/* From pools: a server is linked; or the node cannot be had now, choose again or fail. */
-void client_on_server(struct lease *l, struct server *s);
-void client_on_refused(struct lease *l, const struct err *e);
 static inline void client_wait_in(struct client *c, struct list *l)
 {
     lease_wait(&c->session.lease, l);
@@ -251,12 +249,6 @@ static inline void client_drop_rest(struct client *c, uint32_t left)
     c->forward_left = left;
     c->forward_drop = left > 0;
 }
-/* A cancel request for a statement that has not been sent anywhere. */
-void client_cancel_wait(struct client *c);
-
-/* From its session: struct session_ops. */
-void client_on_matched(struct session *ss, const struct err *refused);
-void client_on_looked(struct session *ss);
 
 /* What is to be sent next, as far as it is there. */
 static inline struct slice client_next(const struct client *c)
@@ -264,31 +256,9 @@ static inline struct slice client_next(const struct client *c)
     return (struct slice){(const char *)c->view, c->view_n};
 }
 
-/* From replies. */
-void client_on_ready(struct client *c, uint8_t status);
-/* What its transaction has defined, passwords among it, counts for everybody from now on: before the client hears that it is done. */
-void client_tell_defined(struct client *c);
-void client_retry(struct client *c);
-/* A replica refused the batch as a write: remember its statement. */
-void client_learn(struct client *c);
-/* Our own Sync was answered: the rest of the batch goes to the primary. */
-session_then client_on_left;
-/* The server is gone or out of step (and unlinked already): answers by what was under way. aborted: the server said
- * FATAL before it completed anything. */
-void client_on_server_lost(struct client *c, bool aborted, const char *why);
-
 /* Sends the made-up answers that are due now, before anything else of the server's. */
 void client_send_fakes(struct client *c, struct server *s);
 
-/* startup_packet.c, authentication.c, login.c */
-void client_startup_on_bytes(struct client *c);
-void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e);
-void client_login_welcome(struct client *c);
-/* A server is linked for it: tries the client's start-up parameters there. */
-void client_login_verify(struct client *c);
-void client_login_free(struct client *c);
-/* failed_transaction.c: a request while the transaction is lost; bytes used, 0 if more are needed. */
-size_t client_lost_request(struct client *c, const uint8_t *p, size_t n);
 /* timeouts.c: some clients' times at each call, from the janitor; all of them within a few calls. */
 void client_timeouts_tick(struct worker *w, usec_t now);
 /* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */

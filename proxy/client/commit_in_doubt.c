@@ -16,32 +16,15 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
-#include "choose_node.h"
 #include "client.h"
 #include "kept_request.h"
 #include "own_answers.h"
 #include "route_wait.h"
 #include "server_lease.h"
+#include "transaction.h"
 
 /* Between two questions while the transaction is still in progress, or nobody can be asked. */
 static const usec_t DOUBT_PAUSE = 50 * USEC_PER_MS;
-
-struct doubt {
-    struct doubt_case fact;
-    struct doubt_owed owed;
-    usec_t deadline;
-    bool whole;     /* the client waits for ReadyForQuery */
-    bool on_server; /* its own server lives, and is asked */
-    bool unsynced;  /* our own commit was not waited for either */
-    uint8_t held_n;
-    uint8_t held[BATCH_HELD_MAX];
-};
-
-void client_doubt_free(struct client *c)
-{
-    free(c->doubt);
-    c->doubt = NULL;
-}
 
 /* -- what is owed --------------------------------------------------------------------------------------------------- */
 
@@ -148,7 +131,7 @@ static void end_on_server(struct client *c, const struct doubt *d, enum doubt_ve
     if (v != DOUBT_IS_COMMITTED)
         batch_failed(c->batch);
     c->batch->commit = BATCH_UNCERTAIN;
-    if (session_must_look(&c->session, 'I'))
+    if (session_must_look(&c->session, TX_IDLE))
         session_look(&c->session);
     else
         session_over(&c->session);
@@ -158,17 +141,18 @@ static void end(struct client *c, enum doubt_verdict v)
 {
     const struct doubt d = *c->doubt;
     client_wait_end(c);
-    client_doubt_free(c);
+    free(c->doubt);
+    c->doubt = NULL;
+    phase_move(c, c->session.server ? PHASE_SETTLING : PHASE_READ);
     c->session.lease.asked_at = 0;
     if (c->session.server) {
         end_on_server(c, &d, v);
         return;
     }
     tell_end(c, &d, v);
-    c->session.tx = 'I';
-    c->tx_since = 0;
+    txn_set_status(c, TX_IDLE, 0);
     if (d.whole)
-        batch_move(c->batch, BATCH_WHOLE);
+        c->batch->sent = BATCH_WHOLE;
     client_told(c);
 }
 
@@ -184,11 +168,12 @@ static bool make(struct client *c)
     if (!b->xid) /* then all that is known is that its connection was there */
         d->fact.learned = b->started;
     d->deadline = worker_now() + c->w->conf->repl.failover.client_hold;
-    d->whole = b->phase == BATCH_WHOLE;
+    d->whole = b->sent == BATCH_WHOLE;
     d->held_n = c->batch->held_n;
     memcpy(d->held, c->batch->held, c->batch->held_n);
     c->batch->held_n = 0;
     c->doubt = d;
+    phase_move(c, PHASE_DOUBT);
     return true;
 }
 
@@ -196,7 +181,7 @@ bool client_doubt_begin(struct client *c, bool wrote)
 {
     const struct batch *b = c->batch;
     const struct doubt_owed *o = &c->w->owed;
-    const bool commit = b->bits == CLASS_TX_COMMIT && c->session.tx == 'T';
+    const bool commit = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
     const bool unsynced = b->commit == BATCH_UNSYNCED,
                nothing = !unsynced && (b->commit == BATCH_EMPTY || (commit && !wrote));
     if ((b->facts & BATCH_CHAINS) || !can_tell(c, o) || (!b->xid && !unsynced && !nothing) ||
@@ -224,7 +209,7 @@ static bool send_question(struct client *c)
     strbuf_init(&b, sql, sizeof(sql));
     if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !server_ask(s, sql, TAG_XID))
         return false;
-    c->session.then = on_answered;
+    session_await(&c->session, on_answered);
     d->fact.status = DOUBT_NOT_ASKED;
     d->fact.node = s->pool->node;
     d->fact.asked_of = s->role_since;
@@ -306,7 +291,7 @@ static void on_answered(struct session *ss, const struct err *refused)
     if (d->on_server) {
         if (!again)
             end(c, DOUBT_IS_COMMITTED);
-        else if (worker_now() >= d->deadline || s->tx != 'I' || !send_question(c))
+        else if (worker_now() >= d->deadline || s->tx != TX_IDLE || !send_question(c))
             end(c, DOUBT_IS_UNKNOWN);
         return;
     }
@@ -350,13 +335,6 @@ void client_doubt_step(struct client *c)
         pause_for(c);
     else
         end(c, v);
-}
-
-bool client_doubt_ready(const struct client *c)
-{
-    const struct doubt_case *f = &c->doubt->fact;
-    return f->status != DOUBT_NOT_ASKED && f->status != DOUBT_IN_PROGRESS &&
-           doubt_judge(f, worker_topo(c->w, c->group->cluster)) != DOUBT_WAIT;
 }
 
 void client_doubt_tick(struct client *c, usec_t now)

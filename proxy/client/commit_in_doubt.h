@@ -28,8 +28,6 @@ void client_doubt_unsynced(struct client *c);
 
 /* Goes on with what is waited for. */
 void client_doubt_step(struct client *c);
-/* For those that wait: is it worth another step? */
-bool client_doubt_ready(const struct client *c);
 /* A server is linked to ask; none can be had now; the one that was asked is lost. */
 void client_doubt_on_server(struct client *c);
 void client_doubt_retry(struct client *c);
@@ -39,6 +37,5 @@ void client_doubt_on_row(struct client *c, const uint8_t *body, size_t n);
 void client_doubt_on_unsynced(struct client *c);
 /* Gives up when its time is over. */
 void client_doubt_tick(struct client *c, usec_t now);
-void client_doubt_free(struct client *c);
 
 #endif

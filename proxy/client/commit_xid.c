@@ -14,7 +14,6 @@
 #include "proxy/wire/frame.h"
 #include "proxy/context/worker.h"
 #include "client.h"
-#include "extended_protocol.h"
 
 enum { READY_LEN = FRAME_HEADER + 1 };
 enum { TXID_CURRENT_IF_ASSIGNED = 3348 }; /* pg_proc.dat; the same in every version */
@@ -49,7 +48,7 @@ bool client_xid_precede(struct client *c)
 {
     struct batch *b = c->batch;
     if (LIKELY(((b->bits | b->parsed_bits) & ~(unsigned)CLASS_READ) != CLASS_TX_COMMIT) ||
-        c->session.tx != 'T' || !c->session.tx_wrote || !wanted(c, RESOLVE_TRANSACTIONS))
+        c->session.tx != TX_OPEN || !c->session.tx_wrote || !wanted(c, RESOLVE_TRANSACTIONS))
         return true;
     if (!server_expect(c->session.server, PL_HIDDEN_QUERY, 0, TAG_XID))
         return false;
@@ -106,7 +105,7 @@ static bool ask(struct client *c)
 bool client_xid_before_sync(struct client *c)
 {
     const struct batch *b = c->batch;
-    if (LIKELY(b->read) || c->session.tx != 'I' || !(b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) ||
+    if (LIKELY(b->read) || c->session.tx != TX_IDLE || !(b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) ||
         (b->bits & (CLASS_TX | CLASS_SESSION)) || b->asked == 0 ||
         (b->facts & (BATCH_PARTIAL | BATCH_COPIES)) || (c->session.defines & DEFINES_NUMBERS) ||
         c->session.touches || c->session.server->pl.skipping ||
@@ -140,7 +139,7 @@ static bool is_plain(const struct client *c, const char *sql, size_t n)
 bool client_xid_converts(const struct client *c, const struct frame *f)
 {
     const struct batch *b = c->batch;
-    return f->type == 'Q' && c->session.tx == 'I' && b->reason == REASON_DML &&
+    return f->type == 'Q' && c->session.tx == TX_IDLE && b->reason == REASON_DML &&
            !c->continues_pipeline && b->n_statements == 1 &&
            !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
            wanted(c, RESOLVE_ALL) && f->total <= c->view_n &&
@@ -164,7 +163,6 @@ bool client_xid_convert(struct client *c, const struct frame *f)
     encode_execute(&w, "", 0);
     gather_wrote(g, &w);
     c->batch->form = BATCH_CONVERTED;
-    s->unnamed = 0;
     if (!server_expect(s, PL_PARSE_HIDDEN, 0, TAG_QUERY) ||
         !server_expect(s, PL_BIND_HIDDEN, 0, TAG_NONE) ||
         !server_expect(s, PL_EXECUTE, 0, TAG_NONE) || !ask(c) ||
@@ -195,5 +193,5 @@ bool client_xid_commits(const struct client *c)
     return b->xid != 0 ||
            (batch_xid_asked(c->batch, c->session.tx) && c->session.server &&
             stream_holds_back(&c->session.server->st)) ||
-           (c->session.tx == 'T' && batch_opened(b) && b->bits == CLASS_TX_COMMIT);
+           (c->session.tx == TX_OPEN && batch_opened(b) && b->bits == CLASS_TX_COMMIT);
 }

@@ -6,35 +6,34 @@
 
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "batch_begin.h"
-#include "extended_protocol.h"
+#include "forward.h"
 #include "own_answers.h"
 
 /* Nothing of it goes to the server: that may have ended the COPY with an error by now, and would run it. */
-static size_t refuse(struct client *c, uint8_t type)
+static struct step refuse(struct client *c, uint8_t type)
 {
     char text[80];
     snprintf(text, sizeof(text), "unexpected message type 0x%02X during COPY from stdin", type);
     client_tell(c, ERRRESP_PROTOCOL_VIOLATION, text, NULL);
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION,
                  "terminating connection because protocol synchronization was lost", NULL);
-    return 0;
+    return step_stops(STEP_CLOSED);
 }
 
-size_t client_copy_forward(struct client *c, const struct frame *f)
+struct step client_copy_forward(struct client *c, const struct frame *f)
 {
     switch (f->type) {
     case MSG_F_COPY_DATA:
     case MSG_F_COPY_DONE:
     case MSG_F_COPY_FAIL:
         if (stream_kept(&c->session.server->st) > STREAM_HIGH)
-            return 0;
+            return step_stops(STEP_AWAITS_SERVER);
         client_aim(c);
         c->session.server->copy = f->type == MSG_F_COPY_DATA ? COPY_IN : COPY_ENDED;
-        return client_pass(c, f);
+        return forward_message(c, f);
     case MSG_F_SYNC:
     case MSG_F_FLUSH:
-        return f->total <= c->view_n ? f->total : 0;
+        return f->total <= c->view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
     default:
         return refuse(c, f->type);
     }

@@ -2,21 +2,11 @@
 #ifndef TANIST_CLIENT_COPY_IN_H
 #define TANIST_CLIENT_COPY_IN_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "proxy/pool/server.h"
 #include "client.h"
 
 struct frame;
 
-/* Does the server wait for data, and for nothing else? */
-static inline bool client_copies_in(const struct client *c)
-{
-    return c->session.server && c->session.server->copy == COPY_IN;
-}
-
-/* Bytes used of the view; 0: more are needed, or the client is gone. */
-size_t client_copy_forward(struct client *c, const struct frame *f);
+/* Forwards or drops the message at the head of the view. Any but data, Sync and Flush closes the client. */
+struct step client_copy_forward(struct client *c, const struct frame *f);
 
 #endif

@@ -21,16 +21,13 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
-#include "await_setup.h"
-#include "batch_begin.h"
 #include "choose_node.h"
 #include "client.h"
 #include "kept_request.h"
 #include "local_statements.h"
-#include "notifications.h"
 #include "own_answers.h"
 #include "table_locks.h"
-#include "transaction_node.h"
+#include "transaction.h"
 #include "transaction_replay.h"
 
 /* Answers a lone statement. command: its messages, NULL for a Query. */
@@ -53,18 +50,14 @@ static void answer(struct client *c, const struct lone_command *command, const c
             encode_empty(&w, MSG_B_NO_DATA);
     }
     encode_command_complete(&w, tag);
-    if (UNLIKELY(c->notes.n > 0) && tx == 'I') {
+    if (UNLIKELY(c->notes.n > 0) && tx == TX_IDLE) {
         stream_send(&c->st, out, w.n);
         client_send_notes(c);
         w = writer_of(out, sizeof(out));
     }
     encode_ready(&w, tx);
-    c->session.tx = tx;
     c->ready_at = worker_now();
-    if (tx == 'I')
-        c->tx_since = 0;
-    else if (c->tx_since == 0)
-        c->tx_since = c->ready_at;
+    txn_set_status(c, tx, c->ready_at);
     c->group->stats.queries++;
     stream_send(&c->st, out, w.n);
     client_batch_reset(c, false);
@@ -90,16 +83,6 @@ static struct begin by_default(const struct client *c)
                           .isolation = p->serializable           ? ISOLATION_SERIALIZABLE
                                        : p->repeatable || unsure ? ISOLATION_REPEATABLE_READ
                                                                  : ISOLATION_READ_COMMITTED};
-}
-
-void client_begin_forget(struct client *c)
-{
-    table_locks_release(c);
-    if (c->begin.text)
-        slab_put(&c->w->begin_slab, c->begin.text);
-    local_forget(c);
-    c->begin = (struct begin){0};
-    c->session.deferred = false;
 }
 
 /* The line's end closes a comment. */
@@ -136,10 +119,10 @@ static bool defer(struct client *c, const struct lone_command *command, struct s
         return false;
     }
     adopt_modes(c, &c->batch->tx);
-    c->session.deferred = true;
+    session_defer_begin(&c->session);
     lex_init(&lx, sql, false);
     const struct lex_token t = lex_next(&lx);
-    answer(c, command, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", 'T');
+    answer(c, command, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", TX_OPEN);
     client_replay_begin(c);
     return true;
 }
@@ -147,10 +130,10 @@ static bool defer(struct client *c, const struct lone_command *command, struct s
 static bool defer_modes(struct client *c, const struct lone_command *command, struct slice sql)
 {
     struct begin *b = &c->begin;
-    if (b->read || c->session.tx == 'E' || local_any(c) || !keep_text(c, sql))
+    if (b->read || c->session.tx == TX_FAILED || local_any(c) || !keep_text(c, sql))
         return false;
     adopt_modes(c, &c->batch->tx);
-    answer(c, command, "SET", 'T');
+    answer(c, command, "SET", TX_OPEN);
     return true;
 }
 
@@ -161,11 +144,11 @@ static bool end_deferred(struct client *c, const struct lone_command *command)
     const struct batch *b = c->batch;
     if (b->tx.chain || c->session.subs.count > 0 || local_any(c))
         return false;
-    const bool commits = b->bits == CLASS_TX_COMMIT && c->session.tx == 'T';
-    txn_learn(c, 'I');
+    const bool commits = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
+    txn_learn(c, TX_IDLE);
     client_begin_forget(c);
     client_replay_free(c);
-    answer(c, command, commits ? "COMMIT" : "ROLLBACK", 'I');
+    answer(c, command, commits ? "COMMIT" : "ROLLBACK", TX_IDLE);
     return true;
 }
 
@@ -188,7 +171,7 @@ bool client_begin_answers(struct client *c, size_t end)
 {
     const struct batch *b = c->batch;
     const bool deferred = c->session.deferred;
-    const bool begins = !deferred && c->session.tx == 'I' && b->bits == CLASS_TX_BEGIN;
+    const bool begins = !deferred && c->session.tx == TX_IDLE && b->bits == CLASS_TX_BEGIN;
     const bool sets = deferred && b->bits == CLASS_SESSION && (b->facts & FACT_SET_TRANSACTION);
     const bool ends = deferred && (b->bits == CLASS_TX_COMMIT || b->bits == CLASS_TX_ROLLBACK);
     if (!(begins || sets || ends) || end <= FRAME_HEADER || b->n_statements != 1 ||
@@ -215,7 +198,7 @@ bool client_begin_answers(struct client *c, size_t end)
 void client_begin_note(struct client *c, struct slice sql, const struct classification *k)
 {
     struct begin *b = &c->begin;
-    if (c->session.tx != 'I' || c->session.deferred || k->bits != CLASS_TX_BEGIN)
+    if (c->session.tx != TX_IDLE || c->session.deferred || k->bits != CLASS_TX_BEGIN)
         return;
     /* A second BEGIN in the same transaction only adds its modes. */
     if ((c->batch->each & CLASS_TX) != CLASS_TX_BEGIN || !b->text) {
@@ -231,11 +214,11 @@ void client_begin_note(struct client *c, struct slice sql, const struct classifi
 void client_begin_again(struct client *c)
 {
     const struct begin *b = &c->begin;
-    if (c->session.tx == 'I' || c->session.deferred || b->tied || b->len == 0 || !c->on_replica ||
-        c->session.pin != PIN_NONE || c->group->conf.pool_mode != POOL_TRANSACTION ||
-        (begin_lasts(b) && b->read))
+    if (c->session.tx == TX_IDLE || c->session.deferred || b->tied || b->len == 0 ||
+        !c->on_replica || c->session.pin != PIN_NONE ||
+        c->group->conf.pool_mode != POOL_TRANSACTION || (begin_lasts(b) && b->read))
         return;
-    c->session.deferred = true;
+    session_defer_begin(&c->session);
 }
 
 /* -- on a server ---------------------------------------------------------------------------------------------------- */
@@ -245,8 +228,9 @@ void client_begin_again(struct client *c)
 static bool must_fail(const struct client *c)
 {
     const struct batch *b = c->batch;
-    return c->session.tx == 'E' && (c->view[0] != MSG_F_QUERY || b->first != CLASS_TX_ROLLBACK ||
-                                    (b->facts & BATCH_CHAINS));
+    return c->session.tx == TX_FAILED &&
+           (c->view[0] != MSG_F_QUERY || b->first != CLASS_TX_ROLLBACK ||
+            (b->facts & BATCH_CHAINS));
 }
 
 /* The empty SELECT takes a snapshot, since what must come before one is refused behind it. */
@@ -278,51 +262,12 @@ bool client_begin_send(struct client *c)
            (!must_fail(c) || server_hide_as(c->session.server, fails, TAG_FAILS));
 }
 
-/* A lone Sync stands in for the request, so the move is routed, queued and set up like any batch. Only the setup is sent. */
-static void send_idle_setup(struct client *c)
-{
-    static const uint8_t sync[] = {MSG_F_SYNC, 0, 0, 0, 4};
-    const uint8_t *const view = c->view;
-    const size_t view_n = c->view_n;
-    size_t answered = 0;
-    c->view = sync;
-    c->view_n = sizeof(sync);
-    if (c->session.server ? client_batch_resume(c) : client_batch_begin(c, &answered)) {
-        client_retain_end(c);
-        if (await_setup(c) != SETUP_AWAITED)
-            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to move the transaction", NULL);
-    }
-    c->view = view;
-    c->view_n = view_n;
-    c->inspected = 0;
-}
-
-bool client_begin_idle(struct client *c)
-{
-    BUG_ON(!c->begin.moves_idle || !c->session.deferred);
-    if (!c->session.server || c->batch->setup == BATCH_SETUP_OPEN) {
-        send_idle_setup(c);
-        return false;
-    }
-    c->begin.moves_idle = c->session.deferred = false;
-    client_batch_reset(c, false);
-    return true;
-}
-
-void client_begin_idle_failed(struct client *c)
-{
-    c->begin.moves_idle = false;
-    table_locks_uncount(c);
-    client_batch_reset(c, false);
-    client_wake(c);
-}
-
 /* True if the batch may have taken a snapshot. Analysing a query takes one too. */
 static bool took_snapshot(const struct client *c)
 {
     const struct batch *b = c->batch;
     const unsigned queries = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN;
-    if (c->session.tx == 'E' && b->completed == 0)
+    if (c->session.tx == TX_FAILED && b->completed == 0)
         return false;
     if (b->n_statements == 0 && (!b->parsed || b->parsed->cls.empty))
         return false;
@@ -334,7 +279,7 @@ static void chain(struct client *c)
 {
     struct begin *b = &c->begin;
     local_forget(c);
-    if (c->session.tx == 'E') { /* the abort has forgotten the modes */
+    if (c->session.tx == TX_FAILED) { /* the abort has forgotten the modes */
         client_begin_forget(c);
         *b = by_default(c);
         b->tied = !keep_text(c, slice_of("BEGIN"));
@@ -347,22 +292,22 @@ void client_begin_settle(struct client *c, uint8_t status)
 {
     struct begin *b = &c->begin;
     const struct batch *batch = c->batch;
-    c->session.deferred = false;
+    session_end_deferral(&c->session);
     if (b->text)
         txn_learn(c, status);
-    if (status == 'I') {
+    if (status == TX_IDLE) {
         if (b->text || b->tied)
             client_begin_forget(c);
         return;
     }
-    if (UNLIKELY(batch->facts & BATCH_CHAINS) && status == 'T')
+    if (UNLIKELY(batch->facts & BATCH_CHAINS) && status == TX_OPEN)
         table_locks_release(c);
     else if (c->on_replica)
         table_locks_take(c);
     if (!c->on_replica)
         return;
     client_route_settle(c, c->session.server, worker_now());
-    if ((batch->facts & BATCH_CHAINS) && status == 'T') {
+    if ((batch->facts & BATCH_CHAINS) && status == TX_OPEN) {
         chain(c);
         return;
     }
@@ -371,20 +316,20 @@ void client_begin_settle(struct client *c, uint8_t status)
     b->told_time |= (batch->facts & FACT_TELLS_TIME) != 0;
     if (batch->n_statements > 0 || batch->executes > 0)
         b->bound = batch->form == BATCH_EXTENDED && batch->executes < batch->n_statements;
-    if (status == 'T' ||
-        c->session.tx != 'E') /* nothing stays of what is said to a failed transaction */
+    if (status == TX_OPEN ||
+        c->session.tx != TX_FAILED) /* nothing stays of what is said to a failed transaction */
         b->tied |= (batch->facts & (BATCH_TIES | BATCH_PORTALS | BATCH_FETCHES));
 }
 
 void client_begin_left(struct client *c)
 {
     struct begin *b = &c->begin;
-    if (c->session.tx == 'I') {
+    if (c->session.tx == TX_IDLE) {
         client_begin_forget(c);
         return;
     }
-    if (c->session.tx == 'E') {
-        client_begin_settle(c, 'E');
+    if (c->session.tx == TX_FAILED) {
+        client_begin_settle(c, TX_FAILED);
         return;
     }
     client_route_settle(c, c->session.server, worker_now());
@@ -392,5 +337,6 @@ void client_begin_left(struct client *c)
     table_locks_take(c);
     if (c->batch->facts & BATCH_CHAINS)
         local_forget(c);
-    c->session.deferred = b->leaves = b->read = true;
+    session_defer_begin(&c->session);
+    b->leaves = b->read = true;
 }

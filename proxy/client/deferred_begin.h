@@ -32,7 +32,7 @@ struct begin {
     bool bound;
     /* text->tables is not empty. */
     bool holds_tables;
-    /* It is beginning again on the primary without a request of the client (client_begin_idle). */
+    /* It is beginning again on the primary without a request of the client (idle_move.h). */
     bool moves_idle;
     /* Its first statement has run. */
     bool has_run;
@@ -63,17 +63,10 @@ static inline bool begin_lasts(const struct begin *b)
 /* Answers the inspected batch, the first `end` bytes of the view, if it is a lone BEGIN, or a lone SET TRANSACTION, COMMIT or
  * ROLLBACK of a transaction that has no server. True: it was answered. */
 bool client_begin_answers(struct client *c, size_t end);
-/* The transaction is over, or nothing is to be known of its beginning. */
-void client_begin_forget(struct client *c);
 /* A statement of a batch that begins a transaction by Bind and Execute. */
 void client_begin_note(struct client *c, struct slice sql, const struct classification *k);
 /* In front of the first statement, in the same packet. False: no room. */
 bool client_begin_send(struct client *c) MUST_CHECK;
-
-/* Takes the next step for begin.moves_idle. True: the transaction is on the primary, and the client's requests go on. */
-bool client_begin_idle(struct client *c) MUST_CHECK;
-/* That move has failed. The client is not told: its transaction is still deferred. */
-void client_begin_idle_failed(struct client *c);
 
 /* The server of a transaction is to be left or is lost: begin again at the next statement, if that is possible. */
 void client_begin_again(struct client *c);

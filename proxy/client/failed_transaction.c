@@ -1,6 +1,5 @@
-/* A session without a server that must still answer: its transaction was lost with its server and stays failed until the
- * client ends it, as PostgreSQL's own failed transactions do; or an error was answered and everything up to Sync is skipped.
- * Source: protocol chapter, "Extended Query" (error recovery). */
+#include "failed_transaction.h"
+
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
@@ -11,6 +10,7 @@
 #include "proxy/context/worker.h"
 #include "client.h"
 #include "own_answers.h"
+#include "transaction.h"
 
 static void refuse(struct client *c)
 {
@@ -34,8 +34,7 @@ static enum client_parsed end_of(const struct classification *k)
 static void end_transaction(struct client *c)
 {
     client_say_done(c, "ROLLBACK");
-    c->tx_end = TX_KEPT;
-    c->session.tx = 'I';
+    txn_end_lost(c);
 }
 
 /* PostgreSQL answers ROLLBACK to the COMMIT of a transaction that has failed, and no error: its client has heard of one
@@ -43,8 +42,7 @@ static void end_transaction(struct client *c)
 static void refuse_commit(struct client *c)
 {
     refuse(c);
-    c->tx_end = TX_KEPT;
-    c->session.tx = 'I';
+    txn_end_lost(c);
 }
 
 static void classify(struct client *c, struct slice sql, struct classification *k)
@@ -94,22 +92,8 @@ static int on_parse(struct client *c, const uint8_t *body, size_t n)
         skip(c);
         return 0;
     }
-    struct pstmt *p =
-        pstmt_get(&c->w->pstmts, m.sql, m.types, m.n_types, params_backslash(c->session.told));
-    if (!p)
+    if (!session_parse_locally(&c->session, &m))
         return ERR_NOMEM;
-    if (m.name.n == 0) {
-        session_set_unnamed(&c->session, p);
-        pstmt_unref(p);
-    } else {
-        struct named *old = named_find(&c->session.named, m.name);
-        if (old)
-            named_remove(&c->session.named, old);
-        const struct named *added = named_add(&c->session.named, m.name, p);
-        pstmt_unref(p);
-        if (!added)
-            return ERR_NOMEM;
-    }
     client_say_empty(c, MSG_B_PARSE_COMPLETE);
     return 0;
 }
@@ -120,8 +104,7 @@ static int on_bind(struct client *c, const uint8_t *body, size_t n)
     struct classification k;
     if (decode_bind(body, n, n, &m) < 0)
         return ERR_PROTO;
-    struct named *named = m.statement.n ? named_find(&c->session.named, m.statement) : NULL;
-    const struct pstmt *p = m.statement.n ? (named ? named->stmt : NULL) : c->session.unnamed;
+    const struct pstmt *p = session_statement(&c->session, m.statement);
     c->parsed = PARSED_OTHER;
     if (p) {
         classify(c, (struct slice){p->sql, p->sql_len}, &k);
@@ -154,9 +137,8 @@ static int on_close(struct client *c, const uint8_t *body, size_t n)
     struct msg_target m;
     if (decode_target(body, n, &m) < 0)
         return ERR_PROTO;
-    struct named *named = m.kind == 'S' && m.name.n ? named_find(&c->session.named, m.name) : NULL;
-    if (named)
-        named_remove(&c->session.named, named);
+    if (m.kind == 'S')
+        session_close_locally(&c->session, m.name);
     client_say_empty(c, MSG_B_CLOSE_COMPLETE);
     return 0;
 }
@@ -191,43 +173,42 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
 }
 
 /* The Query that the error answered already. */
-static size_t drop_query(struct client *c, const struct frame *f, size_t n)
+static struct step drop_query(struct client *c, const struct frame *f, size_t n)
 {
     c->skip = SKIP_NOTHING;
     client_drop_rest(c, f->total > n ? f->total - (uint32_t)n : 0);
     client_send_ready(c);
-    return f->total > n ? n : f->total;
+    return step_used(f->total > n ? n : f->total);
 }
 
-size_t client_lost_request(struct client *c, const uint8_t *p, size_t n)
+struct step client_lost_request(struct client *c, const struct frame *f)
 {
-    struct frame f = {0};
-    if (frame_next(p, n, FRAME_FRONTEND, &f) != FRAME_OK)
-        return 0;
+    const size_t n = c->view_n;
     if (c->skip == SKIP_QUERY)
-        return drop_query(c, &f, n);
-    const bool skipping = c->skip == SKIP_TO_SYNC && f.type != 'S';
-    if (f.total > n) {
-        if (!skipping && f.total <= CLIENT_INSPECT_MAX) /* a longer one is not a ROLLBACK */
-            return 0;
-        client_drop_rest(c, f.total - (uint32_t)n); /* also where a server is linked */
-        if (f.type == 'Q' && !skipping) {
+        return drop_query(c, f, n);
+    const bool skipping = c->skip == SKIP_TO_SYNC && f->type != MSG_F_SYNC;
+    if (f->total > n) {
+        /* A longer message is not a ROLLBACK. */
+        if (!skipping && f->total <= CLIENT_INSPECT_MAX)
+            return step_stops(STEP_NEEDS_INPUT);
+        client_drop_rest(c, f->total - (uint32_t)n);
+        if (f->type == MSG_F_QUERY && !skipping) {
             refuse(c);
             client_send_ready(c);
         } else if (!skipping) {
             skip(c);
         }
-        return n;
+        return step_used(n);
     }
     if (skipping)
-        return f.total;
-    if (f.type == 'S') {
+        return step_used(f->total);
+    if (f->type == MSG_F_SYNC) {
         c->skip = SKIP_NOTHING;
         client_send_ready(c);
-    } else if (f.type == 'Q') {
-        on_query(c, p + FRAME_HEADER, f.body_len);
-    } else if (on_extended(c, &f, p + FRAME_HEADER) < 0) {
+    } else if (f->type == MSG_F_QUERY) {
+        on_query(c, c->view + FRAME_HEADER, f->body_len);
+    } else if (on_extended(c, f, c->view + FRAME_HEADER) < 0) {
         skip(c);
     }
-    return f.total;
+    return step_used(f->total);
 }

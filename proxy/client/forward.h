@@ -5,11 +5,25 @@
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/expect.h"
+#include "proxy/session/prepare.h"
 #include "proxy/wire/frame.h"
 #include "client.h"
 #include "own_answers.h"
 #include "step.h"
+
+/* Makes the gather collect for the client's server connection. It must not hold bytes for another one. */
+static inline void client_aim(struct client *c)
+{
+    if (gather_empty(&c->w->gather))
+        gather_begin(&c->w->gather, &c->session.server->st);
+    BUG_ON(c->w->gather.to != &c->session.server->st);
+}
+
+/* Does the server wait for data, and for nothing else? */
+static inline bool client_copies_in(const struct client *c)
+{
+    return c->session.server && c->session.server->copy == COPY_IN;
+}
 
 /* Forwards the message at the head of the view unchanged, by reference. What has not arrived follows as it comes. */
 static inline struct step forward_message(struct client *c, const struct frame *f)
@@ -34,5 +48,8 @@ static inline struct step forward_expecting(struct client *c, const struct frame
     return session_expect(&c->session, kind, 0, TAG_NONE) ? forward_message(c, f)
                                                           : forward_no_room(c);
 }
+
+/* Adds a Sync or a Flush of tanist's own. The caller expects the answer, if there is one. */
+void forward_empty(struct client *c, uint8_t type);
 
 #endif

@@ -7,7 +7,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
-#include "copy_in.h"
+#include "forward.h"
 
 static const usec_t GRACE = 2 * USEC_PER_SEC;
 static const usec_t PROBE_FIRST = 100 * USEC_PER_MS;
@@ -56,13 +56,12 @@ static bool is_owed_answers(const struct client *c, usec_t now)
         return true;
     if (c->state != CLIENT_READY)
         return false;
-    if (c->session.lease.in || c->session.then || c->doubt || client_woken(c))
+    if (phase_waits(c->phase) || client_woken(c))
         return true;
     if (!s || client_copies_in(c) || c->forward_left > 0)
         return false;
     /* Without a Sync, the server may never answer. */
-    return c->batch->phase == BATCH_WHOLE ||
-           (!pipeline_empty(&s->pl) && now - c->hangup.at < GRACE);
+    return c->batch->sent == BATCH_WHOLE || (!pipeline_empty(&s->pl) && now - c->hangup.at < GRACE);
 }
 
 /* The walsender is told of the end behind the last message, and closes the connection itself. */

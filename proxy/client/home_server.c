@@ -5,17 +5,9 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
-#include "cancel_request.h"
+#include "proxy/core/cancel_key.h"
 #include "client.h"
 #include "server_lease.h"
-
-void home_client_gone(struct client *c)
-{
-    home_leave(&c->session.lease);
-    if (c->home_limit)
-        atomic_fetch_sub_explicit(&c->home_limit->homes, 1, memory_order_relaxed);
-    c->home_limit = NULL;
-}
 
 bool home_seek(struct client *c)
 {

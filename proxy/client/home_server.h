@@ -12,11 +12,9 @@
 struct client;
 struct server;
 
-/* At login. true: go on (with or without a home); false: a server logs in, client_on_server or client_on_refused follows. */
+/* At login. true: go on (with or without a home); false: a server logs in, the client is woken afterwards. */
 bool home_seek(struct client *c) MUST_CHECK;
 /* The client that sought was linked: the server becomes its home, if it is nobody's, and goes back to its pool. */
 void home_found(struct client *c);
-
-void home_client_gone(struct client *c);
 
 #endif

@@ -7,13 +7,11 @@
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/modules.h"
-#include "vacate.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/context/worker.h"
 #include "async_commits.h"
-#include "choose_node.h"
 #include "client.h"
 #include "deferred_begin.h"
 #include "kept_request.h"
@@ -22,6 +20,7 @@
 #include "rules.h"
 #include "statement_costs.h"
 #include "table_locks.h"
+#include "vacate.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
 
@@ -95,7 +94,7 @@ look_behind(const struct client *c, const struct classification *k, struct class
     if (executes)
         session_executes(&c->session, copy);
     if (new_code) { /* what a transaction does on a replica is not refused for a guess */
-        const bool reads = k->bits == CLASS_READ || (c->session.tx != 'I' && c->on_replica &&
+        const bool reads = k->bits == CLASS_READ || (c->session.tx != TX_IDLE && c->on_replica &&
                                                      !c->session.deferred && c->session.server);
         copy->touches |= reads ? (unsigned)TOUCH_SETTINGS : call.touches;
         copy->facts |= FACT_ALL_SETTINGS;
@@ -132,14 +131,8 @@ static void batch_add(struct client *c, const struct classification *text)
         (k->reason == REASON_NONE || k->reason == REASON_UNKNOWN_FUNCTION))
         footprint_add_all(&b->footprint);
     /* In a transaction that has failed nothing is run before its end. */
-    const bool runs = c->session.tx != 'E' || (b->first & CLASS_TX_EXIT) || text == &anything;
-    if (UNLIKELY(k->touches | k->releases) && runs)
-        session_note(&c->session, k);
-    if (UNLIKELY(c->session.made.all != NULL) && k->defines && runs)
-        session_defines(&c->session);
-    /* A session's channels must be on the server before its first savepoint, lest a rollback to that takes them away. */
-    if (UNLIKELY(c->session.subs.count > 0) && (k->bits & CLASS_TX_SAVEPOINT))
-        c->session.touches |= TOUCH_LISTEN;
+    const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
+    session_note_statement(&c->session, k, runs);
     if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
         client_async_begin(c);
         if (k->commit > b->commit_text)
@@ -150,11 +143,6 @@ static void batch_add(struct client *c, const struct classification *text)
     const bool vouched = UNLIKELY(k->hint.n) && take_hint(c, k->hint);
     if (k->reason != REASON_NONE && !vouched)
         b->facts |= BATCH_DOUBTFUL;
-    if (k->reason == REASON_UTILITY && c->group)
-        c->session.defines |= DEFINES_NUMBERS;
-    /* What a session drops that has temporary objects is one of them, mostly. */
-    if (!((k->releases & c->session.pinned) & TOUCH_TEMP))
-        c->session.defines |= k->defines;
     if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))
         catalogs_miss(c->w, c->group);
 }
@@ -207,8 +195,8 @@ void client_inspect_nothing(struct client *c, uint8_t type)
 {
     if (type == 'Q' || type == 'F')
         batch_add(c, type == 'Q' ? &anything : &call);
-    if (type == 'Q' && c->session.sql->naming < NAMES_ALL)
-        c->session.sql->naming = NAMES_ALL;
+    if (type == 'Q')
+        session_note_any_name(&c->session);
     batch_unknown(c);
     c->batch->facts |= BATCH_COMMITS | BATCH_PARTIAL;
     if (UNLIKELY(c->rules != NULL))
@@ -251,30 +239,6 @@ static void remember(struct pstmt **at, struct pstmt *p)
     struct pstmt *old = *at;
     *at = pstmt_ref(p);
     pstmt_unref(old);
-}
-
-static struct pstmt *stmt_of(struct client *c, struct slice name)
-{
-    if (name.n == 0)
-        return c->batch->unnamed ? c->batch->unnamed : c->session.unnamed;
-    const uint64_t hash = c->batch->n_made ? slice_hash(name) : 0;
-    for (unsigned i = c->batch->n_made; i > 0; i--) /* a Close before it may have freed the name */
-        if (c->batch->made[i - 1].name == hash)
-            return c->batch->made[i - 1].stmt;
-    struct named *n = named_find(&c->session.named, name);
-    return n ? n->stmt : NULL;
-}
-
-/* The Binds behind it are looked at next, when the session does not have the statement yet. */
-static void batch_makes(struct client *c, struct slice name, struct pstmt *p)
-{
-    struct batch *b = c->batch;
-    if (name.n == 0)
-        remember(&b->unnamed, p);
-    else if (b->n_made < BATCH_MADE_MAX)
-        b->made[b->n_made++] = (struct made){slice_hash(name), pstmt_ref(p)};
-    else
-        batch_add(c, &p->cls); /* too many to tell apart: as if all were executed */
 }
 
 /* By the protocol, a name that PREPARE made. */
@@ -325,7 +289,9 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     if (p.name.n > 0)
         session_parsed(&c->session, &st->cls);
     remember(&c->batch->parsed, st);
-    batch_makes(c, p.name, st);
+    /* Too many statements to tell apart count as if all were executed. */
+    if (!session_foresee(&c->session, p.name, st))
+        batch_add(c, &st->cls);
     pstmt_unref(st);
     return 0;
 }
@@ -336,7 +302,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     const int rc = decode_bind(body, have, f->body_len, &b);
     if (rc < 0)
         return rc;
-    struct pstmt *st = stmt_of(c, b.statement);
+    struct pstmt *st = session_foreseen(&c->session, b.statement);
     if (st) {
         classify_stmt(c, st);
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
@@ -364,7 +330,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     }
     c->batch->facts |= b.portal.n > 0 ? BATCH_PORTALS : 0U;
     if (b.portal.n > 0 && (c->batch->facts & BATCH_FLUSH) &&
-        c->session.tx == 'I') { /* it stays there until Sync */
+        c->session.tx == TX_IDLE) { /* it stays there until Sync */
         c->batch->bits |= CLASS_UNKNOWN;
         c->batch->each |= CLASS_UNKNOWN;
     }
@@ -380,12 +346,12 @@ static int inspect_target(struct client *c, const struct frame *f, const uint8_t
     const int rc = decode_target(body, f->body_len, &t);
     if (rc < 0)
         return rc;
-    const struct pstmt *st = f->type == 'D' ? stmt_of(c, t.name) : NULL;
+    const struct pstmt *st = f->type == 'D' ? session_foreseen(&c->session, t.name) : NULL;
     if (UNLIKELY(st && session_names_matter(&st->cls))) /* "EXECUTE x", parsed on another server */
         session_note_names(&c->session, &st->cls);
     if (is_made(c, t.name)) {
         note_made(c);
-        c->session.touches |= f->type == 'C' ? TOUCH_PREPARED : 0U;
+        session_note_touches(&c->session, f->type == 'C' ? TOUCH_PREPARED : 0U);
     }
     return 0;
 }
@@ -414,8 +380,9 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
         return inspect_bind(c, f, body, have);
     case 'E':
         c->batch->executes++;
-        if ((c->session.tx != 'I' || (c->batch->bits & CLASS_TX_BEGIN)) && have == f->body_len &&
-            decode_execute(body, have, &e) == 0 && e.max_rows > 0 && may_return_rows(c, &e))
+        if ((c->session.tx != TX_IDLE || (c->batch->bits & CLASS_TX_BEGIN)) &&
+            have == f->body_len && decode_execute(body, have, &e) == 0 && e.max_rows > 0 &&
+            may_return_rows(c, &e))
             c->batch->facts |= BATCH_FETCHES;
         return 0;
     case 'D':
@@ -459,16 +426,15 @@ static void end_with_flush(struct client *c)
 {
     c->batch->facts |= BATCH_FLUSH;
     c->batch->bits |= c->batch->parsed_bits;
-    c->session.touches |= (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0;
-    if (c->session.tx == 'I' && (c->batch->facts & BATCH_PORTALS))
+    session_note_touches(&c->session, (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0);
+    if (c->session.tx == TX_IDLE && (c->batch->facts & BATCH_PORTALS))
         c->batch->bits |= CLASS_UNKNOWN;
 }
 
-enum scan client_scan(struct client *c, size_t *end, bool *flush)
+enum step_stop client_scan(struct client *c, struct scanned *out)
 {
     size_t at = 0;
-    *end = 0;
-    *flush = false;
+    *out = (struct scanned){0};
     c->inspected = 0;
     while (at < c->view_n) {
         struct frame f = {0};
@@ -476,44 +442,44 @@ enum scan client_scan(struct client *c, size_t *end, bool *flush)
         const enum frame_result r = frame_next(c->view + at, left, FRAME_FRONTEND, &f);
         if (r == FRAME_BAD) {
             client_breaks_protocol(c, frame_bad_reason(c->view + at, left, FRAME_FRONTEND));
-            return SCAN_FAILED;
+            return STEP_CLOSED;
         }
         if (r == FRAME_MORE)
             break;
         if (f.type == 'X') { /* what it did not end with a Sync would be undone */
             client_close(c, "client sent Terminate");
-            return SCAN_FAILED;
+            return STEP_CLOSED;
         }
         if (f.total > left) {
             if (f.total <= CLIENT_INSPECT_MAX && c->view_n <= CLIENT_INSPECT_MAX)
                 break;
             batch_unknown(c); /* too long to look at: it streams to the primary */
-            return SCAN_ROUTE;
+            return STEP_GOES_ON;
         }
         if (client_inspect(c, &f, c->view + at + FRAME_HEADER, f.body_len) < 0) {
             client_breaks_protocol(c, "invalid message format");
-            return SCAN_FAILED;
+            return STEP_CLOSED;
         }
         at += f.total;
         c->inspected = at;
         if (f.type == 'Q' || f.type == 'F' || f.type == 'S' || f.type == 'H') {
-            *end = at;
-            *flush = f.type == 'H';
-            if (*flush)
+            out->end = at;
+            out->flush = f.type == 'H';
+            if (out->flush)
                 end_with_flush(c);
             /* If what is in front of a Query fails, the server skips up to a Sync that has not come: it cannot run again elsewhere. */
             if (f.type == 'Q' && at > f.total)
                 batch_unknown(c);
-            return SCAN_ROUTE;
+            return STEP_GOES_ON;
         }
     }
     if (at > 0 && c->view_n == c->stands_at) {
-        *flush = true;
+        out->flush = true;
         end_with_flush(c);
-        return SCAN_ROUTE;
+        return STEP_GOES_ON;
     }
     if (c->view_n < BATCH_WAIT_MAX)
-        return SCAN_MORE;
+        return STEP_NEEDS_INPUT;
     batch_unknown(c);
-    return SCAN_ROUTE;
+    return STEP_GOES_ON;
 }

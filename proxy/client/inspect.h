@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "step.h"
 
 struct client;
 struct frame;
@@ -18,10 +19,18 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
 /* A message that is too long to look at joins it: a Query may do anything. */
 void client_inspect_nothing(struct client *c, uint8_t type);
 
-enum scan { SCAN_MORE = 0, SCAN_ROUTE, SCAN_FAILED };
+struct scanned {
+    /* The length of the batch if all of it is in the view, else 0. */
+    size_t end;
+    /* It ends with a Flush, or with a pause of the client. */
+    bool flush;
+};
 
-/* Looks at everything up to Sync, Flush or a Query, or to the end if nothing more has come for a while. *end: its length if all
- * of it is there, else 0. */
-enum scan client_scan(struct client *c, size_t *end, bool *flush) MUST_CHECK;
+/* Inspects the view up to a Sync, a Flush or a Query, or to its end if nothing more has come for a while. Returns STEP_GOES_ON if
+ * the batch can be routed, else STEP_NEEDS_INPUT or STEP_CLOSED. */
+enum step_stop client_scan(struct client *c, struct scanned *out) MUST_CHECK;
+
+/* A replica refused the batch as a write: remember its statement. */
+void client_learn(struct client *c);
 
 #endif

@@ -6,7 +6,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
-#include "own_answers.h"
 
 enum { RETAINED_MAX = 64 * 1024 };
 
@@ -14,8 +13,8 @@ static const struct kept_request empty;
 
 static void point_at(struct client *c, struct kept_request *r)
 {
-    c->session.batch = c->batch = &r->batch;
-    c->session.sql = &r->sql;
+    c->batch = &r->batch;
+    session_use_batch(&c->session, &r->batch, &r->sql);
 }
 
 static bool has_own(const struct client *c)
@@ -44,17 +43,10 @@ static ALWAYS_INLINE void let_go(struct client *c)
     const struct batch *b = c->batch;
     pstmt_unref(b->stmt);
     pstmt_unref(b->parsed);
-    pstmt_unref(b->unnamed);
-    pstmt_unref(b->unnamed_before);
-    for (unsigned i = 0; i < b->n_made; i++)
-        pstmt_unref(b->made[i].stmt);
-    for (unsigned i = 0; i < b->n_closed; i++)
-        named_unref(b->closed[i]);
     if (UNLIKELY(b->values != NULL))
         free(b->values);
     client_retain_end(c);
-    c->session.asks = 0;
-    session_names_reset(&c->session);
+    session_batch_reset(&c->session);
 }
 
 void client_request_end(struct client *c)
@@ -68,6 +60,8 @@ void client_request_end(struct client *c)
 
 void client_request_rest(struct client *c)
 {
+    if (c->phase == PHASE_READ && c->in.n == 0 && !c->batch->started)
+        phase_move(c, PHASE_IDLE);
     if (!c->session.server && !c->session.lease.in && !c->doubt && !c->replay && c->in.n == 0 &&
         c->forward_left == 0 && !batch_opened(c->batch))
         client_request_end(c);
@@ -76,10 +70,11 @@ void client_request_rest(struct client *c)
 void client_batch_reset(struct client *c, bool retry)
 {
     struct batch *b = c->batch;
+    phase_rewind(c);
     if (!has_own(c))
         return;
     let_go(c);
-    memcpy(b, &empty.batch, offsetof(struct batch, made));
+    memcpy(b, &empty.batch, offsetof(struct batch, held));
     b->retry = retry;
 }
 
@@ -91,7 +86,10 @@ bool client_retain(struct client *c, size_t n)
         return false;
     if (!kept->p && w->n_spare > 0)
         *kept = w->spare[--w->n_spare];
-    return inbuf_keep(kept, c->view, n);
+    if (!inbuf_keep(kept, c->view, n))
+        return false;
+    session_mark_batch(&c->session);
+    return true;
 }
 
 void client_retain_end(struct client *c)
@@ -107,22 +105,4 @@ void client_retain_end(struct client *c)
     } else {
         inbuf_free(kept);
     }
-}
-
-void client_run_again(struct client *c, bool on_primary)
-{
-    const struct inbuf *kept = &client_request(c)->retained;
-    const size_t n = c->batch->used < kept->n ? c->batch->used : kept->n;
-    const bool ok = inbuf_prepend(&c->in, kept->p, n);
-    session_set_unnamed(&c->session, c->batch->unnamed_before);
-    session_settle_unnamed(&c->session);
-    named_forget_since(&c->session.named, c->session.batch_no);
-    for (unsigned i = 0; i < c->batch->n_closed; i++)
-        named_restore(&c->session.named, c->batch->closed[i]);
-    client_batch_reset(c, on_primary);
-    c->group->stats.retries++;
-    if (ok)
-        client_wake(c);
-    else
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to run the statement again", NULL);
 }

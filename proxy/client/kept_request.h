@@ -4,12 +4,25 @@
 #ifndef TANIST_CLIENT_KEPT_REQUEST_H
 #define TANIST_CLIENT_KEPT_REQUEST_H
 
+#include "proxy/core/commit/doubt.h"
 #include "client.h"
 
 struct kept_request {
     struct inbuf retained; /* the batch as it came, while it may run again */
-    struct sql_names sql;
+    struct batch_names sql;
     struct batch batch;
+};
+
+/* A commit whose outcome is being found out (commit_in_doubt.h). */
+struct doubt {
+    struct doubt_case fact;
+    struct doubt_owed owed;
+    usec_t deadline;
+    bool whole;     /* the client waits for ReadyForQuery */
+    bool on_server; /* its own server lives, and is asked */
+    bool unsynced;  /* our own commit was not waited for either */
+    uint8_t held_n;
+    uint8_t held[BATCH_HELD_MAX];
 };
 
 static inline struct kept_request *client_request(const struct client *c)
@@ -32,7 +45,5 @@ void client_batch_reset(struct client *c, bool retry);
 bool client_retain(struct client *c, size_t n);
 /* It may not any more. The worker has the buffer for the next one. */
 void client_retain_end(struct client *c);
-/* The retained batch comes again, as if it had not been used yet. */
-void client_run_again(struct client *c, bool on_primary);
 
 #endif

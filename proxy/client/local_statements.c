@@ -14,7 +14,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
-#include "transaction_node.h"
+#include "route_options.h"
 
 enum {
     /* Of a transaction. PostgREST passes the request's headers and the claims of its token. */

@@ -18,13 +18,14 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/session/listen.h"
 #include "async_commits.h"
-#include "choose_node.h"
 #include "client.h"
 #include "home_server.h"
-#include "moves_on.h"
+#include "notifications.h"
 #include "own_answers.h"
 #include "replication_relay.h"
+#include "route_options.h"
 #include "server_lease.h"
 #include "setting_values.h"
 
@@ -74,7 +75,7 @@ static void enter_console(struct client *c)
     encode_parameter_status(&w, "integer_datetimes", "on");
     encode_parameter_status(&w, "standard_conforming_strings", "on");
     client_write_key(c, &w);
-    encode_ready(&w, 'I');
+    encode_ready(&w, TX_IDLE);
     client_login_send(c, &w);
     c->state = CLIENT_CONSOLE;
     c->deadline = 0;
@@ -136,14 +137,12 @@ void client_login_enter(struct client *c)
     }
     if (is_crowded(c))
         return;
-    c->group = c->session.group = g;
+    c->group = g;
     g->n_clients++;
     g->stats.logins++;
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
-    c->session.params = pool_params(g, &l->params);
-    c->session.base = params_take(c->session.params);
-    if (!c->session.params) {
+    if (!session_join(&c->session, g, &l->params)) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
         return;
     }
@@ -211,6 +210,14 @@ static bool guess_told(const struct client *c)
     return c->session.params->told != NULL;
 }
 
+static session_then on_verified;
+
+static void send_params(struct client *c)
+{
+    if (!session_verify(&c->session, on_verified))
+        client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
+}
+
 /* They are tried on a server before the client is told that it is in. */
 static void verify_params(struct client *c)
 {
@@ -221,28 +228,7 @@ static void verify_params(struct client *c)
         return;
     }
     if (pool_checkout(p, &c->session.lease))
-        client_login_verify(c);
-}
-
-static session_then on_verified;
-
-void client_login_verify(struct client *c)
-{
-    struct server *s = c->session.server;
-    char sql[GATHER_SCRATCH / 2];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof(sql));
-    /* The role's default isolation may be one that a replica refuses. */
-    strbuf_adds(&b, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
-    /* From the defaults: what is left out of a value, as of DateStyle, shall not be another session's. */
-    if (!params_diff_sql(params_said(NULL), &c->session.params->p, &b) ||
-        !server_ask(s, "RESET role;RESET session_authorization;RESET ALL", TAG_NONE) ||
-        !server_ask(s, sql, TAG_NONE)) {
-        client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
-        return;
-    }
-    params_become(&s->params, c->session.params);
-    c->session.then = on_verified;
+        send_params(c);
 }
 
 /* Before it is there, any statement may change the session, so each must be looked at: whoever loses its server meanwhile
@@ -250,6 +236,16 @@ void client_login_verify(struct client *c)
 static bool awaits_catalog(const struct pool_group *g)
 {
     return !g->catalog && worker_now() - g->made_at < CATALOG_WAIT;
+}
+
+static void go_on_arrived(struct client *c)
+{
+    c->state = CLIENT_READY;
+    c->ready_at = worker_now();
+    c->session.lease.asked_at = 0;
+    if (listen_any(&c->session)) /* what came in between is lost */
+        client_on_missed(&c->session, 0);
+    client_wake(c);
 }
 
 void client_login_welcome(struct client *c)
@@ -269,7 +265,7 @@ void client_login_welcome(struct client *c)
         return;
     }
     if (c->state == CLIENT_ARRIVING) {
-        client_arrived(c);
+        go_on_arrived(c);
         return;
     }
     if (c->session.params->p.n > 0 && !c->session.params->told && !guess_told(c)) {
@@ -291,7 +287,7 @@ void client_login_welcome(struct client *c)
     encode_parameter_status(&w, "in_hot_standby",
                             client_route_mode(c) == ROUTE_REPLICA ? "on" : "off");
     client_write_key(c, &w);
-    encode_ready(&w, 'I');
+    encode_ready(&w, TX_IDLE);
     if (c->session.params->unflushed)
         client_async_begin(c);
     c->state = CLIENT_READY;
@@ -307,25 +303,48 @@ void client_login_welcome(struct client *c)
     client_wake(c);
 }
 
+void client_login_refused(struct client *c, const struct err *e)
+{
+    BUG_ON(c->state >= CLIENT_READY);
+    if (c->session.lease.homing == HOMING)
+        client_wake(c); /* it can do without a home */
+    else if (e && c->state == CLIENT_ARRIVING)
+        go_on_arrived(c); /* its first statement gets the error, if that still holds */
+    else if (!e && c->replication)
+        relay_begin(c);
+    else if (!e || (c->state == CLIENT_VERIFYING && !pool_error_is_final(e)))
+        client_login_welcome(c); /* another node may take it */
+    else
+        client_refuse_login(c, e);
+}
+
+void client_login_on_woken(struct client *c)
+{
+    if (c->state == CLIENT_VERIFYING) {
+        if (c->session.server && !c->session.then)
+            send_params(c);
+    } else if (c->session.lease.homing == HOMING && !c->session.lease.in) {
+        if (c->session.server)
+            home_found(c);
+        c->session.lease.homing = HOMING_DONE;
+        client_login_welcome(c);
+    }
+}
+
 static void on_verified(struct session *ss, const struct err *e)
 {
     struct client *c = client_with(ss);
     struct server *s = c->session.server;
     if (!e) {
-        ss->setup_failures = 0;
-        params_become(&c->session.params->told, s->reports);
+        session_verified(ss);
         c->state = CLIENT_WELCOME;
-        if (session_begin(&c->session))
-            params_become(&s->params, c->session.params); /* as the server spells them */
-        else
-            s->close_after = true;
         client_let_go(c);
         client_login_welcome(c);
         return;
     }
     s->close_after = true;
     if (setup_may_retry(ss, slice_of(e->sqlstate), false)) {
-        ss->setup_failures++;
+        setup_count_failure(ss);
         client_let_go(c);
         c->state = CLIENT_WELCOME;
         client_login_welcome(c);

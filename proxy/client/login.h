@@ -52,4 +52,22 @@ void client_login_send(struct client *c, const struct writer *w);
 /* The configured database that it asks for; NULL: there is none. */
 const struct database_conf *client_login_database(const struct client *c);
 
+/* startup_packet.c: reads from the socket of a client that has not logged in. */
+void client_startup_on_bytes(struct client *c);
+
+/* authentication.c: the answer to auth_fetch. verifier is NULL if there is no such role. */
+void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e);
+
+/* Welcomes the authenticated client, or makes it wait for what that needs. Called again after each wait. */
+void client_login_welcome(struct client *c);
+
+/* Goes on with a login that was woken: it has got a server connection, or will get none. */
+void client_login_on_woken(struct client *c);
+
+/* lease_ops.refused during a login. */
+void client_login_refused(struct client *c, const struct err *e);
+
+/* Wipes and frees client.login, if there is one. */
+void client_login_free(struct client *c);
+
 #endif

@@ -15,7 +15,5 @@ bool client_moves_on(struct client *c);
 
 /* Another process has sent it: takes fd. Its session has passed carried_check. False: there is no client. */
 bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n);
-/* login.c: all is known that its requests need. */
-void client_arrived(struct client *c);
 
 #endif

@@ -12,7 +12,6 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/context/worker.h"
-#include "cancel_request.h"
 #include "client.h"
 #include "own_answers.h"
 
@@ -22,9 +21,9 @@ enum { NOTES_MAX = 1024 * 1024 };
  * its replica already, so a notification must not get ahead of its answer. */
 static bool may_hear(const struct client *c)
 {
-    const struct session *ss = &c->session;
-    return c->state == CLIENT_READY && ss->tx == 'I' && c->batch->phase == BATCH_RESTS &&
-           !c->batch->started && !ss->lease.in && !ss->then && !client_woken(c);
+    return c->state == CLIENT_READY && c->session.tx == TX_IDLE &&
+           (c->phase == PHASE_IDLE || (c->phase == PHASE_READ && !c->batch->started)) &&
+           !client_woken(c);
 }
 
 static uint8_t *note_room(struct client *c, size_t n)
@@ -92,14 +91,6 @@ void client_on_missed(struct session *ss, unsigned ms)
     client_tell_notes(c);
 }
 
-void client_send_notes(struct client *c)
-{
-    struct inbuf *b = &c->notes;
-    freshness_notified(&c->session.floor, worker_now());
-    stream_send(&c->st, b->p, b->n);
-    inbuf_free(b);
-}
-
 void client_tell_notes(struct client *c)
 {
     if (!may_hear(c))
@@ -130,5 +121,5 @@ void client_tell_reports(struct client *c, struct writer *w)
 {
     struct params_ref *now = c->session.server->reports;
     reports_tell(w, &now->p, &c->session.told->p);
-    params_become(&c->session.told, now);
+    session_reports_told(&c->session);
 }

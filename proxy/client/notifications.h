@@ -16,11 +16,9 @@ struct writer;
 void client_on_notified(struct session *ss, const char *channel, const char *payload, int pid);
 void client_on_missed(struct session *ss, unsigned ms);
 
-/* Sends the waiting notifications and raises the session's floor: client_tell_notes if the client
- * is idle, client_send_notes at once, in front of a ReadyForQuery outside of a transaction.
- * client_tell_notes also disconnects a client with missed_notifications. */
+/* Sends the waiting notifications if the client is idle, and disconnects one with missed_notifications. */
 void client_tell_notes(struct client *c);
-void client_send_notes(struct client *c);
+
 /* Is a notification of the linked server for the client? Not one that comes from the hub, too. *pid: as the client knows it. */
 bool client_hears(struct client *c, struct slice channel, uint32_t *pid) MUST_CHECK;
 

@@ -1,5 +1,7 @@
 #include "own_answers.h"
 
+#include <stdio.h>
+
 #include "replication/base/bug.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
@@ -9,12 +11,12 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
-#include "cancel_request.h"
 #include "client.h"
 #include "kept_request.h"
-#include "notifications.h"
-#include "replication_relay.h"
 #include "server_lease.h"
+#include "table_locks.h"
+#include "track_writes.h"
+#include "transaction.h"
 #include "transaction_replay.h"
 
 void client_say(struct client *c, const struct errresp *e)
@@ -62,14 +64,27 @@ void client_write_key(const struct client *c, struct writer *w)
     encode_key_data(w, c->key_pid, c->key, c->key_len);
 }
 
-void client_send_ready(struct client *c)
+void client_send_notes(struct client *c)
 {
-    if (UNLIKELY(c->notes.n > 0) && c->session.tx == 'I')
+    struct inbuf *b = &c->notes;
+    freshness_notified(&c->session.floor, worker_now());
+    stream_send(&c->st, b->p, b->n);
+    inbuf_free(b);
+}
+
+void client_say_ready(struct client *c, enum tx_status status)
+{
+    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
     uint8_t out[8];
     struct writer w = writer_of(out, sizeof(out));
-    encode_ready(&w, c->session.tx);
+    encode_ready(&w, (uint8_t)status);
     stream_send(&c->st, out, w.n);
+}
+
+void client_send_ready(struct client *c)
+{
+    client_say_ready(c, c->session.tx);
 }
 
 void client_fatal(struct client *c, int code, const char *message, const char *hint)
@@ -82,6 +97,14 @@ void client_fatal(struct client *c, int code, const char *message, const char *h
     client_close(c, message);
 }
 
+void client_refuse_login(struct client *c, const struct err *e)
+{
+    char text[ERR_TEXT_MAX + 64];
+    snprintf(text, sizeof(text), "cannot log in to the server: %s", e->text);
+    client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT),
+                 e->code == ERR_SERVER ? e->text : text, NULL);
+}
+
 void client_breaks_protocol(struct client *c, const char *what)
 {
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, what, NULL);
@@ -90,8 +113,8 @@ void client_breaks_protocol(struct client *c, const char *what)
 /* Drops the client's messages up to and including the Sync (or the Query) that it waits for. */
 static void answer_and_skip(struct client *c)
 {
-    track_writes_finish(c, 'I');
-    if (c->batch->phase == BATCH_WHOLE) {
+    track_writes_finish(c, TX_IDLE);
+    if (c->batch->sent == BATCH_WHOLE) {
         client_send_ready(c);
         client_batch_reset(c, false);
         return;
@@ -137,23 +160,6 @@ void client_told(struct client *c)
     client_wake(c);
 }
 
-void client_lose_transaction(struct client *c, enum client_tx_end end)
-{
-    track_writes_finish(c, 'I');
-    client_begin_forget(c);
-    client_replay_free(c);
-    c->tx_end = (uint8_t)end;
-    c->session.tx = 'E';
-}
-
-void client_lose(struct client *c)
-{
-    c->group->stats.lost++;
-    client_batch_reset(c, false);
-    client_lose_transaction(c, TX_LOST);
-    client_wake(c);
-}
-
 void client_error(struct client *c, int code, const char *message, const char *hint)
 {
     BUG_ON(c->session.server != NULL);
@@ -165,7 +171,8 @@ void client_error(struct client *c, int code, const char *message, const char *h
     c->session.lease.asked_at = 0;
     /* A cancel is meant for the request that waits behind the move. */
     if (UNLIKELY(c->begin.moves_idle) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
-        client_begin_idle_failed(c);
+        table_locks_uncount(c);
+        txn_stop_idle_move(c);
         return;
     }
     c->ready_at = worker_now();
@@ -182,12 +189,11 @@ void client_error(struct client *c, int code, const char *message, const char *h
 /* Without a transaction its server knows nothing of the batch yet. A session that is bound cannot go on elsewhere. */
 void client_refuse(struct client *c, int code, const char *message, const char *hint)
 {
-    const bool opened = batch_opened(c->batch), in_tx = c->session.tx != 'I';
+    const bool opened = batch_opened(c->batch), in_tx = c->session.tx != TX_IDLE;
     if (c->session.server && !opened && !in_tx) {
         send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
         client_batch_reset(c, false);
         client_skip_request(c);
-        client_wake(c);
         return;
     }
     if (c->session.server &&
@@ -197,7 +203,6 @@ void client_refuse(struct client *c, int code, const char *message, const char *
     }
     if (c->session.server) {
         session_forget(&c->session);
-        c->session.tx_wrote = false;
         client_let_go(c);
         if (in_tx)
             client_lose_transaction(c, TX_LOST_TOLD);

@@ -26,6 +26,15 @@ void client_write_key(const struct client *c, struct writer *w);
 /* ReadyForQuery with the state that the client believes in. */
 void client_send_ready(struct client *c);
 
+/* ReadyForQuery with the status that the transaction is about to get. */
+void client_say_ready(struct client *c, enum tx_status status);
+
+/* Sends the waiting notifications at once, and raises the session's floor. Only outside of a transaction. */
+void client_send_notes(struct client *c);
+
+/* Ends a login, because the server's login has failed with e. */
+COLD void client_refuse_login(struct client *c, const struct err *e);
+
 /* A message of ours: an error or a notice; one without a body, by its type; CommandComplete. */
 COLD void client_say(struct client *c, const struct errresp *e);
 void client_say_empty(struct client *c, uint8_t type);
@@ -38,9 +47,5 @@ extern const struct errresp client_lost_transaction;
 void client_tell(struct client *c, int code, const char *message, const char *hint);
 /* What its lost server owed has been told: ReadyForQuery, or everything up to Sync is skipped; and it goes on. */
 void client_told(struct client *c);
-/* Its transaction stays failed until it ends it. */
-void client_lose_transaction(struct client *c, enum client_tx_end end);
-/* Its transaction is lost, and nothing of the batch is under way: it hears of it with its next request. */
-void client_lose(struct client *c);
 
 #endif

@@ -1,88 +1,102 @@
 #include "phase.h"
 
 #include "replication/base/log.h"
+#include "replication/base/sm.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "client.h"
 
-enum client_phase {
-    PHASE_IDLE = 0,  /* it has asked for nothing, maybe within a transaction */
-    PHASE_READ,      /* a part of a request is there */
-    PHASE_WAITING,   /* for a server, a primary, a position, ... (client.lease) */
-    PHASE_PREPARING, /* its server is being made to match the session */
-    PHASE_SENT,      /* the server has the request, or a part of it */
-    PHASE_SETTLING, /* all was answered but ReadyForQuery: the server tells first what the session has */
-    PHASE_DOUBT, /* the server was lost within a commit, whose end is being found out */
-    PHASE_LOST,  /* its transaction was lost with the server, and the client has not ended it yet */
-    PHASE_NR
-};
+enum has { NEVER = 1, ALWAYS, MAYBE };
 
-static enum client_phase phase_of(const struct client *c)
-{
-    if (c->doubt)
-        return PHASE_DOUBT;
-    if (c->session.lease.in)
-        return PHASE_WAITING;
-    if (c->tx_end != TX_KEPT)
-        return PHASE_LOST;
-    if (c->session.then)
-        return c->session.asking == ASKING_STATE || c->session.asking == ASKING_LOCKS
-                   ? PHASE_SETTLING
-                   : PHASE_PREPARING;
-    if (batch_opened(c->batch))
-        return PHASE_SENT;
-    return c->in.n > 0 || c->batch->started > 0 ? PHASE_READ : PHASE_IDLE;
-}
-
-enum has { HAS_NONE = 1, HAS_ONE, HAS_MAYBE };
+#define TO(name) SM_TO(PHASE_##name)
 
 static const struct {
-    const char *name;
-    enum has server;
+    const char *shown;
+    /* A linked server connection, and a query of tanist's own whose answer is awaited (session.then). */
+    enum has server, query;
+    uint64_t edges;
 } phases[PHASE_NR] = {
-    [PHASE_IDLE] = {"idle", HAS_MAYBE},      [PHASE_READ] = {"read", HAS_MAYBE},
-    [PHASE_WAITING] = {"waiting", HAS_NONE}, [PHASE_PREPARING] = {"preparing", HAS_ONE},
-    [PHASE_SENT] = {"sent", HAS_ONE},        [PHASE_SETTLING] = {"settling", HAS_ONE},
-    [PHASE_DOUBT] = {"doubt", HAS_MAYBE},    [PHASE_LOST] = {"lost", HAS_NONE},
+    [PHASE_IDLE] = {"idle", MAYBE, NEVER, TO(READ) | TO(QUEUED) | TO(LOST)},
+    [PHASE_READ] = {"read", MAYBE, NEVER,
+                    TO(IDLE) | TO(QUEUED) | TO(LINKED) | TO(PREPARING) | TO(SENT) | TO(DOUBT) |
+                        TO(LOST)},
+    [PHASE_QUEUED] = {"waiting", NEVER, NEVER, TO(READ)},
+    [PHASE_LINKED] = {"read", ALWAYS, NEVER, TO(READ)},
+    [PHASE_PREPARING] = {"preparing", ALWAYS, ALWAYS, TO(READ) | TO(LINKED)},
+    [PHASE_SENT] = {"sent", ALWAYS, NEVER, TO(READ) | TO(LEAVING) | TO(SETTLING) | TO(DOUBT)},
+    [PHASE_LEAVING] = {"preparing", ALWAYS, ALWAYS, TO(READ)},
+    [PHASE_SETTLING] = {"settling", ALWAYS, MAYBE, TO(READ)},
+    [PHASE_DOUBT] = {"doubt", MAYBE, MAYBE, TO(READ) | TO(SETTLING)},
+    [PHASE_LOST] = {"lost", NEVER, NEVER, TO(READ) | TO(QUEUED)},
 };
+
+static COLD void report(struct client *c, const char *what, const char *detail)
+{
+    if (!c->inconsistent && c->state != CLIENT_CLOSED)
+        log_error("client.inconsistent", "client %s is in phase %s, but %s%s", c->peer,
+                  phases[c->phase].shown, what, detail);
+    c->inconsistent = true;
+}
+
+void phase_move(struct client *c, enum client_phase to)
+{
+    if (UNLIKELY(!(phases[c->phase].edges & SM_TO(to))))
+        report(c, "moves to phase ", phases[to].shown);
+    c->phase = to;
+}
+
+void phase_resume(struct client *c, enum client_phase to)
+{
+    phase_move(c, to);
+    client_wake(c);
+}
+
+void phase_rewind(struct client *c)
+{
+    const enum client_phase to = c->tx_end != TX_KEPT     ? PHASE_LOST
+                                 : c->phase == PHASE_IDLE ? PHASE_IDLE
+                                                          : PHASE_READ;
+    if (c->phase != to && c->phase != PHASE_QUEUED && c->phase != PHASE_DOUBT)
+        phase_move(c, to);
+}
 
 const char *client_phase_name(const struct client *c)
 {
-    return c->state == CLIENT_READY ? phases[phase_of(c)].name : "";
+    return c->state == CLIENT_READY ? phases[c->phase].shown : "";
 }
 
 /* What keeps a server for a client that asks for nothing. */
 static bool keeps(const struct client *c)
 {
-    return (c->session.tx != 'I' && !c->session.deferred) || c->session.pin != PIN_NONE ||
+    return (c->session.tx != TX_IDLE && !c->session.deferred) || c->session.pin != PIN_NONE ||
            c->group->conf.pool_mode == POOL_SESSION || c->session.server->pool->group->moved;
 }
 
-/* The invariant that does not hold, or NULL. */
-static const char *violation(const struct client *c, enum client_phase p)
+/* Returns the invariant that does not hold, or NULL. */
+static const char *violation(const struct client *c)
 {
+    const enum client_phase p = c->phase;
     const struct server *s = c->session.server;
-    if (p == PHASE_LOST && c->session.tx != 'E')
+    if ((p == PHASE_DOUBT) != (c->doubt != NULL))
+        return c->doubt ? "a commit is in doubt" : "no commit is in doubt";
+    if (p != PHASE_DOUBT && (p == PHASE_QUEUED) != (c->session.lease.in != NULL))
+        return c->session.lease.in ? "it stands in a queue" : "it stands in no queue";
+    if (phases[p].query == (c->session.then ? NEVER : ALWAYS))
+        return c->session.then ? "it awaits an answer" : "it awaits no answer";
+    if (p == PHASE_LOST && c->session.tx != TX_FAILED)
         return "its transaction has not failed";
     if (!s)
-        return phases[p].server == HAS_ONE || c->session.then ? "it has no server connection"
-                                                              : NULL;
+        return phases[p].server == ALWAYS || c->session.then ? "it has no server connection" : NULL;
     if (s->lease != &c->session.lease || s->state != SERVER_LINKED)
         return "its server connection is not linked to it";
-    if (phases[p].server == HAS_NONE || (p == PHASE_IDLE && !keeps(c)))
+    if (phases[p].server == NEVER || (p == PHASE_IDLE && !keeps(c)))
         return "it holds a server connection";
     return NULL;
 }
 
 void client_check(struct client *c)
 {
-    if (c->state != CLIENT_READY || client_woken(c))
-        return;
-    const enum client_phase p = phase_of(c);
-    const char *what = violation(c, p);
-    if (LIKELY(!what) || c->inconsistent)
-        return;
-    c->inconsistent = true;
-    log_error("client.inconsistent", "client %s is in phase %s, but %s", c->peer, phases[p].name,
-              what);
+    const char *what = c->state == CLIENT_READY && !client_woken(c) ? violation(c) : NULL;
+    if (UNLIKELY(what != NULL))
+        report(c, what, "");
 }

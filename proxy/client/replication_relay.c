@@ -15,8 +15,9 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/startup.h"
 #include "proxy/context/worker.h"
-#include "cancel_request.h"
+#include "proxy/core/cancel_key.h"
 #include "client.h"
+#include "hangup.h"
 #include "own_answers.h"
 #include "server_lease.h"
 
@@ -70,7 +71,7 @@ static void granted(struct lease *l, struct server *s)
     encode_auth(&w, AUTH_OK, (struct slice){0});
     reports_write(&w, &s->reports->p);
     client_write_key(c, &w);
-    encode_ready(&w, 'I');
+    encode_ready(&w, TX_IDLE);
     BUG_ON(w.bad);
     c->state = CLIENT_RELAY;
     c->request_at = worker_now();
@@ -152,26 +153,14 @@ static void refused(struct lease *l, const struct err *e)
 {
     struct client *c = client_of(l);
     if (!c->relay) { /* nobody has tried to log in for it */
-        client_on_refused(&c->session.lease, e);
+        if (e)
+            client_refuse_login(c, e);
+        else
+            relay_begin(c);
         return;
     }
     c->relay = NULL;
     client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT), e->text, NULL);
-}
-
-void relay_end_client(struct client *c)
-{
-    struct server *s = c->relay;
-    if (!s)
-        return;
-    c->relay = NULL;
-    s->lease = NULL;
-    server_close(s, "its client left");
-}
-
-bool relay_between_messages(const struct server *s)
-{
-    return s->forward_left == 0 && s->rest == REST_PASSES;
 }
 
 static void ended(struct lease *l, struct server *s, const char *why)

@@ -17,10 +17,4 @@ struct server;
 void relay_begin(struct client *c);
 void relay_on_client(struct client *c);
 
-/* Is what the client has got so far whole messages? Only then may something else follow. */
-bool relay_between_messages(const struct server *s);
-
-/* The client is being closed: so is its server. */
-void relay_end_client(struct client *c);
-
 #endif

@@ -6,7 +6,7 @@
 #include "async_commits.h"
 #include "choose_node.h"
 #include "client.h"
-#include "commit_in_doubt.h"
+#include "kept_request.h"
 
 /* A session that reads without a pause stays on its replica. When others are behind in their shares it waits for a sample, to choose
  * anew: for so long at most, which is a twentieth of its time (core/route/turns.h). */
@@ -60,9 +60,12 @@ void client_route_pause(struct client *c, usec_t until)
 
 static bool still_waits(struct client *c, usec_t now)
 {
-    if (UNLIKELY(c->doubt != NULL))
-        return !client_doubt_ready(c);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
+    if (UNLIKELY(c->phase == PHASE_DOUBT)) {
+        const struct doubt_case *f = &c->doubt->fact;
+        return f->status == DOUBT_NOT_ASKED || f->status == DOUBT_IN_PROGRESS ||
+               doubt_judge(f, t) == DOUBT_WAIT;
+    }
     if (c->wait.kind == AWAITS_FLOOR) {
         if (t)
             freshness_update(&c->session.floor, t, now);

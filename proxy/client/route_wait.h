@@ -16,7 +16,7 @@ enum { ROUTE_WAITERS_MAX = 10000 };
 
 /* Makes a batch wait for which client_route returned ROUTE_WAIT with this reason. */
 void client_route_wait(struct client *c, enum route_reason why);
-/* Makes a client wait until client_doubt_ready is true, at most until `until`. */
+/* Makes a client wait until the answer about its commit in doubt can be judged, at most until `until`. */
 void client_route_pause(struct client *c, usec_t until);
 /* Makes a client wait until its floor is known, at most until `until`. */
 void client_route_settling(struct client *c, usec_t until);

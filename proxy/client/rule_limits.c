@@ -12,8 +12,9 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
-#include "extended_protocol.h"
+#include "forward.h"
 #include "own_answers.h"
+#include "rules.h"
 #include "rules_private.h"
 #include "server_lease.h"
 
@@ -76,12 +77,12 @@ bool client_rules_refuse(const struct client *c)
     return failing->rule && failing->at == c->batch->used;
 }
 
-size_t client_rules_fail_instead(struct client *c, const struct frame *f)
+struct step client_rules_fail_instead(struct client *c, const struct frame *f)
 {
     const bool simple = f->type != MSG_F_BIND;
     if (!session_expect(&c->session, simple ? PL_QUERY : PL_DESCRIBE, 0,
                         simple ? TAG_QUERY : TAG_NONE))
-        return client_no_room(c);
+        return forward_no_room(c);
     struct writer w = gather_writer(&c->w->gather, 128);
     if (simple)
         encode_query(&w, "DEALLOCATE \"" REFUSED_NAME "\"");
@@ -91,7 +92,7 @@ size_t client_rules_fail_instead(struct client *c, const struct frame *f)
     count_failure(c->rules);
     const size_t n = f->total < c->view_n ? f->total : c->view_n;
     client_drop_rest(c, f->total - (uint32_t)n);
-    return n;
+    return step_used(n);
 }
 
 bool client_rules_own_error(const struct client *c, struct slice error, struct rule_error *out)
@@ -132,33 +133,12 @@ static bool take_slot(struct client *c)
     return !cap || rule_claim_take(cap, claim);
 }
 
-/* Returns false if the rule allows no wait: then the statement is marked as failing. */
-static bool wait_for_slot(struct client *c)
-{
-    struct client_rules *r = c->rules;
-    struct rule_state *cap = cap_of(c);
-    const bool again = r->waits_since != 0;
-    BUG_ON(!cap);
-    if (r->claim.waits_for)
-        return true;
-    if (cap->rule->max_in_flight_wait == 0) {
-        fail_capped(c, FAILURE_CAP);
-        return false;
-    }
-    if (!again) {
-        r->waits_since = worker_now();
-        cap->counters[RULE_WAITED]++;
-    }
-    rule_claim_wait(c->w, cap, &r->claim, again);
-    return true;
-}
-
 static bool is_parked(const struct client *c)
 {
     return c->session.lease.in == &c->w->rules.parked;
 }
 
-void client_rules_on_wake(struct rule_claim *claim)
+static void on_slot(struct rule_claim *claim)
 {
     struct client_rules *r = CONTAINER_OF(claim, struct client_rules, claim);
     struct client *c = r->client;
@@ -176,6 +156,28 @@ void client_rules_on_wake(struct rule_claim *claim)
     client_wake(c);
 }
 
+/* Returns false if the rule allows no wait: then the statement is marked as failing. */
+static bool wait_for_slot(struct client *c)
+{
+    struct client_rules *r = c->rules;
+    struct rule_state *cap = cap_of(c);
+    const bool again = r->waits_since != 0;
+    BUG_ON(!cap);
+    if (r->claim.waits_for)
+        return true;
+    if (cap->rule->max_in_flight_wait == 0) {
+        fail_capped(c, FAILURE_CAP);
+        return false;
+    }
+    if (!again) {
+        r->waits_since = worker_now();
+        cap->counters[RULE_WAITED]++;
+    }
+    r->claim.on_wake = on_slot;
+    rule_claim_wait(c->w, cap, &r->claim, again);
+    return true;
+}
+
 bool client_rules_admit(struct client *c)
 {
     client_rules_keep_stricter(c);
@@ -187,7 +189,7 @@ bool client_rules_admit(struct client *c)
         return false;
     }
     /* A server makes a transaction fail, so that its savepoints hold. */
-    if (c->session.tx != 'I' || (c->batch->each & CLASS_TX_BEGIN))
+    if (c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN))
         return true;
     fail_without_server(c);
     return false;
@@ -198,7 +200,6 @@ bool client_rules_admit_linked(struct client *c)
     if (take_slot(c))
         return true;
     client_let_go(c);
-    client_wake(c);
     return false;
 }
 

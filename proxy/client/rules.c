@@ -9,6 +9,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
+#include "deferred_begin.h"
 #include "rules_private.h"
 
 /* -- matching -------------------------------------------------------------------------------------------------------- */
@@ -48,7 +49,7 @@ bool client_rules_refresh(struct client *c)
     if (!c->rules && c->w->conf->rules.n == 0)
         return true;
     if (!c->rules && (c->rules = calloc(1, sizeof(*c->rules))) != NULL)
-        *c->rules = (struct client_rules){.client = c, .claim.on_wake = client_rules_on_wake};
+        *c->rules = (struct client_rules){.client = c};
     struct client_rules *r = c->rules;
     if (!r)
         return false;
@@ -108,7 +109,7 @@ static bool stands_alone(const struct client *c)
     const unsigned ties = BATCH_PORTALS | BATCH_FETCHES | FACT_TELLS_TIME;
     if (!b->ruled || c->rules->batch.mixed || (b->facts & BATCH_FLUSH))
         return false;
-    if (c->session.tx == 'I' && !(b->each & CLASS_TX_BEGIN))
+    if (c->session.tx == TX_IDLE && !(b->each & CLASS_TX_BEGIN))
         return true;
     return tx->len > 0 && !begin_lasts(tx) && !tx->tied && !tx->told_time && !(b->facts & ties);
 }

@@ -18,6 +18,7 @@
 #include "replication/base/str.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/wire/errresp.h"
+#include "step.h"
 
 struct client;
 struct frame;
@@ -52,9 +53,8 @@ bool client_rules_admit_message(struct client *c) MUST_CHECK;
 
 /* Returns true if the next message to be forwarded is a statement that must fail. */
 bool client_rules_refuse(const struct client *c);
-/* Sends a request that fails in its place, so that the server's transaction fails as with any error. Returns the number of bytes used,
- * or 0 if the client was closed. */
-size_t client_rules_fail_instead(struct client *c, const struct frame *f);
+/* Sends a request that fails in its place, so that the server's transaction fails as with any error. */
+struct step client_rules_fail_instead(struct client *c, const struct frame *f);
 /* If `error` is the server's answer to that request, returns true and fills *out with the error for the client. */
 bool client_rules_own_error(const struct client *c, struct slice error, struct rule_error *out);
 

@@ -53,7 +53,5 @@ static inline const struct rule *rule_of(const struct rule_state *s)
 
 /* Sends the batch to the primary if it has a stricter rule than the one that routes it. */
 void client_rules_keep_stricter(struct client *c);
-/* rule_claim.on_wake of a client. */
-void client_rules_on_wake(struct rule_claim *claim);
 
 #endif

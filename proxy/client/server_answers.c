@@ -14,14 +14,17 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "await_setup.h"
+#include "batch_end.h"
+#include "client.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
+#include "definitions.h"
 #include "notifications.h"
-#include "own_answers.h"
-#include "phase.h"
+#include "retry.h"
 #include "server_answers_private.h"
-#include "server_lease.h"
 #include "statement_costs.h"
+#include "track_writes.h"
+#include "transaction_replay.h"
 
 enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
@@ -127,7 +130,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         k->look = true; /* the client hears of it afterwards */
         return;
     }
-    if (UNLIKELY(k->c->session.defines) && status == 'I' && !reply_moves(k))
+    if (UNLIKELY(k->c->session.defines) && status == TX_IDLE && !reply_moves(k))
         client_tell_defined(k->c);
     if (UNLIKELY(k->c->batch->error == BATCH_MUTED))
         k->c->batch->error = BATCH_FAILED;
@@ -183,7 +186,7 @@ static void on_copy_in(struct chunk *k)
     if (UNLIKELY(k->c->replay != NULL))
         client_replay_spoilt(k->c);
     if (k->s->pl.turns == 0) /* its Sync was ignored; another one follows the data */
-        batch_move(k->c->batch, BATCH_OPEN);
+        k->c->batch->sent = BATCH_OPEN;
 }
 
 /* A piece of the answer to our own Describe; the last one completes it. */
@@ -406,7 +409,7 @@ static void scan(struct chunk *k)
 static void unsynced(struct chunk *k)
 {
     struct err e;
-    if (k->s->tx == 'I') {
+    if (k->s->tx == TX_IDLE) {
         client_doubt_unsynced(k->c);
         return;
     }
@@ -419,18 +422,14 @@ static bool after_question(struct chunk *k)
 {
     struct server *s = k->s;
     struct client *c = k->c;
-    session_then *then = c->session.then;
     const struct pl_entry *head = pipeline_head(&s->pl);
-    if (then && head)
+    if (c->session.then && head)
         return false;
     if (s->refused.code && head && head->tag == TAG_GIVEN)
         return true; /* it may fail; its ReadyForQuery comes in the next chunk */
     const struct err e = s->refused;
     err_clear(&s->refused);
-    c->session.then = NULL;
-    if (then)
-        then(&c->session, e.code ? &e : NULL);
-    return !then;
+    return !session_answered(&c->session, e.code ? &e : NULL);
 }
 
 static void after_scan(struct chunk *k)
@@ -457,6 +456,7 @@ static void after_scan(struct chunk *k)
         s->close_after = true;
         client_retry(c);
     } else if (k->look) {
+        phase_move(c, PHASE_SETTLING);
         session_look(&c->session);
     } else if (k->ready && reply_moves(k)) {
         client_retry(c);

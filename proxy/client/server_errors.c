@@ -13,10 +13,14 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "await_setup.h"
+#include "client.h"
+#include "inspect.h"
 #include "kept_request.h"
 #include "rules.h"
 #include "server_answers_private.h"
+#include "termination.h"
 #include "transaction_node.h"
+#include "transaction_replay.h"
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 
@@ -49,7 +53,7 @@ static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
     const bool answered =
         k->ready || k->look || k->unsynced || (ss->then && ss->asking == ASKING_STATE);
     /* Between two transactions the connection is the pool's. */
-    if (!answered || k->s->tx != 'I')
+    if (!answered || k->s->tx != TX_IDLE)
         termination_of_server(k->c, backend_began(k, msg, total));
     termination_of_home(k->s);
 }
@@ -215,8 +219,9 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     const struct pl_entry *head = pipeline_head(&s->pl);
     /* Or the client's transaction has failed, and did not end as expected: what we sent changed nothing, like its own. */
     const bool meant =
-        head && (head->tag == TAG_FAILS || (head->tag == TAG_NONE && k->c->session.tx == 'E' &&
-                                            slice_eq(m.sqlstate, "25P02")));
+        head &&
+        (head->tag == TAG_FAILS ||
+         (head->tag == TAG_NONE && k->c->session.tx == TX_FAILED && slice_eq(m.sqlstate, "25P02")));
     if (UNLIKELY(head && head->tag == TAG_XID && head->kind == PL_HIDDEN_QUERY && !k->c->doubt)) {
         reply_pass(k, msg, have); /* a time-out, say; the COMMIT behind it will roll back */
         k->c->batch->error = BATCH_MUTED;
@@ -260,8 +265,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         pass_error(k, msg, have);
     reply_skip_rest(k);
     /* A Query was skipped too: only a Sync will be answered. */
-    if (s->pl.skipping && s->pl.turns == 0 && k->c->batch->phase == BATCH_WHOLE)
-        batch_move(k->c->batch, BATCH_OPEN);
+    if (s->pl.skipping && s->pl.turns == 0 && k->c->batch->sent == BATCH_WHOLE)
+        k->c->batch->sent = BATCH_OPEN;
 }
 
 void reply_error_on_long(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)

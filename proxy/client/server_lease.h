@@ -7,9 +7,7 @@
 #include "proxy/pool/server.h"
 #include "client.h"
 
-extern const struct lease_ops client_lease_ops;
-extern const struct session_ops client_session_ops;
-/* Its first two, for replication clients too. */
+/* lease_ops.waits and lease_ops.waited, for replication clients too. They enter and leave PHASE_QUEUED. */
 void client_lease_waits(struct lease *l);
 void client_lease_waited(struct lease *l);
 
@@ -20,5 +18,11 @@ void client_lend(struct lease *l);
 /* The client is done with its server. The second for who knows the time. */
 void client_let_go(struct client *c);
 void client_let_go_at(struct client *c, usec_t now);
+
+/* Is what a replication client has got so far whole messages? Only then may something else follow. */
+static inline bool relay_between_messages(const struct server *s)
+{
+    return s->forward_left == 0 && s->rest == REST_PASSES;
+}
 
 #endif

@@ -1,5 +1,5 @@
-/* The server of a client is gone: by what was under way there, the batch runs again unseen, its end is found out, or the client
- * hears what is certain. core/commit/loss.h judges. */
+#include "server_lost.h"
+
 #include <stdio.h>
 
 #include "replication/base/log.h"
@@ -11,8 +11,12 @@
 #include "proxy/context/worker.h"
 #include "client.h"
 #include "commit_in_doubt.h"
+#include "deferred_begin.h"
+#include "definitions.h"
 #include "kept_request.h"
 #include "own_answers.h"
+#include "retry.h"
+#include "transaction.h"
 #include "transaction_replay.h"
 
 static enum loss_verdict judge(const struct client *c, bool aborted)
@@ -52,7 +56,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         client_run_again(c, false);
         return;
     case LOSS_DONE:
-        c->session.tx = 'I';
+        txn_set_status(c, TX_IDLE, 0);
         break;
     case LOSS_TRANSACTION:
         c->group->stats.lost++;
@@ -68,19 +72,17 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         client_tell(c, ERRRESP_SERIALIZATION_FAILURE,
                     "the statement was lost with its server and certainly not committed",
                     "Run it again.");
-        c->session.tx = 'I';
+        txn_set_status(c, TX_IDLE, 0);
         break;
     case LOSS_IN_DOUBT:
         if (plain && client_doubt_begin(c, wrote))
             return;
-        c->session.tx = 'I';
+        txn_set_status(c, TX_IDLE, 0);
         client_say_in_doubt(c);
         break;
     case LOSS_SESSION:
         BUG("a lost session cannot continue");
     }
-    if (c->session.tx == 'I')
-        c->tx_since = 0;
     client_told(c);
 }
 
@@ -97,11 +99,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         c->lost_runs++;
     if (UNLIKELY(c->session.defines) && c->session.asking == ASKING_STATE)
         client_tell_defined(c);
-    session_settle_unnamed(&c->session);
     session_forget(&c->session);
-    c->session.tx_wrote = c->tx_implicit = false;
-    if (c->batch->phase == BATCH_LINKED)
-        batch_move(c->batch, BATCH_RESTS);
+    c->tx_implicit = false;
     if (UNLIKELY(c->doubt != NULL) && !pinned) {
         client_doubt_retry(c);
         return;

@@ -109,12 +109,7 @@ static bool put_in_session(struct client *c, enum settings_name name, const char
 {
     struct params p;
     params_copy(&p, &c->session.params->p);
-    struct params_ref *changed = put(&p, name, value) ? pool_params(c->group, &p) : NULL;
-    if (!changed)
-        return false;
-    params_unref(c->session.params);
-    c->session.params = changed;
-    return true;
+    return put(&p, name, value) && session_set_params(&c->session, &p);
 }
 
 bool setting_values_set(struct client *c, enum settings_name name, const char *value)
@@ -142,7 +137,6 @@ void setting_values_arrive(struct client *c)
     c->own.answered = (uint8_t)((c->own.level ? 1U << SETTINGS_CONSISTENCY : 0) |
                                 (c->own.route ? 1U << SETTINGS_ROUTE : 0) |
                                 (c->own.has_max_lag ? 1U << SETTINGS_MAX_LAG : 0));
-    c->own.has_prepared = client_settings_prepared(c);
 }
 
 /* -- warnings ------------------------------------------------------------------------------------- */

@@ -17,9 +17,9 @@
 #include "proxy/context/worker.h"
 #include "cancel_request.h"
 #include "client.h"
+#include "hangup.h"
 #include "login.h"
 #include "own_answers.h"
-#include "replication_relay.h"
 
 enum { OUT_MAX = 12 * 1024 };
 

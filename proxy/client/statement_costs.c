@@ -94,7 +94,7 @@ static void log_slow(const struct client *c, usec_t took)
 static enum primary_context context_of(const struct client *c)
 {
     const struct session *ss = &c->session;
-    const bool in_transaction = ss->tx != 'I' || (c->batch->bits & CLASS_TX_BEGIN);
+    const bool in_transaction = ss->tx != TX_IDLE || (c->batch->bits & CLASS_TX_BEGIN);
     if (c->group->conf.pool_mode == POOL_SESSION)
         return PRIMARY_SESSION_MODE;
     if (ss->pin != PIN_NONE)

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 enum step_stop {
-    /* Bytes were used, and the loop goes on. */
+    /* Nothing stops the client. A function that only checks or prepares returns this too. */
     STEP_GOES_ON = 0,
     /* Nothing was used, but the client's state has changed: the loop looks at the same bytes again. */
     STEP_RESTART,

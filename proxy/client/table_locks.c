@@ -14,11 +14,10 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
-#include "choose_node.h"
 #include "client.h"
-#include "kept_request.h"
-#include "local_statements.h"
-#include "transaction_node.h"
+#include "deferred_begin.h"
+#include "route_options.h"
+#include "track_writes.h"
 
 /* After the statement's end, replicas have replayed its lock by then. */
 static const usec_t WANTED_FOR = USEC_PER_SEC;
@@ -125,35 +124,11 @@ bool table_locks_wanted(const struct client *c)
            read_locks_wanted(&c->w->proxy->read_locks, database_of(c), &slots, worker_now());
 }
 
-static bool is_waited_for(const struct client *c)
+bool table_locks_waited_for(const struct client *c)
 {
     const struct begin_text *t = c->begin.text;
     return c->begin.holds_tables &&
            read_locks_wanted(&c->w->proxy->read_locks, t->database, &t->tables, worker_now());
-}
-
-static void move_if_idle(struct client *c)
-{
-    /* On one server the error has released the locks, unless there is a savepoint. */
-    if (c->session.tx == 'E' && !local_any(c))
-        table_locks_uncount(c);
-    txn_release_replica(c);
-    if (c->session.tx != 'T' || !c->session.deferred || c->session.server || c->session.lease.in ||
-        c->in.n > 0 || c->skip != SKIP_NOTHING || c->begin.moves_idle)
-        return;
-    c->begin.moves_idle = c->begin.leaves = true;
-    client_wake(c);
-}
-
-/* A move that waits for a connection must not hold up the client, whose COMMIT needs none. */
-static void give_up_move(struct client *c)
-{
-    client_wait_end(c);
-    spread_give(c->w, &c->session.lease);
-    c->session.lease.asked_at = 0;
-    c->begin.moves_idle = false;
-    client_batch_reset(c, false);
-    client_wake(c);
 }
 
 /* -- changes ---------------------------------------------------------------------------------------------------------- */
@@ -164,15 +139,10 @@ static bool want(const struct client *c)
                            worker_now() + WANTED_FOR);
 }
 
-void table_locks_tick(struct client *c)
+void table_locks_renew(const struct client *c)
 {
-    if (UNLIKELY(c->batch->facts & BATCH_LOCKS))
-        (void)want(c);
-    else if (UNLIKELY(c->begin.moves_idle) && c->session.lease.in &&
-             (c->in.n > 0 || stream_has_unread(&c->st) || !is_waited_for(c)))
-        give_up_move(c);
-    else if (UNLIKELY(is_waited_for(c)))
-        move_if_idle(c);
+    BUG_ON(!(c->batch->facts & BATCH_LOCKS));
+    (void)want(c);
 }
 
 /* The reason is that of the first statement, and a LOCK writes nothing. */
@@ -202,9 +172,10 @@ static struct exclusive_locks locks_of(const struct client *c)
 /* The sleep takes a snapshot, which must not come before a SET TRANSACTION, nor before the LOCK of a transaction that keeps it. */
 static bool may_sleep(const struct client *c, const struct exclusive_locks *locks)
 {
-    if (c->session.tx == 'E' || (c->batch->facts & FACT_SET_TRANSACTION))
+    if (c->session.tx == TX_FAILED || (c->batch->facts & FACT_SET_TRANSACTION))
         return false;
-    return !locks->by_lock || c->session.tx == 'I' || (c->begin.text && !begin_lasts(&c->begin));
+    return !locks->by_lock || c->session.tx == TX_IDLE ||
+           (c->begin.text && !begin_lasts(&c->begin));
 }
 
 bool table_locks_await(struct client *c)

@@ -35,9 +35,11 @@ void table_locks_release(struct client *c);
 /* True if the transaction must go on on the primary, because a table that it holds or that its batch reads is about to be altered. */
 bool table_locks_wanted(const struct client *c);
 
-/* Called by the janitor. Sets begin.moves_idle for an idle transaction that is waited for, and renews the request of a running
- * ALTER TABLE. */
-void table_locks_tick(struct client *c);
+/* True if such a change waits for a table that the transaction holds. */
+bool table_locks_waited_for(const struct client *c);
+
+/* Renews the request of a running ALTER TABLE (BATCH_LOCKS). */
+void table_locks_renew(const struct client *c);
 
 /* Called with a linked server before the first message of a batch. If the batch must wait, a short sleep is collected as a Query
  * of ours, and await_setup calls again after its answer. That way a cancel, a time-out and a lost server need no code of their own.

@@ -13,9 +13,9 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/context/worker.h"
-#include "choose_node.h"
 #include "client.h"
 #include "own_answers.h"
+#include "route_options.h"
 #include "route_wait.h"
 #include "setting_values.h"
 
@@ -105,7 +105,7 @@ static bool run(struct client *c, const struct settings_command *k, enum part pa
     char value[SETTINGS_VALUE_MAX + 64] = "";
     struct writer w = writer_of(out, sizeof(out));
     struct answer a = {.code = ERRRESP_NONE};
-    if (c->session.tx == 'E' && (part & PART_RUN))
+    if (c->session.tx == TX_FAILED && (part & PART_RUN))
         fail(&a, ERRRESP_IN_FAILED_TRANSACTION,
              "current transaction is aborted, commands ignored until end of transaction block",
              NULL);
@@ -204,19 +204,9 @@ static bool is_alone(const struct client *c, struct request *r, size_t *end)
 static bool prepare(struct client *c, const struct msg_parse *m)
 {
     struct session *ss = &c->session;
-    struct pstmt *p =
-        pstmt_get(&c->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->told));
-    struct named *n = p && m->name.n > 0 ? named_add(&ss->named, m->name, p) : NULL;
-    if (n) {
-        const struct classification sets = {.touches = TOUCH_SETTINGS};
-        n->own = true;
-        n->sid = session_fresh_sid(c->w);
-        session_parsed(ss, &sets);
-    } else if (p && m->name.n == 0) {
-        session_set_unnamed(ss, p);
-    }
-    const bool done = n || (p && m->name.n == 0);
-    pstmt_unref(p);
+    const bool done = session_parse_locally(ss, m);
+    if (done && m->name.n > 0)
+        session_parsed(ss, &(struct classification){.touches = TOUCH_SETTINGS});
     c->own.has_prepared = true;
     if (done)
         client_say_empty(c, MSG_B_PARSE_COMPLETE);
@@ -294,8 +284,9 @@ static bool may_prepare(const struct client *c, const struct msg_parse *m)
     const struct session *ss = &c->session;
     const int64_t clients = atomic_load_explicit(&c->w->n_clients, memory_order_relaxed);
     return m->name.n == 0 ||
-           (m->n_types == 0 && ss->tx != 'E' && !c->replay && !(ss->touches & TOUCH_PREPARED) &&
-            !named_find(&ss->named, m->name) && !named_find(&ss->made, m->name) &&
+           (m->n_types == 0 && ss->tx != TX_FAILED && !c->replay &&
+            !(ss->touches & TOUCH_PREPARED) && !named_find(&ss->named, m->name) &&
+            !named_find(&ss->made, m->name) &&
             pstmt_has_room(&c->w->pstmts, &ss->named, m->sql.n,
                            c->w->conf->tanist.max_prepared_memory, (size_t)clients));
 }
@@ -313,8 +304,7 @@ static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f
         r->name = target.name;
     else
         return false;
-    const struct named *n = r->name.n > 0 ? named_find(&c->session.named, r->name) : NULL;
-    return is_setting(n ? n->stmt : r->name.n == 0 ? c->session.unnamed : NULL, &r->command);
+    return is_setting(session_statement(&c->session, r->name), &r->command);
 }
 
 static bool read_request(const struct client *c, const struct frame *f, struct request *r)
@@ -335,7 +325,7 @@ static bool read_request(const struct client *c, const struct frame *f, struct r
     return settings_parse(r->parse.sql, backslash, &r->command) && may_prepare(c, &r->parse);
 }
 
-bool client_settings(struct client *c, const struct frame *f, size_t *used)
+bool client_settings(struct client *c, const struct frame *f, struct step *out)
 {
     struct request r;
     size_t end = f->total;
@@ -345,15 +335,16 @@ bool client_settings(struct client *c, const struct frame *f, size_t *used)
     r.portal = (struct slice){0};
     if (f->type != MSG_F_QUERY && !is_alone(c, &r, &end))
         return false;
-    *used = 0;
-    if (end == 0 || must_settle(c, &r.command))
+    if (end == 0 || must_settle(c, &r.command)) {
+        *out = step_stops(end == 0 ? STEP_NEEDS_INPUT : STEP_QUEUED);
         return true;
+    }
     if (f->type == MSG_F_QUERY) {
         (void)run(c, &r.command, PART_ALL);
         client_send_ready(c);
     } else {
         answer_batch(c, &r, end);
     }
-    *used = end;
+    *out = step_used(end);
     return true;
 }

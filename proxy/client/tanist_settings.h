@@ -9,6 +9,7 @@
 
 #include "replication/base/clock.h"
 #include "proxy/core/route/freshness.h"
+#include "step.h"
 
 struct client;
 struct frame;
@@ -26,9 +27,9 @@ struct own_settings {
     int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
 };
 
-/* The first message of a batch, at the head of the view. True: it was one of these; *used bytes of it are answered, 0 if more
- * must come or a position is awaited. */
-bool client_settings(struct client *c, const struct frame *f, size_t *used);
+/* Returns true, with the result in *out, if the batch that begins with f at the head of the view is one of these. */
+bool client_settings(struct client *c, const struct frame *f, struct step *out);
+
 /* Returns true if one of the session's named statements is one of these. */
 bool client_settings_prepared(const struct client *c);
 

@@ -8,6 +8,7 @@
 #include "proxy/context/worker.h"
 #include "client.h"
 #include "own_answers.h"
+#include "server_lost.h"
 
 /* A pooled connection that was terminated while idle can be linked before its error arrives, but not this long before. */
 static const usec_t IDLE_ERROR_DELAY_MAX = 500 * USEC_PER_MS;

@@ -15,9 +15,12 @@
 #include "client.h"
 #include "commit_in_doubt.h"
 #include "commit_xid.h"
+#include "hangup.h"
+#include "idle_move.h"
 #include "own_answers.h"
 #include "rules.h"
 #include "table_locks.h"
+#include "termination.h"
 #include "transaction_node.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
@@ -46,7 +49,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
         .notified = c->wait.notified || capped,
         .running = running,
         .commits = client_xid_commits(c),
-        .in_transaction = c->session.tx != 'I',
+        .in_transaction = c->session.tx != TX_IDLE,
         .waited_since = c->session.lease.asked_at,
         .query_since = c->batch->started,
         .transaction_since = c->tx_since ? c->tx_since
@@ -85,7 +88,7 @@ static void on_wait_over(struct client *c)
     const char *advice = p->group->paused || refused ? NULL : hint;
     client_wait_end(c);
     if (c->session.lease.homing == HOMING) {
-        client_on_refused(&c->session.lease, NULL); /* it goes on without */
+        client_wake(c); /* the login goes on without a home */
         return;
     }
     if (c->state < CLIENT_READY || c->replication)
@@ -152,8 +155,7 @@ static void end_session(struct client *c, enum poolpolicy_over over)
  * told before the Sync, as PostgreSQL does. */
 static void send_unfinished(struct client *c)
 {
-    const size_t n =
-        c->state == CLIENT_READY && !c->session.server && !c->session.lease.in ? c->in.n : 0;
+    const size_t n = c->phase == PHASE_READ && !c->session.server ? c->in.n : 0;
     const bool stands = n > 0 && n == c->stands_at;
     c->stands_at = (uint32_t)n;
     if (UNLIKELY(stands))
@@ -217,8 +219,10 @@ static void look(struct client *c, usec_t now)
             stream_expect_any(&c->session.server->st);
         txn_release_idle(c, now);
         send_unfinished(c);
-        if (c->state == CLIENT_READY && !client_woken(c))
-            table_locks_tick(c);
+        if (UNLIKELY(c->batch->facts & BATCH_LOCKS))
+            table_locks_renew(c);
+        else if (c->state == CLIENT_READY && !client_woken(c))
+            idle_move_tick(c);
         return;
     }
 }

@@ -25,7 +25,7 @@ static bool may_commit(const struct client *c)
     /* What follows a ROLLBACK commits by itself. */
     if ((b->each & CLASS_TX_ROLLBACK) && b->each != CLASS_TX_ROLLBACK)
         return true;
-    return c->session.tx == 'I' && !(b->first & CLASS_TX_BEGIN);
+    return c->session.tx == TX_IDLE && !(b->first & CLASS_TX_BEGIN);
 }
 
 static void add_slots(struct client *c, struct slotset slots)
@@ -92,7 +92,7 @@ void track_writes_finish(struct client *c, uint8_t status)
         last_writes_finish(db, &t->slots, now, c->session.floor.async_commit);
         t->state = TRACKED_WRITING;
     }
-    if (status == 'I')
+    if (status == TX_IDLE)
         t->state = TRACKED_NOTHING;
 }
 
@@ -107,7 +107,7 @@ struct slotset track_writes_reads(const struct client *c)
 struct route_need track_writes_need(const struct client *c, usec_t began)
 {
     const bool in_block =
-        c->session.deferred || c->session.tx != 'I' || (c->batch->each & CLASS_TX_BEGIN);
+        c->session.deferred || c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
     struct slotset reads = track_writes_reads(c);
     /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
     if (in_block && c->begin.isolation >= ISOLATION_REPEATABLE_READ)

@@ -12,10 +12,12 @@
 #include "proxy/context/worker.h"
 #include "choose_node.h"
 #include "client.h"
+#include "deferred_begin.h"
 #include "inspect.h"
 #include "kept_request.h"
 #include "local_statements.h"
 #include "own_answers.h"
+#include "route_options.h"
 #include "server_lease.h"
 #include "table_locks.h"
 
@@ -43,8 +45,8 @@ static struct txnode_in input(const struct client *c, unsigned before)
     const struct batch *b = c->batch;
     const struct begin *g = &c->begin;
     /* Nothing of it stays. */
-    const bool over =
-        (b->first & CLASS_TX_ROLLBACK) || (c->session.tx == 'E' && (b->first & CLASS_TX_COMMIT));
+    const bool over = (b->first & CLASS_TX_ROLLBACK) ||
+                      (c->session.tx == TX_FAILED && (b->first & CLASS_TX_COMMIT));
     const bool read = g->read || (before & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
     /* A write that is only prepared will be executed next. */
     const unsigned prepares = g->read_only ? 0U : b->parsed_bits & CLASS_WRITE;
@@ -56,7 +58,7 @@ static struct txnode_in input(const struct client *c, unsigned before)
         .facts = b->facts,
         .portals = (b->facts & (BATCH_PORTALS | BATCH_FETCHES)) != 0,
         .fetches = (b->facts & BATCH_FETCHES) != 0,
-        .failed = c->session.tx == 'E',
+        .failed = c->session.tx == TX_FAILED,
         .snapshot = begin_lasts(g) && read,
         .tied = (g->tied && !over) || g->len == 0 || c->session.pin != PIN_NONE ||
                 (before & BEGIN_BEFORE_PORTALS),
@@ -66,29 +68,6 @@ static struct txnode_in input(const struct client *c, unsigned before)
 }
 
 /* -- the first batch ------------------------------------------------------------------------------------------------ */
-
-/* transaction_reads = replica: what a transaction reads before it writes. */
-static bool shares_reads(const struct client *c)
-{
-    return c->group->rules.transaction_reads == TRANSACTION_READS_REPLICA &&
-           !begin_lasts(&c->begin) && !c->begin.tied && client_route_mode(c) != ROUTE_REPLICA;
-}
-
-bool txn_may_use_replica(const struct client *c)
-{
-    const struct begin *b = &c->begin;
-    const bool begins = c->session.tx == 'I' && (c->batch->each & CLASS_TX_BEGIN);
-    if (!c->session.deferred && !begins && (c->session.tx == 'I' || !c->on_replica))
-        return false;
-    return b->text && !b->leaves && !b->tied && c->group->conf.pool_mode == POOL_TRANSACTION &&
-           (b->read_only || shares_reads(c));
-}
-
-bool txn_may_write(const struct client *c)
-{
-    return (c->session.deferred || (c->batch->each & CLASS_TX_BEGIN)) && !c->begin.read_only &&
-           client_route_mode(c) != ROUTE_REPLICA;
-}
 
 /* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. What looks at the
  * system catalogs first will read all of the database, and lock it: pg_dump. */
@@ -100,15 +79,10 @@ static bool may_strand(const struct client *c)
            (cat->cat.facts & CATALOG_FACT_PARTLY) || memmem(c->view, c->inspected, "pg_", 3);
 }
 
-static bool has_statement(const struct batch *b)
-{
-    return (b->each & ~(unsigned)CLASS_TX_BEGIN) || b->n_local > 0;
-}
-
 /* True if the batch has the first statement of a kind of transaction that always writes. */
 static bool will_write(const struct client *c)
 {
-    return !c->begin.read_only && !c->begin.has_run && has_statement(c->batch) &&
+    return !c->begin.read_only && !c->begin.has_run && batch_has_statement(c->batch) &&
            txkinds_writes(&c->w->txkinds, txkinds_of(c->batch->cost));
 }
 
@@ -127,35 +101,11 @@ bool client_begin_reads(const struct client *c)
         return false;
     if (begin_lasts(b) && may_strand(c))
         return false;
-    if (!b->read_only && (!shares_reads(c) || (begins && !has_statement(batch)) || will_write(c) ||
-                          table_locks_wanted(c)))
+    if (!b->read_only && (!txn_shares_reads(c) || (begins && !batch_has_statement(batch)) ||
+                          will_write(c) || table_locks_wanted(c)))
         return false;
     const struct txnode_in in = input(c, begins);
     return b->tied || txnode_decide(&in) != TXNODE_MOVE;
-}
-
-void txn_learn(struct client *c, uint8_t status)
-{
-    struct begin *b = &c->begin;
-    const struct batch *batch = c->batch;
-    if (!b->has_run) {
-        b->has_run = has_statement(batch);
-        if (b->has_run && !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) &&
-            !b->read_only && shares_reads(c))
-            b->kind = txkinds_of(batch->cost);
-        return;
-    }
-    if (!b->kind)
-        return;
-    /* set_config() is a volatile function too. */
-    const bool wrote = (batch->each & CLASS_WRITE) ||
-                       ((batch->each & CLASS_UNKNOWN) && !(batch->facts & FACT_BY_VALUE));
-    if (!wrote && status != 'I' && !(batch->facts & BATCH_CHAINS))
-        return;
-    /* A transaction that has failed did not get as far as its writes. */
-    if (wrote || c->session.tx != 'E')
-        txkinds_learn(&c->w->txkinds, b->kind, wrote);
-    b->kind = 0;
 }
 
 /* -- further batches ------------------------------------------------------------------------------------------------ */
@@ -189,10 +139,10 @@ static bool is_stale(struct client *c, const struct txnode_in *in)
 static void release_server(struct client *c, unsigned touches)
 {
     const unsigned now = c->session.touches;
-    c->session.deferred = true;
-    c->session.touches = touches;
+    session_defer_begin(&c->session);
+    session_unnote(&c->session, touches);
     client_let_go(c);
-    c->session.touches = now;
+    session_note_touches(&c->session, now);
 }
 
 /* For a while such transactions begin on the primary. */
@@ -207,21 +157,21 @@ static void stay(struct client *c, size_t end, bool movable)
     struct batch *b = c->batch;
     table_locks_take(c);
     /* It may run again on the primary. */
-    b->read = movable && c->session.tx == 'T' && !(b->each & ~(unsigned)CLASS_READ);
-    if (end > 0 && !(b->facts & BATCH_FLUSH) && client_retain(c, end) && c->session.unnamed_done)
-        b->unnamed_before = pstmt_ref(c->session.unnamed_done);
+    b->read = movable && c->session.tx == TX_OPEN && !(b->each & ~(unsigned)CLASS_READ);
+    if (end > 0 && !(b->facts & BATCH_FLUSH))
+        (void)client_retain(c, end);
 }
 
-enum begin_look client_begin_look(struct client *c)
+enum step_stop client_begin_look(struct client *c)
 {
-    size_t end;
-    bool flush;
+    struct scanned scanned;
     const unsigned touches = c->session.touches;
-    if (c->session.tx == 'I' || c->session.deferred || !may_leave(c))
-        return BEGIN_GOES_ON;
+    if (c->session.tx == TX_IDLE || c->session.deferred || !may_leave(c))
+        return STEP_GOES_ON;
     client_batch_reset(c, false);
-    if (client_scan(c, &end, &flush) != SCAN_ROUTE)
-        return BEGIN_WAITS;
+    const enum step_stop stop = client_scan(c, &scanned);
+    if (stop)
+        return stop;
     const struct txnode_in in = input(c, 0);
     const enum txnode verdict = txnode_decide(&in);
     if (verdict == TXNODE_MOVE || verdict == TXNODE_REFUSE) {
@@ -232,15 +182,15 @@ enum begin_look client_begin_look(struct client *c)
         if (verdict == TXNODE_REFUSE && c->state != CLIENT_CLOSED)
             client_error(c, ERRRESP_SERIALIZATION_FAILURE, client_begin_stranded.message,
                          client_begin_stranded.hint);
-        return BEGIN_LEAVES;
+        return STEP_RESTART;
     }
     if (will_write(c) || is_stale(c, &in)) {
         release_server(c, touches);
-        return BEGIN_LEAVES;
+        return STEP_RESTART;
     }
     c->batch->facts |= verdict == TXNODE_STAY_TIED ? BATCH_TIES : 0U;
-    stay(c, end, !in.snapshot && !in.tied && verdict == TXNODE_STAY);
-    return BEGIN_GOES_ON;
+    stay(c, scanned.end, !in.snapshot && !in.tied && verdict == TXNODE_STAY);
+    return STEP_GOES_ON;
 }
 
 /* True if the message that was just inspected begins a statement that the routing of its batch has not seen. */
@@ -260,7 +210,7 @@ bool client_begin_must_leave(struct client *c, unsigned before)
         return other && !c->begin.read_only;
     if (before & ENDS)
         return other || follows_flush(c);
-    if (c->session.tx == 'I' && !(before & CLASS_TX_BEGIN))
+    if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
         return false;
     const struct txnode_in in = input(c, before);
     return txnode_decide(&in) == TXNODE_MOVE ||
@@ -269,7 +219,7 @@ bool client_begin_must_leave(struct client *c, unsigned before)
 
 bool client_begin_strands(struct client *c)
 {
-    if (c->session.tx != 'T' || !may_leave(c))
+    if (c->session.tx != TX_OPEN || !may_leave(c))
         return false;
     note_stranded(c);
     return true;
@@ -285,11 +235,10 @@ void txn_release_replica(struct client *c)
 {
     const struct begin *b = &c->begin;
     const struct session *ss = &c->session;
-    if (c->state != CLIENT_READY || ss->tx != 'T' || ss->deferred || b->read_only || b->bound ||
+    if (c->state != CLIENT_READY || ss->tx != TX_OPEN || ss->deferred || b->read_only || b->bound ||
         b->tied || !may_leave(c))
         return;
-    if (batch_opened(c->batch) || c->batch->started || c->in.n > 0 || ss->then || !b->text ||
-        ss->pin != PIN_NONE)
+    if (c->phase != PHASE_IDLE || !b->text || ss->pin != PIN_NONE)
         return;
     release_server(c, ss->touches);
     client_request_rest(c);

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
+#include "step.h"
 
 struct client;
 struct errresp;
@@ -17,13 +18,9 @@ struct errresp;
 /* May the batch that begins the transaction run on a replica? */
 bool client_begin_reads(const struct client *c);
 
-/* A further batch of a transaction on a replica: where does it go? */
-enum begin_look {
-    BEGIN_GOES_ON = 1, /* it is sent to the linked server */
-    BEGIN_WAITS,       /* more of it must come, or the client is closed */
-    BEGIN_LEAVES, /* no server is linked any more: the transaction begins again, or was refused */
-};
-enum begin_look client_begin_look(struct client *c);
+/* Inspects a further batch of a transaction on a replica. Returns STEP_GOES_ON if it is for the linked server connection, and
+ * STEP_RESTART if that was given back: the transaction begins again, or was refused. Else as client_scan. */
+enum step_stop client_begin_look(struct client *c);
 /* In the middle of a batch, a part of which was sent (that did `before`, enum class_bits, and perhaps opened portals): must
  * the rest go elsewhere? */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
@@ -32,16 +29,6 @@ bool client_begin_must_leave(struct client *c, unsigned before);
 bool client_begin_strands(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */
 extern const struct errresp client_begin_stranded;
-
-/* True while the current transaction is on a replica or may still get there, and can begin again. */
-bool txn_may_use_replica(const struct client *c);
-
-/* True if the batch belongs to a transaction that has not begun on a server and may write. routing.when_no_replica
- * does not keep it from the primary. */
-bool txn_may_write(const struct client *c);
-
-/* Learns from a finished batch of a transaction whether its kind writes. status: that of the ReadyForQuery. */
-void txn_learn(struct client *c, uint8_t status);
 
 /* Gives back the replica connection of a transaction that has been idle for a second, unless it is READ ONLY. Its locks would
  * stall the replay of schema changes. Called by the janitor. */

@@ -12,8 +12,8 @@
 #include "client.h"
 #include "kept_request.h"
 #include "local_statements.h"
-#include "own_answers.h"
 #include "server_lease.h"
+#include "transaction.h"
 
 enum { REPLAY_ATTEMPTS_MAX = 5 };
 
@@ -56,7 +56,9 @@ void client_replay_begin(struct client *c)
     txsum_init(&r->told);
     r->at_batch = r->told;
     r->first_batch = c->session.batch_no + 1;
-    r->unnamed = c->session.unnamed ? pstmt_ref(c->session.unnamed) : NULL;
+    r->unnamed = session_statement(&c->session, (struct slice){0});
+    if (r->unnamed)
+        pstmt_ref(r->unnamed);
     c->replay = r;
 }
 
@@ -168,11 +170,11 @@ bool client_replay_lost(struct client *c, bool lost)
     c->forward_left = 0; /* the rest of a message comes behind its beginning again */
     c->forward_drop = false;
     /* The log has all that followed the BEGIN, local statements too. */
-    c->session.deferred = c->begin.leaves = true;
+    session_defer_begin(&c->session);
+    c->begin.leaves = true;
     c->begin.read = false;
     local_forget(c);
-    named_forget_since(&c->session.named, r->first_batch);
-    session_set_unnamed(&c->session, r->unnamed);
+    session_undo_since(&c->session, r->first_batch, r->unnamed);
     client_batch_reset(c, false);
     c->group->stats.retries++;
     client_wake(c);
@@ -186,14 +188,14 @@ bool client_replay_on_ready(struct client *c, uint8_t status)
         txsum_batch(&r->told);
         r->at_batch = r->told;
         r->done = r->log.n;
-        if (status != 'T')
+        if (status != TX_OPEN)
             client_replay_free(c);
         return true;
     }
     txsum_batch(&r->again);
-    if (!r->spoilt && status == 'T' && r->again.batches < r->told.batches)
+    if (!r->spoilt && status == TX_OPEN && r->again.batches < r->told.batches)
         return true;
-    if (r->spoilt || status != 'T' || r->left > 0 || !txsum_equal(&r->again, &r->told)) {
+    if (r->spoilt || status != TX_OPEN || r->left > 0 || !txsum_equal(&r->again, &r->told)) {
         client_let_go(c);
         if (c->state != CLIENT_CLOSED)
             client_replay_fail(c);
@@ -209,6 +211,8 @@ void client_replay_fail(struct client *c)
     note(c, "another result");
     session_set_pins(&c->session, 0); /* a lock that the replay took went with its server */
     forget_rest(c);
-    client_replay_free(c);
-    client_lose(c);
+    c->group->stats.lost++;
+    client_batch_reset(c, false);
+    client_lose_transaction(c, TX_LOST);
+    client_wake(c);
 }

@@ -268,7 +268,8 @@ void vacate_begin(struct client *c, struct slice sql)
 {
     struct worker *w = c->w;
     struct dbcommand command;
-    if (c->session.tx != 'I' || !dbcommand_parse(sql, params_backslash(c->session.told), &command))
+    if (c->session.tx != TX_IDLE ||
+        !dbcommand_parse(sql, params_backslash(c->session.told), &command))
         return; /* in a transaction it is refused */
     LIST_FOR_EACH (n, &w->vacates) {
         const struct vacate *v = LIST_ENTRY(n, struct vacate, node);

@@ -78,10 +78,10 @@ void client_weak_settle(struct client *c, uint8_t status)
 {
     const struct batch *b = c->batch;
     const bool undone =
-        b->error != BATCH_FINE || c->session.tx == 'E' || (b->bits & CLASS_TX_ROLLBACK);
+        b->error != BATCH_FINE || c->session.tx == TX_FAILED || (b->bits & CLASS_TX_ROLLBACK);
     if (b->commit_text && b->commit_text != COMMIT_LATER && b->error == BATCH_FINE)
         c->tx_commit = b->commit_text;
-    if (status != 'I')
+    if (status != TX_IDLE)
         return;
     if (c->session.tx_wrote && !c->on_replica && !undone && is_weak(c))
         count(c);

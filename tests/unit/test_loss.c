@@ -45,7 +45,7 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
                  (how & FLUSHED ? BATCH_FLUSH : 0U) | (how & LOCKS ? FACT_LOCKS : 0U),
         .n_statements = how & SECOND ? 2 : 1,
         .error = how & FAILED ? BATCH_FAILED : BATCH_FINE,
-        .phase = how & UNSENT ? BATCH_RESTS : BATCH_WHOLE,
+        .sent = how & UNSENT ? BATCH_UNSENT : BATCH_WHOLE,
         .form = how & EXTENDED ? BATCH_EXTENDED : BATCH_SIMPLE,
         .asked = how & SECOND ? 2 : 1,
         .completed = (how & COMPLETE ? 1U : 0U) + (how & SECOND ? 1U : 0U),

@@ -7,19 +7,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "proxy/core/sql/classify.h"
 
-struct named;
 struct pstmt;
 
-/* A named statement that a batch parses: what the name means to the rest of the batch. */
-struct made {
-    uint64_t name;      /* slice_hash */
-    struct pstmt *stmt; /* with a reference */
-};
-enum { BATCH_MADE_MAX = 8, BATCH_CLOSED_MAX = 8, BATCH_HELD_MAX = 80 };
+enum { BATCH_HELD_MAX = 80 };
 
 /* What its texts and messages do, besides enum classify_fact. */
 enum batch_fact {
@@ -48,13 +41,11 @@ enum batch_form {
     BATCH_CONVERTED /* a Query that was sent as extended requests (commit_xid.h) */
 };
 
-/* How far it has come. */
-enum batch_phase {
-    BATCH_RESTS = 0, /* nothing of it was sent */
-    BATCH_LINKED,    /* nor here, but it has waited, and something is new: it is looked at again */
-    BATCH_OPEN,      /* something was sent */
-    BATCH_WHOLE,     /* so was Sync (or it is a Query): the client waits for ReadyForQuery */
-    BATCH_PHASE_NR
+/* How much of it a server has got. That outlives the connection: core/commit/loss.h judges by it. */
+enum batch_sent {
+    BATCH_UNSENT = 0,
+    BATCH_OPEN, /* a part; or its Sync too, but the server ignored that */
+    BATCH_WHOLE /* up to its Sync, or it is a Query: the client waits for ReadyForQuery */
 };
 
 /* How far the statements have come that tanist sends ahead of it (client/await_setup.h). */
@@ -95,9 +86,6 @@ struct batch {
     int8_t to_node;              /* one more than the node that a hint names; 0: none */
     usec_t max_lag;              /* of a hint; 0: none */
     struct pstmt *stmt, *parsed; /* the last ones bound and parsed, with a reference */
-    unsigned n_made;
-    struct pstmt *
-        unnamed; /* what the last unnamed Parse that was looked at made, with a reference; NULL: none yet */
 
     /* What was sent. */
     usec_t started;
@@ -105,7 +93,7 @@ struct batch {
     bool ruled;       /* a statement of it was matched with the rules (client/rules.h) */
     bool cancel_sent; /* for the client, or by query_timeout */
     enum batch_setup setup;
-    enum batch_phase phase;
+    enum batch_sent sent;
     enum batch_form form;
     size_t used;        /* bytes that were forwarded */
     usec_t canceled_at; /* by query_timeout; 0: not */
@@ -114,9 +102,6 @@ struct batch {
     bool retry; /* it does; not once more */
     /* It ends with a Flush. It is retained, and later messages wait, only until its setup has succeeded. */
     bool retained_for_setup;
-    struct pstmt
-        *unnamed_before; /* the session's when it began, with a reference; if it is retained */
-    unsigned n_closed;
 
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */
@@ -134,30 +119,25 @@ struct batch {
     usec_t waited;
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
 
-    /* Last, and not cleared for the next batch: n_made, n_closed and held_n say how many count. */
-    struct made made[BATCH_MADE_MAX];       /* named statements that it parses */
-    struct named *closed[BATCH_CLOSED_MAX]; /* older names that it closed, with a reference */
-    uint8_t held[BATCH_HELD_MAX];           /* a CommandComplete that waits for its commit */
+    /* Last, and not cleared for the next batch: held_n says how many count. */
+    unsigned n_closed;
+    struct named *closed[8];
+    uint8_t held[BATCH_HELD_MAX]; /* a CommandComplete that waits for its commit */
     /* Valid with BATCH_LOCKS. */
     struct slotset locks;
 };
 
-static inline void batch_move(struct batch *b, enum batch_phase to)
-{
-    enum { R = 1 << BATCH_RESTS, L = 1 << BATCH_LINKED, O = 1 << BATCH_OPEN, W = 1 << BATCH_WHOLE };
-    /* From RESTS to WHOLE: its server was lost, and only ReadyForQuery is to be told. Back to OPEN: the server has ignored its Sync. */
-    static const uint8_t edges[BATCH_PHASE_NR] = {[BATCH_RESTS] = R | L | O | W,
-                                                  [BATCH_LINKED] = R | L,
-                                                  [BATCH_OPEN] = R | O | W,
-                                                  [BATCH_WHOLE] = R | O | W};
-    BUG_ON(!(edges[b->phase] >> to & 1));
-    b->phase = to;
-}
 /* Something of it was sent. */
 static inline bool batch_opened(const struct batch *b)
 {
-    return b->phase >= BATCH_OPEN;
+    return b->sent != BATCH_UNSENT;
 }
+/* It has a statement besides BEGIN. */
+static inline bool batch_has_statement(const struct batch *b)
+{
+    return (b->each & ~(unsigned)CLASS_TX_BEGIN) || b->n_local > 0;
+}
+
 /* Outside of a transaction, the id of its commit was asked for in front of that. */
 static inline bool batch_xid_asked(const struct batch *b, uint8_t tx)
 {

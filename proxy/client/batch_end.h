@@ -1,0 +1,16 @@
+/* The end of a batch: what it leaves in the session and the counters, and whether its connection goes back. Worker's thread. */
+#ifndef TANIST_CLIENT_BATCH_END_H
+#define TANIST_CLIENT_BATCH_END_H
+
+#include <stdint.h>
+
+struct client;
+struct session;
+
+/* Ends the batch, whose ReadyForQuery with this status has gone to the client. May close the client. */
+void client_on_ready(struct client *c, uint8_t status);
+
+/* session_ops.looked: sends the ReadyForQuery that PHASE_SETTLING has kept back, and ends the batch. */
+void client_on_looked(struct session *ss);
+
+#endif

@@ -1,0 +1,303 @@
+/* The top of this folder: a client is made, and the events of its socket, its task, its pool and its session are handed to the
+ * parts below. Only the socket and the task run the request loop. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "replication/base/bug.h"
+#include "proxy/core/session/setup_retry.h"
+#include "proxy/pool/cancel.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/cancel_key.h"
+#include "await_setup.h"
+#include "batch_end.h"
+#include "client.h"
+#include "commit_in_doubt.h"
+#include "hangup.h"
+#include "kept_request.h"
+#include "login.h"
+#include "notifications.h"
+#include "own_answers.h"
+#include "replication_relay.h"
+#include "requests.h"
+#include "server_answers.h"
+#include "server_lease.h"
+#include "server_lost.h"
+#include "setting_values.h"
+#include "termination.h"
+
+enum { SLOTS_MIN = 4096 };
+
+/* -- its socket and its task ------------------------------------------------------------------------------------------- */
+
+/* TLS is up, and the start-up packet follows. */
+static void on_stream_ready(struct stream *st)
+{
+    struct client *c = CONTAINER_OF(st, struct client, st);
+    c->state = CLIENT_STARTUP;
+}
+
+static void on_readable(struct stream *st)
+{
+    struct client *c = CONTAINER_OF(st, struct client, st);
+    if (c->state < CLIENT_READY)
+        client_startup_on_bytes(c);
+    else if (c->state == CLIENT_RELAY)
+        relay_on_client(c);
+    else
+        client_on_readable(st);
+}
+
+static void on_drained(struct stream *st)
+{
+    struct client *c = CONTAINER_OF(st, struct client, st);
+    if (c->session.server)
+        stream_resume(&c->session.server->st);
+    else if (c->relay)
+        stream_resume(&c->relay->st);
+    if (c->state == CLIENT_READY)
+        client_wake(c);
+}
+
+static void on_hangup(struct stream *st)
+{
+    hangup_notice(CONTAINER_OF(st, struct client, st), "client closed the connection");
+}
+
+static void on_error(struct stream *st, const struct err *e)
+{
+    client_close(CONTAINER_OF(st, struct client, st), e->text);
+}
+
+static const struct stream_ops stream_ops = {.on_ready = on_stream_ready,
+                                             .on_readable = on_readable,
+                                             .on_drained = on_drained,
+                                             .on_hangup = on_hangup,
+                                             .on_error = on_error,
+                                             .reads_to_end = true};
+
+static void on_woken(struct loop_task *t)
+{
+    struct client *c = CONTAINER_OF(t, struct client, task);
+    if (c->state >= CLIENT_READY)
+        client_process(c);
+    else
+        client_login_on_woken(c);
+}
+
+/* -- its pool and its session ------------------------------------------------------------------------------------------ */
+
+/* A grant only wakes, so a connection that is given back at once does not recurse through the pool's queue. */
+static void granted(struct lease *l, struct server *s)
+{
+    struct client *c = client_of(l);
+    BUG_ON(c->session.server != s);
+    l->asked_at = 0;
+    if (UNLIKELY(c->phase == PHASE_DOUBT))
+        client_doubt_on_server(c);
+    else if (c->state == CLIENT_READY)
+        phase_resume(c, PHASE_LINKED);
+    else
+        client_wake(c);
+}
+
+static void refused(struct lease *l, const struct err *e)
+{
+    struct client *c = client_of(l);
+    if (c->state < CLIENT_READY) {
+        client_login_refused(c, e);
+        return;
+    }
+    if (c->phase == PHASE_DOUBT) {
+        client_doubt_retry(c);
+        return;
+    }
+    /* The topology has changed, so the batch is routed again. */
+    if (!e) {
+        client_wake(c);
+        return;
+    }
+    if (!c->batch->retry) {
+        /* A replica that takes no logins now: another node. One that has an older password yet: the primary. */
+        c->batch->retry = pool_error_is_final(e);
+        client_wake(c);
+        return;
+    }
+    const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT);
+    if (code == ERRRESP_INVALID_PASSWORD) /* only who logs in anew brings the key that is needed */
+        client_fatal(c, code, e->text, "The role's password was set anew. Connect again.");
+    else
+        client_error(c, code, e->text, NULL);
+}
+
+/* It has the session's own currval(), or its settings, or needs no reset for this session. */
+static int suits(const struct lease *l, const struct server *s)
+{
+    const struct client *c = client_of(l);
+    if (session_would_notice(&c->session, s) ||
+        (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
+        return LEASE_UNFIT;
+    const int most = c->session.wrote ? 5 : 3,
+              score = 1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) +
+                      (s->used_by == c->session.serial || !s->unsure);
+    return score >= most ? LEASE_BEST : score;
+}
+
+static void linked(struct lease *l, struct server *s)
+{
+    struct client *c = client_of(l);
+    session_link(&c->session, s);
+    c->received_at_link = s->st.received;
+}
+
+static void writable(struct lease *l, struct server *s)
+{
+    (void)s;
+    client_wake(client_of(l));
+}
+
+static void lost(struct lease *l, struct server *s, const struct err *e, bool aborted)
+{
+    struct client *c = client_of(l);
+    char why[ERR_TEXT_MAX];
+    str_copy(why, sizeof(why), e->text);
+    client_doubt_owed(s, &c->w->owed);
+    session_give_up(&c->session, why);
+    phase_rewind(c);
+    if (l->homing == HOMING) /* the login goes on without a home */
+        client_wake(c);
+    else if (!termination_awaits(c, aborted))
+        client_on_server_lost(c, aborted, why);
+}
+
+static usec_t spares(const struct lease *l, usec_t now)
+{
+    const struct client *c = client_of(l);
+    return client_lends(c, now) ? now - c->ready_at : -1;
+}
+
+static void ended(struct lease *l, struct server *s, const char *why)
+{
+    (void)s;
+    client_close(client_of(l), why);
+}
+
+static void matched(struct session *ss, const struct err *refusal)
+{
+    struct client *c = client_with(ss);
+    if (await_setup_on_settings(c, refusal))
+        phase_resume(c, PHASE_LINKED);
+}
+
+static const struct lease_ops lease_ops = {.suits = suits,
+                                           .waits = client_lease_waits,
+                                           .waited = client_lease_waited,
+                                           .linked = linked,
+                                           .granted = granted,
+                                           .refused = refused,
+                                           .readable = reply_on_bytes,
+                                           .writable = writable,
+                                           .lost = lost,
+                                           .spares = spares,
+                                           .give_back = client_lend,
+                                           .home_ended = termination_of_home,
+                                           .ended = ended};
+
+static const struct session_ops session_ops = {.matched = matched,
+                                               .looked = client_on_looked,
+                                               .review_settings = setting_values_review,
+                                               .notified = client_on_notified,
+                                               .missed = client_on_missed};
+
+/* -- making one -------------------------------------------------------------------------------------------------------- */
+
+static void bury(struct loop_free *f)
+{
+    struct client *c = CONTAINER_OF(f, struct client, grave);
+    client_login_free(c);
+    free(c->names);
+    slab_put(&c->w->client_slab, c);
+}
+
+static bool slots_grow(struct worker *w)
+{
+    const uint32_t n = w->n_slots ? w->n_slots * 2 : SLOTS_MIN;
+    struct client **slots =
+        n <= WORKER_CLIENTS_MAX ? realloc(w->slots, n * sizeof(struct client *)) : NULL;
+    if (!slots)
+        return false;
+    memset(slots + w->n_slots, 0, (n - w->n_slots) * sizeof(struct client *));
+    w->slots = slots;
+    w->n_slots = n;
+    return true;
+}
+
+/* In turn, and half of them stay free: clients tell connections apart by the process id that they are told (cancel_pid), so that
+ * of a connection that has ended is not given to the next ones. */
+static bool slot_take(struct worker *w, struct client *c)
+{
+    const size_t used = w->clients.count;
+    if (used >= w->n_slots / 2 && !slots_grow(w) && used >= w->n_slots)
+        return false;
+    while (w->slots[w->next_slot % w->n_slots])
+        w->next_slot++;
+    c->slot = w->next_slot++ % w->n_slots;
+    w->slots[c->slot] = c;
+    return true;
+}
+
+static void unmake(struct client *c)
+{
+    struct worker *w = c->w;
+    if (w->slots && w->slots[c->slot] == c)
+        w->slots[c->slot] = NULL;
+    client_request_end(c);
+    free(c->names);
+    slab_put(&w->client_slab, c);
+}
+
+struct client *client_new(struct worker *w, int fd, const struct client_entry *entry)
+{
+    struct err e;
+    char peer[64];
+    struct client *c = slab_get(&w->client_slab);
+    if (!c) {
+        close(fd);
+        return NULL;
+    }
+    c->w = w;
+    c->task.run = on_woken;
+    c->grave.free = bury;
+    c->tls_ctx = entry->tls;
+    c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
+    c->needs_tls = entry->needs_tls;
+    c->crowded = entry->crowded;
+    c->route_mode = entry->route_mode;
+    c->state = entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP;
+    c->session.lease.ops = &lease_ops;
+    c->key_len = STARTUP_KEY_MIN;
+    session_init(&c->session, w, &session_ops);
+    c->connected_at = worker_now();
+    c->deadline = w->conf->tanist.client_login_timeout
+                      ? c->connected_at + w->conf->tanist.client_login_timeout
+                      : 0;
+    stream_name(fd, false, peer, sizeof(peer));
+    c->peer = peer;
+    client_request_init(c);
+    if (!client_set_names(c, "", "", "") || !client_request_take(c) || !slot_take(w, c) ||
+        crypto_random(c->key, sizeof(c->key)) < 0) {
+        close(fd);
+        unmake(c);
+        return NULL;
+    }
+    c->key_pid = cancel_pid(w->proxy->member, w->id, c->slot);
+    if (stream_open(&c->st, &stream_ops, &w->loop, fd, &e) < 0) {
+        unmake(c);
+        return NULL;
+    }
+    list_push_back(&w->clients, &c->all);
+    return c;
+}

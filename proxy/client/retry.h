@@ -1,0 +1,15 @@
+/* A retained batch (kept_request.h) runs again, and its client does not notice. Worker's thread, outside of the request loop. */
+#ifndef TANIST_CLIENT_RETRY_H
+#define TANIST_CLIENT_RETRY_H
+
+#include <stdbool.h>
+
+struct client;
+
+/* Puts the batch back in front of the client's input, and wakes the client. It has no server connection. */
+void client_run_again(struct client *c, bool on_primary);
+
+/* Gives back the replica that has refused the batch, and runs the batch again on the primary. */
+void client_retry(struct client *c);
+
+#endif
