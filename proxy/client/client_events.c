@@ -133,16 +133,18 @@ static void refused(struct lease *l, const struct err *e)
         client_error(c, code, e->text, NULL);
 }
 
-/* It has the session's own currval(), or its settings, or needs no reset for this session. */
+/* A connection suits if it has the session's currval() or its settings, or needs no reset for it. */
 static int suits(const struct lease *l, const struct server *s)
 {
     const struct client *c = client_of(l);
     if (session_would_notice(&c->session, s) ||
         (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;
-    const int most = c->session.wrote ? 5 : 3,
-              score = 1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) +
-                      (s->used_by == c->session.serial || !s->unsure);
+    const bool clean =
+        s->used_by == c->session.serial || !(s->unsure || c->group->conf.server_reset_query_always);
+    const int most = c->session.wrote ? 5 : 3;
+    const int score =
+        1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) + clean;
     return score >= most ? LEASE_BEST : score;
 }
 
