@@ -103,7 +103,7 @@ sub asked { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE d
 $c->sql('pg1', 'CREATE DATABASE slow');
 $c->pause_replay('pg2'); # the primary is asked, then
 my $lock = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'slow', user => 'tanist', password => 'tanist-secret');
-$lock->query($_) for 'BEGIN', 'LOCK pg_catalog.pg_policy IN ACCESS EXCLUSIVE MODE';
+$lock->query($_) for 'BEGIN', 'LOCK pg_catalog.pg_extension IN ACCESS EXCLUSIVE MODE';
 my $w = $t->wire('slow');
 eventually_ok(sub { asked() == 1 }, 'a catalog that takes long');
 $_->query('SELECT made_up()') for map { $t->wire('slow') } 1 .. 3;
