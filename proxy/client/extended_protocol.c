@@ -13,26 +13,6 @@
 #include "kept_request.h"
 #include "own_answers.h"
 
-/* The message as it is; what has not arrived follows as it comes. */
-size_t client_pass(struct client *c, const struct frame *f)
-{
-    const size_t n = f->total < c->view_n ? f->total : c->view_n;
-    gather_ref(&c->w->gather, c->view, n);
-    c->forward_left = f->total - (uint32_t)n;
-    return n;
-}
-
-size_t client_no_room(struct client *c)
-{
-    client_breaks_protocol(c, "too many messages without a Sync");
-    return 0;
-}
-
-size_t client_pass_expecting(struct client *c, const struct frame *f, enum pl_kind kind)
-{
-    return session_expect(&c->session, kind, 0, 0) ? client_pass(c, f) : client_no_room(c);
-}
-
 /* Asks the server for the answers that it owes. Returns false if there are none. */
 static bool await_answers(struct client *c)
 {
@@ -78,16 +58,4 @@ struct step extended_forward(struct client *c, const struct frame *f, const uint
     default:
         return forward_no_room(c);
     }
-}
-
-size_t client_extended_forward(struct client *c, const struct frame *f, const uint8_t *body,
-                               size_t have)
-{
-    const struct step step = extended_forward(c, f, body, have);
-    while (step.used > 0 && c->batch->n_closed < c->session.sql->n_closed) {
-        struct named *n = c->session.sql->closed[c->batch->n_closed];
-        named_ref(n);
-        c->batch->closed[c->batch->n_closed++] = n;
-    }
-    return step.used;
 }

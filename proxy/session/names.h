@@ -48,7 +48,6 @@ struct batch_names {
     struct sqlname_set seen_on_server;
     char name[NAMED_LEN_MAX + 1]; /* NAMES_ONE */
 };
-#define sql_names batch_names
 
 /* Returns the statement that a name means, borrowed, or NULL. The empty name is the unnamed statement. */
 struct pstmt *session_statement(const struct session *ss, struct slice name);

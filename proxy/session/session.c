@@ -176,7 +176,7 @@ static void note_setting(struct session *ss, struct slice name)
         ss->facts |= FACT_ALL_SETTINGS;
 }
 
-void session_note(struct session *ss, const struct classification *k)
+static void note_changes(struct session *ss, const struct classification *k)
 {
     unsigned t = k->touches;
     const unsigned all = k->facts & FACT_ALL_SETTINGS;
@@ -228,7 +228,7 @@ void session_note(struct session *ss, const struct classification *k)
 void session_note_statement(struct session *ss, const struct classification *k, bool runs)
 {
     if (UNLIKELY(k->touches | k->releases) && runs)
-        session_note(ss, k);
+        note_changes(ss, k);
     if (UNLIKELY(ss->made.all != NULL) && k->defines && runs)
         session_defines(ss);
     /* The session's channels must be on the server before its first savepoint, or a rollback to that takes them away. */

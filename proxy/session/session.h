@@ -1,7 +1,7 @@
 /* A session's state that lives in servers: settings, and what binds it to one server. Worker's thread.
  *
  * The session knows its settings (params) and what pins it. Statements that may change either are noticed
- * (session_note); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
+ * (session_note_statement); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
  * (session_look, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
  * label (server->params) of a server that nobody uses equals its real settings.
  *
@@ -215,6 +215,12 @@ void session_note_touches(struct session *ss, unsigned touches);
 void session_note_partial(struct session *ss);
 /* Takes back what was noted since ss->touches had this value: those statements will not run on this connection. */
 void session_unnote(struct session *ss, unsigned touches);
+/* It has parsed a statement under a name that SQL may execute. */
+void session_parsed(struct session *ss, const struct classification *k);
+/* Adds to an EXECUTE what it may do. */
+void session_executes(const struct session *ss, struct classification *k);
+/* Undoes what the transaction and its unanswered requests did to the session: they are lost with their server. */
+void session_forget(struct session *ss);
 
 /* -- login and settings ------------------------------------------------------------------------------------------------ */
 
@@ -229,14 +235,8 @@ bool session_set_params(struct session *ss, const struct params *p) MUST_CHECK;
 
 /* The client is in: its settings are its start-up parameters, as the server spells them. False: no memory. */
 bool session_begin(struct session *ss) MUST_CHECK;
-/* A statement of a batch: what it may change. */
-void session_note(struct session *ss, const struct classification *k);
-/* It has parsed a statement under a name that SQL may execute. */
-void session_parsed(struct session *ss, const struct classification *k);
-/* Adds to an EXECUTE what it may do. */
-void session_executes(const struct session *ss, struct classification *k);
-/* Undoes what the transaction and its unanswered requests did to the session: they are lost with their server. */
-void session_forget(struct session *ss);
+
+/* -- pins, and what the server has of the session ---------------------------------------------------------------------- */
 
 /* Would it be lost with its server? (What currval() says is given up.) */
 bool session_is_bound(const struct session *ss);
@@ -253,8 +253,6 @@ void session_over(struct session *ss);
 /* A row of the answer, its body as it came. */
 void session_on_row(struct server *s, const uint8_t *body, size_t n);
 
-/* It wrote on the linked server, which now has the session's currval() and lastval() and nobody else's. */
-void session_wrote(struct session *ss);
 /* Has this server what the session's currval() would say? */
 bool session_owns(const struct session *ss, const struct server *s);
 /* Is its currval() all that keeps it on its server, and would it hardly be asked for, having asked for nothing for so long? Then others who

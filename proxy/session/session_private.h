@@ -17,6 +17,8 @@ enum {
 };
 
 void session_noticed_nothing(struct session *ss);
+/* Records a write on the linked connection, which now has the session's currval() and lastval() and nobody else's. */
+void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after a look at the transaction's end? */
 bool session_refills(const struct session *ss, uint8_t status);
 /* A query of ours to the linked server, at once; then: what follows when it was answered. False: no room. */

@@ -3,6 +3,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
+#include "session_private.h"
 
 void session_defer_begin(struct session *ss)
 {
