@@ -3,8 +3,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/rewrite.h"
-#include "proxy/session/prepare.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
@@ -22,9 +20,7 @@ static bool await_answers(struct client *c)
     if (pipeline_empty(&s->pl))
         return false;
     gather_begin(&c->w->gather, &s->st);
-    struct writer w = gather_writer(&c->w->gather, 8);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&c->w->gather, &w);
+    forward_empty(c, MSG_F_FLUSH);
     return true;
 }
 
