@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
@@ -613,16 +614,25 @@ static void play_lock(struct run *r)
     play_round(r, false);
 }
 
+static void await_caller(void)
+{
+    char byte;
+    if (read(STDIN_FILENO, &byte, 1) != 1)
+        give_up("the caller has not confirmed the fault");
+}
+
 static void play_fault(struct run *r, enum fault fault)
 {
     r->fault = fault;
     /* A pipeline that was answered in part cannot run again on another node. */
     r->workload.may_pipeline = false;
     printf("kill %s\n", fault == FAULT_PRIMARY ? "the primary" : "a replica");
+    /* The rounds go on until the node is dead, so that it dies under load however slow the caller is. */
+    while (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) == 0)
+        play_round(r, true);
+    await_caller();
     play_plain_rounds(r);
-    char line[16];
-    if (!fgets(line, sizeof(line), stdin))
-        give_up("the caller has not confirmed the fault");
+    await_caller();
     find_nodes(r);
     r->workload.may_pipeline = true;
     r->fault = FAULT_NONE;

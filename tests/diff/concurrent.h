@@ -4,14 +4,15 @@
  * In a round each session sends one request, first all through the port, then all directly. A period is a number of plain rounds and
  * then trouble for its favourite shape (workload.h): rare values, cancels and a client that does not read, or a lock on its table.
  *
- * Twice in a run the tester prints a line, "kill a replica" or "kill the primary", and goes on for a period. Its caller does that, and
- * writes a line to the tester's standard input when the cluster is ready again. Until then these requests may fail, and no others:
+ * Twice in a run the tester prints a line, "kill a replica" or "kill the primary", and goes on. Its caller writes one byte to the tester's
+ * standard input when it has done so, and another when the cluster is ready again. Until then these requests may fail, and no others:
  *
  * - any statement of a transaction, with 40001. The transaction must then be without effect.
  * - a SET, with 40001 or 08007. It must then be without effect.
  * - if the primary is killed, a write or a COMMIT, with 40001 (it must be without effect) or 08007 (its rows are not read again).
  *
- * No acknowledged write may be lost, so the cluster must be in quorum mode. */
+ * No acknowledged write may be lost, so the cluster must be in quorum mode. The seed decides all requests up to the first kill; the
+ * later ones also depend on its moment. */
 #ifndef TANIST_DIFF_CONCURRENT_H
 #define TANIST_DIFF_CONCURRENT_H
 

@@ -8,7 +8,7 @@ use TestEnv qw($build);
 use TanistCluster;
 use Tanist;
 use Http;
-use IPC::Run ();
+use IPC::Open3 qw(open3);
 use List::Util qw(sum0);
 use PostgreSQL::Test::Cluster;
 use Test::More;
@@ -31,39 +31,36 @@ my $t    = Tanist->new(
     });
 $t->start;
 
-my %faults = (
-    'a replica' => sub {
-        my $mark = $t->log_offset;
-        $c->kill9('pg3');
-        $t->wait_for_event('node.down', $mark, node => 'pg3');
-        $c->start('pg3');
-        $t->wait_ready;
-    },
-    'the primary' => sub {
-        my $mark = $t->log_offset;
-        $c->kill9('pg1');
+# A tester that has found a difference no longer reads its input.
+local $SIG{PIPE} = 'IGNORE';
+my %victims = ('a replica' => 'pg3', 'the primary' => 'pg1');
+my ($out, @killed) = ('');
+my $pid = open3(
+    my $to_diff, my $from_diff, undef,
+    "$build/diff", '--host', $c->node('pg1')->host, '--primary', $c->node('pg1')->port,
+    (map { ('--replica', $c->node($_)->port) } qw(pg2 pg3)),
+    '--twin-host', $twin->node('pg1')->host, '--twin', $twin->node('pg1')->port, '--port', $t->port,
+    '--concurrent', 64, '--statements', $statements, '--seed', $seed, split ' ', $ENV{DIFF_OPTIONS} // '');
+while (my $line = <$from_diff>) {
+    $out .= $line;
+    my ($victim) = $line =~ /^kill (.*)/ or next;
+    push @killed, $victim;
+    my $node = $victims{$victim};
+    my $mark = $t->log_offset;
+    $c->kill9($node);
+    syswrite $to_diff, '.';
+    $c->gone($node);
+    if ($node eq 'pg1') {
         $t->wait_for_event('failover.announced', $mark);
-        $c->gone('pg1');
-        $t->wait_ready;
-    });
-
-my ($in, $out, @killed) = ('', '');
-my $diff = IPC::Run::start(
-    [   "$build/diff", '--host', $c->node('pg1')->host, '--primary', $c->node('pg1')->port,
-        (map { ('--replica', $c->node($_)->port) } qw(pg2 pg3)),
-        '--twin-host', $twin->node('pg1')->host, '--twin', $twin->node('pg1')->port, '--port', $t->port,
-        '--concurrent', 64, '--statements', $statements, '--seed', $seed, split ' ', $ENV{DIFF_OPTIONS} // ''
-    ],
-    '<', \$in, '>&', \$out);
-while (@killed < keys %faults && $diff->pumpable) {
-    $diff->pump;
-    my ($node) = $out =~ /^kill (.*)\n/m or next;
-    $out =~ s/^kill .*\n//m;
-    $faults{$node}->();
-    push @killed, $node;
-    $in .= "ready\n";
+    } else {
+        $t->wait_for_event('node.down', $mark, node => $node);
+        $c->start($node);
+    }
+    $t->wait_ready;
+    syswrite $to_diff, '.';
 }
-ok($diff->finish, "$statements statements without a difference, seed $seed") or diag($out);
+waitpid $pid, 0;
+is($?, 0, "$statements statements without a difference, seed $seed") or diag($out);
 is_deeply(\@killed, [ 'a replica', 'the primary' ], 'a replica and the primary were killed meanwhile');
 my ($summary, $reads) = $out =~ /^(\d+ statements in .* (\d+) reads.*)/m;
 note($summary // 'no summary');
