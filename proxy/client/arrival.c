@@ -1,4 +1,5 @@
-/* A client comes from the process that this one takes over from, with its session (moves_on.h). */
+#include "arrival.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -12,8 +13,8 @@
 #include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "client.h"
+#include "client_events.h"
 #include "login.h"
-#include "moves_on.h"
 #include "own_answers.h"
 #include "setting_values.h"
 

@@ -15,7 +15,7 @@
 #include "kept_request.h"
 #include "own_answers.h"
 #include "route_wait.h"
-#include "rules.h"
+#include "rule_limits.h"
 #include "server_lease.h"
 #include "transaction_node.h"
 #include "weak_commits.h"

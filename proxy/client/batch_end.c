@@ -18,7 +18,7 @@
 #include "own_answers.h"
 #include "role_changed.h"
 #include "route_options.h"
-#include "rules.h"
+#include "rule_limits.h"
 #include "server_lease.h"
 #include "setting_values.h"
 #include "statement_costs.h"

@@ -2,6 +2,7 @@
 #ifndef TANIST_CLIENT_BATCH_END_H
 #define TANIST_CLIENT_BATCH_END_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct client;
@@ -12,5 +13,8 @@ void client_on_ready(struct client *c, uint8_t status);
 
 /* session_ops.looked: sends the ReadyForQuery that PHASE_SETTLING has kept back, and ends the batch. */
 void client_on_looked(struct session *ss);
+
+/* Its database is another one since a reload, or the daemon stops: it is disconnected, unless it is in the middle of something. */
+bool client_leaves_moved(struct client *c);
 
 #endif

@@ -12,7 +12,8 @@
 #include "commit_xid.h"
 #include "members.h"
 #include "own_answers.h"
-#include "rules.h"
+#include "requests.h"
+#include "rule_limits.h"
 
 struct forward {
     struct loop_msg msg;

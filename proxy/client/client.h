@@ -1,9 +1,8 @@
 /* A client: login, session state, its requests, its link to a server. Worker's thread.
  *
- * The life of a batch (a Query, or extended messages up to Sync): client_batch_begin classifies and routes it, pool_checkout
- * gives a server now or later, requests.c forwards the messages, server_answers.c forwards the answers and calls
- * client_on_ready at ReadyForQuery, which lets the server go unless a transaction or a pin keeps it. Until the first byte
- * of an answer went to the client the batch is kept, so that it can run again elsewhere. */
+ * The life of a batch (a Query, or extended messages up to Sync) is in phase.h. requests.c runs the loop over its messages,
+ * batch_begin.c routes it and gets a server connection, server_answers.c forwards the answers, and batch_end.c gives the connection
+ * back unless a transaction or a pin keeps it. Until the client has got the first byte of an answer, the batch can run again. */
 #ifndef TANIST_CLIENT_CLIENT_H
 #define TANIST_CLIENT_CLIENT_H
 
@@ -121,7 +120,8 @@ struct client {
     enum client_phase phase;
     struct loop_task task; /* in the worker's run queue: client_wake */
     struct inbuf in;       /* not used yet */
-    const uint8_t *view;   /* while they are worked on: the rest of in, or of the worker's buffer */
+    const uint8_t
+        *view; /* the rest of in, or of the worker's buffer; NULL outside of the request loop */
     size_t view_n;
     size_t inspected;      /* bytes of view that batch accounts for already */
     struct batch *batch;   /* kept_request.h */
@@ -255,9 +255,6 @@ static inline struct slice client_next(const struct client *c)
 {
     return (struct slice){(const char *)c->view, c->view_n};
 }
-
-/* Sends the made-up answers that are due now, before anything else of the server's. */
-void client_send_fakes(struct client *c, struct server *s);
 
 /* timeouts.c: some clients' times at each call, from the janitor; all of them within a few calls. */
 void client_timeouts_tick(struct worker *w, usec_t now);

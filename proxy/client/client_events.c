@@ -1,17 +1,19 @@
 /* The top of this folder: a client is made, and the events of its socket, its task, its pool and its session are handed to the
- * parts below. Only the socket and the task run the request loop. */
+ * parts below. Of these events, only the socket and the task run the request loop. */
+#include "client_events.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "replication/base/bug.h"
+#include "proxy/core/cancel_key.h"
 #include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
-#include "proxy/core/cancel_key.h"
 #include "await_setup.h"
 #include "batch_end.h"
 #include "client.h"

@@ -52,4 +52,7 @@ static inline struct step forward_expecting(struct client *c, const struct frame
 /* Adds a Sync or a Flush of tanist's own. The caller expects the answer, if there is one. */
 void forward_empty(struct client *c, uint8_t type);
 
+/* Sends the made-up answers that are due now, before anything else of the server's. */
+void client_send_fakes(struct client *c, struct server *s);
+
 #endif

@@ -29,6 +29,7 @@
 #include "notifications.h"
 #include "own_answers.h"
 #include "route_options.h"
+#include "rule_limits.h"
 #include "rules.h"
 #include "send_message.h"
 #include "server_lease.h"

@@ -1,10 +1,15 @@
-/* The request loop. client_process (client.h) runs it on what the client has sent before. Worker's thread. */
+/* The request loop. Worker's thread. */
 #ifndef TANIST_CLIENT_REQUESTS_H
 #define TANIST_CLIENT_REQUESTS_H
 
+struct client;
 struct stream;
 
 /* Reads once from the socket of a client that has logged in, and runs the loop on the worker's buffer without a copy. */
 void client_on_readable(struct stream *st);
+
+/* Works on the client's input until more is needed or somebody must be waited for. Only for the handler of an event of the
+ * loop itself (a socket, a task, a message); whatever the request loop can reach calls client_wake. */
+void client_process(struct client *c);
 
 #endif

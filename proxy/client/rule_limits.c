@@ -1,4 +1,5 @@
-/* Statements that a routing rule refuses, or holds at its max_in_flight (rules.h). */
+#include "rule_limits.h"
+
 #include <stdio.h>
 #include <string.h>
 

@@ -8,7 +8,7 @@
 #include "extended_protocol.h"
 #include "forward.h"
 #include "own_answers.h"
-#include "rules.h"
+#include "rule_limits.h"
 
 bool client_server_skips(const struct client *c, uint8_t type)
 {

@@ -16,7 +16,7 @@
 #include "client.h"
 #include "inspect.h"
 #include "kept_request.h"
-#include "rules.h"
+#include "rule_limits.h"
 #include "server_answers_private.h"
 #include "termination.h"
 #include "transaction_node.h"

@@ -3,7 +3,6 @@
 
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
-#include "client.h"
 
 void client_lease_waits(struct lease *l)
 {

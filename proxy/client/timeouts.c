@@ -1,5 +1,5 @@
-/* Times of clients: login, waiting, queries, transactions, idleness. Nobody has a timer: the worker's janitor looks at a
- * bounded number of clients at each tick, in turn. */
+#include "timeouts.h"
+
 #include <stdio.h>
 
 #include "replication/base/bug.h"
@@ -18,6 +18,7 @@
 #include "hangup.h"
 #include "idle_move.h"
 #include "own_answers.h"
+#include "rule_limits.h"
 #include "rules.h"
 #include "table_locks.h"
 #include "termination.h"

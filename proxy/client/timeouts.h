@@ -1,0 +1,13 @@
+/* Times of clients: login, waiting, queries, transactions, idleness. Nobody has a timer: the worker's janitor looks at a
+ * bounded number of clients at each tick, in turn. */
+#ifndef TANIST_CLIENT_TIMEOUTS_H
+#define TANIST_CLIENT_TIMEOUTS_H
+
+#include "replication/base/clock.h"
+
+struct worker;
+
+/* From the janitor. Looks at some clients at each call, and at all of them within a few calls. */
+void client_timeouts_tick(struct worker *w, usec_t now);
+
+#endif
