@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/client/client.h"
+#include "proxy/client/requests.h"
 #include "proxy/client/server_lease.h"
 #include "proxy/client/route_wait.h"
 #include "proxy/pool/pool.h"

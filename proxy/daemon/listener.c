@@ -17,6 +17,7 @@
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "proxy/client/client.h"
+#include "proxy/client/client_events.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/stream.h"
 #include "proxy/net/tls.h"
