@@ -204,23 +204,11 @@ static inline struct client *client_of(const struct lease *l)
     return CONTAINER_OF((struct lease *)(uintptr_t)l, struct client, session.lease);
 }
 
-/* What a client gets from the listener that took it. */
-struct client_entry {
-    struct tls_ctx *tls; /* NULL: no TLS */
-    int route_mode;      /* enum route_mode */
-    bool needs_tls, local_admin, crowded;
-    bool forwarded; /* it begins with a header of the PROXY protocol */
-};
-
-/* Takes fd, and the reference of entry->tls if there is a client. */
-struct client *client_new(struct worker *w, int fd, const struct client_entry *entry);
 /* What the start-up packet says, cut to 63 bytes each. False: no memory. */
 bool client_set_names(struct client *c, const char *user, const char *database,
                       const char *application_name) MUST_CHECK;
-/* Closes everything of it; its server is cleaned or closed. Idempotent. */
+/* close.c: closes everything of it; its server is cleaned or closed. Idempotent. */
 void client_close(struct client *c, const char *why);
-/* Its database is another one since a reload, or the daemon stops: it is disconnected, unless it is in the middle of something. */
-bool client_leaves_moved(struct client *c);
 
 /* Puts the client into its worker's run queue: it goes on when the current event is over. Callable from anywhere, also for a
  * closed client. Other events may come first, so the caller leaves a state that is complete. */
@@ -230,10 +218,6 @@ static inline bool client_woken(const struct client *c)
 {
     return loop_scheduled(&c->task);
 }
-
-/* Works on the client's input until more is needed or somebody must be waited for. Only for the handler of an event of the
- * loop itself (a socket, a task, a message); whatever the request loop can reach calls client_wake. */
-void client_process(struct client *c);
 
 static inline void client_wait_in(struct client *c, struct list *l)
 {
@@ -256,8 +240,6 @@ static inline struct slice client_next(const struct client *c)
     return (struct slice){(const char *)c->view, c->view_n};
 }
 
-/* timeouts.c: some clients' times at each call, from the janitor; all of them within a few calls. */
-void client_timeouts_tick(struct worker *w, usec_t now);
 /* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */
 struct client *client_find(const struct worker *w, uint32_t slot, uint64_t serial);
 

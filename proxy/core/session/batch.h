@@ -120,8 +120,6 @@ struct batch {
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
 
     /* Last, and not cleared for the next batch: held_n says how many count. */
-    unsigned n_closed;
-    struct named *closed[8];
     uint8_t held[BATCH_HELD_MAX]; /* a CommandComplete that waits for its commit */
     /* Valid with BATCH_LOCKS. */
     struct slotset locks;
