@@ -98,10 +98,13 @@ enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
 
 enum poolpolicy_clean poolpolicy_clean_next(const struct poolpolicy_dirt *d)
 {
-    if (d->refused || d->copying)
+    if (d->copying)
         return CLEAN_FAILED;
+    /* A backend that waits for a lock would not notice that its connection was closed. */
     if (d->running)
         return CLEAN_ENDS;
+    if (d->refused)
+        return CLEAN_FAILED;
     if (d->in_transaction)
         return d->last == CLEAN_ROLLBACK ? CLEAN_FAILED : CLEAN_ROLLBACK;
     return d->session ? CLEAN_DISCARD : CLEAN_CHECK;

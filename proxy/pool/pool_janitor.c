@@ -76,7 +76,7 @@ static void expire_servers(struct pool *p, usec_t now)
         server_login_fail(s, &e);
     }
     while ((s = pool_find(&p->busy, cancel_is_due, now)) != NULL) {
-        s->cancel_at = 0;
+        s->cancel_at = now + SERVER_CANCEL_AGAIN;
         if (s->cancels == 0)
             cancel_server(s);
     }

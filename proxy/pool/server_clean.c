@@ -116,7 +116,8 @@ void server_clean(struct server *s, const struct server_left *left)
     err_clear(&s->refused);
     free(s->look);
     s->look = NULL;
-    s->cancel_at = running && left->worth ? now + FINISH_MS * USEC_PER_MS : 0;
+    s->cancel_at =
+        running ? now + (left->worth ? FINISH_MS * USEC_PER_MS : SERVER_CANCEL_AGAIN) : 0;
     if (left->unsynced && !end_batch(s))
         return;
     if (running && !left->worth && s->cancels == 0)

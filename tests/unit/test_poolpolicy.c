@@ -274,6 +274,8 @@ static void test_clean(void **state)
         {{.last = CLEAN_DISCARD}, CLEAN_CHECK},
         {{.last = CLEAN_ROLLBACK, .in_transaction = true}, CLEAN_FAILED},
         {{.last = CLEAN_DISCARD, .refused = true}, CLEAN_FAILED},
+        {{.running = true, .refused = true}, CLEAN_ENDS},
+        {{.refused = true}, CLEAN_FAILED},
         {{.running = true, .copying = true}, CLEAN_FAILED},
     };
     (void)state;
