@@ -58,6 +58,9 @@ static COLD struct pool *pool_make(struct pool_group *g, const struct topology *
     list_init(&p->busy);
     list_init(&p->login);
     list_init(&p->waiters);
+    list_init(&p->recent);
+    uv_timer_init(&g->w->loop.uv, &p->recheck);
+    p->recheck.data = p;
     list_push_back(&g->w->pools, &p->all);
     g->pools[node] = p;
     pool_set_limits(p, g->w->conf);

@@ -7,9 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <uthash.h>
+#include <uv.h>
 
 #include "replication/base/list.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/pool_window.h"
 #include "proxy/core/relay_kind.h"
 #include "proxy/core/route/route.h"
 #include "limits.h"
@@ -81,6 +83,9 @@ struct creds {
     char password[256];
 };
 
+/* What the window keeps from the waiters of a pool. Unless nothing, the pool's timer runs. */
+enum pool_withheld { WITHHELD_NOTHING = 0, WITHHELD_LOGIN, WITHHELD_IDLE };
+
 struct pool {
     struct list_node all; /* in the worker's list */
     struct pool_group *group;
@@ -94,8 +99,12 @@ struct pool {
     struct list busy;         /* linked to a client, being cancelled or cleaned */
     struct list login;
     struct list waiters; /* clients, first come first served */
-    uint32_t n_homes;    /* servers that are some session's home (home.h) */
-    usec_t retry_at;     /* no new logins before, after one failed */
+    struct list recent;  /* linked servers that count against the window, oldest first (holds.h) */
+    struct pool_window window;
+    enum pool_withheld withheld;
+    uv_timer_t recheck;
+    uint32_t n_homes; /* servers that are some session's home (home.h) */
+    usec_t retry_at;  /* no new logins before, after one failed */
     uint32_t grants;
     int asked; /* other workers that have not answered whether they can spare a server */
     struct err last_error; /* of a login, until one succeeds */
@@ -221,7 +230,7 @@ void pool_group_gate(struct pool_group *g);
 void pool_group_reconnect(struct pool_group *g, usec_t before);
 /* Will it be closed when it is released? */
 bool pool_close_needed(const struct server *s);
-/* What the clients that wait there wait for: a setting's name or "server_login_retry". */
+/* What the clients that wait there wait for: a setting's name, "paused", "login" or "busy_node". */
 const char *pool_waits_for(const struct pool *p);
 
 #endif

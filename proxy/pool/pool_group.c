@@ -55,6 +55,11 @@ static void close_all(struct list *l, const char *why)
     }
 }
 
+static void on_pool_closed(uv_handle_t *h)
+{
+    free(h->data);
+}
+
 static void pool_discard(struct pool *p, const char *why)
 {
     close_all(&p->login, why);
@@ -64,7 +69,7 @@ static void pool_discard(struct pool *p, const char *why)
     if (p->group->welcome_at == p)
         p->group->welcome_at = NULL;
     list_remove(&p->group->w->pools, &p->all);
-    free(p);
+    uv_close((uv_handle_t *)&p->recheck, on_pool_closed);
 }
 
 static bool pool_empty(const struct pool *p)

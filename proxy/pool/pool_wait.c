@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "holds.h"
 #include "home.h"
 #include "lease.h"
 #include "pool_private.h"
@@ -76,7 +77,54 @@ const char *pool_waits_for(const struct pool *p)
         return "max_db_connections";
     if (p->full)
         return "node_headroom";
+    if (p->withheld != WITHHELD_NOTHING && list_empty(&p->login))
+        return "busy_node";
     return worker_now() < p->retry_at ? "server_login_retry" : "login";
+}
+
+/* -- the window --------------------------------------------------------------------------------------------------- */
+
+/* Holds have become long, or the window has grown: idle servers are offered again, and logins may begin. */
+static void on_recheck(uv_timer_t *t)
+{
+    struct pool *p = t->data;
+    size_t left = p->withheld == WITHHELD_IDLE ? p->idle.count : 0;
+    p->withheld = WITHHELD_NOTHING;
+    for (; left > 0; left--) {
+        if (list_empty(&p->waiters) || list_empty(&p->idle) || p->withheld == WITHHELD_IDLE)
+            break;
+        struct server *s = LIST_ENTRY(list_first(&p->idle), struct server, node);
+        /* The cut message is most likely the error with which its backend ends. */
+        if (s->in.n > 0) {
+            server_close(s, "sent a message while idle");
+            continue;
+        }
+        list_remove(&p->idle, &s->node);
+        s->state = SERVER_CANCELING;
+        list_push_front(&p->busy, &s->node);
+        pool_release(p, s);
+    }
+    pool_kick(p);
+}
+
+/* The timer is left to run out, so a queue starts it once in WINDOW_RECHECK_MS and not for each request. */
+static void withhold(struct pool *p, enum pool_withheld what)
+{
+    if (p->withheld == WITHHELD_NOTHING)
+        uv_timer_start(&p->recheck, on_recheck, WINDOW_RECHECK_MS, 0);
+    if (what > p->withheld)
+        p->withheld = what;
+}
+
+/* A waiter that an idle or soon released server will serve needs no login. The welcome always needs one. */
+static bool window_allows_login(struct pool *p)
+{
+    if (wants_welcome(p) && list_empty(&p->login))
+        return true;
+    if ((p->withheld != WITHHELD_IDLE || list_empty(&p->idle)) && p->login.count < holds_logins(p))
+        return true;
+    withhold(p, WITHHELD_LOGIN);
+    return false;
 }
 
 /* -- logins ------------------------------------------------------------------------------------------------------- */
@@ -129,8 +177,12 @@ void pool_grow(struct pool *p)
     const usec_t now = worker_now();
     const usec_t since = pool_demand_since(p, now);
     struct limit *full = NULL;
+    bool opened = false;
     while (wants(p, now)) {
         struct err e;
+        /* A pool that is at a limit goes on asking for its share. */
+        if ((!p->full || p->withheld == WITHHELD_IDLE || opened) && !window_allows_login(p))
+            break;
         full = limit_take(p->limit, capacity(p, now - since), since);
         if (full)
             break;
@@ -140,6 +192,7 @@ void pool_grow(struct pool *p)
             pool_login_failed(p, &e);
             return;
         }
+        opened = true;
         if (p->group->replication)
             belongs_to_first(s);
     }
@@ -190,12 +243,17 @@ bool pool_recalls(const struct server *s)
     return s->pool->group->paused || pool_close_needed(s);
 }
 
-/* The idle server that suits best, else the one used last. Looking at BEST_OF costs far less than the reset of another
- * session's server, whose owner then takes the next one's. */
+/* The idle server that suits best; of equals the one used last, whose backend is warm. Looking at BEST_OF costs far less than
+ * the reset of another session's server, whose owner then takes the next one's. */
 static struct server *best_idle(const struct pool *p, const struct lease *l)
 {
-    struct server *best = l->last;
+    if (list_empty(&p->idle))
+        return NULL;
+    struct server *best = LIST_ENTRY(list_first(&p->idle), struct server, node);
     int score = -1, left = BEST_OF;
+    if (suits(l, best) >= LEASE_BEST)
+        return best;
+    best = l->last;
     if (best && best->pool == p && best->state == SERVER_IDLE && suits(l, best) >= LEASE_BEST)
         return best;
     best = NULL;
@@ -251,6 +309,13 @@ static struct server *choose(struct pool *p, const struct lease *l)
 bool pool_checkout(struct pool *p, struct lease *l)
 {
     struct server *s;
+    /* Nobody overtakes the clients that the window holds back. */
+    if (!list_empty(&p->idle) &&
+        ((p->withheld == WITHHELD_IDLE && !list_empty(&p->waiters)) || !holds_admit(p))) {
+        withhold(p, WITHHELD_IDLE);
+        pool_wait(p, l);
+        return false;
+    }
     if (UNLIKELY(p->group->uses_sequences) && !choose(p, l) &&
         limit_servers(p->limit) >= p->group->conf.pool_size)
         (void)pool_take_back(p);
@@ -314,6 +379,10 @@ void pool_release(struct pool *p, struct server *s)
     list_push_front(&p->idle, &s->node);
     if (list_empty(&p->waiters))
         return;
+    if (!holds_admit(p)) {
+        withhold(p, WITHHELD_IDLE);
+        return;
+    }
     struct lease *l = home_first_waiter(p, s);
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
         worker_now() - l->since > PASSED_OVER) {

@@ -15,6 +15,7 @@
 #include "replication/manager.h"
 #include "proxy/core/route/route.h"
 #include "cancel.h"
+#include "holds.h"
 #include "home.h"
 #include "lease.h"
 #include "pool.h"
@@ -240,6 +241,7 @@ static void forget_link(struct server *s)
     BUG_ON(*n == 0);
     (*n)--;
     spread_unlink(s);
+    holds_end(s);
     s->lease = NULL;
 }
 
@@ -339,6 +341,7 @@ void server_link(struct server *s, struct lease *l)
 {
     BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
     to_list(s, SERVER_LINKED, &s->pool->busy);
+    holds_begin(s);
     assign(s, l);
     spread_link(s, l);
     s->tx = 'I';

@@ -51,8 +51,13 @@ enum server_rest {
 
 enum { KNEW_ALL = UINT16_MAX };
 
+/* A cancel request ends one statement, and more may be queued behind it. */
+#define SERVER_CANCEL_AGAIN (150 * USEC_PER_MS)
+
 struct server {
-    struct list_node node; /* in one of the pool's lists */
+    struct list_node node;   /* in one of the pool's lists */
+    struct list_node recent; /* holds.h */
+    usec_t linked_at;
     struct loop_free grave;
     struct pool *pool;
     struct limit *limit; /* whose token it holds */

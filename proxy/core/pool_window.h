@@ -1,0 +1,75 @@
+/* How many server connections a pool uses at once. A few warm backends answer short requests faster than many cold ones.
+ *
+ * The window is one and a half times the number of connections that the present rate of requests needs at the best hold time. A
+ * connection that is held for long stops counting, so slow statements, transactions and lock waits block nobody. A busy pool
+ * measures the best hold time by a short probe with a small window; only if that shortens the holds, so that requests queue inside
+ * the node, does the window keep clients from idle connections. Otherwise it only paces logins.
+ *
+ * Pure. One window belongs to each pool of a worker. */
+#ifndef TANIST_CORE_POOL_WINDOW_H
+#define TANIST_CORE_POOL_WINDOW_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/clock.h"
+
+enum {
+    WINDOW_MIN = 2,
+    WINDOW_GAIN_PERCENT = 150,
+    /* A hold counts against the window for this long. */
+    WINDOW_LONG_US = 5000,
+    /* Clients that the window holds back are looked at this often. */
+    WINDOW_RECHECK_MS = 2,
+    /* The size is computed again after each round. */
+    WINDOW_ROUND_US = 10000,
+    /* Probes begin with a period of the clock, so that all pools and workers that share a machine probe together. The first
+     * round of a probe drains the node, and the last one measures. */
+    WINDOW_PERIOD_ROUNDS = 100,
+    WINDOW_PROBE_ROUNDS = 2,
+    WINDOW_PROBE_DIVISOR = 8,
+    /* A pool probes if it had so many connections busy on average. */
+    WINDOW_PROBE_BUSY = 2,
+    /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
+    WINDOW_QUEUE_PERCENT = 150,
+    /* Each probe that shows none doubles the number of periods to the next one, up to 2 to this power. */
+    WINDOW_MISSES_MAX = 4,
+};
+
+enum pool_window_state {
+    WINDOW_OPEN = 0, /* anybody gets an idle connection */
+    WINDOW_PROBING,  /* from OPEN or LIMITING, at the start of a period */
+    WINDOW_LIMITING, /* from PROBING, until the end of the period */
+};
+
+struct pool_window_holds {
+    int64_t n, n_long;
+    usec_t sum; /* a long hold counts as WINDOW_LONG_US */
+};
+
+/* A zeroed window is valid. */
+struct pool_window {
+    enum pool_window_state state;
+    int size;
+    int misses;
+    int64_t round_no;
+    struct pool_window_holds round, period;
+    usec_t usual; /* mean hold of the period before the probe */
+    usec_t best;  /* mean hold in the probe, while LIMITING */
+};
+
+/* Brings state and size up to now, which never goes back. */
+void pool_window_advance(struct pool_window *w, usec_t now);
+/* Records a hold, once: when it ends, or when it has lasted WINDOW_LONG_US. */
+void pool_window_record(struct pool_window *w, usec_t held);
+
+struct pool_window_use {
+    int recent;    /* connections that are held, and not yet for long */
+    int held_long; /* all other busy ones */
+};
+/* Returns true if another client may have an idle connection. Always true if none is recent. */
+bool pool_window_admits(const struct pool_window *w, struct pool_window_use use);
+/* Returns how many logins may be under way for waiting clients. At least 1 if no connection is recent. */
+int pool_window_logins(const struct pool_window *w, struct pool_window_use use);
+
+#endif
