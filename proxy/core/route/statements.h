@@ -9,6 +9,7 @@
 
 #include "replication/base/str.h"
 #include "primary_advice.h"
+#include "sharing.h"
 
 enum {
     STATEMENTS_SETS = 256,
@@ -23,6 +24,7 @@ struct statement {
     uint64_t id;
     uint64_t calls, errors, rows, on_primary;
     uint64_t time_us, longest_us, wait_us;
+    struct share_history sharing;
     /* Of its latest call on the primary. */
     struct primary_call why;
     /* Of its latest classification: enum classify_reason, and whether a replica has refused it. */
@@ -72,5 +74,7 @@ uint64_t statements_find(struct statements *s, uint64_t shape, const struct stat
 void statements_count(struct statements *s, uint64_t key, const struct statement_run *run);
 /* NULL: it has gone. */
 const struct statement *statements_get(const struct statements *s, uint64_t key);
+/* The history of that row, borrowed until the next statements_find. NULL: the row has gone. */
+struct share_history *statements_sharing(struct statements *s, uint64_t key);
 
 #endif

@@ -1,0 +1,76 @@
+#include "sharing.h"
+
+#include <assert.h>
+
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "replication/base/bug.h"
+
+static_assert(SHARE_SLOW_US <= UINT16_MAX, "best_us holds every time that is not slow");
+static_assert(SHARE_SHORT_US <= SHARE_BUDGET_US, "one short read fits into a send");
+
+void share_history_add(struct share_history *h, const struct share_call *call)
+{
+    BUG_ON(call->took < 0);
+    BUG_ON(h->runs > SHARE_RUNS);
+    if (call->failed || call->took >= SHARE_SLOW_US || call->answer_bytes > SHARE_ANSWER_MAX) {
+        h->runs = 0;
+        return;
+    }
+    if (h->runs == 0 || call->took < h->best_us)
+        h->best_us = (uint16_t)call->took;
+    if (h->runs < SHARE_RUNS)
+        h->runs++;
+}
+
+/* The messages of a request, and the body of the one that was taken last. */
+struct cursor {
+    const uint8_t *at, *end;
+    const uint8_t *body;
+    uint32_t body_len;
+};
+
+/* Takes the next message if it has this type and is complete. */
+static bool take(struct cursor *c, uint8_t type)
+{
+    struct frame f = {0};
+    const size_t left = (size_t)(c->end - c->at);
+    if (frame_next(c->at, left, FRAME_FRONTEND, &f) != FRAME_OK || f.type != type || f.total > left)
+        return false;
+    c->body = c->at + FRAME_HEADER;
+    c->body_len = f.body_len;
+    c->at += f.total;
+    return true;
+}
+
+bool share_request_read(const uint8_t *p, size_t n, struct share_request *out)
+{
+    struct cursor c = {.at = p, .end = p + n};
+    struct msg_parse parse;
+    struct msg_bind bind;
+    struct msg_target target;
+    struct msg_execute execute;
+    *out = (struct share_request){0};
+    if (n > SHARE_REQUEST_MAX)
+        return false;
+    if (take(&c, MSG_F_QUERY))
+        return c.at == c.end;
+
+    const bool parses = take(&c, MSG_F_PARSE);
+    if (parses && (decode_parse(c.body, c.body_len, &parse) < 0 || parse.name.n > 0))
+        return false;
+    if (!take(&c, MSG_F_BIND) || decode_bind(c.body, c.body_len, c.body_len, &bind) < 0 ||
+        bind.portal.n > 0 || parses != (bind.statement.n == 0))
+        return false;
+    if (!parses)
+        *out = (struct share_request){.statement = bind.statement,
+                                      .rest_at = FRAME_HEADER + bind.rest_off,
+                                      .rest_len = bind.rest_len};
+    if (take(&c, MSG_F_DESCRIBE) &&
+        (decode_target(c.body, c.body_len, &target) < 0 || target.kind != 'P' || target.name.n > 0))
+        return false;
+    if (!take(&c, MSG_F_EXECUTE) || decode_execute(c.body, c.body_len, &execute) < 0 ||
+        execute.portal.n > 0)
+        return false;
+    return take(&c, MSG_F_SYNC) && c.at == c.end;
+}
