@@ -17,6 +17,7 @@
 #include "route_wait.h"
 #include "rule_limits.h"
 #include "server_lease.h"
+#include "shared_reads.h"
 #include "transaction_node.h"
 #include "weak_commits.h"
 
@@ -175,6 +176,8 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
         return STEP_CLOSED;
     }
     c->wait.reason = (uint8_t)r.reason;
+    if (shared_reads_join(c, p, scanned.end))
+        return STEP_QUEUED;
     return pool_checkout(p, &c->session.lease) ? link_ready(c, scanned) : STEP_QUEUED;
 }
 

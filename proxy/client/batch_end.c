@@ -21,6 +21,7 @@
 #include "rule_limits.h"
 #include "server_lease.h"
 #include "setting_values.h"
+#include "shared_reads.h"
 #include "statement_costs.h"
 #include "transaction.h"
 #include "transaction_replay.h"
@@ -65,6 +66,7 @@ static void settle_batch(struct client *c, uint8_t status)
         st->xact_time += (uint64_t)(now - c->request_at);
         time_count(&w->stats.transactions, now - c->request_at);
         client_route_settle(c, s, now);
+        shared_reads_note(c, now);
         if (c->batch->read)
             spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
         if (discards(c, status))
@@ -138,7 +140,9 @@ void client_on_ready(struct client *c, uint8_t status)
         return;
     if (UNLIKELY(c->group->role.leaves) && client_roles_end(c))
         return;
-    if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
+    if (c->shared)
+        shared_reads_pass_on(c, c->ready_at);
+    else if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
         client_let_go_at(c, c->ready_at);
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->ready_at))

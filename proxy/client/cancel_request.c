@@ -14,6 +14,7 @@
 #include "own_answers.h"
 #include "requests.h"
 #include "rule_limits.h"
+#include "shared_queue.h"
 
 struct forward {
     struct loop_msg msg;
@@ -58,6 +59,9 @@ void cancel_batch(struct client *c)
     struct server *s = c->session.server;
     if (pipeline_empty(&s->pl) || client_xid_commits(c))
         return;
+    /* The cancel may come late and hit a read behind this one. */
+    if (c->shared)
+        shared_release_all(c->shared);
     c->batch->cancel_sent = true;
     cancel_server(s);
 }
@@ -82,7 +86,7 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
     if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c))) {
         cancel_batch(c);
-    } else if (c->phase == PHASE_QUEUED && !c->termination.event.at) {
+    } else if (phase_queued(c->phase) && !c->termination.event.at) {
         client_wait_end(c);
         client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
     }

@@ -293,25 +293,24 @@ void client_route_note(const struct client *c, const struct route_out *r)
 
 /* -- before and after ----------------------------------------------------------------------------------------------- */
 
-enum step_stop client_route_linked(struct client *c)
+bool client_route_accepts(struct client *c, const struct server *s)
 {
-    struct server *s = c->session.server;
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const int node = s->pool->node;
     c->on_replica =
         t && node < t->n_nodes && node != t->writer && t->nodes[node].role == ROLE_REPLICA;
-    c->reads.incarnation = 0;
-    if (!c->on_replica) {
-        c->wait.until = 0;
-        return STEP_GOES_ON;
-    }
-    const bool known = freshness_knows(&t->nodes[node], s->ready_at);
-    if (known)
-        c->reads.incarnation = t->nodes[node].incarnation;
-    const bool asks = client_route_level(c) > CONSISTENCY_SESSION ||
-                      (client_route_level(c) == CONSISTENCY_SESSION &&
-                       (c->session.floor.lsn || c->session.floor.open));
-    if (known || !asks) {
+    const bool known = c->on_replica && freshness_knows(&t->nodes[node], s->ready_at);
+    c->reads.incarnation = known ? t->nodes[node].incarnation : 0;
+    if (known || !c->on_replica)
+        return true;
+    const enum consistency level = client_route_level(c);
+    return level < CONSISTENCY_SESSION ||
+           (level == CONSISTENCY_SESSION && !c->session.floor.lsn && !c->session.floor.open);
+}
+
+enum step_stop client_route_linked(struct client *c)
+{
+    if (client_route_accepts(c, c->session.server)) {
         c->wait.until = 0;
         return STEP_GOES_ON;
     }

@@ -11,6 +11,8 @@ const char *client_state_name(const struct client *c)
 {
     if (c->state < CLIENT_READY)
         return "login";
+    if (c->phase == PHASE_SHARED)
+        return "active";
     if (c->session.lease.in)
         return "waiting";
     return c->session.server || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ? "active"

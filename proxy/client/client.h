@@ -38,6 +38,7 @@ struct pool;
 struct pool_group;
 struct replay;
 struct server;
+struct shared_queue;
 struct tls_ctx;
 struct worker;
 
@@ -133,6 +134,8 @@ struct client {
 
     /* The next message continues a pipeline whose first statements a replica has run. */
     bool continues_pipeline;
+    /* The request was released from a queue of shared reads, and joins no other. */
+    bool runs_alone;
     /* client_check has reported it. */
     bool inconsistent;
     /* It may have missed notifications, and is disconnected when it is next idle. */
@@ -157,6 +160,8 @@ struct client {
     usec_t request_at;
     usec_t ready_at; /* when it was last told to go on */
 
+    /* The queue of shared reads whose head it is (shared_queue.h); NULL: none. */
+    struct shared_queue *shared;
     /* st.received of its server connection when that was linked. */
     uint64_t received_at_link;
 

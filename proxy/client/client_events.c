@@ -29,6 +29,7 @@
 #include "server_lease.h"
 #include "server_lost.h"
 #include "setting_values.h"
+#include "shared_queue.h"
 #include "termination.h"
 
 enum { SLOTS_MIN = 4096 };
@@ -169,6 +170,8 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     char why[ERR_TEXT_MAX];
     str_copy(why, sizeof(why), e->text);
     client_doubt_owed(s, &c->w->owed);
+    if (c->shared)
+        shared_abandon(c);
     session_give_up(&c->session, why);
     phase_rewind(c);
     if (l->homing == HOMING) /* the login goes on without a home */

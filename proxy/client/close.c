@@ -14,6 +14,7 @@
 #include "kept_request.h"
 #include "rules.h"
 #include "server_lease.h"
+#include "shared_queue.h"
 #include "track_writes.h"
 #include "transaction.h"
 #include "transaction_replay.h"
@@ -54,6 +55,8 @@ void client_close(struct client *c, const char *why)
         w->proxy->console_ops->close(c);
     if (c->session.server)
         client_let_go(c);
+    if (c->shared)
+        shared_abandon(c);
     BUG_ON(c->session.server != NULL);
     close_relay(c);
     lease_forget_last(&c->session.lease);

@@ -78,14 +78,33 @@ void client_batch_reset(struct client *c, bool retry)
     b->retry = retry;
 }
 
+static void take_spare(struct worker *w, struct inbuf *b)
+{
+    if (!b->p && w->n_spare > 0)
+        *b = w->spare[--w->n_spare];
+}
+
+void client_input_reserve(struct client *c)
+{
+    take_spare(c->w, &c->in);
+}
+
+struct inbuf client_retain_input(struct client *c)
+{
+    struct inbuf *kept = &client_request(c)->retained;
+    BUG_ON(kept->p || c->view);
+    *kept = c->in;
+    c->in = (struct inbuf){0};
+    session_mark_batch(&c->session);
+    return *kept;
+}
+
 bool client_retain(struct client *c, size_t n)
 {
-    struct worker *w = c->w;
     struct inbuf *kept = &client_request(c)->retained;
     if (n > RETAINED_MAX)
         return false;
-    if (!kept->p && w->n_spare > 0)
-        *kept = w->spare[--w->n_spare];
+    take_spare(c->w, kept);
     if (!inbuf_keep(kept, c->view, n))
         return false;
     session_mark_batch(&c->session);

@@ -43,6 +43,10 @@ void client_batch_reset(struct client *c, bool retry);
 
 /* So many bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
 bool client_retain(struct client *c, size_t n);
+/* The same for all of client.in, which becomes empty. Returns the bytes, borrowed. Outside of the request loop only. */
+struct inbuf client_retain_input(struct client *c);
+/* Gives client.in one of the worker's spare buffers, for input that will be retained in that way. */
+void client_input_reserve(struct client *c);
 /* It may not any more. The worker has the buffer for the next one. */
 void client_retain_end(struct client *c);
 

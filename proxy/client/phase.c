@@ -20,7 +20,8 @@ static const struct {
     [PHASE_READ] = {"read", MAYBE, NEVER,
                     TO(IDLE) | TO(QUEUED) | TO(LINKED) | TO(PREPARING) | TO(SENT) | TO(DOUBT) |
                         TO(LOST)},
-    [PHASE_QUEUED] = {"waiting", NEVER, NEVER, TO(READ)},
+    [PHASE_QUEUED] = {"waiting", NEVER, NEVER, TO(READ) | TO(SHARED)},
+    [PHASE_SHARED] = {"sent", NEVER, NEVER, TO(READ)},
     [PHASE_LINKED] = {"read", ALWAYS, NEVER, TO(READ)},
     [PHASE_PREPARING] = {"preparing", ALWAYS, ALWAYS, TO(READ) | TO(LINKED)},
     [PHASE_SENT] = {"sent", ALWAYS, NEVER, TO(READ) | TO(LEAVING) | TO(SETTLING) | TO(DOUBT)},
@@ -56,7 +57,7 @@ void phase_rewind(struct client *c)
     const enum client_phase to = c->tx_end != TX_KEPT     ? PHASE_LOST
                                  : c->phase == PHASE_IDLE ? PHASE_IDLE
                                                           : PHASE_READ;
-    if (c->phase != to && c->phase != PHASE_QUEUED && c->phase != PHASE_DOUBT)
+    if (c->phase != to && !phase_queued(c->phase) && c->phase != PHASE_DOUBT)
         phase_move(c, to);
 }
 
@@ -79,7 +80,7 @@ static const char *violation(const struct client *c)
     const struct server *s = c->session.server;
     if ((p == PHASE_DOUBT) != (c->doubt != NULL))
         return c->doubt ? "a commit is in doubt" : "no commit is in doubt";
-    if (p != PHASE_DOUBT && (p == PHASE_QUEUED) != (c->session.lease.in != NULL))
+    if (p != PHASE_DOUBT && phase_queued(p) != (c->session.lease.in != NULL))
         return c->session.lease.in ? "it stands in a queue" : "it stands in no queue";
     if (phases[p].query == (c->session.then ? NEVER : ALWAYS))
         return c->session.then ? "it awaits an answer" : "it awaits no answer";

@@ -14,6 +14,8 @@ enum client_phase {
     PHASE_READ,
     /* It stands in a queue (lease.in): for a server connection, a primary, a WAL position. */
     PHASE_QUEUED,
+    /* Its read was sent behind another client's, whose answer comes first (shared_reads.h). It still stands in a queue. */
+    PHASE_SHARED,
     /* It has waited, and now has a server connection. The batch is inspected again. */
     PHASE_LINKED,
     /* The server must answer the setup before the batch is sent. */
@@ -31,10 +33,16 @@ enum client_phase {
     PHASE_NR
 };
 
+/* Returns true if the client stands in a queue, which it can leave without any undoing. */
+static inline bool phase_queued(enum client_phase p)
+{
+    return p == PHASE_QUEUED || p == PHASE_SHARED;
+}
+
 /* Returns true if something else than the client's input or the answer to its batch must come first. */
 static inline bool phase_waits(enum client_phase p)
 {
-    return p == PHASE_QUEUED || p == PHASE_PREPARING || p == PHASE_LEAVING || p == PHASE_SETTLING ||
+    return phase_queued(p) || p == PHASE_PREPARING || p == PHASE_LEAVING || p == PHASE_SETTLING ||
            p == PHASE_DOUBT;
 }
 

@@ -33,6 +33,7 @@
 #include "rules.h"
 #include "send_message.h"
 #include "server_lease.h"
+#include "shared_reads.h"
 #include "tanist_settings.h"
 #include "track_writes.h"
 #include "transaction_node.h"
@@ -323,7 +324,7 @@ static enum step_stop may_step(struct client *c)
     const struct server *s = c->session.server;
     if (UNLIKELY(c->state == CLIENT_CLOSED))
         return STEP_CLOSED;
-    if (c->phase == PHASE_QUEUED)
+    if (phase_queued(c->phase))
         return STEP_QUEUED;
     if (phase_waits(c->phase))
         return c->view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
@@ -426,6 +427,8 @@ static void run(struct client *c, const uint8_t *p, size_t n)
         loop_unschedule(&c->w->loop, &c->task);
         stop = step_all(c);
     } while (stop == STEP_RESTART || client_woken(c));
+    if (c->shared)
+        shared_reads_send(c);
     if (c->session.server)
         gather_flush(&c->w->gather);
     if (c->state == CLIENT_CLOSED)

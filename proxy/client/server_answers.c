@@ -360,10 +360,16 @@ static void scan_rest_of_message(struct chunk *k)
         reply_fakes(k);
 }
 
+/* Returns true if the rest of the chunk answers other clients (shared_reads.h). */
+static bool ends_share(const struct chunk *k)
+{
+    return k->ready && k->c->shared;
+}
+
 static void scan(struct chunk *k)
 {
     struct server *s = k->s;
-    while (!k->dead && k->at < k->n) {
+    while (!k->dead && k->at < k->n && !ends_share(k)) {
         if (s->forward_left > 0) {
             scan_rest_of_message(k);
             continue;
@@ -443,6 +449,7 @@ static void after_scan(struct chunk *k)
     if (!pipeline_empty(&s->pl))
         stream_expect_any(&s->st); /* the rest may be short */
     gather_flush(k->g);
+    c->batch->answer_bytes += k->at;
     if (k->g->sent)
         c->batch->delivered = true;
     if (stream_kept(&c->st) > STREAM_HIGH)
@@ -467,17 +474,33 @@ static void after_scan(struct chunk *k)
     }
 }
 
-void reply_on_bytes(struct lease *l, struct server *s)
+/* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
+static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
-    struct client *c = client_of(l);
-    struct worker *w = s->w;
-    const size_t n = server_receive(s);
-    if (n == 0)
-        return;
-    struct chunk k = {.s = s, .c = c, .g = &w->gather, .p = w->buf, .n = n};
+    struct chunk k = {.s = c->session.server, .c = c, .g = &c->w->gather, .p = p, .n = n};
     gather_begin(k.g, &c->st);
     scan(&k);
+    if (!k.dead && ends_share(&k))
+        k.n = k.at;
     if (!k.dead)
         after_scan(&k);
     client_check(c);
+    return n - k.n;
+}
+
+void reply_on_bytes(struct lease *l, struct server *s)
+{
+    const size_t n = server_receive(s);
+    if (n == 0)
+        return;
+    const uint8_t *end = s->w->buf + n;
+    size_t left = reply_to(client_of(l), end - n, n);
+    while (left > 0 && s->state == SERVER_LINKED) {
+        struct client *next = client_of(s->lease);
+        BUG_ON(next->phase != PHASE_SENT || !next->shared);
+        next->received_at_link = s->st.received - left;
+        left = reply_to(next, end - left, left);
+    }
+    if (left > 0 && s->state == SERVER_CLEANING)
+        server_rest_consume(s, end - left, left);
 }

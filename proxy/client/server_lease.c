@@ -3,6 +3,7 @@
 
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
+#include "shared_queue.h"
 
 void client_lease_waits(struct lease *l)
 {
@@ -17,10 +18,14 @@ void client_lease_waits(struct lease *l)
 void client_lease_waited(struct lease *l)
 {
     struct client *c = client_of(l);
-    if (c->phase == PHASE_QUEUED) {
+    const bool sent = c->phase == PHASE_SHARED;
+    if (phase_queued(c->phase)) {
         phase_move(c, PHASE_READ);
         phase_rewind(c);
     }
+    stream_resume(&c->st);
+    if (sent)
+        return;
     c->wait.until = 0;
     c->wait.kind = AWAITS_FRESH;
     if (c->group)
@@ -28,7 +33,6 @@ void client_lease_waited(struct lease *l)
     time_count(&c->w->stats.waits, worker_now() - l->since);
     if (c->batch->started) /* not at login */
         c->batch->waited += worker_now() - l->since;
-    stream_resume(&c->st);
 }
 
 bool client_lends(const struct client *c, usec_t now)
@@ -69,6 +73,11 @@ void client_let_go_at(struct client *c, usec_t now)
         left.worth =
             b->sent == BATCH_WHOLE &&
             (c->session.tx == TX_IDLE ? b->bits & ~(unsigned)CLASS_READ : b->facts & BATCH_COMMITS);
+    }
+    if (c->shared) {
+        /* Short reads behind an answered one need no cancel request. */
+        left.worth |= !left.dirty;
+        shared_abandon(c);
     }
     phase_rewind(c);
     session_give_back(&c->session, left, now);

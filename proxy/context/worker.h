@@ -38,7 +38,8 @@ enum { WORKER_SLOT_CONFIG = REPL_CLUSTERS_MAX, WORKER_SLOT_NR };
 
 enum {
     WORKER_BUF = 64 * 1024, /* one for all reads of the worker */
-    WORKER_SPARES = 16, /* a batch is kept until its answer begins: hardly more of them at once */
+    /* A batch is kept until its answer begins, and a shared read from the moment it is queued. */
+    WORKER_SPARES = 256,
     WORKER_SPARE_SIZE = 8 * 1024, /* longer ones are rare, and freed */
     WORKER_LEARNED =
         4096, /* statements that a replica refused; direct-mapped, so the oldest of a slot goes */
@@ -54,6 +55,13 @@ struct drain {
     uint64_t epoch;  /* to be acknowledged as drained */
     usec_t deadline; /* then transactions on the old writer are cut */
     bool busy;
+};
+
+/* Queues of reads that go to a server in one send (client/shared_queue.h). */
+struct shared_queues {
+    struct list open, sent;
+    struct slab slab;
+    uv_timer_t timer;
 };
 
 struct worker {
@@ -86,6 +94,7 @@ struct worker {
     uint64_t statements; /* prepared on servers so far */
     uint32_t sweep;      /* the slot that client_timeouts_tick looks at next */
     struct slab client_slab, begin_slab, batch_slab;
+    struct shared_queues shared;
     struct pool_group *groups; /* uthash by key */
     struct list pools;         /* of all groups */
     const struct pool_watch *watch;

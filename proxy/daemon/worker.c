@@ -21,6 +21,7 @@
 #include "proxy/client/weak_commits.h"
 #include "proxy/client/route_wait.h"
 #include "proxy/client/timeouts.h"
+#include "proxy/client/shared_queue.h"
 #include "drain.h"
 #include "permit.h"
 #include "proxy/pool/pool.h"
@@ -266,6 +267,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     slab_init(&w->client_slab, "clients", sizeof(struct client),
               (size_t)p->conf->tanist.max_client_conn + PROXY_CROWD_MAX);
     slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
+    slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->client_slab.max);
     slab_init(&w->begin_slab, "transactions", sizeof(struct begin_text), w->client_slab.max);
     pstmt_cache_init(&w->pstmts);
     loop_on_mail(&w->loop, on_mail);
@@ -280,6 +282,7 @@ static void on_start(struct loop *l)
     uv_timer_start(&w->janitor, on_janitor, JANITOR_MS, JANITOR_MS);
     client_route_init(w);
     spread_start(w);
+    shared_start(w);
 }
 
 int worker_start(struct worker *w, struct err *e)
@@ -379,6 +382,7 @@ static void on_stop(struct loop_msg *m, struct loop *on)
     uv_close((uv_handle_t *)&w->janitor, NULL);
     client_route_fini(w);
     spread_stop(w);
+    shared_stop(w);
     if (w->heir >= 0)
         close(w->heir);
     w->heir = -1;
@@ -421,6 +425,7 @@ void worker_free(struct worker *w)
     slab_fini(&w->client_slab);
     slab_fini(&w->begin_slab);
     slab_fini(&w->batch_slab);
+    slab_fini(&w->shared.slab);
     free(w->slots);
     tls_ctx_unref(w->server_tls);
     config_unref(w->conf);

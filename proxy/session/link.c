@@ -35,7 +35,16 @@ void session_give_back(struct session *ss, struct server_left left, usec_t now)
         s->written_by = ss->serial;
     if (left.discard)
         session_leaves_all(s, ss);
+    /* Answers to the reads of other sessions may be owed. */
+    left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);
+}
+
+void session_pass_on(struct session *ss, struct lease *to)
+{
+    struct server *s = unlink_server(ss);
+    BUG_ON(s->tx != TX_IDLE || !pipeline_empty(&s->pl));
+    server_relink(s, to);
 }
 
 void session_give_up(struct session *ss, const char *why)

@@ -158,6 +158,8 @@ static inline struct session *session_at(const struct server *s)
 void session_link(struct session *ss, struct server *s);
 /* Returns the linked connection to its pool, which cleans it as `left` says. Answers that are still to come are ignored. */
 void session_give_back(struct session *ss, struct server_left left, usec_t now);
+/* Hands the connection, on which the session has left nothing, straight to another lease. */
+void session_pass_on(struct session *ss, struct lease *to);
 /* Closes the linked connection, which is broken or unusable. why goes to the log. */
 void session_give_up(struct session *ss, const char *why);
 /* Makes the session wait until the linked connection has answered all that was sent; `then` is called by session_answered. */

@@ -105,7 +105,8 @@ struct batch {
 
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */
-    bool delivered;            /* a byte of it went to the client */
+    uint64_t answer_bytes;
+    bool delivered; /* a byte of it went to the client */
     uint8_t held_n;
     enum batch_error error;
     enum batch_commit commit;

@@ -1,0 +1,206 @@
+# Short reads of several clients go to a server in one send, and no client can tell.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use TestEnv qw(eventually_ok poll_until);
+use List::Util qw(sum0);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE free AS SELECT generate_series(0, 99) AS n;
+CREATE TABLE locked AS SELECT 1 AS n;
+GRANT ALL ON free, locked TO app;
+SQL
+$c->wait_catchup;
+
+my %settings = (tanist => { workers => 1 }, routing => { consistency => 'eventual' });
+my $t;
+
+sub counted { my ($what) = @_; return sum0 map { $_->{"total_shared_$what"} } $t->console('SHOW STATS') }
+sub query { return Wire::message('Q', Wire::cstr($_[0])) }
+sub run { my ($name, @values) = @_; return Wire::bind('', $name, @values) . Wire::describe('P', '') . Wire::execute('') . Wire::sync() }
+sub extended { my ($sql, @values) = @_; return Wire::parse('', $sql) . run('', @values) }
+sub outcome { my ($r) = @_; return $r->{error} ? $r->{error}{C} : join ',', map { @$_ } @{ $r->{rows} } }
+sub outcomes { return [ map { outcome($_->result) } @_ ] }
+
+# tanist finds all requests in one turn of its loop. The first runs alone and makes the pool busy; the others can share.
+sub send_at_once
+{
+    my ($clients, $request) = @_;
+    TestEnv::suspend($t->pid);
+    $clients->[$_]->send_raw($request->($_)) for 0 .. $#$clients;
+    kill 'CONT', $t->pid;
+}
+
+# Reads share only while a recent check vouches for the database's code. So a scene is played until the counter proves that it met
+# sharing; each time it must end as expected.
+sub shared_ok
+{
+    my ($counter, $scene, $expected, $name) = @_;
+    my $got;
+    poll_until(
+        sub {
+            my $before = counted($counter);
+            $got = $scene->();
+            return "@$got" ne "@$expected" || counted($counter) > $before;
+        });
+    return is_deeply($got, $expected, $name);
+}
+
+sub answers_ok
+{
+    my ($clients, $request, $expected, $name) = @_;
+    return shared_ok('reads', sub { send_at_once($clients, $request); outcomes(@$clients) }, $expected, $name);
+}
+
+my $by_value = sub { query("SELECT n FROM free WHERE n = $_[0]") };
+
+subtest 'at defaults a kind of statement shares once it has a history' => sub {
+    $t = Tanist->new(cluster => $c, settings => \%settings);
+    $t->start;
+    my @w = map { $t->wire } 0 .. 7;
+    for (1 .. 20) {
+        send_at_once(\@w, $by_value);
+        outcomes(@w);
+    }
+    is(counted('reads'), 0, '160 calls are too few');
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'later the reads share, and each client gets its own row');
+
+    $t->set('pool *', share_reads => 'off')->reload;
+    my $before = counted('reads');
+    send_at_once(\@w, $by_value);
+    is_deeply([ @{ outcomes(@w) }, counted('reads') ], [ 0 .. 7, $before ], 'share_reads = off ends it');
+    $t->stop;
+};
+
+$t = Tanist->new(cluster => $c, settings => \%settings, env => { TANIST_SHARE_AT_ONCE => 1 });
+$t->start;
+my @w = map { $t->wire } 0 .. 7;
+
+subtest 'simple, extended and prepared reads' => sub {
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'Query');
+    answers_ok(\@w, sub { extended("SELECT \$1::int + $_[0]", 10) }, [ 10 .. 17 ], 'the unnamed statement');
+    is_deeply([ map { $_->send_raw(run('', 20)); outcome($_->result) } @w ], [ 20 .. 27 ], 'each session keeps its own unnamed statement');
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'Query again');
+    is_deeply([ map { $_->send_raw(run('', 20)); outcome($_->result) } @w ], [ ('26000') x 8 ], 'a Query has dropped the unnamed statement');
+
+    for my $i (0 .. $#w) {
+        $w[$i]->send_raw(Wire::parse('mine', 'SELECT $1::int + ' . ($i % 2) * 100) . Wire::sync());
+        $w[$i]->result;
+    }
+    answers_ok(\@w, sub { run('mine', $_[0]) }, [ map { $_ + $_ % 2 * 100 } 0 .. 7 ], 'one name means what each session has prepared');
+    shared_ok('reads', sub { send_at_once(\@w, sub { run('mine', (1) x ($_[0] == 4 ? 2 : 1)) }); [ map { $_->result->{error}{M} // () } @w ] },
+        ['bind message supplies 2 parameters, but prepared statement "mine" requires 1'], "an error has the client's name of the statement");
+    answers_ok(\@w, sub { $_[0] % 3 == 0 ? query('SELECT 1') : $_[0] % 3 == 1 ? extended('SELECT 2') : run('mine', 3) },
+        [ 1, 2, 3, 1, 2, 103, 1, 2 ], 'the three forms in one send');
+};
+
+subtest 'only sessions with equal settings share' => sub {
+    $w[$_]->query("SET TimeZone = '" . ($_ % 2 ? 'Asia/Tokyo' : 'UTC') . "'") for 0 .. $#w;
+    answers_ok(\@w, sub { query("SELECT '2020-01-01 00:00+00'::timestamptz") },
+        [ ('2020-01-01 00:00:00+00', '2020-01-01 09:00:00+09') x 4 ], 'each answer is in the time zone of its session');
+    $_->query('RESET TimeZone') for @w;
+};
+
+subtest 'an error or a large answer concerns one client' => sub {
+    my @expected = (0 .. 7);
+    $expected[3] = '22012';
+    answers_ok(\@w, sub { query("SELECT $_[0] + 0 / ($_[0] - 3)") }, \@expected, 'an error in a Query');
+    answers_ok(\@w, sub { extended('SELECT $1::int + 0 / ($1::int - 3)', $_[0]) }, \@expected, 'an error in the extended protocol');
+    shared_ok('reads',
+        sub { send_at_once(\@w, sub { query("SELECT repeat('x', " . ($_[0] == 3 ? 1_000_000 : 1) . ')') }); [ map { length } @{ outcomes(@w) } ] },
+        [ 1, 1, 1, 1_000_000, 1, 1, 1, 1 ], 'a large answer');
+
+    # No socket buffers 32 MB.
+    shared_ok(
+        'repeats',
+        sub {
+            send_at_once(\@w, sub { $_[0] == 2 ? query("SELECT repeat('x', 1000000) FROM free WHERE n < 32") : $by_value->(@_) });
+            [ @{ outcomes(@w[ 0, 1, 3 .. 7 ]) }, scalar @{ $w[2]->result->{rows} } ];
+        },
+        [ 0, 1, 3 .. 7, 32 ],
+        'a client that does not read holds up nobody');
+};
+
+# A replica hears of a lock with the next commit.
+sub flush_wal { return $c->sql('pg1', "SELECT pg_logical_emit_message(true, 'flush', '')") }
+
+# Client 2 reads a table that is locked. The others must have their answers before $then ends its wait.
+sub blocked_ok
+{
+    my ($clients, $then, $expected, $name) = @_;
+    my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret', database => 'app');
+    my $waiting = "FROM pg_stat_activity WHERE usename = 'app' AND wait_event_type = 'Lock'";
+    shared_ok(
+        'repeats',
+        sub {
+            $holder->query('BEGIN; LOCK locked');
+            flush_wal();
+            $c->poll_sql('pg2', "SELECT count(*) = 1 FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND locktype = 'relation'");
+            send_at_once($clients, sub { $_[0] == 2 ? query('SELECT n FROM locked') : $by_value->(@_) });
+            my @got = @{ outcomes(@$clients[ 0, 1, 3 .. 7 ]) };
+            push @got, $then->($holder, $waiting);
+            $holder->query('ROLLBACK');
+            flush_wal();
+            $c->poll_sql('pg2', "SELECT count(*) = 0 FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND locktype = 'relation'");
+            return \@got;
+        },
+        [ 0, 1, 3 .. 7, @$expected ],
+        $name);
+}
+
+subtest 'a read that waits for a lock holds up nobody' => sub {
+    blocked_ok(
+        \@w,
+        sub {
+            my ($holder, $waiting) = @_;
+            $c->poll_sql('pg2', "SELECT count(*) > 0 $waiting");
+            my $copies = $c->sql('pg2', "SELECT count(*) $waiting");
+            $holder->query('COMMIT');
+            return ($copies, outcome($w[2]->result));
+        },
+        [ 1, 1 ],
+        'it runs once, and is answered when the lock is released');
+    blocked_ok(\@w, sub { $c->poll_sql('pg2', "SELECT count(*) > 0 $_[1]"); $w[2]->cancel; outcome($w[2]->result) },
+        ['57014'], 'its cancel request hits no other client');
+    blocked_ok(
+        \@w,
+        sub {
+            $c->poll_sql('pg2', "SELECT count(*) > 0 $_[1]");
+            $w[2]->reset;
+            $w[2] = $t->wire;
+            return $c->poll_sql('pg2', "SELECT count(*) = 0 $_[1]") && ();
+        },
+        [],
+        'its client disconnects, and the read is cancelled');
+
+    my @timed = map { $t->wire } 0 .. 7;
+    $_->query("SET lock_timeout = '300ms'") for @timed;
+    blocked_ok(\@timed, sub { outcome($timed[2]->result) }, ['55P03'], 'its lock_timeout hits no other client');
+    $_->terminate for @timed;
+};
+
+subtest 'a node is lost while reads share a connection' => sub {
+    poll_until(
+        sub {
+            my $before = counted('reads');
+            $c->freeze('pg2');
+            send_at_once(\@w, $by_value);
+            return 1 if counted('reads') > $before;
+            $c->thaw('pg2');
+            outcomes(@w);
+            return 0;
+        });
+    $c->kill9('pg2');
+    $c->thaw('pg2');
+    is_deeply(outcomes(@w), [ 0 .. 7 ], 'every read is answered');
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'reads share on the primary, too');
+};
+
+$t->stop;
+done_testing();
