@@ -37,8 +37,9 @@ void loop_unschedule(struct loop *l, struct loop_task *t)
 
 static void run_tasks(struct loop *l)
 {
-    for (int i = 0; i < LOOP_TASKS_AT_ONCE && !list_empty(&l->tasks); i++) {
-        struct loop_task *t = LIST_ENTRY(list_pop_front(&l->tasks), struct loop_task, node);
+    struct list_node *n;
+    for (int i = 0; i < LOOP_TASKS_AT_ONCE && (n = list_pop_front(&l->tasks)) != NULL; i++) {
+        struct loop_task *t = LIST_ENTRY(n, struct loop_task, node);
         t->run(t);
     }
 }
