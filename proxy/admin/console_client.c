@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/client/client.h"
-#include "proxy/client/own_answers.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/own_answers.h"
 #include "proxy/context/worker.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"

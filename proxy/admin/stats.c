@@ -5,9 +5,9 @@
 #include <time.h>
 
 #include "replication/base/attrs.h"
-#include "proxy/client/client.h"
-#include "proxy/client/phase.h"
-#include "proxy/client/server_lease.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/phase.h"
+#include "proxy/client/state/server_lease.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/net/tls.h"

@@ -11,12 +11,12 @@
 #include "proxy/session/carry.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
-#include "async_commits.h"
-#include "client.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/state/client.h"
 #include "client_events.h"
-#include "login.h"
-#include "own_answers.h"
-#include "setting_values.h"
+#include "proxy/client/login/login.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_values.h"
 
 static bool take_names(struct client *c, const struct carried *k)
 {

@@ -57,7 +57,7 @@ struct drain {
     bool busy;
 };
 
-/* Queues of reads that go to a server in one send (client/shared_queue.h). */
+/* Queues of reads that go to a server in one send (client/state/shared_queue.h). */
 struct shared_queues {
     struct list open, sent;
     struct slab slab;
@@ -77,7 +77,7 @@ struct worker {
     uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
     struct spread spread[REPL_CLUSTERS_MAX];
     struct rule_states rules;
-    struct unflushed unflushed[REPL_CLUSTERS_MAX]; /* client/async_commits.h; at 0: nothing */
+    struct unflushed unflushed[REPL_CLUSTERS_MAX]; /* client/state/async_commits.h; at 0: nothing */
     uv_timer_t room_timer;
     struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
     struct list

@@ -16,7 +16,7 @@
 #include "replication/base/log.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
-#include "proxy/client/client.h"
+#include "proxy/client/state/client.h"
 #include "proxy/client/client_events.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/stream.h"

@@ -1,6 +1,6 @@
 #include "permit.h"
 
-#include "proxy/client/client.h"
+#include "proxy/client/state/client.h"
 #include "drain.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"

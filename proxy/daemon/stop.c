@@ -3,7 +3,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "listener.h"
-#include "proxy/client/members.h"
+#include "proxy/client/request/members.h"
 #include "proxy/pool/limits.h"
 #include "proxy.h"
 #include "successor.h"

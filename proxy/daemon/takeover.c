@@ -11,7 +11,7 @@
 #include "replication/publish/publish.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/session/carried.h"
-#include "proxy/client/members.h"
+#include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
 #include "proxy.h"

@@ -4,10 +4,10 @@
 #include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
-#include "listen.h"
-#include "prepare.h"
+#include "proxy/session/listen/listen.h"
+#include "proxy/session/prepared/prepare.h"
 #include "session.h"
-#include "sql_names.h"
+#include "proxy/session/prepared/sql_names.h"
 
 bool session_rests(const struct session *ss)
 {

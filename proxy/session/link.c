@@ -5,7 +5,7 @@
 #include "replication/base/log.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
-#include "expect.h"
+#include "proxy/session/prepared/expect.h"
 #include "session_private.h"
 
 void session_link(struct session *ss, struct server *s)

@@ -10,10 +10,10 @@
 #include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
-#include "channels.h"
-#include "listen.h"
+#include "proxy/session/listen/channels.h"
+#include "proxy/session/listen/listen.h"
 #include "session_private.h"
-#include "sql_names.h"
+#include "proxy/session/prepared/sql_names.h"
 
 enum { CHANNELS_ROOM = 4096 }; /* bytes for new ones */
 enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */

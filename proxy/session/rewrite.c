@@ -13,10 +13,10 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
-#include "prepare.h"
+#include "proxy/session/prepared/prepare.h"
 #include "session.h"
-#include "sql_names.h"
-#include "unnamed.h"
+#include "proxy/session/prepared/sql_names.h"
+#include "proxy/session/prepared/unnamed.h"
 
 /* The statement that a message is about. */
 struct target {

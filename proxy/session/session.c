@@ -12,14 +12,14 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
-#include "channels.h"
+#include "proxy/session/listen/channels.h"
 #include "custom_settings.h"
-#include "expect.h"
-#include "listen.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/listen/listen.h"
 #include "modules.h"
 #include "session_private.h"
 #include "setup.h"
-#include "sql_names.h"
+#include "proxy/session/prepared/sql_names.h"
 
 enum {
     /* Who asks for currval() does so right behind the INSERT. One that wrote so often without asking never will, it seems. */

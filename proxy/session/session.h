@@ -21,7 +21,7 @@
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
-#include "names.h"
+#include "proxy/session/prepared/names.h"
 
 struct batch;
 struct classification;

@@ -5,7 +5,7 @@
  *
  * - Pipelined (this file): as Parse, Bind and Execute, without a Sync. After an error in such a message PostgreSQL discards
  *   everything up to the next Sync, a simple Query too. So the request can follow in the same packet.
- * - As a Query (server_hide). A Query protects nothing behind it, so the request waits for its answer (client/await_setup.h). */
+ * - As a Query (server_hide). A Query protects nothing behind it, so the request waits for its answer (client/recovery/await_setup.h). */
 #ifndef TANIST_SESSION_SETUP_H
 #define TANIST_SESSION_SETUP_H
 

@@ -11,7 +11,7 @@
 #include <netinet/in.h>
 
 #include "proxy/core/cancel_key.h"
-#include "proxy/client/members.h"
+#include "proxy/client/request/members.h"
 #include "proxy/wire/startup.h"
 #include "replication/base/loop.h"
 #include "replication/base/table.h"

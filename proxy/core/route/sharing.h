@@ -1,4 +1,4 @@
-/* Which reads may share a server connection (client/shared_reads.h). Pure.
+/* Which reads may share a server connection (client/request/shared_reads.h). Pure.
  *
  * A read that runs behind others on one connection is delayed by them. So a kind of statement, a
  * text without its values, shares only after SHARE_RUNS calls in a row were short and small, and one

@@ -31,7 +31,7 @@ enum batch_fact {
     BATCH_FLUSH = FACT_NEXT << 10, /* was looked at as far as a Flush only */
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 11,
-    /* It wants batch.locks (client/table_locks.h). */
+    /* It wants batch.locks (client/transaction/table_locks.h). */
     BATCH_LOCKS = FACT_NEXT << 12
 };
 
@@ -48,7 +48,7 @@ enum batch_sent {
     BATCH_WHOLE /* up to its Sync, or it is a Query: the client waits for ReadyForQuery */
 };
 
-/* How far the statements have come that tanist sends ahead of it (client/await_setup.h). */
+/* How far the statements have come that tanist sends ahead of it (client/recovery/await_setup.h). */
 enum batch_setup {
     BATCH_SETUP_OPEN = 0, /* more may be added */
     BATCH_SETUP_SENT,
@@ -78,7 +78,7 @@ struct batch {
     unsigned facts;       /* enum classify_fact, enum batch_fact */
     unsigned n_statements;
     uint32_t executes;           /* Execute messages that were inspected */
-    uint8_t n_local;             /* statements noted by client/local_statements.h */
+    uint8_t n_local;             /* statements noted by client/transaction/local_statements.h */
     enum classify_reason reason; /* why it is not a read */
     struct classify_tx tx;
     struct footprint footprint;
@@ -90,7 +90,7 @@ struct batch {
     /* What was sent. */
     usec_t started;
     bool read;        /* it was routed as one */
-    bool ruled;       /* a statement of it was matched with the rules (client/rules.h) */
+    bool ruled;       /* a statement of it was matched with the rules (client/state/rules.h) */
     bool cancel_sent; /* for the client, or by query_timeout */
     enum batch_setup setup;
     enum batch_sent sent;

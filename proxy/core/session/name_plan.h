@@ -2,7 +2,7 @@
  * whichever server connection it has. Pure; session/rewrite.c gathers the facts and carries the plan out.
  *
  * A statement that Parse made has a name of tanist's on a server, and sessions share it (pool/prepared.h). One that PREPARE made
- * has its own name there (session/sql_names.c). */
+ * has its own name there (session/prepared/sql_names.c). */
 #ifndef TANIST_CORE_NAME_PLAN_H
 #define TANIST_CORE_NAME_PLAN_H
 

@@ -1,0 +1,456 @@
+#include "auth.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/service/query.h"
+#include "proxy/pool/failed_checks.h"
+#include "proxy/pool/roles.h"
+#include "proxy/conf/auth_file.h"
+#include "proxy/wire/crypto.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "login.h"
+
+enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
+
+/* Wrong passwords in a loop shall not flood the primary: in this time a user causes one query after a refusal, and one before the
+ * next login. */
+enum { RECHECK_EVERY_MS = 250 };
+
+/* An answer. Workers keep the last ones, by a hash of the user, so that most logins need nobody else's thread. */
+struct known {
+    usec_t until;               /* no longer; 0: for this login only */
+    uint64_t defaults, changes; /* of the proxy and the store, when it was given */
+    int cluster;
+    bool found;
+    uint64_t
+        secret; /* hash of the password in auth_file that the verifier was made of; 0: of none */
+    char user[64];
+    char verifier[SCRAM_VERIFIER_TEXT_MAX];
+};
+
+/* A question of a worker, and on the way back its answer. */
+struct question {
+    struct loop_msg msg;
+    struct question *next; /* others that wait for the same entry */
+    struct worker *w;
+    int cluster;
+    uint32_t slot;
+    uint64_t serial;
+    bool forget;
+    /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
+    usec_t since;
+    struct err err;
+    char user[64];
+    struct known known;
+};
+
+struct entry {
+    UT_hash_handle hh;
+    struct auth_store *store;
+    usec_t fetched_at; /* 0: never */
+    usec_t asked_at;   /* for what is known */
+    /* The last query for a password that did not fit, and the last one ahead of the login that followed. */
+    usec_t rechecked_at, refreshed_at;
+    /* A password did not fit, so the role may be about to get a new one. SCRAM needs that before the exchange. */
+    bool suspect;
+    int cluster;
+    uint64_t defaults; /* proxy->defaults then: an ALTER ROLE since may have changed the password */
+    bool fetching, found;
+    struct question *waiting;
+    char verifier[SCRAM_VERIFIER_TEXT_MAX];
+    char key[KEY_MAX];
+    char user[64];
+};
+
+struct auth_store {
+    struct proxy *proxy;
+    struct entry *all;
+    /* Runs while a recheck waits for its turn. */
+    uv_timer_t timer;
+    usec_t changed_at[REPL_CLUSTERS_MAX]; /* what was asked before may be outdated */
+    _Atomic uint64_t changes; /* relaxed; workers do not use what they knew before the last one */
+    struct known known[PROXY_WORKERS_MAX][KNOWN_MAX]; /* each worker's own */
+};
+
+static void on_roles_moved(struct proxy *p, int cluster);
+
+struct auth_store *auth_new(struct proxy *p)
+{
+    struct auth_store *a = calloc(1, sizeof(*a));
+    if (!a)
+        return NULL;
+    a->proxy = p;
+    p->roles = roles_new(p, on_roles_moved);
+    if (!p->roles) {
+        free(a);
+        return NULL;
+    }
+    uv_timer_init(&p->loop.uv, &a->timer);
+    a->timer.data = a;
+    return a;
+}
+
+static void entry_free(struct auth_store *a, struct entry *e)
+{
+    HASH_DEL(a->all, e);
+    while (e->waiting) {
+        struct question *q = e->waiting;
+        e->waiting = q->next;
+        free(q);
+    }
+    crypto_wipe(e->verifier, sizeof(e->verifier));
+    free(e);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+    free(h->data);
+}
+
+void auth_free(struct auth_store *a)
+{
+    struct entry *e, *tmp;
+    if (!a)
+        return;
+    HASH_ITER(hh, a->all, e, tmp)
+    entry_free(a, e);
+    for (int i = 0; i < a->proxy->n_workers; i++)
+        crypto_wipe(a->known[i], sizeof(a->known[i]));
+    roles_free(a->proxy->roles);
+    uv_close((uv_handle_t *)&a->timer, on_timer_closed);
+}
+
+/* -- on the worker ---------------------------------------------------------------------------------------------------- */
+
+static struct known *known_at(const struct worker *w, int cluster, const char *user)
+{
+    return &w->proxy->auth
+                ->known[w->id][(slice_hash(slice_of(user)) + (uint64_t)cluster) % KNOWN_MAX];
+}
+
+static bool is_known(const struct known *k, const struct worker *w, int cluster, const char *user)
+{
+    const struct proxy *p = w->proxy;
+    return worker_now() < k->until && k->cluster == cluster && !k->secret &&
+           strcmp(k->user, user) == 0 &&
+           k->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed) &&
+           k->changes == atomic_load_explicit(&p->auth->changes, memory_order_relaxed);
+}
+
+static void on_answer(struct loop_msg *m, struct loop *on)
+{
+    struct question *q = CONTAINER_OF(m, struct question, msg);
+    struct worker *w = on->data;
+    struct client *c = client_find(w, q->slot, q->serial);
+    if (q->known.until)
+        *known_at(w, q->cluster, q->user) = q->known;
+    if (c)
+        client_auth_on_verifier(c, q->known.found ? q->known.verifier : NULL, &q->err);
+    crypto_wipe(&q->known, sizeof(q->known));
+    free(q);
+}
+
+/* -- on the manager's thread ------------------------------------------------------------------------------------------ */
+
+/* Until then nobody needs to be asked again, if nothing changes; 0: the next login asks. */
+static usec_t current_until(const struct entry *e)
+{
+    const struct proxy *p = e->store->proxy;
+    const usec_t watched = roles_watched(p->roles, e->cluster),
+                 expires = e->fetched_at + p->conf->auth.auth_cache_ttl,
+                 until = watched < expires ? watched : expires;
+    /* A role that is not there may be made at any moment, and its first login shall succeed. */
+    const bool current = e->found && e->fetched_at &&
+                         e->asked_at > e->store->changed_at[e->cluster] &&
+                         e->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    return current && worker_now() < until ? until : 0;
+}
+
+static void answer(struct question *q, const struct entry *e, const struct err *err)
+{
+    struct known *k = &q->known;
+    *k = (struct known){.cluster = q->cluster, .found = e && e->found};
+    q->err = *err;
+    if (e) {
+        k->until = e->suspect ? 0 : current_until(e);
+        k->defaults = e->defaults;
+        k->changes = atomic_load_explicit(&e->store->changes, memory_order_relaxed);
+    }
+    str_copy(k->user, sizeof(k->user), q->user);
+    if (k->found)
+        str_copy(k->verifier, sizeof(k->verifier), e->verifier);
+    q->msg.run = on_answer;
+    if (!loop_post(&q->w->loop, &q->msg))
+        free(q); /* the client's login times out */
+}
+
+static void recheck(struct entry *e);
+
+static void on_result(void *arg, const struct query_result *r, const struct err *err)
+{
+    struct entry *e = arg;
+    const char *verifier = NULL;
+    static const struct err none;
+    e->fetching = false;
+    if (err->code == 0) {
+        if (query_n_rows(r) > 0 && query_n_cols(r) > 1)
+            verifier = query_text(r, 0, 1);
+        e->found = verifier && str_copy(e->verifier, sizeof(e->verifier), verifier);
+        e->fetched_at = worker_now();
+    } else {
+        log_warning("auth.query.failed", "auth_query for user %s: %s", e->user, err->text);
+    }
+    /* A data exception is about this user's name, which any client can choose. */
+    const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = e->cluster};
+    if (slice_starts(slice_of(err->sqlstate), "22") ||
+        failed_checks_record(e->store->proxy, check, err) == CHECK_BROKEN)
+        e->fetched_at = 0;
+    /* While nobody can be asked, what was known last holds: a crowded primary shall not lock out who knows the password. */
+    const bool known = err->code == 0 || (e->found && e->fetched_at);
+    struct question *q = e->waiting;
+    e->waiting = NULL;
+    while (q) {
+        struct question *next = q->next;
+        if (err->code == 0 && q->since > e->asked_at) {
+            q->next = e->waiting;
+            e->waiting = q;
+        } else {
+            answer(q, e, known ? &none : err);
+        }
+        q = next;
+    }
+    recheck(e);
+}
+
+static struct entry *entry_get(struct auth_store *a, int cluster, const char *user)
+{
+    char key[KEY_MAX];
+    struct entry *e = NULL, *tmp;
+    snprintf(key, sizeof(key), "%d/%s", cluster, user);
+    HASH_FIND_STR(a->all, key, e);
+    if (e)
+        return e;
+    if (HASH_COUNT(a->all) >= ENTRIES_MAX)
+        HASH_ITER(hh, a->all, e, tmp)
+    if (!e->fetching && !e->waiting)
+        entry_free(a, e);
+    e = calloc(1, sizeof(*e));
+    if (!e)
+        return NULL;
+    e->store = a;
+    e->cluster = cluster;
+    str_copy(e->key, sizeof(e->key), key);
+    str_copy(e->user, sizeof(e->user), user);
+    HASH_ADD_STR(a->all, key, e);
+    return e;
+}
+
+/* The manager's own entries are not touched. */
+static void forget_known(struct auth_store *a)
+{
+    atomic_fetch_add_explicit(&a->changes, 1, memory_order_relaxed);
+}
+
+static void on_roles_moved(struct proxy *p, int cluster)
+{
+    struct auth_store *a = p->auth;
+    a->changed_at[cluster] = worker_now();
+    forget_known(a);
+}
+
+static void fetch(struct entry *e)
+{
+    struct proxy *p = e->store->proxy;
+    struct err err = {0};
+    const struct query_spec spec = {.cluster = e->cluster,
+                                    .sql = p->conf->auth.auth_query,
+                                    .params = {e->user},
+                                    .n_params = 1,
+                                    .timeout = 10 * USEC_PER_SEC};
+    BUG_ON(e->fetching);
+    e->fetching = true;
+    e->asked_at = worker_now();
+    e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
+        on_result(e, NULL, &err);
+}
+
+/* True: *last is now. */
+static bool take_turn(usec_t *last)
+{
+    const usec_t now = worker_now();
+    if (now - *last < RECHECK_EVERY_MS * USEC_PER_MS)
+        return false;
+    *last = now;
+    return true;
+}
+
+static void on_recheck_timer(uv_timer_t *t)
+{
+    const struct auth_store *a = t->data;
+    for (struct entry *e = a->all; e && !a->proxy->stopping; e = e->hh.next)
+        recheck(e);
+}
+
+/* Queries for those who wait after a refusal, now or when it is their turn. */
+static void recheck(struct entry *e)
+{
+    uv_timer_t *timer = &e->store->timer;
+    if (!e->waiting || e->fetching || e->store->proxy->stopping)
+        return;
+    if (take_turn(&e->rechecked_at))
+        fetch(e);
+    else if (!uv_is_active((uv_handle_t *)timer))
+        uv_timer_start(timer, on_recheck_timer, RECHECK_EVERY_MS / 2, 0);
+}
+
+static void on_misfit(struct entry *e, struct question *q)
+{
+    if (!e->suspect && e->found) {
+        e->suspect = true;
+        forget_known(e->store);
+    }
+    if (e->asked_at >= q->since && e->fetched_at >= e->asked_at) {
+        answer(q, e, &(struct err){0});
+        return;
+    }
+    q->next = e->waiting;
+    e->waiting = q;
+    recheck(e);
+}
+
+static void on_login(struct entry *e, struct question *q)
+{
+    const bool refreshes = e->suspect && !e->fetching && take_turn(&e->refreshed_at);
+    if (refreshes)
+        e->suspect = false;
+    if (current_until(e) && !refreshes) {
+        answer(q, e, &(struct err){0});
+        return;
+    }
+    q->next = e->waiting;
+    e->waiting = q;
+    if (e->suspect)
+        recheck(e);
+    else if (!e->fetching)
+        fetch(e);
+}
+
+static void on_question(struct loop_msg *m, struct loop *on)
+{
+    (void)on;
+    struct question *q = CONTAINER_OF(m, struct question, msg);
+    struct proxy *p = q->w->proxy;
+    if (!*p->conf->auth.auth_query && !q->forget) { /* the auth_file has all users */
+        answer(q, NULL, &(struct err){0});
+        return;
+    }
+    struct entry *e = entry_get(p->auth, q->cluster, q->user);
+    if (q->forget || !e) {
+        if (e)
+            e->fetched_at = 0;
+        forget_known(p->auth);
+        free(q);
+        return;
+    }
+    if (q->since)
+        on_misfit(e, q);
+    else
+        on_login(e, q);
+}
+
+static void ask(struct worker *w, int cluster, const char *user, struct question proto)
+{
+    struct question *q = malloc(sizeof(*q));
+    if (!q)
+        return;
+    *q = proto;
+    q->w = w;
+    q->cluster = cluster;
+    q->msg.run = on_question;
+    str_copy(q->user, sizeof(q->user), user);
+    if (!loop_post(&w->proxy->loop, &q->msg))
+        free(q);
+}
+
+/* The same for the same password and daemon: a client that does not fit is judged by it twice. */
+static bool make_verifier(const struct client *c, const char *password, struct known *k)
+{
+    struct scram_verifier v;
+    const struct crypto_key *key = &c->w->proxy->mock_key;
+    char md5[MD5AUTH_ROOM];
+    if (c->w->conf->auth.method == METHOD_MD5)
+        return md5auth_hash(c->user, password, md5) == 0 &&
+               str_copy(k->verifier, sizeof(k->verifier), md5);
+    if (scram_verifier_mock(key, c->user, &v) < 0)
+        return false;
+    const struct slice salt = {(const char *)v.salt, v.salt_len};
+    struct scram_verifier made;
+    const bool done =
+        scram_verifier_make(slice_of(password), salt, SCRAM_ITERATIONS_DEFAULT, &made) == 0;
+    if (done)
+        scram_verifier_format(&made, k->verifier);
+    scram_verifier_wipe(&made);
+    return done;
+}
+
+/* True: the user is in auth_file, and was judged by what is there. */
+static bool judge_by_file(struct client *c)
+{
+    static const struct err none;
+    const struct config *conf = c->w->conf;
+    const char *secret = auth_file_secret(conf->secrets, c->user);
+    if (!secret)
+        return false;
+    if (md5auth_is_hash(secret) || scram_is_verifier(secret)) {
+        client_auth_on_verifier(c, secret, &none);
+        return true;
+    }
+    struct known *k = known_at(c->w, -1, c->user);
+    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)conf->auth.method;
+    if (k->secret != hash || strcmp(k->user, c->user) != 0) {
+        *k = (struct known){.cluster = -1, .secret = hash};
+        /* As in PostgreSQL and pgbouncer, an empty password never matches. */
+        k->found = *secret && make_verifier(c, secret, k);
+        (void)str_copy(k->user, sizeof(k->user), c->user);
+    }
+    client_auth_on_verifier(c, k->found ? k->verifier : NULL, &none);
+    return true;
+}
+
+void auth_fetch(struct client *c, int cluster)
+{
+    static const struct err none;
+    if (judge_by_file(c))
+        return;
+    const struct known *k = known_at(c->w, cluster, c->user);
+    if (is_known(k, c->w, cluster, c->user))
+        client_auth_on_verifier(c, k->found ? k->verifier : NULL, &none);
+    else
+        ask(c->w, cluster, c->user,
+            (struct question){.slot = c->slot, .serial = c->session.serial});
+}
+
+void auth_fetch_fresh(struct client *c, int cluster)
+{
+    if (judge_by_file(c))
+        return;
+    ask(c->w, cluster, c->user,
+        (struct question){.slot = c->slot, .serial = c->session.serial, .since = c->connected_at});
+}
+
+void auth_forget(struct worker *w, int cluster, const char *user)
+{
+    ask(w, cluster, user, (struct question){.forget = true});
+    /* The refused client may connect again, to any worker, before the manager has run. */
+    forget_known(w->proxy->auth);
+}

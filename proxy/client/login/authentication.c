@@ -1,0 +1,286 @@
+/* Authentication against the role's verifier as the nodes have it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/base64.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "auth.h"
+#include "proxy/conf/auth_file.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "login.h"
+#include "proxy/client/own/own_answers.h"
+
+static void refuse(struct client *c)
+{
+    char text[160];
+    snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
+    LOG_AT(LOG_WARNING, "client.auth.failed",
+           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", text);
+    client_fatal(c, ERRRESP_INVALID_PASSWORD, text, NULL);
+}
+
+/* It does not fit the verifier that we have, which may be an older one. */
+static void doubt_verifier(struct client *c)
+{
+    struct login *l = c->login;
+    if (l->judged) {
+        refuse(c);
+        return;
+    }
+    l->judged = true;
+    auth_fetch_fresh(c, l->cluster);
+}
+
+static void ask_scram(struct client *c)
+{
+    static const char *const mechanisms[] = {SCRAM_MECHANISM};
+    uint8_t out[64];
+    struct writer w = writer_of(out, sizeof(out));
+    scram_server_init(&c->login->scram, &c->login->verifier, c->login->mock);
+    encode_auth_sasl(&w, mechanisms, 1);
+    c->login->expect = EXPECT_SASL_INITIAL;
+    client_login_send(c, &w);
+}
+
+static void ask_md5(struct client *c)
+{
+    uint8_t out[32];
+    struct writer w = writer_of(out, sizeof(out));
+    if (crypto_random(c->login->salt, MD5AUTH_SALT) < 0) {
+        client_fatal(c, ERRRESP_INTERNAL_ERROR, "no random numbers", NULL);
+        return;
+    }
+    encode_auth(&w, AUTH_MD5, (struct slice){(const char *)c->login->salt, MD5AUTH_SALT});
+    c->login->expect = EXPECT_MD5;
+    client_login_send(c, &w);
+}
+
+static void ask_password(struct client *c)
+{
+    uint8_t out[32];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_auth(&w, AUTH_CLEARTEXT, (struct slice){0});
+    c->login->expect = EXPECT_PASSWORD;
+    client_login_send(c, &w);
+}
+
+/* NULL, or one that is no verifier: a made-up one, so that the exchange looks the same. */
+static bool take_verifier(struct client *c, const char *verifier)
+{
+    struct login *l = c->login;
+    l->known = slice_hash(slice_of(verifier));
+    l->md5[0] = 0;
+    l->mock = false;
+    if (verifier && md5auth_is_hash(verifier)) {
+        str_copy(l->md5, sizeof(l->md5), verifier);
+    } else if (!verifier || scram_verifier_parse(verifier, &l->verifier) < 0) {
+        l->mock = true;
+        if (scram_verifier_mock(&c->w->proxy->mock_key, c->user, &l->verifier) < 0) {
+            client_fatal(c, ERRRESP_INTERNAL_ERROR, "authentication is not possible", NULL);
+            return false;
+        }
+    }
+    return true;
+}
+
+static void check_password(struct client *c);
+
+/* What it answered was for the old salt if that was SCRAM: it must be asked again, which takes another connection. */
+static void judge_anew(struct client *c, const char *verifier)
+{
+    struct login *l = c->login;
+    const bool is_md5 = verifier && md5auth_is_hash(verifier);
+    if (slice_hash(slice_of(verifier)) == l->known)
+        refuse(c);
+    else if (l->expect == EXPECT_PASSWORD || (l->expect == EXPECT_MD5 && is_md5)) {
+        if (take_verifier(c, verifier))
+            check_password(c);
+    } else
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "the role's password has just been changed",
+                     "Connect again.");
+}
+
+void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e)
+{
+    struct login *l = c->login;
+    if (c->state != CLIENT_AUTH || !l)
+        return;
+    if (l->judged) {
+        if (e && e->code != 0)
+            refuse(c);
+        else
+            judge_anew(c, verifier);
+        return;
+    }
+    if (e && e->code != 0 && e->code != ERR_NOTFOUND) {
+        char text[ERR_TEXT_MAX + 128];
+        snprintf(text, sizeof(text), "cannot look up user \"%s\": %s", c->user, e->text);
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, text,
+                     "auth_query must be answered by a node of the cluster.");
+        return;
+    }
+    if (!take_verifier(c, verifier))
+        return;
+    if (c->w->conf->auth.method == METHOD_PASSWORD)
+        ask_password(c);
+    else if (l->md5[0])
+        ask_md5(c);
+    else
+        ask_scram(c);
+}
+
+static void on_sasl(struct client *c, const uint8_t *body, size_t n)
+{
+    struct login *l = c->login;
+    struct msg_sasl_initial m;
+    struct err e = {0};
+    uint8_t raw[SCRAM_NONCE_RAW], text[SCRAM_MSG_MAX], out[SCRAM_MSG_MAX + 64];
+    char nonce[BASE64_ROOM(SCRAM_NONCE_RAW)];
+    struct writer wt = writer_of(text, sizeof(text)), w = writer_of(out, sizeof(out));
+    if (decode_sasl_initial(body, n, &m) < 0 || !slice_eq(m.mechanism, SCRAM_MECHANISM) ||
+        crypto_random(raw, sizeof(raw)) < 0) {
+        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION,
+                     "client selected an invalid SASL authentication mechanism", NULL);
+        return;
+    }
+    base64_encode(raw, sizeof(raw), nonce);
+    if (scram_server_first(&l->scram, m.data, nonce, &wt, &e) < 0) {
+        client_fatal(c, e.code == ERR_AUTH ? ERRRESP_INVALID_PASSWORD : ERRRESP_PROTOCOL_VIOLATION,
+                     e.text, NULL);
+        return;
+    }
+    encode_auth(&w, AUTH_SASL_CONTINUE, (struct slice){(const char *)text, wt.n});
+    l->expect = EXPECT_SASL_RESPONSE;
+    client_login_send(c, &w);
+}
+
+static void on_sasl_response(struct client *c, const uint8_t *body, size_t n)
+{
+    struct login *l = c->login;
+    struct err e = {0};
+    uint8_t text[SCRAM_MSG_MAX], out[SCRAM_MSG_MAX + 64];
+    struct writer wt = writer_of(text, sizeof(text)), w = writer_of(out, sizeof(out));
+    const int rc = scram_server_final(&l->scram, (struct slice){(const char *)body, n}, &wt, &e);
+    if (rc == ERR_PROTO) {
+        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, e.text, NULL);
+        return;
+    }
+    if (rc < 0) {
+        doubt_verifier(c);
+        return;
+    }
+    l->creds.kind = CRED_SCRAM;
+    scram_server_keys(&l->scram, &l->creds.scram);
+    encode_auth(&w, AUTH_SASL_FINAL, (struct slice){(const char *)text, wt.n});
+    BUG_ON(w.bad);
+    stream_send_ahead(&c->st, w.p, w.n);
+    client_login_enter(c);
+}
+
+/* The answer is in l->password. */
+static void check_password(struct client *c)
+{
+    struct login *l = c->login;
+    const struct slice pw = slice_of(l->password);
+    char hash[MD5AUTH_ROOM];
+    int rc = ERR_AUTH;
+    if (l->expect == EXPECT_MD5) {
+        rc = md5auth_verify(l->md5, l->salt, pw.p);
+        l->creds.kind = CRED_MD5;
+        str_copy(l->creds.md5, sizeof(l->creds.md5), l->md5);
+    } else if (l->md5[0]) {
+        if (md5auth_hash(c->user, pw.p, hash) == 0 && crypto_equal(hash, l->md5, MD5AUTH_TEXT))
+            rc = 0;
+        l->creds.kind = CRED_MD5;
+        str_copy(l->creds.md5, sizeof(l->creds.md5), l->md5);
+    } else {
+        rc = scram_verifier_check(&l->verifier, pw, &l->creds.scram);
+        l->creds.kind = CRED_SCRAM;
+    }
+    if (rc < 0 || l->mock)
+        doubt_verifier(c);
+    else
+        client_login_enter(c);
+}
+
+static void on_password(struct client *c, const uint8_t *body, size_t n)
+{
+    struct login *l = c->login;
+    struct slice pw;
+    if (decode_string(body, n, &pw) < 0) {
+        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "invalid password message", NULL);
+        return;
+    }
+    l->password = strndup(pw.p, pw.n);
+    if (l->password)
+        check_password(c);
+    else
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+}
+
+/* Method trust-listed: no password is asked for, but auth_file must name the user. */
+static void admit_if_listed(struct client *c)
+{
+    char text[160];
+    if (auth_file_secret(c->w->conf->secrets, c->user)) {
+        client_login_enter(c);
+        return;
+    }
+    snprintf(text, sizeof(text), "trust authentication failed for user \"%s\"", c->user);
+    LOG_AT(LOG_WARNING, "client.auth.failed",
+           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", text);
+    client_fatal(c, ERRRESP_INVALID_AUTHORIZATION, text, "Add the user to auth_file.");
+}
+
+void client_auth_begin(struct client *c)
+{
+    c->state = CLIENT_AUTH;
+    if ((c->login->console && c->rights == RIGHTS_ADMIN) ||
+        c->w->conf->auth.method == METHOD_TRUST) {
+        client_login_enter(c);
+        return;
+    }
+    if (c->w->conf->auth.method == METHOD_TRUST_LISTED)
+        admit_if_listed(c);
+    else
+        auth_fetch(c, c->login->cluster);
+}
+
+size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)
+{
+    struct frame f = {0};
+    const enum frame_result r = frame_next(p, n, FRAME_FRONTEND, &f);
+    if (r == FRAME_BAD || (r == FRAME_OK && (f.type != 'p' || f.total > LOGIN_MESSAGE_MAX))) {
+        if (r == FRAME_OK && f.type == 'X')
+            client_close(c, "client left during authentication");
+        else
+            client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "expected a password response", NULL);
+        return 0;
+    }
+    if (r == FRAME_MORE || f.total > n || !c->login)
+        return 0;
+    const uint8_t *body = p + FRAME_HEADER;
+    switch (c->login->judged ? EXPECT_NOTHING : c->login->expect) {
+    case EXPECT_SASL_INITIAL:
+        on_sasl(c, body, f.body_len);
+        break;
+    case EXPECT_SASL_RESPONSE:
+        on_sasl_response(c, body, f.body_len);
+        break;
+    case EXPECT_MD5:
+    case EXPECT_PASSWORD:
+        on_password(c, body, f.body_len);
+        break;
+    case EXPECT_NOTHING:
+    default:
+        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "password was not asked for", NULL);
+        break;
+    }
+    return f.total;
+}

@@ -1,0 +1,355 @@
+/* The last part of a login: the console, or the pool of database and user, whose server tells the welcome. */
+#include "login.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/pool/home.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
+#include "proxy/pool/roles.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/session/listen/listen.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/state/client.h"
+#include "home_server.h"
+#include "proxy/client/own/notifications.h"
+#include "proxy/client/own/own_answers.h"
+#include "replication_relay.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/own/setting_values.h"
+
+enum { OUT_MAX = 12 * 1024, NAME_MAX_PLAIN = 63 };
+
+static const usec_t CATALOG_WAIT = USEC_PER_SEC;
+static const char name_setting[] = "application_name";
+
+void client_login_free(struct client *c)
+{
+    if (!c->login)
+        return;
+    if (c->login->password)
+        crypto_wipe(c->login->password, strlen(c->login->password));
+    free(c->login->password);
+    crypto_wipe(c->login, offsetof(struct login, scram.auth));
+    free(c->login);
+    c->login = NULL;
+}
+
+void client_login_send(struct client *c, const struct writer *w)
+{
+    BUG_ON(w->bad);
+    stream_send(&c->st, w->p, w->n);
+}
+
+static void enter_console(struct client *c)
+{
+    const struct admin_conf *a = &c->w->conf->admin;
+    if (config_list_has(a->admin_users, c->user))
+        c->rights = RIGHTS_ADMIN;
+    else if (c->rights == RIGHTS_NONE && config_list_has(a->stats_users, c->user))
+        c->rights = RIGHTS_STATS;
+    if (c->rights == RIGHTS_NONE) {
+        client_fatal(c, ERRRESP_INSUFFICIENT_PRIVILEGE, "this user may not connect to the console",
+                     "Add it to admin_users or stats_users in section [admin].");
+        return;
+    }
+    uint8_t out[OUT_MAX];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_auth(&w, AUTH_OK, (struct slice){0});
+    encode_parameter_status(&w, "server_version", "15.0 (tanist)");
+    encode_parameter_status(&w, "server_encoding", "UTF8");
+    encode_parameter_status(&w, "client_encoding", "UTF8");
+    encode_parameter_status(&w, "DateStyle", "ISO");
+    encode_parameter_status(&w, "TimeZone", "UTC");
+    encode_parameter_status(&w, "integer_datetimes", "on");
+    encode_parameter_status(&w, "standard_conforming_strings", "on");
+    client_write_key(c, &w);
+    encode_ready(&w, TX_IDLE);
+    client_login_send(c, &w);
+    c->state = CLIENT_CONSOLE;
+    c->deadline = 0;
+    client_login_free(c);
+}
+
+/* What a physical replication client calls its database means nothing, so any will do to find its cluster. */
+const struct database_conf *client_login_database(const struct client *c)
+{
+    const struct config *conf = c->w->conf;
+    const struct database_conf *db = config_database(conf, c->database);
+    if (!db && c->replication == RELAY_PHYSICAL && conf->n_databases > 0)
+        db = &conf->databases[0];
+    return db;
+}
+
+/* There are so many clients of its database or user that it is refused; else it is counted. */
+static bool is_crowded(struct client *c)
+{
+    const struct config *conf = c->w->conf;
+    const int max[LIMIT_NODE] = {[LIMIT_USER] = config_max_user_clients(conf, c->user),
+                                 [LIMIT_DB] = config_max_db_clients(conf, c->database)};
+    const int full = limits_client_comes(c->w->proxy->limits, c->database, c->user, max);
+    char text[160];
+    if (full == LIMIT_NODE)
+        return false;
+    const bool db = full == LIMIT_DB;
+    snprintf(text, sizeof(text), "too many clients of %s \"%s\" (max_%s_client_connections = %d)",
+             db ? "database" : "user", db ? c->database : c->user, db ? "db" : "user", max[full]);
+    client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, text, NULL);
+    return true;
+}
+
+void client_login_enter(struct client *c)
+{
+    struct login *l = c->login;
+    if (l->console) {
+        enter_console(c);
+        return;
+    }
+    const struct database_conf *db =
+        client_login_database(c); /* a reload may have come in between */
+    if (!db) {
+        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, "the database is not configured any more",
+                     NULL);
+        return;
+    }
+    struct pool_group *g =
+        pool_group_get(c->w, db, c->database, c->user, (enum relay_kind)c->replication);
+    if (!g) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
+        return;
+    }
+    if (g->disabled) {
+        char text[160];
+        snprintf(text, sizeof(text), "database \"%s\" is disabled", c->database);
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, text, NULL);
+        return;
+    }
+    if (is_crowded(c))
+        return;
+    c->group = g;
+    g->n_clients++;
+    g->stats.logins++;
+    if (l->creds.kind != CRED_NONE)
+        role_key_set(g, &l->creds);
+    if (!session_join(&c->session, g, &l->params)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
+    c->state = CLIENT_WELCOME;
+    client_login_free(c);
+    if (c->replication)
+        relay_begin(c);
+    else
+        client_login_welcome(c);
+}
+
+/* -- parameters that no server has seen yet --------------------------------------------------------------------------- */
+
+/* Does a server take it as it is? It cuts long ones and replaces what is not printable ASCII. */
+static bool is_plain_name(const char *s)
+{
+    size_t n = 0;
+    while (s[n] >= ' ' && s[n] <= '~')
+        n++;
+    return s[n] == 0 && n <= NAME_MAX_PLAIN;
+}
+
+static bool next_but_name(const struct params *p, uint32_t *at, const char **name,
+                          const char **value)
+{
+    while (params_next(p, at, name, value))
+        if (strcmp(*name, name_setting) != 0)
+            return true;
+    return false;
+}
+
+static bool equal_but_name(const struct params *a, const struct params *b)
+{
+    uint32_t at = 0, bt = 0;
+    const char *an, *av, *bn, *bv;
+    while (next_but_name(a, &at, &an, &av))
+        if (!next_but_name(b, &bt, &bn, &bv) || strcmp(an, bn) != 0 || strcmp(av, bv) != 0)
+            return false;
+    return !next_but_name(b, &bt, &bn, &bv);
+}
+
+/* Programs put their pid or a job's number into application_name. If that alone is new, no server is needed to know what one
+ * would tell, and a full pool keeps nobody out. */
+static bool guess_told(const struct client *c)
+{
+    const struct pool_group *g = c->group;
+    const struct params *mine = &c->session.params->p;
+    const char *name = params_get(mine, name_setting);
+    const struct params_ref *like = mine->n == 1 ? g->welcome : NULL;
+    struct params told;
+    struct err e;
+    if (!name || !is_plain_name(name))
+        return false;
+    for (struct list_node *n = list_first(&g->params); n && !like; n = list_next(&g->params, n)) {
+        const struct params_ref *r = LIST_ENTRY(n, struct params_ref, node);
+        if (r->told && equal_but_name(&r->p, mine))
+            like = r->told;
+    }
+    if (!like)
+        return false;
+    params_copy(&told, &like->p);
+    if (params_set(&told, name_setting, name, &e) < 0)
+        return false;
+    c->session.params->told = pool_params(c->group, &told);
+    return c->session.params->told != NULL;
+}
+
+static session_then on_verified;
+
+static void send_params(struct client *c)
+{
+    if (!session_verify(&c->session, on_verified))
+        client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
+}
+
+/* They are tried on a server before the client is told that it is in. */
+static void verify_params(struct client *c)
+{
+    c->state = CLIENT_VERIFYING;
+    struct pool *p = pool_of_any(c->group);
+    if (!p) {
+        client_wait_in(c, &c->group->welcome_waiters);
+        return;
+    }
+    if (pool_checkout(p, &c->session.lease))
+        send_params(c);
+}
+
+/* Before it is there, any statement may change the session, so each must be looked at: whoever loses its server meanwhile
+ * cannot go on elsewhere. The first clients wait for it, but not for one that takes long or that nobody can read. */
+static bool awaits_catalog(const struct pool_group *g)
+{
+    return !g->catalog && worker_now() - g->made_at < CATALOG_WAIT;
+}
+
+static void go_on_arrived(struct client *c)
+{
+    c->state = CLIENT_READY;
+    c->ready_at = worker_now();
+    c->session.lease.asked_at = 0;
+    if (listen_any(&c->session)) /* what came in between is lost */
+        client_on_missed(&c->session, 0);
+    client_wake(c);
+}
+
+void client_login_welcome(struct client *c)
+{
+    struct pool_group *g = c->group;
+    if (!roles_known(g)) { /* it may have become another role's name meanwhile */
+        client_wait_in(c, &g->welcome_waiters);
+        return;
+    }
+    if (!g->welcome) {
+        client_wait_in(c, &g->welcome_waiters);
+        pool_want_welcome(g);
+        return;
+    }
+    if (UNLIKELY(awaits_catalog(g))) {
+        client_wait_in(c, &g->welcome_waiters);
+        return;
+    }
+    if (c->state == CLIENT_ARRIVING) {
+        go_on_arrived(c);
+        return;
+    }
+    if (c->session.params->p.n > 0 && !c->session.params->told && !guess_told(c)) {
+        verify_params(c);
+        return;
+    }
+    if (!home_seek(c))
+        return;
+    if (!session_begin(&c->session)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
+    uint8_t out[REPORTS_ROOM + 256];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_auth(&w, AUTH_OK, (struct slice){0});
+    if (!setting_values_login(c, &w))
+        return;
+    reports_write(&w, &c->session.told->p);
+    encode_parameter_status(&w, "in_hot_standby",
+                            client_route_mode(c) == ROUTE_REPLICA ? "on" : "off");
+    client_write_key(c, &w);
+    encode_ready(&w, TX_IDLE);
+    if (c->session.params->unflushed)
+        client_async_begin(c);
+    c->state = CLIENT_READY;
+    c->role = g->role.now.role;
+    c->deadline = 0;
+    c->session.lease.asked_at = 0;
+    c->ready_at = worker_now();
+    client_login_send(c, &w);
+    if (c->w->conf->tanist.log_connections)
+        LOG_AT(LOG_INFO, "client.login",
+               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
+               "client logged in");
+    client_wake(c);
+}
+
+void client_login_refused(struct client *c, const struct err *e)
+{
+    BUG_ON(c->state >= CLIENT_READY);
+    if (c->session.lease.homing == HOMING)
+        client_wake(c); /* it can do without a home */
+    else if (e && c->state == CLIENT_ARRIVING)
+        go_on_arrived(c); /* its first statement gets the error, if that still holds */
+    else if (!e && c->replication)
+        relay_begin(c);
+    else if (!e || (c->state == CLIENT_VERIFYING && !pool_error_is_final(e)))
+        client_login_welcome(c); /* another node may take it */
+    else
+        client_refuse_login(c, e);
+}
+
+void client_login_on_woken(struct client *c)
+{
+    if (c->state == CLIENT_VERIFYING) {
+        if (c->session.server && !c->session.then)
+            send_params(c);
+    } else if (c->session.lease.homing == HOMING && !c->session.lease.in) {
+        if (c->session.server)
+            home_found(c);
+        c->session.lease.homing = HOMING_DONE;
+        client_login_welcome(c);
+    }
+}
+
+static void on_verified(struct session *ss, const struct err *e)
+{
+    struct client *c = client_with(ss);
+    struct server *s = c->session.server;
+    if (!e) {
+        session_verified(ss);
+        c->state = CLIENT_WELCOME;
+        client_let_go(c);
+        client_login_welcome(c);
+        return;
+    }
+    s->close_after = true;
+    if (setup_may_retry(ss, slice_of(e->sqlstate), false)) {
+        setup_count_failure(ss);
+        client_let_go(c);
+        c->state = CLIENT_WELCOME;
+        client_login_welcome(c);
+        return;
+    }
+    client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_INVALID_PARAMETER_VALUE), e->text,
+                 NULL);
+}

@@ -1,0 +1,87 @@
+/* The end of a client: all that others may wait for is given back at once. Its memory lasts until the loop next waits. */
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/net/tls.h"
+#include "proxy/pool/home.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/context/console_ops.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/rules.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/state/shared_queue.h"
+#include "proxy/client/state/track_writes.h"
+#include "proxy/client/transaction/transaction.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+static void leave_home(struct client *c)
+{
+    home_leave(&c->session.lease);
+    if (c->home_limit)
+        atomic_fetch_sub_explicit(&c->home_limit->homes, 1, memory_order_relaxed);
+    c->home_limit = NULL;
+}
+
+static void close_relay(struct client *c)
+{
+    struct server *s = c->relay;
+    if (!s)
+        return;
+    c->relay = NULL;
+    s->lease = NULL;
+    server_close(s, "its client left");
+}
+
+void client_close(struct client *c, const char *why)
+{
+    if (c->state == CLIENT_CLOSED)
+        return;
+    struct worker *w = c->w;
+    if (w->conf->tanist.log_connections)
+        LOG_AT(LOG_INFO, "client.closed",
+               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", why);
+    client_wait_end(c);
+    spread_give(c->w, &c->session.lease);
+    if (gather_to(&w->gather, &c->st))
+        gather_drop(&w->gather);
+    track_writes_finish(c, TX_IDLE);
+    leave_home(c);
+    if (c->state == CLIENT_CONSOLE)
+        w->proxy->console_ops->close(c);
+    if (c->session.server)
+        client_let_go(c);
+    if (c->shared)
+        shared_abandon(c);
+    BUG_ON(c->session.server != NULL);
+    close_relay(c);
+    lease_forget_last(&c->session.lease);
+    c->state = CLIENT_CLOSED;
+    loop_unschedule(&w->loop, &c->task);
+    stream_close(&c->st);
+    tls_ctx_unref(c->tls_ctx);
+    client_request_end(c);
+    inbuf_free(&c->notes);
+    session_free(&c->session);
+    inbuf_free(&c->in);
+    client_begin_forget(c);
+    free(c->doubt);
+    c->doubt = NULL;
+    client_replay_free(c);
+    if (c->rules)
+        client_rules_free(c);
+    client_async_end(c);
+    if (c->group) {
+        c->group->n_clients--;
+        limits_client_goes(w->proxy->limits, c->database, c->user);
+    }
+    list_remove(&w->clients, &c->all);
+    w->slots[c->slot] = NULL;
+    atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
+    proxy_count_client(w->proxy, c->crowded, -1);
+    loop_defer_free(&w->loop, &c->grave);
+}

@@ -1,0 +1,24 @@
+#include "definitions.h"
+
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/roles.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "vacate.h"
+
+void client_tell_defined(struct client *c)
+{
+    struct worker *w = c->w;
+    const unsigned defines = session_take_defines(&c->session);
+    if (defines & DEFINES_DEFAULTS) {
+        atomic_fetch_add_explicit(&w->proxy->defaults, 1, memory_order_relaxed);
+        roles_changed(w, c->group->cluster);
+    }
+    if (defines & DEFINES_NUMBERS)
+        atomic_fetch_add_explicit(&w->proxy->ddl, 1, memory_order_relaxed);
+    if (defines & (DEFINES_NAMES | DEFINES_CODE))
+        catalogs_changed(w, c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
+    if (defines & DEFINES_DATABASE)
+        vacate_end(c, c->batch->error == BATCH_FINE);
+}

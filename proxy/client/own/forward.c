@@ -1,0 +1,32 @@
+#include "forward.h"
+
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/encode.h"
+#include "proxy/client/state/client.h"
+#include "own_answers.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+void client_send_fakes(struct client *c, struct server *s)
+{
+    struct pl_entry e;
+    while (pipeline_take_fake(&s->pl, &e)) {
+        if (client_replay_runs(c)) {
+            expect_over(s, &e);
+            continue;
+        }
+        if (c->batch->held_n > 0)
+            stream_send(&c->st, c->batch->held, c->batch->held_n);
+        c->batch->held_n = 0;
+        client_say_empty(c, MSG_B_CLOSE_COMPLETE);
+        c->batch->delivered = true;
+        expect_over(s, &e);
+    }
+}
+
+void forward_empty(struct client *c, uint8_t type)
+{
+    client_aim(c);
+    struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
+    encode_empty(&w, type);
+    gather_wrote(&c->w->gather, &w);
+}

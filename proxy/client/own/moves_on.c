@@ -1,0 +1,98 @@
+#include "moves_on.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "replication/base/log.h"
+#include "proxy/core/session/carried.h"
+#include "proxy/net/passage.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/carry.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/server_lease.h"
+
+enum { ROOM = 16 * 1024 }; /* for most sessions */
+
+static bool may_go(const struct client *c)
+{
+    return c->state == CLIENT_READY && !c->view && !c->st.tls && !c->st.dead &&
+           stream_kept(&c->st) == 0 && c->in.n == 0 && c->forward_left == 0 &&
+           !batch_opened(c->batch) && !c->batch->started && c->skip == SKIP_NOTHING &&
+           c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication &&
+           !c->termination.event.at && c->notes.n == 0 && c->batch->held_n == 0;
+}
+
+static void fill(const struct client *c, struct carried *k)
+{
+    *k = (struct carried){.user = slice_of(c->user),
+                          .database = slice_of(c->database),
+                          .application = slice_of(c->application_name),
+                          .peer = slice_of(c->peer),
+                          .pid = c->key_pid,
+                          .key_len = c->key_len,
+                          .minor = c->minor,
+                          .route_mode = (uint8_t)c->route_mode,
+                          .role = c->role,
+                          .connected_at = c->connected_at,
+                          .level = (uint8_t)c->own.level,
+                          .route = (uint8_t)c->own.route,
+                          .has_max_lag = c->own.has_max_lag,
+                          .max_lag = c->own.max_lag};
+    memcpy(k->key, c->key, sizeof(k->key));
+    static_assert(sizeof(c->key) == sizeof(k->key), "keys have the same length");
+    if (!c->group->key_given)
+        k->secret = (struct slice){(const char *)&c->group->creds, sizeof(c->group->creds)};
+}
+
+/* A file in memory with the session; -1: it is too large, or there is no memory. */
+static int write_down(const struct client *c)
+{
+    int fd = -1;
+    bool small = true;
+    for (size_t room = ROOM; small && room <= CARRIED_MAX; room *= 4) {
+        struct carried k;
+        uint8_t *p = malloc(room);
+        struct writer w = writer_of(p, p ? room : 0);
+        fill(c, &k);
+        session_carry(&c->session, &k, &w);
+        small = w.bad && p;
+        if (!w.bad)
+            fd = memfd_create("session", MFD_CLOEXEC);
+        if (fd >= 0 && write(fd, p, w.n) != (ssize_t)w.n) {
+            close(fd);
+            fd = -1;
+        }
+        if (p)
+            crypto_wipe(p, w.n);
+        free(p);
+    }
+    return fd;
+}
+
+bool client_moves_on(struct client *c)
+{
+    struct err e = {0};
+    const struct worker *w = c->w;
+    if (w->heir < 0 || w->leaving || !may_go(c))
+        return false;
+    /* It gives up what currval() says, as if others waited for its server. */
+    if (c->session.server && client_lends(c, worker_now()))
+        client_lend(&c->session.lease);
+    if (!may_go(c) || !session_rests(&c->session))
+        return false;
+    const int session = write_down(c);
+    if (session < 0)
+        return false;
+    stream_expect_any(&c->st);
+    const int fds[] = {c->st.fd, session};
+    const int rc = passage_send(w->heir, "session", CARRIED_VERSION, fds, 2, &e);
+    close(session);
+    if (rc < 0)
+        return false; /* it is asked again, or stays */
+    client_close(c, "another process goes on with it");
+    return true;
+}

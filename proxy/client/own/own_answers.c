@@ -1,0 +1,211 @@
+#include "own_answers.h"
+
+#include <stdio.h>
+
+#include "replication/base/bug.h"
+#include "proxy/pool/cancel.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/state/track_writes.h"
+#include "proxy/client/transaction/transaction.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+void client_say(struct client *c, const struct errresp *e)
+{
+    uint8_t out[ERRRESP_SIZE_MAX];
+    struct writer w = writer_of(out, sizeof(out));
+    errresp_write(&w, e);
+    stream_send(&c->st, out, w.n);
+}
+
+void client_say_empty(struct client *c, uint8_t type)
+{
+    uint8_t out[8];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_empty(&w, type);
+    stream_send(&c->st, out, w.n);
+}
+
+void client_say_no_parameters(struct client *c)
+{
+    uint8_t out[16];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_parameter_description(&w, NULL, 0);
+    stream_send(&c->st, out, w.n);
+}
+
+void client_say_done(struct client *c, const char *tag)
+{
+    uint8_t out[64];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_command_complete(&w, tag);
+    stream_send(&c->st, out, w.n);
+}
+
+static void send_error(struct client *c, int code, enum errresp_severity sev, const char *message,
+                       const char *hint)
+{
+    client_say(
+        c, &(struct errresp){
+               .code = (enum errresp_code)code, .severity = sev, .message = message, .hint = hint});
+}
+
+void client_write_key(const struct client *c, struct writer *w)
+{
+    encode_key_data(w, c->key_pid, c->key, c->key_len);
+}
+
+void client_send_notes(struct client *c)
+{
+    struct inbuf *b = &c->notes;
+    freshness_notified(&c->session.floor, worker_now());
+    stream_send(&c->st, b->p, b->n);
+    inbuf_free(b);
+}
+
+void client_say_ready(struct client *c, enum tx_status status)
+{
+    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE)
+        client_send_notes(c);
+    uint8_t out[8];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_ready(&w, (uint8_t)status);
+    stream_send(&c->st, out, w.n);
+}
+
+void client_send_ready(struct client *c)
+{
+    client_say_ready(c, c->session.tx);
+}
+
+void client_fatal(struct client *c, int code, const char *message, const char *hint)
+{
+    const struct server *s = c->session.server;
+    /* Not into the middle of a message that is being forwarded. */
+    if (c->relay ? relay_between_messages(c->relay)
+                 : !s || s->forward_left == 0 || s->rest != REST_PASSES)
+        send_error(c, code, ERRRESP_SEV_FATAL, message, hint);
+    client_close(c, message);
+}
+
+void client_refuse_login(struct client *c, const struct err *e)
+{
+    char text[ERR_TEXT_MAX + 64];
+    snprintf(text, sizeof(text), "cannot log in to the server: %s", e->text);
+    client_fatal(c, (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT),
+                 e->code == ERR_SERVER ? e->text : text, NULL);
+}
+
+void client_breaks_protocol(struct client *c, const char *what)
+{
+    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, what, NULL);
+}
+
+/* Drops the client's messages up to and including the Sync (or the Query) that it waits for. */
+static void answer_and_skip(struct client *c)
+{
+    track_writes_finish(c, TX_IDLE);
+    if (c->batch->sent == BATCH_WHOLE) {
+        client_send_ready(c);
+        client_batch_reset(c, false);
+        return;
+    }
+    /* The rest up to Sync is still to come, or waits in c->in. */
+    c->skip = SKIP_TO_SYNC;
+    client_batch_reset(c, false);
+}
+
+void client_skip_request(struct client *c)
+{
+    const uint8_t *next = c->view_n > 0 ? c->view : c->in.n > 0 ? c->in.p : NULL;
+    track_writes_finish(c, c->session.tx);
+    if (next && (*next == MSG_F_QUERY || *next == MSG_F_FUNCTION_CALL))
+        c->skip = SKIP_QUERY;
+    else
+        c->skip = SKIP_TO_SYNC;
+}
+
+void client_tell(struct client *c, int code, const char *message, const char *hint)
+{
+    send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+}
+
+const struct errresp client_lost_transaction = {
+    .code = ERRRESP_SERIALIZATION_FAILURE,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "the transaction was lost with its server and certainly not committed",
+    .hint = "Roll back and run the transaction again."};
+
+void client_say_in_doubt(struct client *c)
+{
+    c->group->stats.in_doubt++;
+    client_tell(c, ERRRESP_RESOLUTION_UNKNOWN,
+                "the server was lost while it committed; the outcome is not known",
+                "Check whether the change was applied before retrying.");
+}
+
+void client_told(struct client *c)
+{
+    c->lost_runs = 0;
+    answer_and_skip(c);
+    client_wake(c);
+}
+
+void client_error(struct client *c, int code, const char *message, const char *hint)
+{
+    BUG_ON(c->session.server != NULL);
+    spread_give(c->w, &c->session.lease);
+    if (UNLIKELY(client_replay_runs(c))) {
+        client_replay_fail(c);
+        return;
+    }
+    c->session.lease.asked_at = 0;
+    /* A cancel is meant for the request that waits behind the move. */
+    if (UNLIKELY(c->begin.moves_idle) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
+        table_locks_uncount(c);
+        txn_stop_idle_move(c);
+        return;
+    }
+    c->ready_at = worker_now();
+    send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+    if (c->session.deferred) /* as any error in a block, it stays failed until the client ends it */
+        client_lose_transaction(c, TX_LOST_TOLD);
+    if (batch_opened(c->batch))
+        answer_and_skip(c);
+    else
+        client_skip_request(c);
+    client_wake(c);
+}
+
+/* Without a transaction its server knows nothing of the batch yet. A session that is bound cannot go on elsewhere. */
+void client_refuse(struct client *c, int code, const char *message, const char *hint)
+{
+    const bool opened = batch_opened(c->batch), in_tx = c->session.tx != TX_IDLE;
+    if (c->session.server && !opened && !in_tx) {
+        send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+        client_batch_reset(c, false);
+        client_skip_request(c);
+        return;
+    }
+    if (c->session.server &&
+        (session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION)) {
+        client_fatal(c, code, message, hint);
+        return;
+    }
+    if (c->session.server) {
+        session_forget(&c->session);
+        client_let_go(c);
+        if (in_tx)
+            client_lose_transaction(c, TX_LOST_TOLD);
+    }
+    client_error(c, code, message, hint);
+}

@@ -1,0 +1,38 @@
+#include "role_changed.h"
+
+#include "proxy/pool/pool.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "own_answers.h"
+
+bool client_roles_end(struct client *c)
+{
+    struct pool_group *g = c->group;
+    char text[200];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    const int code = identity_ends(
+        &g->role.now, c->role, (struct identity_names){.user = g->user, .database = g->dbname}, &b);
+    if (code == 0)
+        return false;
+    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->doubt) {
+        g->role.leaves = true; /* at the end of its transaction */
+        return false;
+    }
+    client_fatal(c, code, text, code == ERRRESP_ADMIN_SHUTDOWN ? "Connect again." : NULL);
+    return true;
+}
+
+/* Closing one client may close any other, so they are found by slot. */
+void client_roles_moved(struct worker *w, int cluster)
+{
+    for (uint32_t i = 0; i < w->n_slots; i++) {
+        struct client *c = w->slots[i];
+        if (!c || c->state != CLIENT_READY || c->group->cluster != cluster)
+            continue;
+        if (c->role == 0) /* it logged in while nobody could be asked */
+            c->role = c->group->role.now.role;
+        (void)client_roles_end(c);
+    }
+}

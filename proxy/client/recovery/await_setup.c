@@ -1,0 +1,251 @@
+#include "await_setup.h"
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/core/session/setup_retry.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/own_answers.h"
+#include "retry.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+static session_then on_answered;
+
+/* -- the error that the request gets ---------------------------------------------------------------------------------- */
+
+static struct errresp cancel_error(const struct client *c)
+{
+    return (struct errresp){.code = ERRRESP_QUERY_CANCELED,
+                            .message = c->batch->canceled_at
+                                           ? "canceling statement due to query_timeout"
+                                           : "canceling statement due to user request"};
+}
+
+/* The result borrows the text of e. */
+static struct errresp request_error(const struct client *c, const struct err *e)
+{
+    if (c->batch->cancel_sent)
+        return cancel_error(c);
+    return (struct errresp){.code = errresp_code_of(e->sqlstate, ERRRESP_INVALID_PARAMETER_VALUE),
+                            .message = e->text,
+                            .hint = setup_interrupted(slice_of(e->sqlstate))
+                                        ? "The statement was not run. Run it again."
+                                        : "A setting of the session is refused by the server "
+                                          "now; RESET it."};
+}
+
+/* -- a connection that holds nothing of the session ------------------------------------------------------------------- */
+
+static bool can_change_server(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    return ss->server->setups > 0 || ss->deferred ||
+           (ss->tx == TX_IDLE && ss->pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION);
+}
+
+static void close_server(struct client *c)
+{
+    session_give_up(&c->session, "the setup for a session failed");
+    session_forget(&c->session);
+    phase_rewind(c);
+}
+
+static void retry_request(struct client *c, const struct err *e)
+{
+    LOG_AT(LOG_WARNING, "server.setup.failed",
+           LOG_KV({"node", c->session.server->pool->name}, {"user", c->user},
+                  {"database", c->database}, {"sqlstate", e->sqlstate}),
+           "server connection closed, the request goes to another one: %s", e->text);
+    setup_count_failure(&c->session);
+    close_server(c);
+    if (c->state == CLIENT_CLOSED)
+        return;
+    if (!batch_opened(c->batch)) {
+        client_batch_reset(c, c->batch->retry);
+        client_wake(c);
+    } else if (!c->replay || !client_replay_lost(c, true)) {
+        client_run_again(c, c->batch->retry);
+    }
+}
+
+/* The client has no server connection any more. */
+static void fail_request(struct client *c, const struct errresp *e)
+{
+    setup_give_up(&c->session);
+    if (c->state == CLIENT_CLOSED)
+        return;
+    if (!c->batch->cancel_sent)
+        log_warning("client.params.refused", "%s: %s", c->peer, e->message);
+    if (!batch_opened(c->batch))
+        client_batch_reset(c, false);
+    client_error(c, (int)e->code, e->message, e->hint);
+}
+
+/* -- a connection that the session must keep -------------------------------------------------------------------------- */
+
+/* The client gets one error for each request. end_failed_request follows when the server has answered all setup. */
+static void report_error(struct client *c, const struct errresp *e)
+{
+    if (c->batch->setup == BATCH_SETUP_FAILED)
+        return;
+    c->batch->setup = BATCH_SETUP_FAILED;
+    if (c->replay)
+        client_replay_spoilt(c);
+    if (!client_replay_runs(c))
+        client_tell(c, (int)e->code, e->message, e->hint);
+}
+
+static void end_failed_request(struct client *c)
+{
+    static const char fails[] = "ROLLBACK TO SAVEPOINT \"tanist: the statement was cancelled\"";
+    struct session *ss = &c->session;
+    struct server *s = ss->server;
+    if (client_replay_runs(c)) {
+        s->close_after = true;
+        client_let_go(c);
+        client_replay_fail(c);
+        return;
+    }
+    /* The client got an error, so its transaction must have failed on the server too. */
+    if (s->tx == TX_OPEN) {
+        if (server_ask(s, fails, TAG_FAILS))
+            session_await(ss, on_answered);
+        else
+            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
+        return;
+    }
+    setup_on_failed(ss);
+    c->inspected = 0;
+    c->ready_at = worker_now();
+    client_batch_reset(c, false);
+    client_skip_request(c);
+    client_wake(c);
+}
+
+/* -- waiting ---------------------------------------------------------------------------------------------------------- */
+
+static void on_answered(struct session *ss, const struct err *refused)
+{
+    struct client *c = client_with(ss);
+    /* await_setup_on_error has seen every error that matters. */
+    (void)refused;
+    if (c->batch->cancel_sent) {
+        const struct errresp e = cancel_error(c);
+        if (c->batch->setup != BATCH_SETUP_FAILED && can_change_server(c)) {
+            close_server(c);
+            fail_request(c, &e);
+            return;
+        }
+        report_error(c, &e);
+    }
+    if (c->batch->setup == BATCH_SETUP_FAILED)
+        end_failed_request(c);
+    else
+        phase_resume(c, PHASE_READ);
+}
+
+static bool must_wait(const struct client *c)
+{
+    const struct server *s = c->session.server;
+    return s->pl.turns > 0 || c->batch->setup == BATCH_SETUP_FAILED ||
+           (s->setups > 0 && client_request(c)->retained.n == 0);
+}
+
+enum await_setup await_setup(struct client *c)
+{
+    struct session *ss = &c->session;
+    BUG_ON(!ss->server || batch_opened(c->batch));
+    if (c->batch->setup == BATCH_SETUP_OPEN) {
+        if (!session_precede(ss, client_next(c)))
+            return SETUP_NO_MEMORY;
+        c->batch->setup = BATCH_SETUP_SENT;
+    }
+    if (c->batch->setup == BATCH_SETUP_SENT && !table_locks_await(c))
+        return SETUP_NO_MEMORY;
+    if (LIKELY(!must_wait(c)))
+        return SETUP_PROTECTS;
+    if (!server_expect(ss->server, PL_SYNC_HIDDEN, 0, TAG_NONE))
+        return SETUP_NO_MEMORY;
+    forward_empty(c, MSG_F_SYNC);
+    session_await(ss, on_answered);
+    phase_move(c, PHASE_PREPARING);
+    return SETUP_AWAITED;
+}
+
+bool await_setup_waits(const struct client *c)
+{
+    return c->phase == PHASE_PREPARING && !pipeline_empty(&c->session.server->pl);
+}
+
+/* -- answers ---------------------------------------------------------------------------------------------------------- */
+
+bool await_setup_failed(const struct client *c, const struct err *e)
+{
+    const struct pl_entry *head = pipeline_head(&c->session.server->pl);
+    if (head && head->kind == PL_SETUP)
+        return true;
+    if (!head || batch_opened(c->batch) || (c->session.then && c->session.then != on_answered))
+        return false;
+    /* A statement that can no longer be prepared is an error only for a request that uses it (session_keep_refusal). */
+    if (head->tag == TAG_GIVEN)
+        return setup_interrupted(slice_of(e->sqlstate));
+    return head->kind == PL_HIDDEN_QUERY && head->tag == TAG_NONE;
+}
+
+bool await_setup_on_error(struct client *c, const struct err *e)
+{
+    const struct errresp error = request_error(c, e);
+    if (!can_change_server(c)) {
+        BUG_ON(batch_opened(c->batch));
+        report_error(c, &error);
+        return false;
+    }
+    const bool repeatable = !batch_opened(c->batch) || client_request(c)->retained.n > 0;
+    if (repeatable && !c->batch->cancel_sent &&
+        setup_may_retry(&c->session, slice_of(e->sqlstate), c->session.server->setups > 0)) {
+        retry_request(c, e);
+    } else {
+        close_server(c);
+        fail_request(c, &error);
+    }
+    return true;
+}
+
+void await_setup_on_done(struct client *c)
+{
+    if (!setup_on_done(&c->session))
+        return;
+    table_locks_on_setup(c);
+    if (c->batch->retained_for_setup) {
+        c->batch->retained_for_setup = false;
+        client_retain_end(c);
+    }
+}
+
+bool await_setup_on_settings(struct client *c, const struct err *refused)
+{
+    if (!refused && !c->batch->cancel_sent)
+        return true;
+    if (refused && !c->batch->cancel_sent &&
+        setup_may_retry(&c->session, slice_of(refused->sqlstate), false)) {
+        retry_request(c, refused);
+        return false;
+    }
+    const struct errresp error = refused ? request_error(c, refused) : cancel_error(c);
+    /* Settings may take two queries, and an interruption leaves it unknown which of them counts. */
+    c->session.server->close_after |= refused && setup_interrupted(slice_of(refused->sqlstate));
+    client_let_go(c);
+    fail_request(c, &error);
+    return false;
+}

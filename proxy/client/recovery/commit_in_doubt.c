@@ -1,0 +1,359 @@
+#include "commit_in_doubt.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "proxy/core/commit/doubt.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/session_private.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/route_wait.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/transaction.h"
+
+/* Between two questions while the transaction is still in progress, or nobody can be asked. */
+static const usec_t DOUBT_PAUSE = 50 * USEC_PER_MS;
+
+/* -- what is owed --------------------------------------------------------------------------------------------------- */
+
+void client_doubt_owed(const struct server *s, struct doubt_owed *out)
+{
+    const struct pipeline *p = &s->pl;
+    *out = (struct doubt_owed){0};
+    for (uint32_t i = 0; i < p->n; i++) {
+        const uint8_t kind = p->ring[(p->head + i) & (p->cap - 1)].kind;
+        if (out->n == sizeof(out->kinds)) {
+            out->more = true;
+            return;
+        }
+        out->kinds[out->n++] = kind;
+    }
+}
+
+/* Answers can be made up for a COMMIT, and where everything but ReadyForQuery has come. */
+static bool can_tell(const struct client *c, const struct doubt_owed *o)
+{
+    const bool commit = c->batch->bits == CLASS_TX_COMMIT;
+    if (o->more)
+        return false;
+    for (int i = 0; i < o->n; i++) {
+        const uint8_t k = o->kinds[i];
+        const bool ours = k == PL_HIDDEN_QUERY || k == PL_PARSE_HIDDEN || k == PL_BIND_HIDDEN ||
+                          k == PL_EXECUTE_HIDDEN || k == PL_SETUP || k == PL_SYNC;
+        const bool of_commit = k == PL_QUERY || k == PL_PARSE || k == PL_BIND || k == PL_DESCRIBE ||
+                               k == PL_EXECUTE || k == PL_CLOSE_FAKE;
+        if (!ours && !(commit && of_commit))
+            return false;
+    }
+    return true;
+}
+
+static void make_up(struct client *c, const struct doubt *d)
+{
+    uint8_t out[sizeof(d->owed.kinds) * 16];
+    struct writer w = writer_of(out, sizeof(out));
+    for (int i = 0; i < d->owed.n; i++) {
+        switch (d->owed.kinds[i]) {
+        case PL_PARSE:
+            encode_empty(&w, MSG_B_PARSE_COMPLETE);
+            break;
+        case PL_BIND:
+            encode_empty(&w, MSG_B_BIND_COMPLETE);
+            break;
+        case PL_DESCRIBE:
+            encode_empty(&w, MSG_B_NO_DATA);
+            break;
+        case PL_CLOSE_FAKE:
+            encode_empty(&w, MSG_B_CLOSE_COMPLETE);
+            break;
+        case PL_QUERY:
+        case PL_EXECUTE:
+            if (d->held_n == 0)
+                encode_command_complete(&w, "COMMIT");
+            break;
+        default:
+            break;
+        }
+    }
+    BUG_ON(w.bad);
+    if (d->held_n)
+        stream_send(&c->st, d->held, d->held_n);
+    if (w.n)
+        stream_send(&c->st, out, w.n);
+}
+
+/* -- the end -------------------------------------------------------------------------------------------------------- */
+
+static void log_end(const struct client *c, enum doubt_verdict v)
+{
+    const char *what = v == DOUBT_IS_COMMITTED ? "committed"
+                       : v == DOUBT_IS_LOST    ? "not committed"
+                                               : "unknown";
+    LOG_AT(v == DOUBT_IS_UNKNOWN ? LOG_WARNING : LOG_INFO, "commit.resolved",
+           LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
+                  {"outcome", what}),
+           "a commit whose answer was lost: %s", what);
+}
+
+static void tell_end(struct client *c, const struct doubt *d, enum doubt_verdict v)
+{
+    struct group_stats *st = &c->group->stats;
+    log_end(c, v);
+    if (v == DOUBT_IS_COMMITTED) {
+        st->resolved++;
+        make_up(c, d);
+    } else if (v == DOUBT_IS_LOST) {
+        st->lost++;
+        client_tell(c, ERRRESP_SERIALIZATION_FAILURE,
+                    "the transaction was lost with its server and certainly not committed",
+                    "Run it again.");
+    } else {
+        client_say_in_doubt(c);
+    }
+}
+
+/* Its server is there, and its batch as well: it ends as any other. */
+static void end_on_server(struct client *c, const struct doubt *d, enum doubt_verdict v)
+{
+    tell_end(c, d, v);
+    if (v != DOUBT_IS_COMMITTED)
+        batch_failed(c->batch);
+    c->batch->commit = BATCH_UNCERTAIN;
+    if (session_must_look(&c->session, TX_IDLE))
+        session_look(&c->session);
+    else
+        session_over(&c->session);
+}
+
+static void end(struct client *c, enum doubt_verdict v)
+{
+    const struct doubt d = *c->doubt;
+    client_wait_end(c);
+    free(c->doubt);
+    c->doubt = NULL;
+    phase_move(c, c->session.server ? PHASE_SETTLING : PHASE_READ);
+    c->session.lease.asked_at = 0;
+    if (c->session.server) {
+        end_on_server(c, &d, v);
+        return;
+    }
+    tell_end(c, &d, v);
+    txn_set_status(c, TX_IDLE, 0);
+    if (d.whole)
+        c->batch->sent = BATCH_WHOLE;
+    client_told(c);
+}
+
+/* -- the beginning -------------------------------------------------------------------------------------------------- */
+
+static bool make(struct client *c)
+{
+    struct doubt *d = calloc(1, sizeof(*d));
+    if (!d)
+        return false;
+    const struct batch *b = c->batch;
+    d->fact = (struct doubt_case){.xid = b->xid, .learned = b->learned, .node = -1};
+    if (!b->xid) /* then all that is known is that its connection was there */
+        d->fact.learned = b->started;
+    d->deadline = worker_now() + c->w->conf->repl.failover.client_hold;
+    d->whole = b->sent == BATCH_WHOLE;
+    d->held_n = c->batch->held_n;
+    memcpy(d->held, c->batch->held, c->batch->held_n);
+    c->batch->held_n = 0;
+    c->doubt = d;
+    phase_move(c, PHASE_DOUBT);
+    return true;
+}
+
+bool client_doubt_begin(struct client *c, bool wrote)
+{
+    const struct batch *b = c->batch;
+    const struct doubt_owed *o = &c->w->owed;
+    const bool commit = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
+    const bool unsynced = b->commit == BATCH_UNSYNCED,
+               nothing = !unsynced && (b->commit == BATCH_EMPTY || (commit && !wrote));
+    if ((b->facts & BATCH_CHAINS) || !can_tell(c, o) || (!b->xid && !unsynced && !nothing) ||
+        !make(c))
+        return false;
+    c->doubt->owed = *o;
+    client_batch_reset(c, false);
+    if (nothing)
+        end(c, DOUBT_IS_COMMITTED);
+    else
+        client_doubt_step(c);
+    return true;
+}
+
+/* -- asking --------------------------------------------------------------------------------------------------------- */
+
+static session_then on_answered;
+
+static bool send_question(struct client *c)
+{
+    struct server *s = c->session.server;
+    char sql[512];
+    struct strbuf b;
+    struct doubt *d = c->doubt;
+    strbuf_init(&b, sql, sizeof(sql));
+    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !server_ask(s, sql, TAG_XID))
+        return false;
+    session_await(&c->session, on_answered);
+    d->fact.status = DOUBT_NOT_ASKED;
+    d->fact.node = s->pool->node;
+    d->fact.asked_of = s->role_since;
+    d->unsynced = false;
+    return true;
+}
+
+void client_doubt_unsynced(struct client *c)
+{
+    log_debug("commit.unsynced", "a commit of %s was not waited for", c->peer);
+    if (make(c)) {
+        c->doubt->on_server = true;
+        if (send_question(c))
+            return;
+        end(c, DOUBT_IS_UNKNOWN);
+        return;
+    }
+    client_fatal(c, ERRRESP_RESOLUTION_UNKNOWN,
+                 "the commit is not known to be on the replicas, and there is no memory to wait",
+                 NULL);
+}
+
+void client_doubt_on_server(struct client *c)
+{
+    if (!send_question(c)) {
+        c->session.server->close_after = true;
+        client_let_go(c);
+        end(c, DOUBT_IS_UNKNOWN);
+    }
+}
+
+static void pause_for(struct client *c)
+{
+    client_route_pause(c, worker_now() + DOUBT_PAUSE);
+}
+
+void client_doubt_retry(struct client *c)
+{
+    struct doubt *d = c->doubt;
+    d->fact.status = DOUBT_NOT_ASKED;
+    d->on_server = false;
+    if (worker_now() >= d->deadline)
+        end(c, DOUBT_IS_UNKNOWN);
+    else
+        pause_for(c);
+}
+
+void client_doubt_on_row(struct client *c, const uint8_t *body, size_t n)
+{
+    struct msg_row row;
+    struct slice v = {0};
+    struct doubt *d = c->doubt;
+    if (decode_data_row(body, n, &row) == 0 && decode_value_next(&row.values, &v))
+        d->fact.status = doubt_status_of(v);
+}
+
+void client_doubt_on_unsynced(struct client *c)
+{
+    c->doubt->unsynced = true;
+}
+
+/* An id that the writer has not assigned yet is an error to pg_xact_status. */
+static void take_refusal(struct doubt *d, const struct err *e)
+{
+    d->fact.status = strcmp(e->sqlstate, "22023") == 0 ? DOUBT_ABORTED : DOUBT_NOT_ASKED;
+}
+
+static void on_answered(struct session *ss, const struct err *refused)
+{
+    struct client *c = client_with(ss);
+    struct server *s = ss->server;
+    struct doubt *d = c->doubt;
+    d->fact.answered_at = worker_now();
+    if (refused)
+        take_refusal(d, refused);
+    if (d->unsynced)
+        d->fact.status = DOUBT_NOT_ASKED; /* committed there, but not known to be anywhere else */
+    const bool again = d->fact.status == DOUBT_NOT_ASKED;
+    if (d->on_server) {
+        if (!again)
+            end(c, DOUBT_IS_COMMITTED);
+        else if (worker_now() >= d->deadline || s->tx != TX_IDLE || !send_question(c))
+            end(c, DOUBT_IS_UNKNOWN);
+        return;
+    }
+    client_let_go(c);
+    if (c->state == CLIENT_CLOSED)
+        return;
+    if (again)
+        client_doubt_retry(c);
+    else
+        client_doubt_step(c);
+}
+
+/* -- steps ---------------------------------------------------------------------------------------------------------- */
+
+static void ask(struct client *c, const struct topology *t)
+{
+    struct pool *p = pool_of(c->group, t->writer);
+    if (!p)
+        end(c, DOUBT_IS_UNKNOWN);
+    else if (pool_checkout(p, &c->session.lease))
+        client_doubt_on_server(c);
+}
+
+void client_doubt_step(struct client *c)
+{
+    struct doubt *d = c->doubt;
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    if (c->session.lease.in || c->session.server)
+        return;
+    if (worker_now() >= d->deadline) {
+        end(c, DOUBT_IS_UNKNOWN);
+        return;
+    }
+    const enum doubt_verdict v = doubt_judge(&d->fact, t);
+    const bool barred = worker_bars(c->w, c->group->cluster, worker_now());
+    if (v == DOUBT_ASK && !barred)
+        ask(c, t);
+    else if (barred || (v == DOUBT_WAIT && (!t || t->writer < 0)))
+        client_wait_in(c, &c->w->held[c->group->cluster]);
+    else if (v == DOUBT_WAIT)
+        pause_for(c);
+    else
+        end(c, v);
+}
+
+void client_doubt_tick(struct client *c, usec_t now)
+{
+    if (now < c->doubt->deadline)
+        return;
+    struct server *s = c->session.server;
+    const bool bound = s && c->doubt->on_server &&
+                       (session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION);
+    if (s)
+        s->close_after = true; /* it stands in a commit of its own */
+    if (bound) {
+        c->group->stats.in_doubt++;
+        client_fatal(c, ERRRESP_RESOLUTION_UNKNOWN, "the commit is not known to be on the replicas",
+                     NULL);
+        return;
+    }
+    if (s)
+        client_let_go(c);
+    if (c->state != CLIENT_CLOSED)
+        end(c, DOUBT_IS_UNKNOWN);
+}

@@ -1,0 +1,34 @@
+#include "retry.h"
+
+#include "replication/base/log.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/state/server_lease.h"
+
+void client_run_again(struct client *c, bool on_primary)
+{
+    const struct inbuf *kept = &client_request(c)->retained;
+    const size_t n = c->batch->used < kept->n ? c->batch->used : kept->n;
+    const bool ok = inbuf_prepend(&c->in, kept->p, n);
+    session_undo_batch(&c->session);
+    client_batch_reset(c, on_primary);
+    c->group->stats.retries++;
+    if (ok)
+        client_wake(c);
+    else
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to run the statement again", NULL);
+}
+
+void client_retry(struct client *c)
+{
+    c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
+    client_begin_again(c);
+    client_let_go(c);
+    log_debug("client.retried", "a statement of %s runs again on the primary", c->peer);
+    if (c->state != CLIENT_CLOSED)
+        client_run_again(c, true);
+}

@@ -1,0 +1,128 @@
+#include "server_lost.h"
+
+#include <stdio.h>
+
+#include "replication/base/log.h"
+#include "proxy/core/commit/loss.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/listen/listen.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "commit_in_doubt.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/own/definitions.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/own_answers.h"
+#include "retry.h"
+#include "proxy/client/transaction/transaction.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+static enum loss_verdict judge(const struct client *c, bool aborted)
+{
+    return loss_judge(
+        &(struct loss){.batch = c->batch,
+                       .tx = c->session.tx,
+                       .runs = c->lost_runs,
+                       .deferred = c->session.deferred,
+                       .retained = client_request(c)->retained.n > 0,
+                       .on_replica = c->on_replica,
+                       .answered = c->session.asking == ASKING_STATE || c->session.sync_in,
+                       .changes = session_unread_changes(&c->session),
+                       .prepared = c->session.ran_prepare,
+                       .aborted = aborted});
+}
+
+static void lose_session(struct client *c, enum loss_verdict a, const char *why)
+{
+    char text[200];
+    const bool doubt = a == LOSS_IN_DOUBT;
+    snprintf(text, sizeof(text), "the server of this session is gone: %s", why);
+    c->group->stats.in_doubt += doubt;
+    client_fatal(c, doubt ? ERRRESP_RESOLUTION_UNKNOWN : ERRRESP_CONNECTION_FAILURE, text,
+                 "The session was bound to one server (SHOW CLIENTS shows why), so it cannot move: "
+                 "connect again.");
+}
+
+/* plain: it did nothing else to the session. wrote: in the transaction before. */
+static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
+{
+    switch (a) {
+    case LOSS_NOTHING:
+        client_wake(c);
+        return;
+    case LOSS_AGAIN:
+        client_run_again(c, false);
+        return;
+    case LOSS_DONE:
+        txn_set_status(c, TX_IDLE, 0);
+        break;
+    case LOSS_TRANSACTION:
+        c->group->stats.lost++;
+        client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_TOLD : TX_LOST);
+        if (!batch_opened(c->batch)) {
+            client_wake(c);
+            return;
+        }
+        client_say(c, &client_lost_transaction);
+        break;
+    case LOSS_ABORTED:
+        c->group->stats.lost++;
+        client_tell(c, ERRRESP_SERIALIZATION_FAILURE,
+                    "the statement was lost with its server and certainly not committed",
+                    "Run it again.");
+        txn_set_status(c, TX_IDLE, 0);
+        break;
+    case LOSS_IN_DOUBT:
+        if (plain && client_doubt_begin(c, wrote))
+            return;
+        txn_set_status(c, TX_IDLE, 0);
+        client_say_in_doubt(c);
+        break;
+    case LOSS_SESSION:
+        BUG("a lost session cannot continue");
+    }
+    client_told(c);
+}
+
+void client_on_server_lost(struct client *c, bool aborted, const char *why)
+{
+    client_begin_again(c); /* what has only read so far */
+    const enum loss_verdict a = judge(c, aborted);
+    /* A channel that the shared connection lacks was only on the server. */
+    const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
+                        !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
+    const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
+    BUG_ON(c->session.server != NULL);
+    if (a == LOSS_AGAIN)
+        c->lost_runs++;
+    if (UNLIKELY(c->session.defines) && c->session.asking == ASKING_STATE)
+        client_tell_defined(c);
+    session_forget(&c->session);
+    c->tx_implicit = false;
+    if (UNLIKELY(c->doubt != NULL) && !pinned) {
+        client_doubt_retry(c);
+        return;
+    }
+    if (c->state == CLIENT_VERIFYING) {
+        c->state = CLIENT_WELCOME;
+        client_wait_in(c, &c->group->welcome_waiters);
+        pool_want_welcome(c->group);
+        return;
+    }
+    if (pinned) {
+        lose_session(c, a, why);
+        return;
+    }
+    listen_live(&c->session);
+    LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->peer}), "%s", why);
+    freshness_primary(&c->session.floor, false,
+                      worker_now()); /* whatever became of it, later reads must not be older */
+    if (UNLIKELY(c->replay != NULL) &&
+        client_replay_lost(c, a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred)))
+        return;
+    if (a != LOSS_NOTHING && a != LOSS_AGAIN)
+        client_begin_forget(c);
+    go_on(c, a, plain, wrote);
+}

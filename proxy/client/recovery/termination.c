@@ -1,0 +1,89 @@
+#include "termination.h"
+
+#include "replication/base/bug.h"
+#include "replication/manager.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/own_answers.h"
+#include "server_lost.h"
+
+/* A pooled connection that was terminated while idle can be linked before its error arrives, but not this long before. */
+static const usec_t IDLE_ERROR_DELAY_MAX = 500 * USEC_PER_MS;
+
+static const char message[] = "terminating connection due to administrator command";
+
+static void record(struct client *c, const struct server *s, bool in_use)
+{
+    struct terminated *pending = &c->termination.event;
+    const struct terminated event = {.at = worker_now(),
+                                     .node = s->pool->node,
+                                     .role_since = s->role_since,
+                                     .server = s->server,
+                                     .in_use = in_use};
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    if (c->state != CLIENT_READY || !server_permitted(s) ||
+        terminated_judge(&event, t, event.at) == TERMINATED_GOES_ON)
+        return;
+    if (pending->at == 0)
+        c->termination = (struct termination){.event = event};
+    else if (in_use && !pending->in_use)
+        *pending = event;
+}
+
+void termination_of_server(struct client *c, bool began)
+{
+    BUG_ON(!c->session.server);
+    if (c->doubt)
+        return;
+    const bool long_ago =
+        c->batch->started && worker_now() - c->batch->started > IDLE_ERROR_DELAY_MAX;
+    record(c, c->session.server, began || long_ago || c->lost_runs > 0);
+}
+
+void termination_of_home(struct server *s)
+{
+    if (!s->home_of)
+        return;
+    struct client *c = client_of(s->home_of);
+    record(c, s, true);
+    if (c->termination.event.at && !c->session.server && !c->session.lease.in && !c->doubt)
+        client_wait_in(c, &c->w->terminated);
+}
+
+bool termination_awaits(struct client *c, bool aborted)
+{
+    BUG_ON(c->session.server != NULL);
+    if (LIKELY(c->termination.event.at == 0) || c->doubt)
+        return false;
+    c->termination.loss = aborted ? TERMINATION_ABORTED : TERMINATION_LOST;
+    client_wait_in(c, &c->w->terminated);
+    return true;
+}
+
+void termination_tick(struct client *c, usec_t now)
+{
+    const struct termination was = c->termination;
+    const int cluster = c->group->cluster;
+    BUG_ON(was.event.at == 0);
+    const enum terminated_verdict verdict =
+        terminated_judge(&was.event, worker_topo(c->w, cluster), now);
+    if (verdict == TERMINATED_WAIT) {
+        manager_want_sample(c->w->proxy->manager, cluster);
+        return;
+    }
+    const bool waits = c->session.lease.in == &c->w->terminated;
+    if (waits)
+        client_wait_end(c);
+    if (verdict == TERMINATED_ENDS) {
+        client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, message, NULL);
+        return;
+    }
+    c->termination = (struct termination){0};
+    if (waits && was.loss != TERMINATION_UNUSED)
+        client_on_server_lost(c, was.loss == TERMINATION_ABORTED, message);
+    else if (waits)
+        client_wake(c);
+}

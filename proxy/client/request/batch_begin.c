@@ -1,0 +1,193 @@
+/* A batch begins: it is looked at, gets a node and a server, and there what it needs. */
+#include "batch_begin.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/route/choose_node.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/route/inspect.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/route_wait.h"
+#include "proxy/client/route/rule_limits.h"
+#include "proxy/client/state/server_lease.h"
+#include "shared_reads.h"
+#include "proxy/client/route/transaction_node.h"
+#include "proxy/client/own/weak_commits.h"
+
+/* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
+static bool role_is_serializable(const struct client *c)
+{
+    const usec_t until = c->group->role.serializable_until;
+    return UNLIKELY(until > 0) && worker_now() < until &&
+           (!c->session.deferred || c->session.params->p.n > 0);
+}
+
+bool client_batch_reads(const struct client *c)
+{
+    const unsigned bits = c->batch->bits;
+    if (UNLIKELY(c->session.params->serializable) || role_is_serializable(c))
+        return false;
+    if (c->session.deferred)
+        return client_begin_reads(c);
+    if (bits == CLASS_READ || bits == 0)
+        return true;
+    /* Hints say that it reads; if not, a replica refuses and it runs again on the primary. But what may bind the session shall
+     * not bind it to a replica. */
+    if (!(c->batch->facts & BATCH_DOUBTFUL) && c->batch->reason != REASON_NONE &&
+        c->session.touches == 0 && (bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
+        return true;
+    return (bits & CLASS_TX_BEGIN) && (bits & ~(unsigned)(CLASS_TX_BEGIN | CLASS_READ)) == 0 &&
+           client_begin_reads(c);
+}
+
+static void hold(struct client *c, const struct route_out *r)
+{
+    c->wait.reason = (uint8_t)r->reason;
+    c->group->stats.held++;
+    client_wait_in(c, &c->w->held[c->group->cluster]);
+}
+
+/* PostgreSQL treats statements differently once a pipeline has executed one: it refuses VACUUM, and since version 18 a Query does
+ * not commit before the Sync. An empty SELECT stands in for the reads that a replica has run. */
+static bool reopen_pipeline(struct client *c)
+{
+    return LIKELY(!c->continues_pipeline) || setup_send(&c->session, "SELECT");
+}
+
+static enum step_stop give_up(struct client *c, const char *why)
+{
+    c->session.server->close_after = true;
+    client_let_go(c);
+    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, why, NULL);
+    return STEP_CLOSED;
+}
+
+/* Makes the newly linked server connection match the session, as far as that is possible without waiting. */
+static enum step_stop link_ready(struct client *c, struct scanned scanned)
+{
+    struct server *s = c->session.server;
+    const usec_t now = worker_now();
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c))
+        return STEP_RESTART;
+    const enum step_stop stop = client_route_linked(c);
+    if (stop)
+        return stop;
+    /* The write lease may have run out while the client waited for the connection. */
+    if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now))) {
+        client_let_go(c);
+        return STEP_RESTART;
+    }
+    if (!session_claims(&c->session)) {
+        phase_move(c, PHASE_PREPARING);
+        return STEP_AWAITS_SERVER;
+    }
+    client_aim(c);
+    if (scanned.end == 0)
+        session_note_partial(&c->session);
+    switch (session_send(&c->session, client_next(c))) {
+    case SESSION_WAIT:
+        c->batch->started = now;
+        phase_move(c, PHASE_PREPARING);
+        return STEP_AWAITS_SERVER;
+    case SESSION_FAILED:
+        return give_up(c, "cannot set the session's parameters");
+    case SESSION_SENT:
+    default:
+        break;
+    }
+    if (!client_begin_send(c) || !reopen_pipeline(c))
+        return give_up(c, "cannot begin the transaction");
+    if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
+        c->batch->retained_for_setup = scanned.flush;
+    session_batch_begins(&c->session);
+    c->request_at = c->batch->started = now;
+    c->session.lease.asked_at = 0;
+    struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
+    if (c->batch->read)
+        n->reads++;
+    else
+        n->writes++;
+    return STEP_GOES_ON;
+}
+
+enum step_stop client_batch_scan(struct client *c, struct scanned *out)
+{
+    BUG_ON(c->session.server != NULL);
+    client_batch_reset(c, c->batch->retry);
+    spread_give(c->w, &c->session.lease);
+    return client_scan(c, out);
+}
+
+enum step_stop client_batch_link(struct client *c, struct scanned scanned)
+{
+    BUG_ON(c->phase != PHASE_READ || c->session.server);
+    if (c->group->conf.pool_mode == POOL_STATEMENT &&
+        (c->batch->bits & (CLASS_TX_BEGIN | CLASS_TX_SAVEPOINT))) {
+        client_error(c, ERRRESP_FEATURE_NOT_SUPPORTED,
+                     "transaction blocks are not allowed in statement pooling mode",
+                     "pool_mode = transaction of this database and user would allow them.");
+        return STEP_RESTART;
+    }
+    if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
+        return STEP_RESTART;
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))
+        return c->phase == PHASE_QUEUED ? STEP_QUEUED : STEP_RESTART;
+
+    c->batch->read = client_batch_reads(c);
+    const struct route_out r = client_route(c);
+    if (r.kind == ROUTE_WAIT) {
+        client_route_wait(c, r.reason);
+        return STEP_QUEUED;
+    }
+    client_route_note(c, &r);
+    if (r.kind == ROUTE_REFUSE) {
+        if (r.reason == RR_ZONE)
+            client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                         "no node within allow_zones may serve this statement",
+                         "The settings forbid all others, the primary included. SHOW NODES lists "
+                         "zones and states.");
+        else
+            client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                         "no replica may serve this read now (when_no_replica = error)",
+                         "SHOW LAG shows why each replica is not eligible.");
+        return STEP_RESTART;
+    }
+    if (r.kind == ROUTE_HOLD) {
+        hold(c, &r);
+        return STEP_QUEUED;
+    }
+    if (r.kind == ROUTE_QUEUE || !spread_take(c->w, c->group->cluster, r.node, &c->session.lease)) {
+        c->wait.reason = RR_FULL;
+        spread_wait(c->w, c->group->cluster, &c->session.lease,
+                    r.kind == ROUTE_QUEUE ? r.wanted : UINT64_MAX);
+        return STEP_QUEUED;
+    }
+
+    struct pool *p = pool_of(c->group, r.node);
+    if (!p) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
+        return STEP_CLOSED;
+    }
+    c->wait.reason = (uint8_t)r.reason;
+    if (shared_reads_join(c, p, scanned.end))
+        return STEP_QUEUED;
+    return pool_checkout(p, &c->session.lease) ? link_ready(c, scanned) : STEP_QUEUED;
+}
+
+enum step_stop client_batch_resume(struct client *c)
+{
+    struct scanned scanned;
+    const bool read = c->batch->read;
+    BUG_ON(!c->session.server);
+    client_batch_reset(c, c->batch->retry);
+    const enum step_stop stop = client_scan(c, &scanned);
+    c->batch->read = read;
+    return stop ? stop : link_ready(c, scanned);
+}

@@ -1,0 +1,164 @@
+#include "cancel_request.h"
+
+#include <stdlib.h>
+
+#include "proxy/pool/cancel.h"
+#include "proxy/pool/server.h"
+#include "proxy/context/console_ops.h"
+#include "proxy/context/worker.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/client/recovery/await_setup.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/transaction/commit_xid.h"
+#include "members.h"
+#include "proxy/client/own/own_answers.h"
+#include "requests.h"
+#include "proxy/client/route/rule_limits.h"
+#include "proxy/client/state/shared_queue.h"
+
+struct forward {
+    struct loop_msg msg;
+    uint32_t pid;
+    bool found, passed_on; /* passed_on: by another tanist */
+    struct cancel_key key;
+    int worker;          /* where it is going */
+    struct worker *from; /* where the canceller waits for its connection to end */
+    uint32_t from_slot;
+    uint64_t from_serial;
+};
+
+/* In the same time whatever differs. */
+static bool same_key(const struct client *c, const struct cancel_key *k)
+{
+    uint8_t diff = 0;
+    if (k->len != c->key_len)
+        return false;
+    for (uint32_t i = 0; i < k->len; i++)
+        diff |= (uint8_t)(k->bytes[i] ^ c->key[i]);
+    return diff == 0;
+}
+
+static struct client *find(const struct worker *w, uint32_t pid, const struct cancel_key *k)
+{
+    if (pid >= KEY_PID_VIRTUAL) {
+        const uint32_t slot = pid & ((1U << KEY_SLOT_BITS) - 1);
+        struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
+        if (c && c->key_pid == pid && same_key(c, k))
+            return c; /* else one that got its key from the process before this one */
+    }
+    LIST_FOR_EACH (n, &w->clients) {
+        struct client *c = LIST_ENTRY(n, struct client, all);
+        if (c->key_pid == pid && same_key(c, k))
+            return c;
+    }
+    return NULL;
+}
+
+void cancel_batch(struct client *c)
+{
+    struct server *s = c->session.server;
+    if (pipeline_empty(&s->pl) || client_xid_commits(c))
+        return;
+    /* The cancel may come late and hit a read behind this one. */
+    if (c->shared)
+        shared_release_all(c->shared);
+    c->batch->cancel_sent = true;
+    cancel_server(s);
+}
+
+/* False: nobody here has that key. */
+static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key *k)
+{
+    struct client *c = pid ? find(w, pid, k) : NULL;
+    if (!c)
+        return false;
+    /* A woken request neither waits nor runs yet, and the cancel would miss it. */
+    if (client_woken(c))
+        client_process(c);
+    if (c->state == CLIENT_RELAY)
+        cancel_server(c->relay);
+    if (c->state == CLIENT_CONSOLE)
+        w->proxy->console_ops->cancel(c);
+    if (c->state != CLIENT_READY)
+        return true;
+    if (c->rules && client_rules_cancel(c))
+        return true;
+    /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
+    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c))) {
+        cancel_batch(c);
+    } else if (phase_queued(c->phase) && !c->termination.event.at) {
+        client_wait_end(c);
+        client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
+    }
+    return true;
+}
+
+/* Back on the worker that took the request: only now may the canceller believe that it was delivered. */
+static void on_forwarded(struct loop_msg *m, struct loop *on)
+{
+    struct forward *f = CONTAINER_OF(m, struct forward, msg);
+    struct client *c = client_find(on->data, f->from_slot, f->from_serial);
+    if (c)
+        client_close(c, "cancel request");
+    free(f);
+}
+
+static void go_back(void *arg)
+{
+    struct forward *f = arg;
+    f->msg.run = on_forwarded;
+    if (!loop_post(&f->from->loop, &f->msg))
+        free(f); /* the login's deadline ends the canceller */
+}
+
+/* On the manager's thread, which knows the other tanists. */
+static void on_elsewhere(struct loop_msg *m, struct loop *on)
+{
+    struct forward *f = CONTAINER_OF(m, struct forward, msg);
+    (void)on;
+    members_cancel(f->from->proxy->members,
+                   &(struct members_cancel){.number = cancel_member(f->pid),
+                                            .pid = f->pid,
+                                            .key = f->key.bytes,
+                                            .key_len = f->key.len},
+                   go_back, f);
+}
+
+static void on_forward(struct loop_msg *m, struct loop *on)
+{
+    struct forward *f = CONTAINER_OF(m, struct forward, msg);
+    struct proxy *p = f->from->proxy;
+    struct loop *next = &p->loop;
+    f->found |= cancel_here(on->data, f->pid, &f->key);
+    if (f->pid < KEY_PID_VIRTUAL && !f->found && f->worker + 1 < p->n_workers)
+        next = &p->workers[++f->worker]->loop;
+    else if (!f->found && !f->passed_on && p->member)
+        f->msg.run = on_elsewhere;
+    else
+        next = NULL;
+    if (!next)
+        go_back(f);
+    else if (!loop_post(next, &f->msg))
+        free(f);
+}
+
+bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_key *key)
+{
+    struct worker *w = canceller->w;
+    const int worker = cancel_worker(pid & ~KEY_PID_PASSED_ON, w->proxy->n_workers);
+    struct forward *f = calloc(1, sizeof(*f));
+    if (!f)
+        return true;
+    *f = (struct forward){.pid = pid & ~KEY_PID_PASSED_ON,
+                          .passed_on = (pid & KEY_PID_PASSED_ON) != 0,
+                          .key = *key,
+                          .worker = worker, /* of a home: 0, and only asking all tells whose */
+                          .from = w,
+                          .from_slot = canceller->slot,
+                          .from_serial = canceller->session.serial};
+    f->msg.run = on_forward;
+    if (loop_post(&w->proxy->workers[worker]->loop, &f->msg))
+        return false;
+    free(f);
+    return true;
+}

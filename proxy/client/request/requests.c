@@ -1,0 +1,502 @@
+/* The request loop: a client's messages are cut, inspected, routed and forwarded, one step each (step.h). */
+#include "requests.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/prepared/prepare.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/context/console_ops.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/recovery/await_setup.h"
+#include "batch_begin.h"
+#include "proxy/client/route/choose_node.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/commit_xid.h"
+#include "copy_in.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/own/failed_transaction.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/own/hangup.h"
+#include "idle_move.h"
+#include "proxy/client/route/inspect.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/notifications.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/route/rule_limits.h"
+#include "proxy/client/state/rules.h"
+#include "send_message.h"
+#include "proxy/client/state/server_lease.h"
+#include "shared_reads.h"
+#include "tanist_settings.h"
+#include "proxy/client/state/track_writes.h"
+#include "proxy/client/route/transaction_node.h"
+#include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/own/weak_commits.h"
+
+/* -- leaving a replica in the middle of a batch ------------------------------------------------------------------------ */
+
+/* A write, or transaction control, after reads of the same batch, which a replica has answered already because of a Flush (and which did `before`).
+ * They stay what they are; the rest goes to the primary. Portals that were bound on the replica do not come along. */
+static bool must_leave(struct client *c, uint8_t type, unsigned before)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    if (!batch_opened(c->batch))
+        return false;
+    if (c->session.tx != TX_IDLE || (before & CLASS_TX))
+        return client_begin_must_leave(c, before);
+    if (!c->batch->read || c->route_mode == ROUTE_REPLICA || !t ||
+        c->session.server->pool->node == t->writer || c->session.server->pl.skipping)
+        return false;
+    if (client_batch_reads(c))
+        return type == MSG_F_BIND && (c->batch->facts & BATCH_FLUSH) &&
+               !(before & BEGIN_BEFORE_PORTALS) && client_route_mode(c) != ROUTE_REPLICA &&
+               !client_route_stays(c);
+    /* An isolation that comes too late is refused by a replica as well. */
+    return (c->batch->bits & CLASS_TX) != CLASS_TX_BEGIN ||
+           c->batch->tx.isolation == ISOLATION_UNSPECIFIED;
+}
+
+/* The replica has answered the Sync of `leave`. */
+static void on_left(struct session *ss, const struct err *refused)
+{
+    struct client *c = client_with(ss);
+    (void)refused;
+    const bool errored = c->batch->error != BATCH_FINE;
+    session_batch_cut(&c->session);
+    c->inspected = 0;
+    c->continues_pipeline &= c->batch->completed > 0;
+    client_begin_left(c);
+    client_batch_reset(c, false);
+    if (c->session.tx != TX_FAILED)
+        client_let_go(c);
+    if (c->state == CLIENT_CLOSED)
+        return;
+    c->skip = errored ? SKIP_TO_SYNC : SKIP_NOTHING; /* the client has not sent its Sync yet */
+    client_wake(c);
+}
+
+static struct step leave(struct client *c, unsigned before)
+{
+    c->continues_pipeline = c->session.tx == TX_IDLE && !(before & CLASS_TX);
+    client_aim(c);
+    if (!session_expect(&c->session, PL_SYNC_HIDDEN, 0, TAG_NONE))
+        return forward_no_room(c);
+    forward_empty(c, MSG_F_SYNC);
+    session_await(&c->session, on_left);
+    phase_move(c, PHASE_LEAVING);
+    return step_stops(STEP_AWAITS_SERVER);
+}
+
+/* -- a message for the linked server connection ------------------------------------------------------------------------ */
+
+static bool owes_too_much(struct client *c)
+{
+    struct server *s = c->session.server;
+    if (s->pl.n < PL_HIGH)
+        return false;
+    gather_flush(&c->w->gather);
+    client_send_fakes(c, s); /* these would wait for the answer to the next request */
+    if (s->pl.n < PL_HIGH)
+        return false;
+    /* The oldest answer may be a short one that the server keeps in its buffer. */
+    forward_empty(c, MSG_F_FLUSH);
+    return true;
+}
+
+static bool needs_whole(const struct frame *f)
+{
+    if (f->type == MSG_F_QUERY)
+        return f->total <= CLIENT_INSPECT_MAX;
+    return f->type == MSG_F_PARSE || f->type == MSG_F_DESCRIBE || f->type == MSG_F_CLOSE ||
+           f->type == MSG_F_EXECUTE || f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH;
+}
+
+/* Returns what keeps f from being looked at now. */
+static enum step_stop hold_back(struct client *c, const struct frame *f)
+{
+    const struct server *s = c->session.server;
+    if (stream_kept(&s->st) > STREAM_HIGH || owes_too_much(c))
+        return STEP_AWAITS_SERVER;
+    if (UNLIKELY(c->batch->retained_for_setup) && c->batch->used >= client_request(c)->retained.n)
+        return STEP_AWAITS_SERVER;
+    /* A cancel request that is under way was meant for the batch before, and must not hit this one. */
+    if (s->cancels > 0 && c->phase != PHASE_SENT)
+        return STEP_AWAITS_SERVER;
+    if (f->total <= c->view_n || !needs_whole(f))
+        return STEP_GOES_ON;
+    if (f->total <= CLIENT_PARSE_MAX)
+        return STEP_NEEDS_INPUT;
+    client_fatal(c, ERRRESP_OUT_OF_MEMORY, "the text of a prepared statement is too long",
+                 "It may have 64 MB.");
+    return STEP_CLOSED;
+}
+
+/* What a session has by SQL, and a batch may use or end anywhere: its server must have it before the first message. */
+static bool has_by_sql(const struct session *s)
+{
+    return s->subs.count > 0 || s->made.all != NULL;
+}
+
+/* Begins a further batch on the connection that the client has kept. f is its first message. */
+static enum step_stop begin_further(struct client *c, const struct frame *f)
+{
+    enum step_stop stop = UNLIKELY(c->on_replica) ? client_begin_look(c) : STEP_GOES_ON;
+    if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->inspected == 0 && f->type != MSG_F_QUERY &&
+        f->type != MSG_F_FUNCTION_CALL) {
+        struct scanned scanned;
+        client_batch_reset(c, false);
+        stop = client_scan(c, &scanned);
+    }
+    if (stop)
+        return stop;
+    const usec_t now = worker_now();
+    if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
+        return STEP_AWAITS_PERMIT;
+    session_batch_begins(&c->session);
+    c->batch->started = now;
+    if (c->session.tx == TX_IDLE)
+        c->request_at = now;
+    c->wait.reason = RR_GOES_ON;
+    c->batch->facts |= c->tx_implicit ? BATCH_COMMITS : 0U;
+    client_aim(c);
+    return STEP_GOES_ON;
+}
+
+/* Adds f to the batch's account, unless that has it already. */
+static enum step_stop inspect(struct client *c, const struct frame *f)
+{
+    if (c->inspected >= f->total) {
+        c->inspected -= f->total;
+        return STEP_GOES_ON;
+    }
+    c->inspected = 0;
+    if (UNLIKELY(client_server_skips(c, f->type)))
+        return STEP_GOES_ON;
+    if (f->total > c->view_n && f->type != MSG_F_BIND) {
+        client_inspect_nothing(c, f->type);
+        return STEP_GOES_ON;
+    }
+    const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
+    const int rc = client_inspect(c, f, c->view + FRAME_HEADER, have);
+    if (rc >= 0)
+        return STEP_GOES_ON;
+    if (rc == ERR_AGAIN)
+        return STEP_NEEDS_INPUT;
+    client_breaks_protocol(c, "invalid message format");
+    return STEP_CLOSED;
+}
+
+/* Sends what goes ahead of the first message of a batch. */
+static enum step_stop open_batch(struct client *c)
+{
+    const enum await_setup setup = await_setup(c);
+    if (UNLIKELY(setup == SETUP_AWAITED))
+        return STEP_AWAITS_SERVER;
+    if (setup == SETUP_NO_MEMORY || !client_xid_precede(c))
+        return forward_no_room(c).stop;
+    c->batch->sent = BATCH_OPEN;
+    phase_move(c, PHASE_SENT);
+    return STEP_GOES_ON;
+}
+
+/* A message that is stopped here comes again, and must not be inspected twice. */
+static struct step send_inspected(struct client *c, const struct frame *f, enum step_stop stop)
+{
+    const struct step result = stop ? step_stops(stop) : client_send_message(c, f);
+    if (result.stop)
+        c->inspected += f->total;
+    return result;
+}
+
+static struct step step_linked(struct client *c, const struct frame *f)
+{
+    const struct server *s = c->session.server;
+    if (UNLIKELY(client_copies_in(c)))
+        return client_copy_forward(c, f);
+    /* One batch at a time: the next waits for ReadyForQuery. Data of a COPY that has not begun is dropped. */
+    if (c->batch->sent == BATCH_WHOLE && !(msg_is_copy(f->type) && s->copy != COPY_NOT)) {
+        if (!msg_is_copy(f->type) || s->pl.turns > 0)
+            return step_stops(STEP_AWAITS_SERVER);
+        return f->total <= c->view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
+    }
+    enum step_stop stop = hold_back(c, f);
+    if (!stop && c->phase == PHASE_READ && c->batch->started == 0)
+        stop = begin_further(c, f);
+    const unsigned before =
+        c->batch->each |
+        ((c->batch->facts & (BATCH_PORTALS | BATCH_FETCHES)) ? BEGIN_BEFORE_PORTALS : 0U);
+    const unsigned touched = c->session.touches;
+    if (!stop)
+        stop = inspect(c, f);
+    if (stop)
+        return step_stops(stop);
+
+    if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
+        return step_stops(STEP_RESTART);
+    if (UNLIKELY(c->on_replica) && must_leave(c, f->type, before)) {
+        /* The message is inspected again on the primary, if it is not skipped. */
+        session_unnote(&c->session, touched);
+        return leave(c, before);
+    }
+    if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
+        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+    if (!c->on_replica)
+        track_writes_send(c);
+    client_aim(c);
+    return send_inspected(c, f, c->phase == PHASE_SENT ? STEP_GOES_ON : open_batch(c));
+}
+
+/* -- any message ------------------------------------------------------------------------------------------------------- */
+
+static struct step step_unlinked(struct client *c, const struct frame *f)
+{
+    /* Data of a COPY that has failed is dropped as it comes. */
+    if (f->total > c->view_n && f->type == MSG_F_COPY_DATA) {
+        client_drop_rest(c, f->total - (uint32_t)c->view_n);
+        return step_used(c->view_n);
+    }
+    if (f->total <= c->view_n &&
+        (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH || msg_is_copy(f->type))) {
+        if (f->type == MSG_F_SYNC)
+            client_send_ready(c);
+        return step_used(f->total);
+    }
+    struct scanned scanned;
+    enum step_stop stop = client_batch_scan(c, &scanned);
+    if (!stop && client_begin_answers(c, scanned.end))
+        return step_used(scanned.end);
+    if (!stop)
+        stop = client_batch_link(c, scanned);
+    return stop ? step_stops(stop) : step_linked(c, f);
+}
+
+/* The rest of a message whose head was dealt with. It is dropped if its server was lost. */
+static struct step step_rest(struct client *c)
+{
+    const size_t n = c->forward_left < c->view_n ? c->forward_left : c->view_n;
+    if (c->session.server && !c->forward_drop) {
+        client_aim(c);
+        gather_ref(&c->w->gather, c->view, n);
+    }
+    c->forward_left -= (uint32_t)n;
+    c->forward_drop = c->forward_drop && c->forward_left > 0;
+    return step_used(n);
+}
+
+static enum step_stop on_terminate(struct client *c)
+{
+    if (c->batch->sent == BATCH_WHOLE && !client_copies_in(c))
+        return STEP_AWAITS_SERVER;
+    hangup_on_terminate(c);
+    return c->state == CLIENT_CLOSED ? STEP_CLOSED : STEP_AWAITS_CLIENT;
+}
+
+/* DEALLOCATE of a name that lives in the session needs no server. */
+static bool deallocates(struct client *c, const struct frame *f)
+{
+    struct slice sql;
+    if (f->type != MSG_F_QUERY || f->total > c->view_n || c->replay ||
+        decode_string(c->view + FRAME_HEADER, f->body_len, &sql) < 0 ||
+        !session_deallocates(&c->session, sql))
+        return false;
+    client_say_done(c, "DEALLOCATE");
+    client_send_ready(c);
+    return true;
+}
+
+/* Returns true if nothing of the next batch was inspected for the server connection, or sent. */
+static bool at_boundary(const struct client *c)
+{
+    const struct server *s = c->session.server;
+    return c->phase == PHASE_READ && (!s || (c->batch->started == 0 && s->copy == COPY_NOT));
+}
+
+/* Returns what keeps the client from its next message, whatever that is. */
+static enum step_stop may_step(struct client *c)
+{
+    const struct server *s = c->session.server;
+    if (UNLIKELY(c->state == CLIENT_CLOSED))
+        return STEP_CLOSED;
+    if (phase_queued(c->phase))
+        return STEP_QUEUED;
+    if (phase_waits(c->phase))
+        return c->view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
+    if (UNLIKELY(c->begin.moves_idle))
+        return idle_move_step(c);
+    if (UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
+        return STEP_AWAITS_CLIENT;
+    if (c->view_n > 0)
+        return STEP_GOES_ON;
+    return s && stream_kept(&s->st) > STREAM_HIGH ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
+}
+
+static struct step step(struct client *c)
+{
+    struct frame f = {0};
+    struct step answered;
+    enum step_stop stop = may_step(c);
+    if (stop)
+        return step_stops(stop);
+    if (c->forward_left > 0)
+        return step_rest(c);
+    const enum frame_result r = frame_next(c->view, c->view_n, FRAME_FRONTEND, &f);
+    if (r == FRAME_BAD)
+        client_breaks_protocol(c, frame_bad_reason(c->view, c->view_n, FRAME_FRONTEND));
+    if (r != FRAME_OK)
+        return step_stops(r == FRAME_BAD ? STEP_CLOSED : STEP_NEEDS_INPUT);
+    if (f.type == MSG_F_TERMINATE)
+        return step_stops(on_terminate(c));
+    if (c->phase == PHASE_LOST || c->skip != SKIP_NOTHING)
+        return client_lost_request(c, &f);
+    if (at_boundary(c) && client_settings(c, &f, &answered))
+        return answered;
+    if (UNLIKELY(c->session.named.all || c->session.made.all) && at_boundary(c) &&
+        deallocates(c, &f))
+        return step_used(f.total);
+    if (!c->session.server)
+        return step_unlinked(c, &f);
+    stop = c->phase == PHASE_LINKED ? client_batch_resume(c) : STEP_GOES_ON;
+    return stop ? step_stops(stop) : step_linked(c, &f);
+}
+
+/* -- the loop ---------------------------------------------------------------------------------------------------------- */
+
+/* Once a message in the middle of a batch was forwarded, step has nothing new to say of the others that were inspected with it. */
+static bool follows_on(struct client *c, struct frame *f)
+{
+    if (c->phase != PHASE_SENT || c->batch->sent != BATCH_OPEN ||
+        c->session.server->pl.n >= PL_HIGH ||
+        frame_next(c->view, c->view_n, FRAME_FRONTEND, f) != FRAME_OK || f->total > c->inspected ||
+        f->total > c->view_n)
+        return false;
+    c->inspected -= f->total;
+    client_aim(c);
+    return true;
+}
+
+/* Takes steps until one uses no bytes, and returns why. */
+static enum step_stop step_all(struct client *c)
+{
+    struct frame f = {0};
+    for (bool amid = false;;) {
+        const size_t inspected = c->batch->sent == BATCH_OPEN ? c->inspected : 0;
+        const struct step s =
+            amid && follows_on(c, &f) ? send_inspected(c, &f, STEP_GOES_ON) : step(c);
+        if (s.stop)
+            return s.stop;
+        BUG_ON(s.used == 0 || s.used > c->view_n);
+        if (UNLIKELY(c->replay != NULL))
+            client_replay_used(c, c->view, s.used);
+        c->view += s.used;
+        c->view_n -= s.used;
+        c->batch->used += s.used;
+        c->continues_pipeline = false;
+        amid = c->inspected + s.used == inspected;
+    }
+}
+
+/* Returns true if the client has sent more than is ever needed at once. Only a Parse is read as a whole, however long. */
+static bool is_overfull(const struct inbuf *in)
+{
+    return in->n > 2 * (size_t)CLIENT_INSPECT_MAX &&
+           !(in->p[0] == MSG_F_PARSE && be32(in->p + 1) >= in->n);
+}
+
+/* Works on n bytes at p, which are client.in or the worker's buffer, and keeps the rest in client.in. */
+static void run(struct client *c, const uint8_t *p, size_t n)
+{
+    BUG_ON(c->view != NULL);
+    if (!client_request_take(c) || (UNLIKELY(c->w->rules.generation) && !client_rules_refresh(c))) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
+        return;
+    }
+    if (c->phase == PHASE_IDLE)
+        phase_move(c, PHASE_READ);
+    c->view = p;
+    c->view_n = n;
+    enum step_stop stop;
+    /* A step may wake its own client: a pool can refuse it within pool_checkout. */
+    do {
+        loop_unschedule(&c->w->loop, &c->task);
+        stop = step_all(c);
+    } while (stop == STEP_RESTART || client_woken(c));
+    if (c->shared)
+        shared_reads_send(c);
+    if (c->session.server)
+        gather_flush(&c->w->gather);
+    if (c->state == CLIENT_CLOSED)
+        return;
+
+    const bool kept = inbuf_keep(&c->in, c->view, c->view_n);
+    c->view = NULL;
+    c->view_n = 0;
+    if (!kept) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
+        return;
+    }
+    if (step_blocks(stop) || is_overfull(&c->in))
+        stream_pause(&c->st);
+    else
+        stream_resume(&c->st);
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_settle(c);
+    client_request_rest(c);
+    client_check(c);
+    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
+        client_tell_notes(c);
+}
+
+void client_process(struct client *c)
+{
+    if (c->state == CLIENT_CONSOLE)
+        c->w->proxy->console_ops->process(c);
+    if (c->state == CLIENT_READY && UNLIKELY(c->phase == PHASE_DOUBT))
+        client_doubt_step(c);
+    if (c->state == CLIENT_READY)
+        run(c, c->in.p, c->in.n);
+}
+
+void client_on_readable(struct stream *st)
+{
+    struct client *c = CONTAINER_OF(st, struct client, st);
+    struct worker *w = c->w;
+    struct err e;
+    uint8_t *at = w->buf;
+    size_t cap = WORKER_BUF;
+    if (c->in.n > 0) {
+        at = inbuf_room(&c->in, WORKER_BUF);
+        if (!at) {
+            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
+            return;
+        }
+    }
+    const long got = stream_recv(st, at, cap, &e);
+    if (got == ERR_AGAIN)
+        return;
+    if (got <= 0) {
+        hangup_notice(c, got == 0 ? "client closed the connection" : e.text);
+        return;
+    }
+    if (c->group)
+        c->group->stats.received += (uint64_t)got;
+    if (c->in.n > 0) {
+        c->in.n += (size_t)got;
+        client_process(c);
+        return;
+    }
+    if (UNLIKELY(c->state == CLIENT_CONSOLE || c->phase == PHASE_DOUBT)) {
+        if (inbuf_keep(&c->in, at, (size_t)got))
+            client_process(c);
+        else
+            client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
+        return;
+    }
+    run(c, at, (size_t)got);
+}

@@ -1,0 +1,90 @@
+#include "send_message.h"
+
+#include "proxy/pool/pool.h"
+#include "proxy/session/prepared/prepare.h"
+#include "proxy/wire/encode.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/transaction/commit_xid.h"
+#include "extended_protocol.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/rule_limits.h"
+
+bool client_server_skips(const struct client *c, uint8_t type)
+{
+    return c->session.server->pl.skipping && type != MSG_F_SYNC && type != MSG_F_FLUSH;
+}
+
+/* Query or FunctionCall. */
+static struct step send_simple(struct client *c, const struct frame *f)
+{
+    c->batch->sent = BATCH_WHOLE;
+    c->batch->form = BATCH_SIMPLE;
+    c->group->stats.queries++;
+    const bool refused = UNLIKELY(c->batch->ruled) && client_rules_refuse(c);
+    /* A FunctionCall leaves the unnamed statement alone. */
+    if (f->type == MSG_F_FUNCTION_CALL && !refused)
+        return forward_expecting(c, f, PL_QUERY);
+    session_query_sent(&c->session);
+    if (refused)
+        return client_rules_fail_instead(c, f);
+    if (client_xid_converts(c, f))
+        return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
+    return session_expect(&c->session, PL_QUERY, 0, TAG_QUERY) ? forward_message(c, f)
+                                                               : forward_no_room(c);
+}
+
+static struct step send_extended(struct client *c, const struct frame *f)
+{
+    const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
+    return extended_forward(c, f, c->view + FRAME_HEADER, have);
+}
+
+/* In PostgreSQL 18 a Sync directly behind a Query within a pipeline reports the end of the transaction but does not commit it, and
+ * the connection's next statement fails with XX000. Any Bind in between lets it commit. Source: PostgresMain, finish_xact_command. */
+static bool make_sync_commit(struct client *c)
+{
+    char name[PSTMT_NAME_MAX];
+    if (c->batch->n_statements > 0 || c->session.server->pl.skipping)
+        return true;
+    if (!session_prepare_ours(&c->session, SID_TAKEN, "", name) ||
+        !session_expect(&c->session, PL_BIND_HIDDEN, 0, TAG_NONE))
+        return false;
+    struct writer w = gather_writer(&c->w->gather, PSTMT_NAME_MAX + 32);
+    encode_bind_head(&w, "", name, ENCODE_BIND_REST_EMPTY);
+    encode_bind_rest_empty(&w);
+    gather_wrote(&c->w->gather, &w);
+    return true;
+}
+
+struct step client_send_message(struct client *c, const struct frame *f)
+{
+    if (client_server_skips(c, f->type) || msg_is_copy(f->type))
+        return forward_message(c, f);
+    switch (f->type) {
+    case MSG_F_QUERY:
+    case MSG_F_FUNCTION_CALL:
+        return send_simple(c, f);
+    case MSG_F_BIND:
+        if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c))
+            return client_rules_fail_instead(c, f);
+        return send_extended(c, f);
+    case MSG_F_PARSE:
+    case MSG_F_DESCRIBE:
+    case MSG_F_CLOSE:
+    case MSG_F_EXECUTE:
+        return send_extended(c, f);
+    case MSG_F_SYNC:
+        if (!client_xid_before_sync(c) || (UNLIKELY(c->tx_implicit) && !make_sync_commit(c)))
+            return forward_no_room(c);
+        c->batch->sent = BATCH_WHOLE;
+        return forward_expecting(c, f, PL_SYNC);
+    case MSG_F_FLUSH:
+        gather_flush(&c->w->gather);
+        client_send_fakes(c, c->session.server);
+        return forward_message(c, f);
+    default:
+        client_breaks_protocol(c, "unexpected message type");
+        return step_stops(STEP_CLOSED);
+    }
+}

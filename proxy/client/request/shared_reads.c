@@ -1,0 +1,249 @@
+#include "shared_reads.h"
+
+#include "proxy/client/route/choose_node.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/route/sharing.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/custom_settings.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "replication/base/bug.h"
+#include "send_message.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/state/shared_queue.h"
+
+/* Queues that a request looks at for one that it can join, newest first. */
+enum { SEARCH_MAX = 16 };
+
+static struct client *first_follower(const struct shared_queue *q)
+{
+    BUG_ON(list_empty(&q->followers));
+    return client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node));
+}
+
+/* -- collecting ------------------------------------------------------------------------------------------------------ */
+
+static bool is_lone_read(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return b->read && b->bits == CLASS_READ && b->n_statements == 1 && b->calls == 1 &&
+           c->session.tx == TX_IDLE && !(b->facts & BATCH_FLUSH);
+}
+
+void shared_reads_note(struct client *c, usec_t now)
+{
+    const struct batch *b = c->batch;
+    struct share_history *h = is_lone_read(c) ? statements_sharing(&c->w->costs, b->cost) : NULL;
+    c->runs_alone = false;
+    if (h)
+        share_history_add(h, &(struct share_call){.took = now - b->started,
+                                                  .answer_bytes = b->answer_bytes,
+                                                  .failed = b->error != BATCH_FINE});
+}
+
+/* Returns false if the request needs more of a connection than equal settings, or counts against a limit. */
+static bool needs_nothing(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    return !(ss->touches | ss->releases | ss->asks) && ss->subs.count == 0 && !ss->sql->naming &&
+           !ss->lease.home && !ss->lease.place && !c->batch->ruled && !c->continues_pipeline &&
+           !c->replay;
+}
+
+static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
+{
+    const struct list *open = &c->w->shared.open;
+    const uint32_t generation = c->w->spread[c->group->cluster].generation;
+    int left = SEARCH_MAX;
+    for (struct list_node *n = list_first(open); n && left-- > 0; n = list_next(open, n)) {
+        struct shared_queue *q = LIST_ENTRY(n, struct shared_queue, node);
+        if (q->group == c->group && q->node_index == node && q->params == c->session.params &&
+            q->catalog == c->group->catalog && q->generation == generation &&
+            q->joined < SHARE_DEPTH && q->budget_us + best_us <= SHARE_BUDGET_US)
+            return q;
+    }
+    return NULL;
+}
+
+/* The loop's turn is over: the first client becomes the head, and asks for a connection. */
+static void on_collected(struct loop_task *task)
+{
+    struct shared_queue *q = CONTAINER_OF(task, struct shared_queue, task);
+    struct client *c = list_empty(&q->followers) ? NULL : first_follower(q);
+    /* A reload may have given the nodes other indexes. */
+    const bool valid = c && q->generation == c->w->spread[c->group->cluster].generation;
+    struct pool *p = valid ? pool_of(c->group, q->node_index) : NULL;
+    if (!p) {
+        shared_queue_free(q);
+        return;
+    }
+    struct lease *l = &c->session.lease;
+    client_wait_end(c);
+    c->shared = q;
+    q->state = SHARED_LINKING;
+    if (pool_checkout(p, l))
+        l->ops->granted(l, c->session.server);
+}
+
+static struct shared_queue *open_queue(const struct client *c, int node)
+{
+    struct shared_queue *q = shared_queue_new(c->w, worker_now());
+    if (!q)
+        return NULL;
+    q->group = c->group;
+    q->params = c->session.params;
+    q->catalog = c->group->catalog;
+    q->generation = c->w->spread[c->group->cluster].generation;
+    q->node_index = node;
+    q->task.run = on_collected;
+    loop_schedule(&c->w->loop, &q->task);
+    return q;
+}
+
+bool shared_reads_join(struct client *c, struct pool *p, size_t end)
+{
+    const struct pool_conf *conf = &c->group->conf;
+    struct share_request request;
+    BUG_ON(c->session.server || c->session.lease.in);
+
+    /* A client that has the pool to itself would only wait for nobody. */
+    if (list_empty(&p->busy) || !conf->share_reads || conf->server_reset_query_always ||
+        conf->pool_mode == POOL_SESSION)
+        return false;
+    if (c->runs_alone || c->shared || end != c->view_n || !is_lone_read(c) || !needs_nothing(c))
+        return false;
+    const struct share_history *h = statements_sharing(&c->w->costs, c->batch->cost);
+    if (!h || !(share_history_allows(h) || UNLIKELY(c->w->proxy->shares_at_once)) ||
+        !share_request_read(c->view, end, &request))
+        return false;
+
+    const uint32_t best_us = share_history_allows(h) ? h->best_us : 0;
+    struct shared_queue *q = find_queue(c, p->node, best_us);
+    if (!q && (q = open_queue(c, p->node)) == NULL)
+        return false;
+    q->budget_us += best_us;
+    shared_queue_add(q, c);
+    client_input_reserve(c);
+    return true;
+}
+
+/* -- sending --------------------------------------------------------------------------------------------------------- */
+
+/* Returns true if the head's request is complete, and nothing ahead of it can fail and change what the connection's settings are. */
+static bool can_lead(const struct client *head)
+{
+    const struct server *s = head->session.server;
+    return head->phase == PHASE_SENT && head->batch->sent == BATCH_WHOLE && head->view_n == 0 &&
+           is_lone_read(head) && needs_nothing(head) && s->setups == 0 && s->pl.turns == 1 &&
+           s->cancels == 0 && s->pool->node == head->shared->node_index &&
+           head->group->catalog == head->shared->catalog && session_can_share(&head->session, s);
+}
+
+/* Adds the follower's request to the gather, if the connection can run it as it is. */
+static bool add_request(struct client *c, struct server *s)
+{
+    struct gather *g = &c->w->gather;
+    struct share_request request;
+    char name[PSTMT_NAME_MAX];
+    if (c->session.params != s->params || !session_can_share(&c->session, s) ||
+        !share_request_read(c->in.p, c->in.n, &request) || !client_route_accepts(c, s))
+        return false;
+    if (request.statement.n > 0) {
+        if (!session_statement_ready(&c->session, s, request.statement, name))
+            return false;
+        struct writer w = gather_writer(g, PSTMT_NAME_MAX + 16);
+        encode_bind_head(&w, "", name, request.rest_len);
+        gather_wrote(g, &w);
+    }
+    gather_ref(g, c->in.p + request.rest_at, c->in.n - request.rest_at);
+    c->batch->used = c->in.n;
+    return true;
+}
+
+void shared_reads_send(struct client *head)
+{
+    struct shared_queue *q = head->shared;
+    struct server *s = head->session.server;
+    BUG_ON(!q);
+    if (q->state != SHARED_LINKING || head->session.lease.at)
+        return;
+    if (!s || !can_lead(head)) {
+        shared_abandon(head);
+        return;
+    }
+
+    client_aim(head);
+    for (size_t n = q->followers.count; n > 0; n--) {
+        struct client *c = first_follower(q);
+        if (!add_request(c, s)) {
+            shared_release(c);
+            continue;
+        }
+        /* Its wait for a connection ends here. It goes to the end of the list, which keeps the order. */
+        client_wait_end(c);
+        client_wait_in(c, &q->followers);
+        phase_move(c, PHASE_SHARED);
+        q->owed++;
+    }
+    if (q->owed == 0) {
+        shared_abandon(head);
+        return;
+    }
+    session_shares(s);
+    shared_queue_sent(q, head->batch->started);
+    head->group->stats.shared_sends++;
+    head->group->stats.shared_reads += q->owed;
+    head->w->stats.nodes[head->group->cluster][s->pool->node].reads += q->owed;
+}
+
+/* -- answering ------------------------------------------------------------------------------------------------------- */
+
+/* Takes the linked client through the sending of its request, which the server has already: the bytes are dropped, and the pipeline
+ * and the session are left as for any request that was sent. */
+static void account_request(struct client *c, usec_t sent_at)
+{
+    struct frame f = {0};
+    const struct inbuf request = client_retain_input(c);
+    session_batch_begins(&c->session);
+    c->request_at = c->batch->started = sent_at;
+    c->session.lease.asked_at = 0;
+    c->inspected = 0;
+    c->batch->sent = BATCH_OPEN;
+    phase_move(c, PHASE_SENT);
+    client_aim(c);
+    for (c->view = request.p, c->view_n = request.n; c->view_n > 0; c->view += f.total) {
+        BUG_ON(frame_next(c->view, c->view_n, FRAME_FRONTEND, &f) != FRAME_OK);
+        /* Only memory can be lacking, and the client is closed then. */
+        if (client_send_message(c, &f).stop)
+            break;
+        c->view_n -= f.total;
+    }
+    c->view = NULL;
+    gather_drop(&c->w->gather);
+    BUG_ON(c->state != CLIENT_CLOSED && c->view_n > 0);
+}
+
+void shared_reads_pass_on(struct client *head, usec_t now)
+{
+    struct shared_queue *q = head->shared;
+    struct server *s = head->session.server;
+    BUG_ON(!q || q->state < SHARED_SENT || !s);
+    const bool complete = q->owed > 0 && q->followers.count == q->owed;
+    struct client *next = complete ? first_follower(q) : NULL;
+    if (!next || next->in.n != next->batch->used || s->close_after || s->tx != TX_IDLE ||
+        !pipeline_empty(&s->pl)) {
+        client_let_go_at(head, now);
+        return;
+    }
+    q->owed--;
+    head->shared = NULL;
+    next->shared = q;
+    client_wait_end(next);
+    session_pass_on(&head->session, &next->session.lease);
+    stream_resume(&s->st);
+    account_request(next, q->since);
+}

@@ -1,0 +1,158 @@
+#include "batch_end.h"
+
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/route/choose_node.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/own/definitions.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/moves_on.h"
+#include "proxy/client/own/notifications.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/role_changed.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/route/rule_limits.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/client/own/setting_values.h"
+#include "proxy/client/request/shared_reads.h"
+#include "proxy/client/state/statement_costs.h"
+#include "proxy/client/transaction/transaction.h"
+#include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/own/weak_commits.h"
+
+/* After DISCARD ALL a session-mode client gives its server back. */
+static bool discards(const struct client *c, uint8_t status)
+{
+    return (c->batch->facts & FACT_DISCARDS_ALL) && c->batch->error == BATCH_FINE &&
+           status == TX_IDLE;
+}
+
+static void settle_batch(struct client *c, uint8_t status)
+{
+    struct worker *w = c->w;
+    struct server *s = c->session.server;
+    const usec_t now = worker_now();
+    if (c->wait.reason == RR_GOES_ON)
+        client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
+                                                 .reason = RR_GOES_ON,
+                                                 .node = s->pool->node});
+    /* A batch that only prepares has seen the catalog. */
+    c->tx_saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
+                      (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
+    if (UNLIKELY(w->weak))
+        client_weak_settle(c, status);
+    struct group_stats *st = &c->group->stats;
+    st->query_time += (uint64_t)(now - c->batch->started);
+    time_count(&w->stats.statements, now - c->batch->started);
+    cost_end(c, now);
+    if (UNLIKELY(c->batch->ruled))
+        client_rules_done(c);
+    c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
+    c->tx_implicit =
+        status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
+        (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);
+    c->ready_at = now;
+    if (!c->on_replica)
+        publish_heard(w->proxy->publish, w->id, c->group->cluster, now);
+    if (status == TX_IDLE) {
+        st->xacts++;
+        st->xact_time += (uint64_t)(now - c->request_at);
+        time_count(&w->stats.transactions, now - c->request_at);
+        client_route_settle(c, s, now);
+        shared_reads_note(c, now);
+        if (c->batch->read)
+            spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
+        if (discards(c, status))
+            setting_values_discard(c);
+        session_transaction_ends(&c->session, c->on_replica);
+        if (UNLIKELY(c->session.defines))
+            client_tell_defined(c);
+    }
+    client_begin_settle(c, status);
+    txn_set_status(c, status, c->batch->started);
+}
+
+bool client_leaves_moved(struct client *c)
+{
+    const bool leaving = c->w->leaving;
+    if (c->w->heir >= 0 && !leaving)
+        return false; /* client_moves_on */
+    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->doubt ||
+        (leaving && c->batch->started))
+        return false;
+    client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
+                 leaving ? "terminating connection because tanist is shutting down"
+                         : "terminating connection because the configuration of its database has "
+                           "changed",
+                 "Connect again.");
+    return true;
+}
+
+void client_on_looked(struct session *ss)
+{
+    struct client *c = client_with(ss);
+    uint8_t out[REPORTS_ROOM];
+    if (ss->floor.async_commit) /* a function may have set it */
+        client_async_begin(c);
+    if (UNLIKELY(ss->defines) && ss->server->tx == TX_IDLE)
+        client_tell_defined(c);
+    const uint8_t status = ss->server->tx;
+    const bool answers = !client_replay_runs(c);
+    /* Our own query has failed the transaction. Without an error, its COMMIT would pass for a success. */
+    if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
+        client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
+    struct writer w = writer_of(out, sizeof(out));
+    if (UNLIKELY(c->notes.n > 0) && ss->server->tx == TX_IDLE)
+        client_send_notes(c);
+    if (ss->told != ss->server->reports)
+        client_tell_reports(c, &w);
+    stream_send(&c->st, out, w.n);
+    if (answers)
+        client_say_ready(c, status);
+    client_on_ready(c, status);
+}
+
+void client_on_ready(struct client *c, uint8_t status)
+{
+    struct server *s = c->session.server;
+    session_batch_ends(&c->session, status);
+    c->lost_runs = 0;
+    settle_batch(c, status);
+    if (UNLIKELY(c->replay != NULL) && !client_replay_on_ready(c, status))
+        return;
+    /* A reload may have made it session mode while the client read on a replica. */
+    const bool keeps = c->group->conf.pool_mode == POOL_SESSION && !discards(c, status) &&
+                       (!c->on_replica || client_route_mode(c) == ROUTE_REPLICA);
+    client_batch_reset(c, false);
+    if (status != TX_IDLE && c->group->conf.pool_mode == POOL_STATEMENT) {
+        client_fatal(c, ERRRESP_FEATURE_NOT_SUPPORTED,
+                     "transaction blocks are not allowed in statement pooling mode", NULL);
+        return;
+    }
+    if (UNLIKELY(c->group->moved) && client_leaves_moved(c))
+        return;
+    if (UNLIKELY(c->group->role.leaves) && client_roles_end(c))
+        return;
+    if (c->shared)
+        shared_reads_pass_on(c, c->ready_at);
+    else if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
+        client_let_go_at(c, c->ready_at);
+    else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
+             client_lends(c, c->ready_at))
+        client_lend(&c->session.lease);
+    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
+        client_tell_notes(c);
+    if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
+        return;
+    if (c->in.n > 0 || c->st.paused)
+        client_wake(c);
+    else
+        client_request_rest(c);
+}

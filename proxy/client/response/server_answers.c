@@ -1,0 +1,506 @@
+/* From servers to clients. A chunk is scanned header by header; what the client may see is collected by reference and sent
+ * with one call at the end. Bodies of rows are never buffered: what has arrived goes on, the rest is counted. */
+#include "server_answers.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/client/recovery/await_setup.h"
+#include "batch_end.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/commit_xid.h"
+#include "proxy/client/own/definitions.h"
+#include "proxy/client/own/notifications.h"
+#include "proxy/client/recovery/retry.h"
+#include "server_answers_private.h"
+#include "proxy/client/state/statement_costs.h"
+#include "proxy/client/state/track_writes.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
+
+static bool may_hold(const struct client *c)
+{
+    return batch_xid_asked(c->batch, c->session.tx) || c->batch->commit == BATCH_UNSYNCED;
+}
+
+/* Does it say anything of the commit? Not if that comes later, nor if nobody waited for it. */
+static bool holds(struct chunk *k, const uint8_t *msg, size_t n)
+{
+    struct client *c = k->c;
+    const bool asked = batch_xid_asked(c->batch, c->session.tx);
+    if (LIKELY(!may_hold(c)) || n > sizeof(c->batch->held) || reply_moves(k) ||
+        (asked && c->batch->completed != c->batch->asked))
+        return false;
+    reply_release(k);
+    memcpy(c->batch->held, msg, n);
+    c->batch->held_n = (uint8_t)n;
+    return true;
+}
+
+/* What the client is told without the server, behind what is held. */
+static void tell_fake(struct chunk *k)
+{
+    struct client *c = k->c;
+    uint8_t out[8];
+    struct writer w = writer_of(out, sizeof(out));
+    encode_empty(&w, MSG_B_CLOSE_COMPLETE);
+    if (UNLIKELY(c->batch->held_n > 0) && c->batch->held_n + w.n <= sizeof(c->batch->held)) {
+        memcpy(c->batch->held + c->batch->held_n, out, w.n);
+        c->batch->held_n += (uint8_t)w.n;
+        return;
+    }
+    reply_release(k);
+    w = gather_writer(k->g, sizeof(out));
+    encode_empty(&w, MSG_B_CLOSE_COMPLETE);
+    gather_wrote(k->g, &w);
+}
+
+/* A wait for replicas that was cut off: the commit is done here, and perhaps nowhere else. Its text is translated, the routine
+ * is not. Source: SyncRepWaitForLSN in syncrep.c. */
+static bool is_unsynced(struct chunk *k, const uint8_t *body, size_t n)
+{
+    struct msg_error m;
+    if (decode_error(body, n, &m) < 0 || !slice_eq(m.routine, "SyncRepWaitForLSN"))
+        return false;
+    if (k->c->doubt)
+        client_doubt_on_unsynced(k->c);
+    else
+        k->c->batch->commit = BATCH_UNSYNCED;
+    return true;
+}
+
+void reply_tell_fakes(struct chunk *k)
+{
+    struct pl_entry e;
+    while (pipeline_take_fake(&k->s->pl, &e)) {
+        if (!reply_moves(k) && !client_replay_runs(k->c))
+            tell_fake(k);
+        expect_over(k->s, &e);
+    }
+}
+
+void reply_skip_rest(struct chunk *k)
+{
+    struct pl_entry e;
+    while (pipeline_take_skipped(&k->s->pl, &e))
+        expect_over(k->s, &e);
+}
+
+static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
+{
+    struct server *s = k->s;
+    struct pl_entry done;
+    uint8_t status;
+    reply_fakes(k);
+    reply_skip_rest(k);
+    const enum pl_verdict v = pipeline_reply(&s->pl, 'Z', &done);
+    if (v == PL_BROKEN || decode_ready(msg + FRAME_HEADER, f->body_len, &status) < 0) {
+        reply_out_of_step(k, 'Z');
+        return;
+    }
+    expect_over(s, &done);
+    s->tx = status;
+    s->copy = COPY_NOT;
+    if (UNLIKELY(s->news != NULL))
+        reports_settle(s);
+    if (v == PL_SWALLOW) {
+        reply_fakes(
+            k); /* of what came behind our query, which nothing else may answer before the next Flush */
+        k->cleaned = true;
+        return;
+    }
+    track_writes_finish(k->c, status);
+    if (UNLIKELY(k->c->batch->commit == BATCH_UNSYNCED) && !reply_moves(k)) {
+        k->unsynced = true;
+        return;
+    }
+    reply_release(k);
+    if (!reply_moves(k) && k->c->state == CLIENT_READY &&
+        session_must_look(&k->c->session, status)) {
+        k->look = true; /* the client hears of it afterwards */
+        return;
+    }
+    if (UNLIKELY(k->c->session.defines) && status == TX_IDLE && !reply_moves(k))
+        client_tell_defined(k->c);
+    if (UNLIKELY(k->c->batch->error == BATCH_MUTED))
+        k->c->batch->error = BATCH_FAILED;
+    if (UNLIKELY(k->c->session.told != s->reports) && !reply_moves(k)) {
+        struct writer w = gather_writer(k->g, REPORTS_ROOM);
+        client_tell_reports(k->c, &w);
+        if (w.n > 0)
+            gather_wrote(k->g, &w);
+    }
+    reply_pass(k, msg, f->total);
+    k->ready = true;
+}
+
+static void on_notification(struct chunk *k, const struct frame *f, const uint8_t *msg)
+{
+    struct msg_notification m;
+    if (decode_notification(msg + FRAME_HEADER, f->body_len, &m) < 0 ||
+        !client_hears(k->c, m.channel, &m.pid))
+        return;
+    reply_pass(k, msg, FRAME_HEADER);
+    if (!reply_moves(k)) {
+        struct writer w = gather_writer(k->g, 4);
+        write_u32(&w, m.pid);
+        gather_wrote(k->g, &w);
+    }
+    reply_pass(k, msg + FRAME_HEADER + 4, f->total - FRAME_HEADER - 4);
+}
+
+/* A message that must be there as a whole. */
+static void on_whole(struct chunk *k, const struct frame *f, const uint8_t *msg)
+{
+    switch (f->type) {
+    case 'Z':
+        on_ready(k, f, msg);
+        return;
+    case 'E':
+        reply_error_on(k, f, msg, f->total);
+        return;
+    case 'S':
+        reports_hear(k->s, msg + FRAME_HEADER, f->body_len);
+        return;
+    case 'A':
+        on_notification(k, f, msg);
+        return;
+    default:
+        BUG("not a message to be read as a whole");
+    }
+}
+
+static void on_copy_in(struct chunk *k)
+{
+    k->s->copy = COPY_IN;
+    if (UNLIKELY(k->c->replay != NULL))
+        client_replay_spoilt(k->c);
+    if (k->s->pl.turns == 0) /* its Sync was ignored; another one follows the data */
+        k->c->batch->sent = BATCH_OPEN;
+}
+
+/* A piece of the answer to our own Describe; the last one completes it. */
+static void on_described(struct chunk *k, const uint8_t *p, size_t n)
+{
+    struct server *s = k->s;
+    signature_feed(&s->sig, p, n);
+    if (s->forward_left > 0 || s->describing.kind == PL_NONE)
+        return;
+    if (expect_described(s))
+        k->changed = true;
+}
+
+/* Is this CommandComplete message the one of that command? */
+static bool is_tag(const uint8_t *msg, size_t have, const char *tag)
+{
+    const size_t n = strlen(tag) + 1;
+    return have == FRAME_HEADER + n && memcmp(msg + FRAME_HEADER, tag, n) == 0;
+}
+
+/* CommandComplete of a statement of the client. */
+static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
+{
+    struct batch *b = k->c->batch;
+    struct session *ss = &k->c->session;
+    b->rows += cost_rows((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
+    b->completed++;
+    if (UNLIKELY(ss->undo != UNDO_NOT))
+        session_on_tag(ss, (const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
+    if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
+        (is_tag(msg, have, "DISCARD ALL") || is_tag(msg, have, "DEALLOCATE ALL")))
+        session_drop_names(ss);
+    if (UNLIKELY(ss->sql->naming) && is_tag(msg, have, "DEALLOCATE"))
+        session_on_deallocated(ss);
+}
+
+/* The answer to our question for a transaction id, or for what became of one. */
+static void take_xid(struct chunk *k, const struct frame *f, size_t have)
+{
+    const uint8_t *body = k->p + k->at + FRAME_HEADER;
+    if (have < f->total || pipeline_head(&k->s->pl)->tag != TAG_XID)
+        return;
+    if (k->c->doubt && f->type == 'D')
+        client_doubt_on_row(k->c, body, f->body_len);
+    else if (!k->c->doubt && (f->type == 'D' || f->type == 'V'))
+        client_xid_on_answer(k->c, f->type, body, f->body_len);
+}
+
+/* Messages that are looked into must be there as a whole. */
+static bool needs_rest(const struct chunk *k, const struct frame *f)
+{
+    const struct pl_entry *head = pipeline_head(&k->s->pl);
+    if (f->total > NOTICE_WHOLE_MAX)
+        return false;
+    return f->type == 'N' || ((f->type == 'D' || f->type == 'V') && head && head->tag == TAG_XID);
+}
+
+/* The head of any other message: whose is it? `have` bytes of it are there. */
+static void on_head(struct chunk *k, const struct frame *f, size_t have)
+{
+    struct server *s = k->s;
+    const uint8_t *msg = k->p + k->at;
+    bool drop = false, describe = false;
+    if (f->type == 'N') {
+        reply_fakes(k); /* it is about what comes behind them */
+        drop = (have == f->total && have <= NOTICE_WHOLE_MAX &&
+                is_unsynced(k, msg + FRAME_HEADER, f->body_len)) ||
+               /* Unless it does, hidden, what the client has asked for. */
+               (pipeline_hidden(&s->pl) && pipeline_head(&s->pl)->tag != TAG_PARSED);
+    } else {
+        struct pl_entry done;
+        reply_fakes(k);
+        const bool hidden = pipeline_hidden(&s->pl);
+        if (UNLIKELY(hidden))
+            take_xid(k, f, have);
+        const enum pl_verdict v = pipeline_reply(&s->pl, f->type, &done);
+        if (v == PL_BROKEN) {
+            reply_out_of_step(k, f->type);
+            return;
+        }
+        drop = v == PL_SWALLOW;
+        describe = hidden && (f->type == 't' || f->type == 'T' || f->type == 'n');
+        if (done.kind == PL_DESCRIBE_HIDDEN)
+            s->describing = done;
+        else if (done.kind == PL_SETUP)
+            await_setup_on_done(k->c);
+        else if (done.kind != PL_NONE)
+            expect_over(s, &done);
+        if (f->type == 'C' && !drop) {
+            on_complete(k, msg, have);
+            drop = holds(k, msg, have);
+        } else if (!drop) {
+            k->c->batch->completed += f->type == 'I';
+            reply_release(k);
+        }
+        if (f->type == 'G' || f->type == 'W')
+            on_copy_in(k);
+        else if (f->type == 'C')
+            s->copy = COPY_NOT;
+    }
+    if (!drop)
+        reply_pass(k, msg, have);
+    k->at += have;
+    s->forward_left = f->total - (uint32_t)have;
+    s->rest = describe ? REST_DESCRIBES : drop ? REST_DROPPED : REST_PASSES;
+    if (describe) {
+        expect_describes(s, f, msg, have);
+        on_described(k, msg + FRAME_HEADER, have - FRAME_HEADER);
+    }
+    if (s->forward_left == 0)
+        reply_fakes(k);
+}
+
+/* Whole messages that answer the client's own requests as expected go on as one piece. All else is left to scan. */
+static void pass_plain(struct chunk *k)
+{
+    struct server *s = k->s;
+    const struct client *c = k->c;
+    const uint8_t *const from = k->p + k->at, *const end = k->p + k->n;
+    const uint8_t *msg = from;
+    struct pl_entry done;
+    struct frame f = {0};
+    if (UNLIKELY(c->batch->held_n > 0))
+        return;
+    for (; end - msg >= FRAME_HEADER; msg += f.total) {
+        if (frame_next(msg, (size_t)(end - msg), FRAME_BACKEND, &f) != FRAME_OK ||
+            f.total > (size_t)(end - msg) ||
+            (f.type == 'C' && (may_hold(c) || s->copy != COPY_NOT)))
+            break;
+        const enum pl_plain what = pipeline_reply_plain(&s->pl, f.type, &done);
+        if (what == PL_NOT_PLAIN)
+            break;
+        if (what == PL_ENDS && done.tag != TAG_NONE)
+            expect_over(s, &done);
+        if (f.type == 'C')
+            on_complete(k, msg, f.total);
+    }
+    if (msg == from)
+        return;
+    k->at += (size_t)(msg - from);
+    reply_pass(k, from, (size_t)(msg - from));
+    reply_fakes(k);
+}
+
+/* A row of what the session has. False: it is not all there yet. */
+static bool look_row_of(struct chunk *k, const struct frame *f, size_t left)
+{
+    struct server *s = k->s;
+    if (f->total > left && f->total <= REPLY_ERROR_WHOLE_MAX)
+        return false;
+    const size_t have = f->total < left ? f->total : left;
+    session_on_row(s, k->p + k->at + FRAME_HEADER, have < f->total ? 0 : f->body_len);
+    k->at += have;
+    s->forward_left = f->total - (uint32_t)have;
+    s->rest = REST_DROPPED;
+    return true;
+}
+
+static void scan_rest_of_message(struct chunk *k)
+{
+    struct server *s = k->s;
+    const size_t left = k->n - k->at;
+    const size_t n = s->forward_left < left ? s->forward_left : left;
+    if (s->rest == REST_PASSES)
+        reply_pass(k, k->p + k->at, n);
+    k->at += n;
+    s->forward_left -= (uint32_t)n;
+    if (s->rest == REST_DESCRIBES)
+        on_described(k, k->p + k->at - n, n);
+    if (s->forward_left == 0)
+        reply_fakes(k);
+}
+
+/* Returns true if the rest of the chunk answers other clients (shared_reads.h). */
+static bool ends_share(const struct chunk *k)
+{
+    return k->ready && k->c->shared;
+}
+
+static void scan(struct chunk *k)
+{
+    struct server *s = k->s;
+    while (!k->dead && k->at < k->n && !ends_share(k)) {
+        if (s->forward_left > 0) {
+            scan_rest_of_message(k);
+            continue;
+        }
+        pass_plain(k);
+        struct frame f = {0};
+        const size_t left = k->n - k->at;
+        const uint8_t *msg = k->p + k->at;
+        const enum frame_result r = frame_next(msg, left, FRAME_BACKEND, &f);
+        if (r == FRAME_MORE)
+            return;
+        if (r == FRAME_BAD) {
+            reply_out_of_step(k, msg[0]);
+            return;
+        }
+        if (f.type == 'D' && s->look) {
+            if (!look_row_of(k, &f, left))
+                return;
+            continue;
+        }
+        if (f.type == 'E' && f.total > REPLY_ERROR_WHOLE_MAX) {
+            if (left < REPLY_ERROR_HEAD)
+                return;
+            reply_error_on_long(k, &f, msg, f.total < left ? f.total : left);
+            continue;
+        }
+        if (f.type == 'C' && f.total > left && f.total <= TAG_MAX)
+            return;
+        if (f.type != 'Z' && f.type != 'S' && f.type != 'E' && f.type != 'A') {
+            if (UNLIKELY(f.total > left) && needs_rest(k, &f))
+                return;
+            on_head(k, &f, f.total < left ? f.total : left);
+            continue;
+        }
+        if (f.total > left)
+            return;
+        on_whole(k, &f, msg);
+        k->at += f.total;
+    }
+}
+
+/* The transaction goes on behind the commit (AND CHAIN): nobody can wait for that one any more. */
+static void unsynced(struct chunk *k)
+{
+    struct err e;
+    if (k->s->tx == TX_IDLE) {
+        client_doubt_unsynced(k->c);
+        return;
+    }
+    err_set(&e, ERR_STATE, "a commit was not waited for");
+    server_broken(k->s, &e, false);
+}
+
+/* A query of ours was answered. True: there may be more to do for the client. */
+static bool after_question(struct chunk *k)
+{
+    struct server *s = k->s;
+    struct client *c = k->c;
+    const struct pl_entry *head = pipeline_head(&s->pl);
+    if (c->session.then && head)
+        return false;
+    if (s->refused.code && head && head->tag == TAG_GIVEN)
+        return true; /* it may fail; its ReadyForQuery comes in the next chunk */
+    const struct err e = s->refused;
+    err_clear(&s->refused);
+    return !session_answered(&c->session, e.code ? &e : NULL);
+}
+
+static void after_scan(struct chunk *k)
+{
+    struct server *s = k->s;
+    struct client *c = k->c;
+    if (!inbuf_keep(&s->in, k->p + k->at, k->n - k->at)) {
+        reply_out_of_step(k, '?');
+        return;
+    }
+    if (!pipeline_empty(&s->pl))
+        stream_expect_any(&s->st); /* the rest may be short */
+    gather_flush(k->g);
+    c->batch->answer_bytes += k->at;
+    if (k->g->sent)
+        c->batch->delivered = true;
+    if (stream_kept(&c->st) > STREAM_HIGH)
+        stream_pause(&s->st);
+    if (k->cleaned && !after_question(k))
+        return;
+    if (UNLIKELY(k->unsynced)) {
+        unsynced(k);
+    } else if (k->changed &&
+               reply_error_may_move(k)) { /* this replica may not have heard of the change yet */
+        s->close_after = true;
+        client_retry(c);
+    } else if (k->look) {
+        phase_move(c, PHASE_SETTLING);
+        session_look(&c->session);
+    } else if (k->ready && reply_moves(k)) {
+        client_retry(c);
+    } else if (k->ready) {
+        client_on_ready(c, s->tx);
+    } else if (s->copy != COPY_NOT || c->in.n > 0) {
+        client_wake(c);
+    }
+}
+
+/* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
+static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
+{
+    struct chunk k = {.s = c->session.server, .c = c, .g = &c->w->gather, .p = p, .n = n};
+    gather_begin(k.g, &c->st);
+    scan(&k);
+    if (!k.dead && ends_share(&k))
+        k.n = k.at;
+    if (!k.dead)
+        after_scan(&k);
+    client_check(c);
+    return n - k.n;
+}
+
+void reply_on_bytes(struct lease *l, struct server *s)
+{
+    const size_t n = server_receive(s);
+    if (n == 0)
+        return;
+    const uint8_t *end = s->w->buf + n;
+    size_t left = reply_to(client_of(l), end - n, n);
+    while (left > 0 && s->state == SERVER_LINKED) {
+        struct client *next = client_of(s->lease);
+        BUG_ON(next->phase != PHASE_SENT || !next->shared);
+        next->received_at_link = s->st.received - left;
+        left = reply_to(next, end - left, left);
+    }
+    if (left > 0 && s->state == SERVER_CLEANING)
+        server_rest_consume(s, end - left, left);
+}

@@ -1,0 +1,293 @@
+/* Errors from servers: what the client hears of them, and which of its reads runs on another node instead. */
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "proxy/core/route/error_meaning.h"
+#include "proxy/core/commit/loss.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/client/recovery/await_setup.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/route/inspect.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/route/rule_limits.h"
+#include "server_answers_private.h"
+#include "proxy/client/recovery/termination.h"
+#include "proxy/client/route/transaction_node.h"
+#include "proxy/client/transaction/transaction_replay.h"
+
+enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
+
+/* After this time a replica is tried again, as the default may have changed. */
+static const usec_t SERIALIZABLE_FOR = 60 * USEC_PER_SEC;
+
+bool reply_error_may_move(const struct chunk *k)
+{
+    const struct client *c = k->c;
+    if (client_request(c)->retained.n == 0 || c->batch->delivered || k->g->sent ||
+        !c->batch->read || c->batch->retry)
+        return false;
+    const struct topology *t = worker_topo(k->s->w, k->s->pool->group->cluster);
+    return t && k->s->pool->node != t->writer;
+}
+
+/* An idle backend sends nothing before its FATAL, and that has neither a position nor a context. */
+static bool backend_began(const struct chunk *k, const uint8_t *msg, size_t total)
+{
+    struct slice field;
+    const uint8_t *body = msg + FRAME_HEADER;
+    return k->s->st.received - (k->n - k->at) > k->c->received_at_link ||
+           decode_error_field(body, total - FRAME_HEADER, 'P', &field) ||
+           decode_error_field(body, total - FRAME_HEADER, 'W', &field);
+}
+
+static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
+{
+    const struct session *ss = &k->c->session;
+    const bool answered =
+        k->ready || k->look || k->unsynced || (ss->then && ss->asking == ASKING_STATE);
+    /* Between two transactions the connection is the pool's. */
+    if (!answered || k->s->tx != TX_IDLE)
+        termination_of_server(k->c, backend_began(k, msg, total));
+    termination_of_home(k->s);
+}
+
+static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *msg, size_t total)
+{
+    struct err e;
+    decode_error_to(m, &e);
+    struct server *s = k->s;
+    if (slice_eq(m->sqlstate, "57P01"))
+        on_terminated(k, msg, total);
+    const bool nothing_done = !slice_eq(m->severity, "PANIC") && k->c->batch->completed == 0 &&
+                              !k->c->batch->delivered && !k->g->sent;
+    const bool server_goes = error_meaning_of(m) & MEANS_SERVER_GOES;
+    const bool bound =
+        session_is_bound(&k->c->session) || s->pool->group->conf.pool_mode == POOL_SESSION;
+    if (bound || !server_goes) {
+        /* It is about this session (a time-out, a wrong setting), or the session cannot go on elsewhere: the client
+         * hears what it would hear directly. */
+        if (server_goes)
+            manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
+        reply_pass(k, msg, total);
+        gather_flush(k->g);
+        struct client *c = k->c;
+        k->dead = true;
+        s->close_after = true;
+        client_close(c, "server ended the session");
+        return;
+    }
+    if (k->ready ||
+        k->unsynced) { /* the batch before it is whole; the end of the connection follows */
+        s->close_after = true;
+        return;
+    }
+    if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
+        gather_flush(
+            k->g); /* the client may hear of its success; or of rows, if it turns out one */
+    else
+        gather_drop(k->g);
+    k->dead = true;
+    server_broken(s, &e, nothing_done);
+}
+
+/* What the request that failed was about. */
+static const struct named *name_of(const struct server *s)
+{
+    const struct pl_entry *e = pipeline_head(&s->pl);
+    return e && (e->tag == TAG_USED || e->tag == TAG_PARSED || e->tag == TAG_MADE)
+               ? (const struct named *)(uintptr_t)e->ref
+               : NULL;
+}
+
+/* An error of ours in place of the server's. */
+static void pass_own(struct chunk *k, const struct errresp *e)
+{
+    if (reply_moves(k))
+        return;
+    struct writer w = gather_writer(k->g, ERRRESP_SIZE_MAX);
+    errresp_write(&w, e);
+    gather_wrote(k->g, &w);
+}
+
+/* In place of a request that was refused here, one went that fails. */
+static const struct errresp no_memory = {
+    .code = ERRRESP_OUT_OF_MEMORY,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "no memory for another prepared statement",
+    .hint = "Close statements that are not needed, or raise max_prepared_memory. One session may "
+            "take an eighth of it."};
+/* It was not the user who cancelled it. */
+static const struct errresp timed_out = {.code = ERRRESP_QUERY_CANCELED,
+                                         .message = "canceling statement due to query_timeout"};
+
+/* An error that names a prepared statement names it as the client does. */
+static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
+{
+    static const char mark[] = "\"" PSTMT_NAME_PREFIX;
+    const uint8_t *at = memmem(msg, total, mark, sizeof(mark) - 1);
+    const uint8_t *from = at ? at + 1 : NULL;
+    const uint8_t *to = from ? memchr(from, '"', (size_t)(msg + total - from)) : NULL;
+    const struct pl_entry *head = pipeline_head(&k->s->pl);
+    const struct named *n = to ? name_of(k->s) : NULL;
+    if (head && (head->tag == TAG_CHANGED || head->tag == TAG_REFUSED)) {
+        pass_own(k, head->tag == TAG_CHANGED ? &errresp_changed : &no_memory);
+        return;
+    }
+    struct rule_error ruled;
+    if (k->c->batch->ruled &&
+        client_rules_own_error(k->c, (struct slice){(const char *)msg, total}, &ruled)) {
+        pass_own(k, &ruled.e);
+        return;
+    }
+    const size_t len = n ? strlen(n->name) : 0;
+    if (!n || total + len > GATHER_SCRATCH / 2 || reply_moves(k)) {
+        reply_pass(k, msg, total);
+        return;
+    }
+    const size_t body = total - FRAME_HEADER - (size_t)(to - from) + len;
+    struct writer w = gather_writer(k->g, body + FRAME_HEADER);
+    encode_header(&w, 'E', (uint32_t)body);
+    write_bytes(&w, msg + FRAME_HEADER, (size_t)(from - msg) - FRAME_HEADER);
+    write_bytes(&w, n->name, len);
+    write_bytes(&w, to, (size_t)(msg + total - to));
+    gather_wrote(k->g, &w);
+}
+
+/* The name is not there, because the server could not make it when it was given to it: that is the error, then. */
+static struct slice refused_name(const struct chunk *k, struct msg_error *m)
+{
+    const struct slice none = {0};
+    if (!slice_eq(m->sqlstate, "26000"))
+        return none;
+    const struct slice why = session_why_refused(&k->c->session, m->message);
+    if (why.n == 0 ||
+        decode_error((const uint8_t *)why.p + FRAME_HEADER, why.n - FRAME_HEADER, m) < 0)
+        return none;
+    return why;
+}
+
+static void pass_copy(struct chunk *k, struct slice msg)
+{
+    if (reply_moves(k))
+        return;
+    struct writer w = gather_writer(k->g, msg.n);
+    write_bytes(&w, msg.p, msg.n);
+    gather_wrote(k->g, &w);
+}
+
+/* True: the error is that of setup, and the connection was closed for it. */
+static bool on_setup_error(struct chunk *k, const struct msg_error *m)
+{
+    struct err e;
+    decode_error_to(m, &e);
+    if (!await_setup_failed(k->c, &e))
+        return false;
+    /* Only notifications can have been collected, and the gather must be free for another connection. */
+    gather_flush(k->g);
+    k->dead = await_setup_on_error(k->c, &e);
+    return k->dead;
+}
+
+/* `have` bytes of it are there; all, unless it is very long. */
+void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
+{
+    struct server *s = k->s;
+    struct msg_error m;
+    /* Severity and SQLSTATE come before everything that can be long, and are taken from a part of it, too. */
+    if (decode_error(msg + FRAME_HEADER, have - FRAME_HEADER, &m) < 0 && have == f->total) {
+        reply_out_of_step(k, 'E');
+        return;
+    }
+    if (slice_eq(m.sqlstate, "53100"))
+        manager_hint_disk_full(s->w->proxy->manager, s->pool->group->cluster);
+    if (slice_eq(m.severity, "FATAL") || slice_eq(m.severity, "PANIC")) {
+        on_fatal(k, &m, msg, have);
+        return;
+    }
+    if (error_meaning_of(&m) & MEANS_SERIALIZABLE)
+        s->pool->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
+    reply_fakes(k); /* of what came before the request that failed */
+    if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
+        return;
+    const struct pl_entry *head = pipeline_head(&s->pl);
+    /* Or the client's transaction has failed, and did not end as expected: what we sent changed nothing, like its own. */
+    const bool meant =
+        head &&
+        (head->tag == TAG_FAILS ||
+         (head->tag == TAG_NONE && k->c->session.tx == TX_FAILED && slice_eq(m.sqlstate, "25P02")));
+    if (UNLIKELY(head && head->tag == TAG_XID && head->kind == PL_HIDDEN_QUERY && !k->c->doubt)) {
+        reply_pass(k, msg, have); /* a time-out, say; the COMMIT behind it will roll back */
+        k->c->batch->error = BATCH_MUTED;
+        return;
+    }
+    if (k->c->batch->form == BATCH_CONVERTED)
+        k->c->batch->held_n = 0; /* a Query fails as a whole */
+    reply_release(k);
+    if (head && head->tag == TAG_GIVEN && have == f->total && have <= REFUSAL_MAX)
+        session_keep_refusal(&k->c->session, (struct named *)(uintptr_t)head->ref, msg, have);
+    if (pipeline_error(&s->pl) == PL_SWALLOW) {
+        if (meant)
+            return;
+        decode_error_to(&m, &s->refused);
+        reply_skip_rest(k);
+        return;
+    }
+    const struct slice refusal = refused_name(k, &m);
+    const unsigned meaning = error_meaning_of(&m);
+    if (!reply_moves(k) && (meaning & MEANS_TRY_PRIMARY) && reply_error_may_move(k)) {
+        gather_drop(k->g);
+        k->c->batch->error = BATCH_MOVES;
+        if (meaning & MEANS_NO_READ)
+            client_learn(k->c);
+    }
+    s->copy = COPY_NOT;
+    batch_failed(k->c->batch);
+    if (UNLIKELY(k->c->replay != NULL))
+        client_replay_spoilt(k->c);
+    if (client_replay_runs(k->c))
+        ; /* it is not told */
+    else if (have < f->total)
+        reply_pass(k, msg, have);
+    else if (k->c->batch->canceled_at && slice_eq(m.sqlstate, "57014"))
+        pass_own(k, &timed_out);
+    else if ((meaning & MEANS_RECOVERY) && client_begin_strands(k->c))
+        pass_own(k, &client_begin_stranded);
+    else if (UNLIKELY(refusal.n > 0))
+        pass_copy(k, refusal);
+    else
+        pass_error(k, msg, have);
+    reply_skip_rest(k);
+    /* A Query was skipped too: only a Sync will be answered. */
+    if (s->pl.skipping && s->pl.turns == 0 && k->c->batch->sent == BATCH_WHOLE)
+        k->c->batch->sent = BATCH_OPEN;
+}
+
+void reply_error_on_long(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
+{
+    reply_error_on(k, f, msg, have);
+    if (k->dead)
+        return;
+    k->at += have;
+    k->s->forward_left = f->total - (uint32_t)have;
+    k->s->rest = !pipeline_empty(&k->s->pl) && k->s->pl.ring[k->s->pl.head].kind == PL_HIDDEN_QUERY
+                     ? REST_DROPPED
+                     : REST_PASSES;
+}
+
+void reply_out_of_step(struct chunk *k, uint8_t type)
+{
+    struct err e;
+    err_set(&e, ERR_PROTO, "server sent message '%c' out of order", type);
+    log_error("server.protocol", "node %s: %s", k->s->pool->name, e.text);
+    gather_drop(k->g);
+    k->dead = true;
+    batch_failed(k->c->batch); /* whatever was dropped with it */
+    server_broken(k->s, &e, false);
+}

@@ -1,0 +1,485 @@
+/* Looking at what a batch asks before it is sent anywhere. */
+#include "inspect.h"
+
+#include <string.h>
+
+#include "proxy/core/route/hint.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/modules.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/wire/frame.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/state/client.h"
+#include "deferred_begin.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/transaction/local_statements.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/state/rules.h"
+#include "proxy/client/state/statement_costs.h"
+#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/own/vacate.h"
+
+enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
+
+static bool commits_in_between(struct slice word)
+{
+    return slice_ieq(word, "call") || slice_ieq(word, "do") || slice_ieq(word, "vacuum") ||
+           slice_ieq(word, "cluster") || slice_ieq(word, "reindex");
+}
+
+static int8_t node_of(const struct client *c, struct slice name)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    for (int i = 0; t && i < t->n_nodes; i++) {
+        if (slice_eq(name, t->nodes[i].name))
+            return (int8_t)(i + 1);
+    }
+    return 0;
+}
+
+/* Of several in a batch the most careful counts. True: the statement reads, it says. */
+static bool take_hint(struct client *c, struct slice text)
+{
+    struct batch *b = c->batch;
+    const struct hint h = hint_parse(text);
+    b->facts |= h.primary ? BATCH_PRIMARY : 0U;
+    if (h.node.n)
+        b->to_node = node_of(c, h.node);
+    if (h.max_lag && (!b->max_lag || h.max_lag < b->max_lag))
+        b->max_lag = h.max_lag;
+    c->w->stats.hints++;
+    c->w->stats.hints_odd += h.odd || (h.node.n && !b->to_node);
+    return h.replica;
+}
+
+/* A text that would take too long to look at may do anything, like a DO. */
+static const struct classification anything = {.bits = CLASS_UNKNOWN,
+                                               .each = CLASS_UNKNOWN,
+                                               .n_statements = 1,
+                                               .touches = TOUCH_ANY,
+                                               .releases = TOUCH_ANY,
+                                               .facts = FACT_ALL_SETTINGS | FACT_RESETS |
+                                                        FACT_RESETS_ROLE,
+                                               .defines = DEFINES_NAMES | DEFINES_CODE};
+
+/* FunctionCall: any function, set_config() say, or one for large objects. */
+static const struct classification call = {.bits = CLASS_UNKNOWN,
+                                           .each = CLASS_UNKNOWN,
+                                           .n_statements = 1,
+                                           .touches = TOUCH_ANY & ~(TOUCH_PREPARED | TOUCH_LISTEN),
+                                           .releases = TOUCH_LOCKS,
+                                           .facts = FACT_ALL_SETTINGS,
+                                           .reason = REASON_VOLATILE_FUNCTION};
+
+/* Views, triggers or defaults may call functions that the catalog does not tell of yet. */
+static bool runs_new_code(const struct client *c)
+{
+    const struct catalog_ref *cat = c->group ? c->group->catalog : NULL;
+    return (c->session.defines & DEFINES_CODE) || !cat ||
+           atomic_load_explicit(&cat->outdated, memory_order_relaxed);
+}
+
+/* k, or a copy with what its text does not show. A read stays one that a replica may answer. */
+static const struct classification *
+look_behind(const struct client *c, const struct classification *k, struct classification *copy)
+{
+    const bool executes = k->touches & TOUCH_EXECUTE,
+               new_code = runs_new_code(c) && k->bits != CLASS_TX_BEGIN;
+    if (LIKELY(!executes && !new_code))
+        return k;
+    *copy = *k;
+    if (executes)
+        session_executes(&c->session, copy);
+    if (new_code) { /* what a transaction does on a replica is not refused for a guess */
+        const bool reads = k->bits == CLASS_READ || (c->session.tx != TX_IDLE && c->on_replica &&
+                                                     !c->session.deferred && c->session.server);
+        copy->touches |= reads ? (unsigned)TOUCH_SETTINGS : call.touches;
+        copy->facts |= FACT_ALL_SETTINGS;
+    }
+    return copy;
+}
+
+static unsigned facts_of(const struct classification *k)
+{
+    if (LIKELY(k->bits == CLASS_READ))
+        return k->facts;
+    return k->facts | (k->tx.chain ? BATCH_CHAINS : 0U) |
+           (k->bits & CLASS_TX_COMMIT ? BATCH_COMMITS : 0U) |
+           (k->reason == REASON_COPY ? BATCH_COPIES : 0U) |
+           (k->reason == REASON_UTILITY && commits_in_between(k->token) ? BATCH_PARTIAL : 0U);
+}
+
+static void batch_add(struct client *c, const struct classification *text)
+{
+    struct batch *b = c->batch;
+    struct classification copy;
+    const struct classification *k = look_behind(c, text, &copy);
+    if (b->n_statements == 0)
+        b->first = k->first;
+    b->bits |= k->bits;
+    b->each |= k->each;
+    if (k->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
+        b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
+    b->facts |= facts_of(k);
+    b->n_statements += k->n_statements;
+    footprint_merge(&b->footprint, &k->footprint);
+    /* The catalog lacks a function, or a replica has refused what looks like a read. */
+    if (UNLIKELY(k->bits & CLASS_UNKNOWN) &&
+        (k->reason == REASON_NONE || k->reason == REASON_UNKNOWN_FUNCTION))
+        footprint_add_all(&b->footprint);
+    /* In a transaction that has failed nothing is run before its end. */
+    const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
+    session_note_statement(&c->session, k, runs);
+    if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
+        client_async_begin(c);
+        if (k->commit > b->commit_text)
+            b->commit_text = (uint8_t)k->commit;
+    }
+    if (b->reason == REASON_NONE)
+        b->reason = k->reason;
+    const bool vouched = UNLIKELY(k->hint.n) && take_hint(c, k->hint);
+    if (k->reason != REASON_NONE && !vouched)
+        b->facts |= BATCH_DOUBTFUL;
+    if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))
+        catalogs_miss(c->w, c->group);
+}
+
+static void batch_unknown(struct client *c)
+{
+    c->batch->bits |= CLASS_UNKNOWN;
+    c->batch->each |= CLASS_UNKNOWN;
+    c->batch->facts |= BATCH_DOUBTFUL;
+}
+
+static const struct catalog *catalog_of(const struct client *c)
+{
+    return c->group->catalog ? &c->group->catalog->cat : NULL;
+}
+
+static struct classify_opts opts_of(const struct client *c)
+{
+    return (struct classify_opts){.backslash = params_backslash(c->session.told),
+                                  .path =
+                                      slice_of(c->session.params ? c->session.params->path : NULL),
+                                  .override = config_functions(c->w->conf),
+                                  .tables = c->group->catalog ? c->group->catalog->tables : NULL};
+}
+
+static void inspect_sql(struct client *c, struct slice sql)
+{
+    struct classification fresh;
+    const struct classify_opts opts = opts_of(c);
+    const struct classification *k = classify_again(&c->w->memo, sql, catalog_of(c), &opts, &fresh);
+    if (k->bits == CLASS_READ && UNLIKELY(worker_learned(c->w, sql))) {
+        fresh = *k;
+        fresh.bits = fresh.each = CLASS_UNKNOWN;
+        k = &fresh;
+    }
+    if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
+        c->batch->tx = k->tx;
+    if (UNLIKELY(k->defines & DEFINES_DATABASE))
+        vacate_begin(c, sql);
+    if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
+        k = local_note_query(c, sql, k, &fresh);
+    if (c->begin.text && (k->each & CLASS_READ))
+        table_locks_note(c, sql, opts.backslash);
+    cost_begin(c, k, sql);
+    c->batch->asked = k->empty ? 1 : k->n_statements;
+    batch_add(c, k);
+}
+
+void client_inspect_nothing(struct client *c, uint8_t type)
+{
+    if (type == 'Q' || type == 'F')
+        batch_add(c, type == 'Q' ? &anything : &call);
+    if (type == 'Q')
+        session_note_any_name(&c->session);
+    batch_unknown(c);
+    c->batch->facts |= BATCH_COMMITS | BATCH_PARTIAL;
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_match(c, type, 0);
+}
+
+/* What the verdict depends on beside the text. */
+static uint64_t analysis_key(const struct classification *k, const struct catalog *cat,
+                             const struct classify_opts *opts)
+{
+    return memo_key(cat, opts) ^ (UNLIKELY(k->facts & FACT_BY_PATH) ? slice_hash(opts->path) : 0);
+}
+
+static void classify_stmt(const struct client *c, struct pstmt *p)
+{
+    const struct catalog *cat = catalog_of(c);
+    if (p->sql_len > CLIENT_INSPECT_MAX) {
+        p->cls = anything;
+        return;
+    }
+    const struct classify_opts opts = opts_of(c);
+    if (!p->cls.n_statements || p->classified_by != analysis_key(&p->cls, cat, &opts)) {
+        const struct slice sql = {p->sql, p->sql_len};
+        classify_sql(sql, cat, &opts, &p->cls);
+        const uint8_t *types = (const uint8_t *)p->sql + p->sql_len + 1;
+        for (size_t i = 0; i < p->n_types; i++)
+            classify_parameter(cat, be32(types + 4 * i), &p->cls);
+        p->cls.shape = statements_shape(sql, opts.backslash);
+        p->classified_by = analysis_key(&p->cls, cat, &opts);
+    }
+    const bool refused = p->learned_until && worker_now() < p->learned_until;
+    if (p->learned_until && p->cls.reason == REASON_NONE) {
+        p->cls.bits = p->cls.each = refused ? CLASS_UNKNOWN : CLASS_READ;
+        p->learned_until = refused ? p->learned_until : 0;
+    }
+}
+
+static void remember(struct pstmt **at, struct pstmt *p)
+{
+    struct pstmt *old = *at;
+    *at = pstmt_ref(p);
+    pstmt_unref(old);
+}
+
+/* By the protocol, a name that PREPARE made. */
+static bool is_made(const struct client *c, struct slice name)
+{
+    return UNLIKELY(c->session.made.all != NULL) && name.n > 0 &&
+           named_find(&c->session.made, name) != NULL;
+}
+
+static void note_made(struct client *c)
+{
+    const struct classification k = {.bits = CLASS_UNKNOWN | CLASS_SESSION,
+                                     .each = CLASS_UNKNOWN | CLASS_SESSION,
+                                     .touches = TOUCH_EXECUTE,
+                                     .reason = REASON_PREPARED};
+    batch_add(c, &k);
+}
+
+static void note_transaction(struct client *c, const struct pstmt *st)
+{
+    c->batch->tx = st->cls.tx;
+    client_begin_note(c, (struct slice){st->sql, st->sql_len}, &st->cls);
+}
+
+static int inspect_parse(struct client *c, const struct frame *f, const uint8_t *body)
+{
+    struct msg_parse p;
+    const int rc = decode_parse(body, f->body_len, &p);
+    if (rc < 0)
+        return rc;
+    struct pstmt *st =
+        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.told));
+    if (!st)
+        return ERR_NOMEM;
+    classify_stmt(c, st);
+    c->batch->parsed_bits |= st->cls.bits;
+    slotset_merge(&c->batch->footprint.reads, &st->cls.footprint.reads);
+    if (((st->cls.touches | st->cls.releases) & TOUCH_LISTEN) ||
+        (c->session.subs.count > 0 && (st->cls.bits & CLASS_TX_SAVEPOINT)))
+        c->batch->facts |= BATCH_PARSES_LISTEN;
+    /* Within a transaction, messages go as they come: names must be there before the first. */
+    if (UNLIKELY(session_names_matter(&st->cls)))
+        session_note_names(&c->session, &st->cls);
+    if (UNLIKELY(st->cls.touches & TOUCH_MODULE)) /* the Parse of a SHOW fails without it */
+        modules_note(&c->session, st->cls.modules);
+    if (is_made(c, p.name)) /* the server has it, and refuses */
+        note_made(c);
+    if (p.name.n > 0)
+        session_parsed(&c->session, &st->cls);
+    remember(&c->batch->parsed, st);
+    /* Too many statements to tell apart count as if all were executed. */
+    if (!session_foresee(&c->session, p.name, st))
+        batch_add(c, &st->cls);
+    pstmt_unref(st);
+    return 0;
+}
+
+static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *body, size_t have)
+{
+    struct msg_bind b;
+    const int rc = decode_bind(body, have, f->body_len, &b);
+    if (rc < 0)
+        return rc;
+    struct pstmt *st = session_foreseen(&c->session, b.statement);
+    if (st) {
+        classify_stmt(c, st);
+        if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
+            note_transaction(c, st);
+        if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
+            vacate_begin(c, (struct slice){st->sql, st->sql_len});
+        struct classification local;
+        const struct classification *k = &st->cls;
+        if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
+            k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
+        if (c->begin.text && (k->each & CLASS_READ))
+            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
+        batch_add(c, k);
+        cost_begin(c, k, (struct slice){st->sql, st->sql_len});
+        if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
+            cost_parameters(c, body + b.rest_off, b.rest_len);
+        remember(&c->batch->stmt, st);
+    } else if (is_made(c, b.statement)) {
+        note_made(c);
+    } else if (!c->batch->parsed) {
+        batch_unknown(c);
+    } else { /* a name that nobody knows, or one of too many */
+        c->batch->bits |= c->batch->parsed_bits;
+        c->batch->each |= c->batch->parsed_bits;
+    }
+    c->batch->facts |= b.portal.n > 0 ? BATCH_PORTALS : 0U;
+    if (b.portal.n > 0 && (c->batch->facts & BATCH_FLUSH) &&
+        c->session.tx == TX_IDLE) { /* it stays there until Sync */
+        c->batch->bits |= CLASS_UNKNOWN;
+        c->batch->each |= CLASS_UNKNOWN;
+    }
+    return 0;
+}
+
+/* Describe or Close. */
+static int inspect_target(struct client *c, const struct frame *f, const uint8_t *body)
+{
+    struct msg_target t;
+    if (f->body_len == 0 || body[0] != 'S')
+        return 0;
+    const int rc = decode_target(body, f->body_len, &t);
+    if (rc < 0)
+        return rc;
+    const struct pstmt *st = f->type == 'D' ? session_foreseen(&c->session, t.name) : NULL;
+    if (UNLIKELY(st && session_names_matter(&st->cls))) /* "EXECUTE x", parsed on another server */
+        session_note_names(&c->session, &st->cls);
+    if (is_made(c, t.name)) {
+        note_made(c);
+        session_note_touches(&c->session, f->type == 'C' ? TOUCH_PREPARED : 0U);
+    }
+    return 0;
+}
+
+/* JDBC executes COMMIT and SET with a limit of one row. */
+static bool may_return_rows(const struct client *c, const struct msg_execute *e)
+{
+    const struct pstmt *st = c->batch->stmt;
+    return e->portal.n > 0 || !st || (st->cls.bits & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
+}
+
+static int inspect(struct client *c, const struct frame *f, const uint8_t *body, size_t have)
+{
+    struct msg_execute e;
+    struct slice sql;
+    int rc;
+    switch (f->type) {
+    case 'Q':
+        rc = decode_string(body, f->body_len, &sql);
+        if (rc == 0)
+            inspect_sql(c, sql);
+        return rc;
+    case 'P':
+        return inspect_parse(c, f, body);
+    case 'B':
+        return inspect_bind(c, f, body, have);
+    case 'E':
+        c->batch->executes++;
+        if ((c->session.tx != TX_IDLE || (c->batch->bits & CLASS_TX_BEGIN)) &&
+            have == f->body_len && decode_execute(body, have, &e) == 0 && e.max_rows > 0 &&
+            may_return_rows(c, &e))
+            c->batch->facts |= BATCH_FETCHES;
+        return 0;
+    case 'D':
+    case 'C':
+        return inspect_target(c, f, body);
+    case 'F':
+        batch_add(c, &call);
+        return 0;
+    default:
+        return 0;
+    }
+}
+
+/* What is malformed does nothing, and is refused by the server. */
+int client_inspect(struct client *c, const struct frame *f, const uint8_t *body, size_t have)
+{
+    if (f->type ==
+        MSG_F_PASSWORD) /* nobody asked; waiting for the Sync behind it would be for ever */
+        return ERR_PROTO;
+    const int rc = inspect(c, f, body, have);
+    if (UNLIKELY(c->rules != NULL) && rc == 0)
+        client_rules_match(c, f->type, (size_t)(body - c->view) - FRAME_HEADER);
+    return rc == ERR_PROTO ? 0 : rc;
+}
+
+void client_learn(struct client *c)
+{
+    const struct inbuf *kept = &client_request(c)->retained;
+    struct slice sql;
+    if (c->batch->stmt) {
+        c->batch->stmt->learned_until = worker_now() + WORKER_LEARNED_FOR;
+        c->w->stats.learned++;
+    } else if (c->batch->form != BATCH_EXTENDED &&
+               decode_string(kept->p + FRAME_HEADER, kept->n - FRAME_HEADER, &sql) == 0) {
+        worker_learn(c->w, sql);
+    }
+}
+
+/* The messages behind it go to the same server, and run what was parsed. */
+static void end_with_flush(struct client *c)
+{
+    c->batch->facts |= BATCH_FLUSH;
+    c->batch->bits |= c->batch->parsed_bits;
+    session_note_touches(&c->session, (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0);
+    if (c->session.tx == TX_IDLE && (c->batch->facts & BATCH_PORTALS))
+        c->batch->bits |= CLASS_UNKNOWN;
+}
+
+enum step_stop client_scan(struct client *c, struct scanned *out)
+{
+    size_t at = 0;
+    *out = (struct scanned){0};
+    c->inspected = 0;
+    while (at < c->view_n) {
+        struct frame f = {0};
+        const size_t left = c->view_n - at;
+        const enum frame_result r = frame_next(c->view + at, left, FRAME_FRONTEND, &f);
+        if (r == FRAME_BAD) {
+            client_breaks_protocol(c, frame_bad_reason(c->view + at, left, FRAME_FRONTEND));
+            return STEP_CLOSED;
+        }
+        if (r == FRAME_MORE)
+            break;
+        if (f.type == 'X') { /* what it did not end with a Sync would be undone */
+            client_close(c, "client sent Terminate");
+            return STEP_CLOSED;
+        }
+        if (f.total > left) {
+            if (f.total <= CLIENT_INSPECT_MAX && c->view_n <= CLIENT_INSPECT_MAX)
+                break;
+            batch_unknown(c); /* too long to look at: it streams to the primary */
+            return STEP_GOES_ON;
+        }
+        if (client_inspect(c, &f, c->view + at + FRAME_HEADER, f.body_len) < 0) {
+            client_breaks_protocol(c, "invalid message format");
+            return STEP_CLOSED;
+        }
+        at += f.total;
+        c->inspected = at;
+        if (f.type == 'Q' || f.type == 'F' || f.type == 'S' || f.type == 'H') {
+            out->end = at;
+            out->flush = f.type == 'H';
+            if (out->flush)
+                end_with_flush(c);
+            /* If what is in front of a Query fails, the server skips up to a Sync that has not come: it cannot run again elsewhere. */
+            if (f.type == 'Q' && at > f.total)
+                batch_unknown(c);
+            return STEP_GOES_ON;
+        }
+    }
+    if (at > 0 && c->view_n == c->stands_at) {
+        out->flush = true;
+        end_with_flush(c);
+        return STEP_GOES_ON;
+    }
+    if (c->view_n < BATCH_WAIT_MAX)
+        return STEP_NEEDS_INPUT;
+    batch_unknown(c);
+    return STEP_GOES_ON;
+}

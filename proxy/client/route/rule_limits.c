@@ -1,0 +1,281 @@
+#include "rule_limits.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/session/prepared/prepare.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/forward.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/state/rules.h"
+#include "proxy/client/state/rules_private.h"
+#include "proxy/client/state/server_lease.h"
+
+/* The prepared statement that a server is asked for in place of a refused one. Its log shows this name. */
+#define REFUSED_NAME PSTMT_NAME_PREFIX "refuses: stopped by a rule"
+
+/* -- errors ---------------------------------------------------------------------------------------------------------- */
+
+static void describe_failure(const struct batch_rules *b, struct rule_error *out)
+{
+    const struct rule_state *s = b->failing.rule;
+    struct errresp e = {.severity = ERRRESP_SEV_ERROR, .message = out->text};
+    switch (b->failure) {
+    case FAILURE_REFUSED:
+        e.code = ERRRESP_INSUFFICIENT_PRIVILEGE;
+        snprintf(out->text, sizeof(out->text), "statement refused by rule \"%s\": %s", s->name,
+                 s->rule ? s->rule->refuse : "");
+        break;
+    case FAILURE_CAP:
+        e.code = ERRRESP_CONFIGURATION_LIMIT;
+        e.hint = "Run it again later, or raise max_in_flight or max_in_flight_wait of the rule.";
+        snprintf(out->text, sizeof(out->text), "too many statements at once for rule \"%s\"",
+                 s->name);
+        break;
+    case FAILURE_CANCELED:
+        e.code = ERRRESP_QUERY_CANCELED;
+        e.message = "canceling statement due to user request";
+        break;
+    }
+    out->e = e;
+}
+
+static void forget_wait(struct client_rules *r)
+{
+    r->waits_since = 0;
+    r->failed_wait = 0;
+}
+
+static void count_failure(struct client_rules *r)
+{
+    uint64_t *counters = r->batch.failing.rule->counters;
+    counters[RULE_REFUSED] += r->batch.failure == FAILURE_REFUSED;
+    counters[RULE_REJECTED] += r->batch.failure == FAILURE_CAP;
+    forget_wait(r);
+}
+
+static void fail_without_server(struct client *c)
+{
+    struct rule_error error;
+    describe_failure(&c->rules->batch, &error);
+    count_failure(c->rules);
+    c->rules->batch.failing.rule->counters[RULE_REQUESTS]++;
+    c->batch->ruled = false;
+    client_error(c, (int)error.e.code, error.e.message, error.e.hint);
+}
+
+bool client_rules_refuse(const struct client *c)
+{
+    const struct ruled_statement *failing = &c->rules->batch.failing;
+    return failing->rule && failing->at == c->batch->used;
+}
+
+struct step client_rules_fail_instead(struct client *c, const struct frame *f)
+{
+    const bool simple = f->type != MSG_F_BIND;
+    if (!session_expect(&c->session, simple ? PL_QUERY : PL_DESCRIBE, 0,
+                        simple ? TAG_QUERY : TAG_NONE))
+        return forward_no_room(c);
+    struct writer w = gather_writer(&c->w->gather, 128);
+    if (simple)
+        encode_query(&w, "DEALLOCATE \"" REFUSED_NAME "\"");
+    else
+        encode_describe(&w, 'S', REFUSED_NAME);
+    gather_wrote(&c->w->gather, &w);
+    count_failure(c->rules);
+    const size_t n = f->total < c->view_n ? f->total : c->view_n;
+    client_drop_rest(c, f->total - (uint32_t)n);
+    return step_used(n);
+}
+
+bool client_rules_own_error(const struct client *c, struct slice error, struct rule_error *out)
+{
+    if (!c->rules->batch.failing.rule ||
+        !memmem(error.p, error.n, REFUSED_NAME, sizeof(REFUSED_NAME) - 1))
+        return false;
+    describe_failure(&c->rules->batch, out);
+    return true;
+}
+
+/* -- caps ------------------------------------------------------------------------------------------------------------ */
+
+/* Returns the rule whose slot the batch needs, or NULL. A reload may have changed the rule since the statement was matched. */
+static struct rule_state *cap_of(const struct client *c)
+{
+    struct batch_rules *b = &c->rules->batch;
+    if (!c->batch->ruled || (b->failing.rule && b->failing.at <= b->capped.at))
+        return NULL;
+    const struct rule *rule = rule_of(b->capped.rule);
+    return rule && rule->max_in_flight > 0 ? b->capped.rule : NULL;
+}
+
+static void fail_capped(struct client *c, enum rule_failure failure)
+{
+    c->rules->batch.failing = c->rules->batch.capped;
+    c->rules->batch.failure = c->rules->failed_wait = failure;
+}
+
+/* Returns true if the batch has a slot now, or needs none. */
+static bool take_slot(struct client *c)
+{
+    struct rule_claim *claim = &c->rules->claim;
+    struct rule_state *cap = cap_of(c);
+    if (cap && (claim->holds == cap || claim->waits_for == cap))
+        return claim->holds == cap;
+    rule_claim_release(c->w, claim);
+    return !cap || rule_claim_take(cap, claim);
+}
+
+static bool is_parked(const struct client *c)
+{
+    return c->session.lease.in == &c->w->rules.parked;
+}
+
+static void on_slot(struct rule_claim *claim)
+{
+    struct client_rules *r = CONTAINER_OF(claim, struct client_rules, claim);
+    struct client *c = r->client;
+    const struct rule *rule = c->batch->ruled ? rule_of(r->batch.capped.rule) : NULL;
+    if (is_parked(c)) {
+        client_wait_end(c);
+        /* query_wait_timeout begins with the queue of a pool. */
+        c->session.lease.asked_at = 0;
+    } else {
+        /* Its message is not inspected again. */
+        r->batch.waited += worker_now() - r->waits_since;
+        if (rule && *rule->refuse)
+            fail_capped(c, FAILURE_REFUSED);
+    }
+    client_wake(c);
+}
+
+/* Returns false if the rule allows no wait: then the statement is marked as failing. */
+static bool wait_for_slot(struct client *c)
+{
+    struct client_rules *r = c->rules;
+    struct rule_state *cap = cap_of(c);
+    const bool again = r->waits_since != 0;
+    BUG_ON(!cap);
+    if (r->claim.waits_for)
+        return true;
+    if (cap->rule->max_in_flight_wait == 0) {
+        fail_capped(c, FAILURE_CAP);
+        return false;
+    }
+    if (!again) {
+        r->waits_since = worker_now();
+        cap->counters[RULE_WAITED]++;
+    }
+    r->claim.on_wake = on_slot;
+    rule_claim_wait(c->w, cap, &r->claim, again);
+    return true;
+}
+
+bool client_rules_admit(struct client *c)
+{
+    client_rules_keep_stricter(c);
+    if (!c->rules->batch.failing.rule && take_slot(c))
+        return true;
+    if (!c->rules->batch.failing.rule && wait_for_slot(c)) {
+        c->wait.reason = RR_FULL;
+        client_wait_in(c, &c->w->rules.parked);
+        return false;
+    }
+    /* A server makes a transaction fail, so that its savepoints hold. */
+    if (c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN))
+        return true;
+    fail_without_server(c);
+    return false;
+}
+
+bool client_rules_admit_linked(struct client *c)
+{
+    if (take_slot(c))
+        return true;
+    client_let_go(c);
+    return false;
+}
+
+bool client_rules_admit_message(struct client *c)
+{
+    return take_slot(c) || !wait_for_slot(c);
+}
+
+void client_rules_done(struct client *c)
+{
+    struct client_rules *r = c->rules;
+    if (r->batch.first) {
+        uint64_t *counters = r->batch.first->counters;
+        counters[RULE_REQUESTS]++;
+        counters[RULE_ON_PRIMARY] += !c->on_replica && !r->batch.failing.rule;
+        counters[RULE_TIMEOUTS] += c->batch->canceled_at != 0;
+    }
+    forget_wait(r);
+    rule_claim_release(c->w, &r->claim);
+}
+
+/* A slot is kept through short waits only. In a full pool or node it would be kept from transactions that occupy those. */
+static bool needs_slot(const struct client *c)
+{
+    const struct lease *l = &c->session.lease;
+    if (!c->batch->ruled || !c->rules->batch.capped.rule)
+        return false;
+    if (l->at)
+        return !l->at->full && !c->group->paused;
+    return c->session.server || is_parked(c) || l->in == &c->w->fresh[c->group->cluster];
+}
+
+void client_rules_settle(struct client *c)
+{
+    if (needs_slot(c))
+        return;
+    rule_claim_release(c->w, &c->rules->claim);
+    if (!c->session.lease.in)
+        forget_wait(c->rules);
+}
+
+bool client_rules_wait(const struct client *c)
+{
+    return c->rules->claim.waits_for != NULL;
+}
+
+static void end_wait(struct client *c, enum rule_failure failure)
+{
+    rule_claim_release(c->w, &c->rules->claim);
+    fail_capped(c, failure);
+    if (is_parked(c)) {
+        client_wait_end(c);
+        c->session.lease.asked_at = 0;
+    }
+    client_wake(c);
+}
+
+bool client_rules_cancel(struct client *c)
+{
+    if (!client_rules_wait(c))
+        return false;
+    end_wait(c, FAILURE_CANCELED);
+    return true;
+}
+
+bool client_rules_tick(struct client *c, usec_t now)
+{
+    client_rules_settle(c);
+    struct rule_state *s = c->rules->claim.waits_for;
+    if (!s)
+        return false;
+    if (s->rule && now - c->rules->waits_since < s->rule->max_in_flight_wait) {
+        rule_state_offer(c->w, s);
+        return false;
+    }
+    end_wait(c, FAILURE_CAP);
+    return true;
+}

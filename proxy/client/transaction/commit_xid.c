@@ -1,0 +1,197 @@
+#include "commit_xid.h"
+
+#include "proxy/session/prepared/prepare.h"
+
+#include <string.h>
+
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/frame.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+
+enum { READY_LEN = FRAME_HEADER + 1 };
+enum { TXID_CURRENT_IF_ASSIGNED = 3348 }; /* pg_proc.dat; the same in every version */
+
+/* 0: none, so that every answer has the same length. */
+static const char XID_SQL[] = "SELECT coalesce(pg_catalog.txid_current_if_assigned(), 0)";
+
+static bool wanted(const struct client *c, enum commit_resolution at_least)
+{
+    return c->w->conf->repl.failover.commit_resolution >= (int)at_least && !c->on_replica;
+}
+
+/* The id is needed only if the server is lost, so it may lie in the socket until the commit is done: then one read takes all. A
+ * session that is bound may LISTEN, and a notification is shorter than any answer. */
+static void read_at_once(struct client *c, int least)
+{
+    struct server *s = c->session.server;
+    if (s->in.n == 0 && s->forward_left == 0 && !session_is_bound(&c->session))
+        stream_expect(&s->st, least);
+}
+
+/* Has the client sent all of its batch? */
+static bool is_whole(const struct client *c)
+{
+    static const uint8_t sync[] = {MSG_F_SYNC, 0, 0, 0, 4};
+    return c->view[0] == MSG_F_QUERY ||
+           (c->view_n >= sizeof(sync) &&
+            !memcmp(c->view + c->view_n - sizeof(sync), sync, sizeof(sync)));
+}
+
+bool client_xid_precede(struct client *c)
+{
+    struct batch *b = c->batch;
+    if (LIKELY(((b->bits | b->parsed_bits) & ~(unsigned)CLASS_READ) != CLASS_TX_COMMIT) ||
+        c->session.tx != TX_OPEN || !c->session.tx_wrote || !wanted(c, RESOLVE_TRANSACTIONS))
+        return true;
+    if (!server_expect(c->session.server, PL_HIDDEN_QUERY, 0, TAG_XID))
+        return false;
+    struct writer w = gather_writer(&c->w->gather, 32);
+    encode_function_call(&w, TXID_CURRENT_IF_ASSIGNED);
+    gather_wrote(&c->w->gather, &w);
+    b->learned = worker_now();
+    if (is_whole(c)) /* the id, ReadyForQuery, and something of what answers the COMMIT */
+        read_at_once(c, FRAME_HEADER + 4 + 8 + READY_LEN + 1);
+    return true;
+}
+
+/* Severity twice, code, text, file, line and routine, and ReadyForQuery: no error is shorter. */
+enum { ERROR_LEAST = 72 };
+
+/* Bytes that will come at least, if the only thing to execute is a write; what is owed last is our question. */
+static int answer_least(const struct pipeline *p)
+{
+    int n = READY_LEN;
+    for (uint32_t i = 0; i < p->n; i++) {
+        const uint8_t kind = p->ring[(p->head + i) & (p->cap - 1)].kind;
+        if (kind == PL_EXECUTE)
+            n += FRAME_HEADER + (int)sizeof("MERGE 0");
+        else if (kind == PL_EXECUTE_HIDDEN) /* a row of one int8, PortalSuspended */
+            n += FRAME_HEADER + 2 + 4 + 8 + FRAME_HEADER;
+        else if (kind != PL_CLOSE_FAKE)
+            n += FRAME_HEADER;
+    }
+    return n < ERROR_LEAST ? n : ERROR_LEAST;
+}
+
+/* Bind and Execute of the question, which each server learns once; and Flush, which sends all that has been answered before
+ * the commit begins. */
+static bool ask(struct client *c)
+{
+    struct worker *w = c->w;
+    char name[PSTMT_NAME_MAX];
+    if (!session_prepare_ours(&c->session, SID_XID, XID_SQL, name) ||
+        !server_expect(c->session.server, PL_BIND_HIDDEN, 0, TAG_XID) ||
+        !server_expect(c->session.server, PL_EXECUTE_HIDDEN, 0, TAG_XID))
+        return false;
+    struct writer out = gather_writer(&w->gather, 128);
+    encode_bind_head(&out, "", name, ENCODE_BIND_REST_BINARY);
+    encode_bind_rest_binary(&out);
+    encode_execute(&out, "", 1);
+    encode_empty(&out, MSG_F_FLUSH);
+    gather_wrote(&w->gather, &out);
+    c->batch->learned = worker_now();
+    if (c->batch->asked == 1 && c->batch->reason == REASON_DML)
+        read_at_once(c, answer_least(&c->session.server->pl));
+    return true;
+}
+
+bool client_xid_before_sync(struct client *c)
+{
+    const struct batch *b = c->batch;
+    if (LIKELY(b->read) || c->session.tx != TX_IDLE || !(b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) ||
+        (b->bits & (CLASS_TX | CLASS_SESSION)) || b->asked == 0 ||
+        (b->facts & (BATCH_PARTIAL | BATCH_COPIES)) || (c->session.defines & DEFINES_NUMBERS) ||
+        c->session.touches || c->session.server->pl.skipping ||
+        c->session.server->copy != COPY_NOT || !wanted(c, RESOLVE_ALL))
+        return true;
+    return ask(c);
+}
+
+/* Begins with the command itself: EXPLAIN and WITH may return rows. */
+static bool is_command(const char *sql)
+{
+    static const char *const words[] = {"insert", "update", "delete", "merge"};
+    sql += strspn(sql, " \t\r\n");
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        const size_t n = strlen(words[i]);
+        if (!strncasecmp(sql, words[i], n) && (sql[n] == ' ' || sql[n] == '\n' || sql[n] == '\t'))
+            return true;
+    }
+    return false;
+}
+
+/* What it returns would be described before it has run, and an error come behind that; what a rule returns would not be told
+ * at all. A parameter would be an error in a Query; a dollar may be one. */
+static bool is_plain(const struct client *c, const char *sql, size_t n)
+{
+    const struct catalog_ref *cat = c->group->catalog;
+    return cat && !(cat->cat.facts & CATALOG_FACT_RULES) && is_command(sql) &&
+           !memchr(sql, '$', n) && !strcasestr(sql, "returning");
+}
+
+bool client_xid_converts(const struct client *c, const struct frame *f)
+{
+    const struct batch *b = c->batch;
+    return f->type == 'Q' && c->session.tx == TX_IDLE && b->reason == REASON_DML &&
+           !c->continues_pipeline && b->n_statements == 1 &&
+           !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
+           wanted(c, RESOLVE_ALL) && f->total <= c->view_n &&
+           is_plain(c, (const char *)c->view + FRAME_HEADER, f->body_len);
+}
+
+bool client_xid_convert(struct client *c, const struct frame *f)
+{
+    struct gather *g = &c->w->gather;
+    struct server *s = c->session.server;
+    const struct slice sql = {(const char *)c->view + FRAME_HEADER, f->body_len};
+    struct writer w = gather_writer(g, 16);
+    encode_header(&w, 'P', (uint32_t)(1 + sql.n + 2)); /* its NUL is the text's end */
+    write_cstr(&w, "");
+    gather_wrote(g, &w);
+    gather_ref(g, sql.p, sql.n);
+    w = gather_writer(g, 64);
+    write_u16(&w, 0);
+    encode_bind_head(&w, "", "", ENCODE_BIND_REST_EMPTY);
+    encode_bind_rest_empty(&w);
+    encode_execute(&w, "", 0);
+    gather_wrote(g, &w);
+    c->batch->form = BATCH_CONVERTED;
+    if (!server_expect(s, PL_PARSE_HIDDEN, 0, TAG_QUERY) ||
+        !server_expect(s, PL_BIND_HIDDEN, 0, TAG_NONE) ||
+        !server_expect(s, PL_EXECUTE, 0, TAG_NONE) || !ask(c) ||
+        !server_expect(s, PL_SYNC, 0, TAG_NONE))
+        return false;
+    w = gather_writer(g, 8);
+    encode_empty(&w, MSG_F_SYNC);
+    gather_wrote(g, &w);
+    return true;
+}
+
+void client_xid_on_answer(struct client *c, uint8_t type, const uint8_t *body, size_t n)
+{
+    struct batch *b = c->batch;
+    struct reader r = reader_of(body, n);
+    if (type == 'D')
+        (void)read_u16(&r); /* one column */
+    const uint32_t len = read_u32(&r);
+    const uint64_t high = read_u32(&r);
+    b->xid = len == 8 ? high << 32 | read_u32(&r) : 0;
+    if (len == UINT32_MAX || (len == 8 && b->xid == 0))
+        b->commit = BATCH_EMPTY;
+}
+
+bool client_xid_commits(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return b->xid != 0 ||
+           (batch_xid_asked(c->batch, c->session.tx) && c->session.server &&
+            stream_holds_back(&c->session.server->st)) ||
+           (c->session.tx == TX_OPEN && batch_opened(b) && b->bits == CLASS_TX_COMMIT);
+}

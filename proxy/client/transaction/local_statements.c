@@ -1,0 +1,180 @@
+#include "local_statements.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/txlocal.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/route_options.h"
+
+enum {
+    /* Of a transaction. PostgREST passes the request's headers and the claims of its token. */
+    LOCAL_BYTES_MAX = 16 * 1024,
+    /* Statements of one batch. */
+    LOCAL_NOTED_MAX = 16,
+    /* Bytes of Parse, Bind and Execute besides the text, the types and the parameters. */
+    FRAMING_MAX = 48,
+};
+static_assert((int)LOCAL_BYTES_MAX <= (int)GATHER_SCRATCH, "local_send copies them at once");
+
+struct local_statements {
+    /* Parse, Bind and Execute of each. The first `kept` bytes are complete, the rest belongs to the batch. */
+    struct inbuf messages;
+    size_t kept;
+    /* As many as batch.n_local. index: the statement's position among those that the batch executes. */
+    struct {
+        uint32_t end, index;
+    } noted[LOCAL_NOTED_MAX];
+};
+
+static const struct slice no_parameters = {"\0\0\0\0\0\0", ENCODE_BIND_REST_EMPTY};
+
+/* st: the prepared statement, or NULL. rest: its Bind behind the names. False: no room. */
+static bool note(struct client *c, struct slice sql, const struct pstmt *st, struct slice rest,
+                 uint32_t index)
+{
+    struct batch *b = c->batch;
+    if (!c->begin.local)
+        c->begin.local = calloc(1, sizeof(*c->begin.local));
+    struct local_statements *l = c->begin.local;
+    if (!l || b->n_local == LOCAL_NOTED_MAX)
+        return false;
+
+    /* A batch is inspected anew after each wait, so this drops what an earlier pass has noted. */
+    l->messages.n = b->n_local ? l->noted[b->n_local - 1].end : l->kept;
+    const uint16_t n_types = st ? st->n_types : 0;
+    const size_t need = sql.n + sizeof(uint32_t) * n_types + rest.n + FRAMING_MAX;
+    uint8_t *at = l->messages.n + need <= LOCAL_BYTES_MAX ? inbuf_room(&l->messages, need) : NULL;
+    if (!at)
+        return false;
+    struct writer w = writer_of(at, need);
+    encode_parse(&w, "", sql, n_types ? pstmt_types(st) : NULL, n_types);
+    encode_bind_head(&w, "", "", (uint32_t)rest.n);
+    write_bytes(&w, rest.p, rest.n);
+    encode_execute(&w, "", 0);
+    BUG_ON(w.bad);
+    l->messages.n += w.n;
+    l->noted[b->n_local].end = (uint32_t)l->messages.n;
+    l->noted[b->n_local++].index = index;
+    return true;
+}
+
+static const struct classification *for_routing(struct client *c, const struct classification *k,
+                                                bool selects, struct classification *copy)
+{
+    c->tx_session |= (k->each & CLASS_SESSION) != 0;
+    *copy = *k;
+    copy->bits = copy->each = selects ? CLASS_READ : 0;
+    copy->reason = REASON_NONE;
+    return copy;
+}
+
+/* A session's channels must be on the server before its first savepoint, and only the primary takes them. */
+static bool may_note(const struct client *c, const struct classification *k)
+{
+    const unsigned ends = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK;
+    return !(k->each & (CLASS_TX_BEGIN | ends)) && !(c->batch->each & ends) &&
+           txn_may_use_replica(c) && c->session.subs.count == 0;
+}
+
+const struct classification *local_note_query(struct client *c, struct slice sql,
+                                              const struct classification *k,
+                                              struct classification *copy)
+{
+    struct batch *b = c->batch;
+    if (!may_note(c, k))
+        return k;
+    const uint8_t before = b->n_local;
+    uint32_t index = b->executes;
+    bool selects = false;
+    struct lexer lx;
+    struct slice text;
+    lex_init(&lx, sql, params_backslash(c->session.told));
+    for (enum txlocal kind; (kind = txlocal_next(&lx, NULL, &text)) != TXLOCAL_END;) {
+        if (kind == TXLOCAL_OTHER || !note(c, text, NULL, no_parameters, index++)) {
+            b->n_local = before;
+            return k;
+        }
+        selects |= kind == TXLOCAL_SELECT;
+    }
+    return for_routing(c, k, selects, copy);
+}
+
+/* True if the messages at p begin with an Execute of the unnamed portal, or with a Describe and that. */
+static bool is_executed(const uint8_t *p, size_t n)
+{
+    struct frame f = {0};
+    struct msg_execute m;
+    if (frame_next(p, n, FRAME_FRONTEND, &f) == FRAME_OK && f.type == MSG_F_DESCRIBE &&
+        f.total <= n) {
+        p += f.total;
+        n -= f.total;
+    }
+    return frame_next(p, n, FRAME_FRONTEND, &f) == FRAME_OK && f.type == MSG_F_EXECUTE &&
+           f.total <= n && decode_execute(p + FRAME_HEADER, f.body_len, &m) == 0 && m.portal.n == 0;
+}
+
+const struct classification *local_note_bind(struct client *c, const struct pstmt *st,
+                                             struct slice body, struct classification *copy)
+{
+    const struct classification *k = &st->cls;
+    const uint8_t *const from = (const uint8_t *)body.p, *const next = from + body.n;
+    struct msg_bind bind;
+    struct msg_bind_rest values;
+    if (!may_note(c, k) || k->n_statements != 1)
+        return k;
+    BUG_ON(from < c->view || next > c->view + c->view_n);
+    if (decode_bind(from, body.n, body.n, &bind) < 0 || bind.portal.n > 0 ||
+        decode_bind_rest(from + bind.rest_off, bind.rest_len, &values) < 0 ||
+        !is_executed(next, (size_t)(c->view + c->view_n - next)))
+        return k;
+
+    struct lexer lx;
+    struct slice text;
+    lex_init(&lx, (struct slice){st->sql, st->sql_len}, st->backslash);
+    const enum txlocal kind = txlocal_next(&lx, &values, &text);
+    const struct slice rest = {body.p + bind.rest_off, bind.rest_len};
+    if (kind <= TXLOCAL_OTHER || !note(c, text, st, rest, c->batch->executes))
+        return k;
+    return for_routing(c, k, kind == TXLOCAL_SELECT, copy);
+}
+
+void local_settle(struct client *c)
+{
+    struct local_statements *l = c->begin.local;
+    const struct batch *b = c->batch;
+    for (unsigned i = 0; l && i < b->n_local && l->noted[i].index < b->completed; i++)
+        l->kept = l->noted[i].end;
+}
+
+bool local_any(const struct client *c)
+{
+    return c->begin.local && c->begin.local->kept > 0;
+}
+
+bool local_send(struct client *c)
+{
+    if (LIKELY(!local_any(c)))
+        return true;
+    const struct local_statements *l = c->begin.local;
+    return setup_send_messages(&c->session, l->messages.p, l->kept);
+}
+
+void local_forget(struct client *c)
+{
+    struct local_statements *l = c->begin.local;
+    if (LIKELY(!l))
+        return;
+    c->begin.local = NULL;
+    inbuf_free(&l->messages);
+    free(l);
+}

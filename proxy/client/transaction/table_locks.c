@@ -1,0 +1,201 @@
+#include "table_locks.h"
+
+#include "replication/base/bug.h"
+#include "proxy/core/sql/exclusive_locks.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/read_locks.h"
+#include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
+#include "proxy/context/proxy.h"
+#include "proxy/session/setup.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/frame.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/state/track_writes.h"
+
+/* After the statement's end, replicas have replayed its lock by then. */
+static const usec_t WANTED_FOR = USEC_PER_SEC;
+
+static uint32_t database_of(const struct client *c)
+{
+    return (uint32_t)slice_hash(slice_of(c->group->dbname)) + (uint32_t)c->group->cluster;
+}
+
+/* -- readers ---------------------------------------------------------------------------------------------------------- */
+
+static bool is_tracked(const struct client *c)
+{
+    return c->begin.text && !c->begin.read_only && c->w->conf->routing.table_lock_wait > 0 &&
+           client_route_mode(c) != ROUTE_REPLICA;
+}
+
+void table_locks_note(struct client *c, struct slice sql, bool backslash)
+{
+    if (is_tracked(c) && txn_may_use_replica(c))
+        table_names_add(&c->begin.text->names, sql, backslash);
+}
+
+/* Every reader holds SLOT_ANY_TABLE, which a CASCADE wants. Every change wants SLOT_ANY_WRITE, which stands for unknown reads. */
+static struct slotset slots_of_reads(const struct client *c)
+{
+    struct slotset slots = track_writes_reads(c);
+    if (c->begin.text->names.len == 0)
+        return (struct slotset){0};
+    slotset_add(&slots, SLOT_ANY_TABLE);
+    return slots;
+}
+
+void table_locks_take(struct client *c)
+{
+    if (!is_tracked(c))
+        return;
+    struct begin_text *t = c->begin.text;
+    const struct slotset added = slotset_without(slots_of_reads(c), &t->tables);
+    t->names_held = t->names.len;
+    if (!slotset_merge(&t->tables, &added))
+        return;
+    if (!c->begin.holds_tables)
+        t->database = database_of(c);
+    c->begin.holds_tables = true;
+    read_locks_take(&c->w->proxy->read_locks, t->database, &added);
+}
+
+void table_locks_uncount(struct client *c)
+{
+    if (LIKELY(!c->begin.holds_tables))
+        return;
+    struct begin_text *t = c->begin.text;
+    read_locks_release(&c->w->proxy->read_locks, t->database, &t->tables);
+    t->tables = (struct slotset){0};
+    c->begin.holds_tables = false;
+}
+
+/* The Flush makes the server answer before the client's statement, which may wait for the very session that waits for this one.
+ * A second attempt does without the locks: the role may lack PL/pgSQL. */
+bool table_locks_send(struct client *c)
+{
+    const struct begin_text *t = c->begin.text;
+    char sql[TABLE_NAMES_SQL_MAX];
+    struct strbuf s;
+    if (c->on_replica || !c->begin.read || t->names_held == 0 || c->session.setup_failures > 0)
+        return true;
+    strbuf_init(&s, sql, sizeof(sql));
+    table_names_lock_sql(&t->names, t->names_held, &s);
+    BUG_ON(s.truncated);
+    if (!setup_send(&c->session, sql))
+        return false;
+    struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
+    encode_empty(&w, MSG_F_FLUSH);
+    gather_wrote(&c->w->gather, &w);
+    return true;
+}
+
+void table_locks_on_setup(struct client *c)
+{
+    /* The session's settings may be awaited before the BEGIN is sent. */
+    const bool before_begin = c->session.then && c->batch->setup == BATCH_SETUP_OPEN;
+    if (!c->on_replica && !before_begin)
+        table_locks_uncount(c);
+}
+
+void table_locks_release(struct client *c)
+{
+    struct begin_text *t = c->begin.text;
+    if (!t)
+        return;
+    table_locks_uncount(c);
+    t->names.len = t->names_held = 0;
+    t->names.overflowed = false;
+}
+
+bool table_locks_wanted(const struct client *c)
+{
+    if (!is_tracked(c))
+        return false;
+    struct slotset slots = slots_of_reads(c);
+    slotset_merge(&slots, &c->begin.text->tables);
+    return c->begin.text->names.overflowed ||
+           read_locks_wanted(&c->w->proxy->read_locks, database_of(c), &slots, worker_now());
+}
+
+bool table_locks_waited_for(const struct client *c)
+{
+    const struct begin_text *t = c->begin.text;
+    return c->begin.holds_tables &&
+           read_locks_wanted(&c->w->proxy->read_locks, t->database, &t->tables, worker_now());
+}
+
+/* -- changes ---------------------------------------------------------------------------------------------------------- */
+
+static bool want(const struct client *c)
+{
+    return read_locks_want(&c->w->proxy->read_locks, database_of(c), &c->batch->locks,
+                           worker_now() + WANTED_FOR);
+}
+
+void table_locks_renew(const struct client *c)
+{
+    BUG_ON(!(c->batch->facts & BATCH_LOCKS));
+    (void)want(c);
+}
+
+/* The reason is that of the first statement, and a LOCK writes nothing. */
+static bool may_lock_tables(const struct batch *b)
+{
+    return (b->n_statements > 1 && !b->stmt) || b->reason == REASON_UTILITY ||
+           slotset_has(&b->footprint.writes, SLOT_ANY_TABLE) ||
+           (b->parsed && b->parsed->cls.reason == REASON_UTILITY);
+}
+
+/* Of the batch's Query, or of the last statement that it has bound or parsed. */
+static struct exclusive_locks locks_of(const struct client *c)
+{
+    const struct pstmt *st = c->batch->stmt ? c->batch->stmt : c->batch->parsed;
+    struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
+    struct frame f = {0};
+    struct slice sql;
+    if (st)
+        exclusive_locks_add(&locks, (struct slice){st->sql, st->sql_len}, st->backslash);
+    else if (frame_next(c->view, c->view_n, FRAME_FRONTEND, &f) == FRAME_OK &&
+             f.type == MSG_F_QUERY && f.total <= c->view_n && f.total <= CLIENT_INSPECT_MAX &&
+             decode_string(c->view + FRAME_HEADER, f.body_len, &sql) == 0)
+        exclusive_locks_add(&locks, sql, params_backslash(c->session.told));
+    return locks;
+}
+
+/* The sleep takes a snapshot, which must not come before a SET TRANSACTION, nor before the LOCK of a transaction that keeps it. */
+static bool may_sleep(const struct client *c, const struct exclusive_locks *locks)
+{
+    if (c->session.tx == TX_FAILED || (c->batch->facts & FACT_SET_TRANSACTION))
+        return false;
+    return !locks->by_lock || c->session.tx == TX_IDLE ||
+           (c->begin.text && !begin_lasts(&c->begin));
+}
+
+bool table_locks_await(struct client *c)
+{
+    struct batch *b = c->batch;
+    const usec_t wait_max = c->w->conf->routing.table_lock_wait;
+    if (LIKELY(!may_lock_tables(b)) || wait_max == 0 || c->on_replica)
+        return true;
+    const struct exclusive_locks locks = locks_of(c);
+    if (slotset_empty(&locks.tables))
+        return true;
+    b->facts |= BATCH_LOCKS;
+    b->locks = locks.tables;
+    slotset_add(&b->locks, SLOT_ANY_WRITE);
+    if (!want(c) || !may_sleep(c, &locks))
+        return true;
+    if (worker_now() - b->started >= wait_max) {
+        read_locks_give_up(&c->w->proxy->read_locks, database_of(c), &b->locks);
+        return true;
+    }
+    return server_hide(c->session.server,
+                       "SELECT pg_catalog.pg_sleep(0.005) /* tanist: table_lock_wait */");
+}

@@ -1,0 +1,83 @@
+#include "transaction.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "local_statements.h"
+#include "proxy/client/state/route_options.h"
+#include "table_locks.h"
+#include "proxy/client/state/track_writes.h"
+#include "transaction_replay.h"
+
+void txn_set_status(struct client *c, enum tx_status status, usec_t began)
+{
+    session_set_status(&c->session, status);
+    if (status == TX_IDLE)
+        c->tx_since = 0;
+    else if (c->tx_since == 0)
+        c->tx_since = began;
+}
+
+void client_begin_forget(struct client *c)
+{
+    table_locks_release(c);
+    if (c->begin.text)
+        slab_put(&c->w->begin_slab, c->begin.text);
+    local_forget(c);
+    c->begin = (struct begin){0};
+    session_end_deferral(&c->session);
+}
+
+void client_lose_transaction(struct client *c, enum client_tx_end end)
+{
+    track_writes_finish(c, TX_IDLE);
+    client_begin_forget(c);
+    client_replay_free(c);
+    c->tx_end = (uint8_t)end;
+    txn_set_status(c, TX_FAILED, 0);
+    phase_rewind(c);
+}
+
+void txn_end_lost(struct client *c)
+{
+    c->tx_end = TX_KEPT;
+    txn_set_status(c, TX_IDLE, 0);
+    phase_rewind(c);
+}
+
+void txn_stop_idle_move(struct client *c)
+{
+    BUG_ON(!c->begin.moves_idle || c->session.server);
+    client_wait_end(c);
+    spread_give(c->w, &c->session.lease);
+    c->session.lease.asked_at = 0;
+    c->begin.moves_idle = false;
+    client_batch_reset(c, false);
+    client_wake(c);
+}
+
+void txn_learn(struct client *c, uint8_t status)
+{
+    struct begin *b = &c->begin;
+    const struct batch *batch = c->batch;
+    if (!b->has_run) {
+        b->has_run = batch_has_statement(batch);
+        if (b->has_run && !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) &&
+            !b->read_only && txn_shares_reads(c))
+            b->kind = txkinds_of(batch->cost);
+        return;
+    }
+    if (!b->kind)
+        return;
+    /* set_config() is a volatile function too. */
+    const bool wrote = (batch->each & CLASS_WRITE) ||
+                       ((batch->each & CLASS_UNKNOWN) && !(batch->facts & FACT_BY_VALUE));
+    if (!wrote && status != TX_IDLE && !(batch->facts & BATCH_CHAINS))
+        return;
+    /* A transaction that has failed did not get as far as its writes. */
+    if (wrote || c->session.tx != TX_FAILED)
+        txkinds_learn(&c->w->txkinds, b->kind, wrote);
+    b->kind = 0;
+}

@@ -1,0 +1,155 @@
+/* In front of a batch that names statements in SQL: what its server lacks of the session's names, and has of others'. */
+#include <string.h>
+
+#include "proxy/core/session/signature.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
+#include "proxy/wire/msgtype.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "expect.h"
+#include "prepare.h"
+#include "proxy/session/session.h"
+#include "sql_names.h"
+
+uint64_t session_made_id(const struct named *n)
+{
+    return signature_mix(n->stmt->id, n->settings, n->sid);
+}
+
+uint64_t session_ddl_now(const struct session *ss)
+{
+    return atomic_load_explicit(&ss->w->proxy->ddl, memory_order_relaxed);
+}
+
+static uint64_t parsed_id(const struct named *n)
+{
+    return signature_mix(n->stmt->id, n->settings, n->sig) | 2;
+}
+
+bool session_means(const struct session *ss, const struct sqlname *e)
+{
+    const struct named *made = named_find(&ss->made, slice_of(e->name));
+    const struct named *parsed = made ? NULL : named_find(&ss->named, slice_of(e->name));
+    return made ? session_made_id(made) == e->id : parsed && parsed_id(parsed) == e->id;
+}
+
+static bool drop_foreign(struct session *ss)
+{
+    struct sqlname_set *have = &ss->server->sqlnames;
+    for (unsigned i = have->n; i > 0; i--) {
+        const struct sqlname e = have->e[i - 1];
+        if (session_means(ss, &e))
+            continue;
+        if (named_find(&ss->made, slice_of(e.name)))
+            ss->matched = false;
+        if (!session_prepare_drop_copy(ss, e.name))
+            return false;
+    }
+    return true;
+}
+
+static bool expect_given(struct session *ss, enum pl_kind kind, struct named *n, uint64_t id)
+{
+    struct server *s = ss->server;
+    if (!sqlname_add(&s->sqlnames, n->name, id))
+        return false;
+    named_ref(n);
+    return session_expect(ss, kind, (uint64_t)(uintptr_t)n, TAG_GIVEN);
+}
+
+static bool make(struct session *ss, struct named *n)
+{
+    struct gather *g = &ss->w->gather;
+    if (!expect_given(ss, PL_HIDDEN_QUERY, n, session_made_id(n)))
+        return false;
+    struct writer w = gather_writer(g, 16);
+    encode_header(&w, 'Q', n->stmt->sql_len + 1);
+    gather_wrote(g, &w);
+    gather_ref(g, n->stmt->sql, n->stmt->sql_len + 1);
+    return true;
+}
+
+static bool make_all(struct session *ss)
+{
+    struct named *n, *tmp;
+    HASH_ITER(hh, ss->made.all, n, tmp)
+    if (!sqlname_find(&ss->server->sqlnames, n->name) && !make(ss, n))
+        return false;
+    return true;
+}
+
+static bool give(struct session *ss, struct named *n, bool within)
+{
+    struct gather *g = &ss->w->gather;
+    if (sqlname_find(&ss->server->sqlnames, n->name))
+        return true;
+    if (!expect_given(ss, within ? PL_PARSE_HIDDEN : PL_PARSE_QUIET, n, parsed_id(n)) ||
+        !session_prepare_send(ss, n->stmt, n->name))
+        return false;
+    if (within)
+        return true;
+    if (!session_expect(ss, PL_SYNC_HIDDEN, 0, TAG_NONE))
+        return false;
+    struct writer w = gather_writer(g, 8);
+    encode_empty(&w, MSG_F_SYNC);
+    gather_wrote(g, &w);
+    return true;
+}
+
+static bool give_all(struct session *ss, bool within)
+{
+    struct named *n, *tmp;
+    HASH_ITER(hh, ss->named.all, n, tmp)
+    if (!give(ss, n, within))
+        return false;
+    return true;
+}
+
+/* within: behind other messages of a batch, where only such as they are may go. */
+static bool put(struct session *ss, bool within)
+{
+    if (!drop_foreign(ss))
+        return false;
+    if (!ss->matched && !within) {
+        if (ss->group->conf.pool_mode != POOL_SESSION && !make_all(ss))
+            return false;
+        ss->matched = true;
+    }
+    if (ss->sql->naming == NAMES_VIEWED && !within && !session_prepare_close_all(ss))
+        return false;
+    if (ss->sql->naming >= NAMES_ALL)
+        return give_all(ss, within);
+    struct named *n = ss->sql->name[0] ? named_find(&ss->named, slice_of(ss->sql->name)) : NULL;
+    return !n || give(ss, n, within);
+}
+
+/* May something fail that is given to the server now? */
+static bool gives(const struct session *ss)
+{
+    if ((!ss->matched && ss->made.all) || ss->sql->naming >= NAMES_ALL)
+        return true;
+    return ss->sql->name[0] && named_find(&ss->named, slice_of(ss->sql->name));
+}
+
+/* What fails must not end the transaction that the client is in. */
+static bool put_guarded(struct session *ss)
+{
+    struct server *s = ss->server;
+    if (s->tx != TX_OPEN || !gives(ss))
+        return put(ss, false);
+    return server_hide(s, "SAVEPOINT tanist_names") && put(ss, false) &&
+           server_hide(s, "ROLLBACK TO tanist_names; RELEASE tanist_names");
+}
+
+/* Behind a failure its server has what it had before the transaction. */
+bool session_send_names(struct session *ss)
+{
+    return session_failed(ss) || put_guarded(ss);
+}
+
+bool session_names_within(struct session *ss)
+{
+    return ss->sql->naming == NAMES_NONE || put(ss, true);
+}

@@ -1,0 +1,57 @@
+#include "unnamed.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/server.h"
+#include "expect.h"
+#include "proxy/session/session.h"
+
+bool unnamed_is_on_server(const struct session *ss)
+{
+    return ss->unnamed && ss->server->unnamed == ss->unnamed->id;
+}
+
+void unnamed_sent(struct session *ss, struct pstmt *p)
+{
+    pstmt_assign(&ss->unnamed, p);
+    ss->server->unnamed = p ? p->id : 0;
+}
+
+void unnamed_on_answer(struct server *s, const struct pl_entry *e)
+{
+    struct pstmt *p = (struct pstmt *)(uintptr_t)e->ref;
+    struct session *ss = session_at(s);
+    if (e->fate != PL_SKIPPED) {
+        /* A Parse that failed has dropped the earlier statement all the same. */
+        struct pstmt *now = e->fate == PL_DONE ? p : NULL;
+        s->unnamed_done = now ? now->id : 0;
+        if (ss && e->tag != TAG_UNNAMED_OURS)
+            pstmt_assign(&ss->unnamed_done, now);
+    }
+    pstmt_unref(p);
+}
+
+void session_set_unnamed(struct session *ss, struct pstmt *p)
+{
+    pstmt_assign(&ss->unnamed, p);
+    pstmt_assign(&ss->unnamed_done, p);
+}
+
+void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *p)
+{
+    BUG_ON(ss->server != NULL);
+    session_set_unnamed(ss, p);
+    server_forget_unnamed(s);
+}
+
+void session_query_sent(struct session *ss)
+{
+    unnamed_sent(ss, NULL);
+}
+
+void session_settle_unnamed(struct session *ss)
+{
+    ss->awaiting = false;
+    pstmt_assign(&ss->unnamed, ss->unnamed_done);
+    if (ss->server)
+        ss->server->unnamed = ss->server->unnamed_done;
+}
