@@ -141,7 +141,7 @@ $target{unshared} = new_tanist('unshared', "[pool *]\nshare_reads = off\n[failov
 sub find_pgbouncer
 {
     my $cache = ($ENV{XDG_CACHE_HOME} // '/var/tmp') . '/tanist-servers-' . getpwuid $<;
-    IPC::Run::run([ "$top/tests/tools/real-pgbouncer", $cache ], '>', \my $command) or die "pgbouncer cannot be had; name one with PGBOUNCER\n";
+    IPC::Run::run([ "$top/tests/tools/real-pgbouncer", $cache, 'testing' ], '>', \my $command) or die "pgbouncer cannot be had; name one with PGBOUNCER\n";
     return $command;
 }
 
