@@ -78,6 +78,7 @@ for (
     [ 'replication/a.c',      '#include "proxy/own.h"',             'replication may not include proxy/own.h' ],
     [ 'proxy/a.c',            '#include <libpq-fe.h>',              'only its adapter may include <libpq-fe.h>' ],
     [ 'proxy/own.c',          '#include <stdio.h>',                 'the first include must be "own.h"' ],
+    [ 'proxy/client/a.c',     'void f(void) { c->session.tx = 1; }', 'only proxy/session may assign to a session' ],
     [ 'proxy/net/a.c',        '#include "../own.h"',                '"../own.h" is neither in this folder nor a path from the top' ],
 ) {
     my ($file, $line, $complaint) = @$_;
