@@ -68,11 +68,8 @@ note($summary // 'no summary');
 my $metrics = Http->new(port => $http)->get('/metrics')->{content};
 my %total = map { $_ => sum0($metrics =~ /^tanist_shared_${_}_total(?:\{.*\})? (\S+)$/mg) } qw(reads sends reads_repeated);
 note("shared: $total{reads} reads in $total{sends} sends, $total{reads_repeated} repeated");
-TODO: {
-    local $TODO = 'tanist does not share connections yet';
-    cmp_ok($total{reads}, '>', ($reads // $statements) / 5, 'more than a fifth of the reads shared a connection');
-    cmp_ok($total{reads_repeated}, '>', 0, 'and some of them had to run again');
-}
+cmp_ok($total{reads}, '>', ($reads // $statements) / 5, 'more than a fifth of the reads shared a connection');
+cmp_ok($total{reads_repeated}, '>', 0, 'and some of them had to run again');
 
 $t->stop;
 done_testing;
