@@ -4,6 +4,8 @@
  *
  * Names that the client made by Parse are called otherwise on servers (prepared.h). SQL may use them, too: then the server
  * gets that one under its own name as well. */
+#include "sql_names.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -15,7 +17,6 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/session/session.h"
-#include "sql_names.h"
 
 enum {
     NAMES_MAX = 1024, /* that a session may have by PREPARE, or a server under their own names */
