@@ -136,6 +136,11 @@ static void refused(struct lease *l, const struct err *e)
         client_error(c, code, e->text, NULL);
 }
 
+static void has_room(struct lease *l)
+{
+    client_process(client_of(l));
+}
+
 /* A connection suits if it has the session's currval() or its settings, or needs no reset for it. */
 static int suits(const struct lease *l, const struct server *s)
 {
@@ -205,6 +210,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .linked = linked,
                                            .granted = granted,
                                            .refused = refused,
+                                           .has_room = has_room,
                                            .readable = reply_on_bytes,
                                            .writable = writable,
                                            .lost = lost,

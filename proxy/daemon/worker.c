@@ -19,6 +19,7 @@
 #include "proxy/client/own/moves_on.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/own/weak_commits.h"
+#include "proxy/client/request/requests.h"
 #include "proxy/client/route/route_wait.h"
 #include "proxy/client/timeouts.h"
 #include "proxy/client/state/shared_queue.h"
@@ -40,7 +41,12 @@ static void end_moved_clients(struct worker *w)
 {
     for (uint32_t i = 0; i < w->n_slots; i++) {
         struct client *c = w->slots[i];
-        if (c && c->group && c->group->moved)
+        if (!c || !c->group || !c->group->moved)
+            continue;
+        /* A request that is about to run again may finish. */
+        if (client_woken(c))
+            client_process(c);
+        if (c->state != CLIENT_CLOSED)
             (void)client_leaves_moved(c);
     }
 }

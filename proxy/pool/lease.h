@@ -29,6 +29,8 @@ struct lease_ops {
     void (*granted)(struct lease *l, struct server *s);
     /* It cannot have one there: it chooses again (e NULL), or hears why. */
     void (*refused)(struct lease *l, const struct err *e);
+    /* A node with max_in_flight may have a place: it chooses again before this returns. Called only from a timer. */
+    void (*has_room)(struct lease *l);
     /* The start-up packet of a connection that is made for it alone (struct pool_group.replication); else NULL. */
     void (*startup)(const struct lease *l, const struct server *s, struct writer *w);
     /* Bytes of an answer are there; and more can be sent. */

@@ -228,7 +228,7 @@ static void look(struct worker *w, int cluster)
         struct lease *l = LIST_ENTRY(first, struct lease, node);
         const usec_t since = l->since;
         lease_leave(l);
-        l->ops->refused(l, NULL);
+        l->ops->has_room(l);
         if (l->in != &s->room)
             continue;
         l->since = since;

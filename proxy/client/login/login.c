@@ -272,6 +272,8 @@ void client_login_welcome(struct client *c)
         verify_params(c);
         return;
     }
+    /* Another client may have verified the same parameters meanwhile. */
+    c->state = CLIENT_WELCOME;
     if (!home_seek(c))
         return;
     if (!session_begin(&c->session)) {

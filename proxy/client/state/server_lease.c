@@ -37,7 +37,7 @@ void client_lease_waited(struct lease *l)
 
 bool client_lends(const struct client *c, usec_t now)
 {
-    return c->state == CLIENT_READY && !batch_opened(c->batch) &&
+    return c->state == CLIENT_READY && !batch_opened(c->batch) && !client_woken(c) &&
            session_lends(&c->session, now - c->ready_at);
 }
 
