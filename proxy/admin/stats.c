@@ -259,9 +259,14 @@ static const struct server *server_of(const struct client *c)
     return c->session.server ? c->session.server : c->relay;
 }
 
+static bool is_waiting(const struct client *c)
+{
+    return c->session.lease.in && c->phase != PHASE_SHARED;
+}
+
 static void cells_client(struct worker *w, struct table *t, const struct client *c, usec_t now)
 {
-    const usec_t wait = c->session.lease.in ? now - c->session.lease.since : 0;
+    const usec_t wait = is_waiting(c) ? now - c->session.lease.since : 0;
     table_cell(t, "C");
     table_cell(t, c->user);
     table_cell(t, c->database);
@@ -298,8 +303,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     else if (client_waits_for_write_lease(c))
         table_cell(t, route_reason_token(RR_NO_PERMIT));
     else
-        table_cell(t, c->session.lease.in ? route_reason_token((enum route_reason)c->wait.reason)
-                                          : "");
+        table_cell(t, is_waiting(c) ? route_reason_token((enum route_reason)c->wait.reason) : "");
     table_cell(t, client_phase_name(c));
 }
 

@@ -118,6 +118,8 @@ static void refused(struct lease *l, const struct err *e)
         client_doubt_retry(c);
         return;
     }
+    if (c->shared)
+        shared_abandon(c);
     /* The topology has changed, so the batch is routed again. */
     if (!e) {
         client_wake(c);

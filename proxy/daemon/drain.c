@@ -8,6 +8,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/request/requests.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/state/shared_queue.h"
 #include "proxy/client/route/route_wait.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -193,7 +194,10 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
         changes[old->topo.writer] |= TOPO_CHANGED_ROLE;
     const bool writer_came = s->topo.writer >= 0 && (!old || old->topo.writer != s->topo.writer);
     w->topo[cluster] = s;
-    if (old && !same_places(&old->topo, &s->topo))
+    const bool moved = old && !same_places(&old->topo, &s->topo);
+    if (changed > 0 || writer_moved || moved)
+        shared_reroute(w);
+    if (moved)
         move_places(w, cluster, &old->topo, &s->topo);
     spread_adopt(w, cluster, old ? &old->topo : NULL);
     topo_snapshot_unref(old);

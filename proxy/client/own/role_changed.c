@@ -16,7 +16,8 @@ bool client_roles_end(struct client *c)
         &g->role.now, c->role, (struct identity_names){.user = g->user, .database = g->dbname}, &b);
     if (code == 0)
         return false;
-    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->doubt) {
+    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED ||
+        c->doubt) {
         g->role.leaves = true; /* at the end of its transaction */
         return false;
     }

@@ -57,13 +57,12 @@ static bool needs_nothing(const struct client *c)
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
 {
     const struct list *open = &c->w->shared.open;
-    const uint32_t generation = c->w->spread[c->group->cluster].generation;
     int left = SEARCH_MAX;
     for (struct list_node *n = list_first(open); n && left-- > 0; n = list_next(open, n)) {
         struct shared_queue *q = LIST_ENTRY(n, struct shared_queue, node);
         if (q->group == c->group && q->node_index == node && q->params == c->session.params &&
-            q->catalog == c->group->catalog && q->generation == generation &&
-            q->joined < SHARE_DEPTH && q->budget_us + best_us <= SHARE_BUDGET_US)
+            q->catalog == c->group->catalog && q->joined < SHARE_DEPTH &&
+            q->budget_us + best_us <= SHARE_BUDGET_US)
             return q;
     }
     return NULL;
@@ -74,9 +73,7 @@ static void on_collected(struct loop_task *task)
 {
     struct shared_queue *q = CONTAINER_OF(task, struct shared_queue, task);
     struct client *c = list_empty(&q->followers) ? NULL : first_follower(q);
-    /* A reload may have given the nodes other indexes. */
-    const bool valid = c && q->generation == c->w->spread[c->group->cluster].generation;
-    struct pool *p = valid ? pool_of(c->group, q->node_index) : NULL;
+    struct pool *p = c ? pool_of(c->group, q->node_index) : NULL;
     if (!p) {
         shared_queue_free(q);
         return;
@@ -97,7 +94,6 @@ static struct shared_queue *open_queue(const struct client *c, int node)
     q->group = c->group;
     q->params = c->session.params;
     q->catalog = c->group->catalog;
-    q->generation = c->w->spread[c->group->cluster].generation;
     q->node_index = node;
     q->task.run = on_collected;
     loop_schedule(&c->w->loop, &q->task);

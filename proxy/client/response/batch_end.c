@@ -84,8 +84,8 @@ bool client_leaves_moved(struct client *c)
     const bool leaving = c->w->leaving;
     if (c->w->heir >= 0 && !leaving)
         return false; /* client_moves_on */
-    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->doubt ||
-        (leaving && c->batch->started))
+    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED ||
+        c->doubt || (leaving && c->batch->started))
         return false;
     client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
                  leaving ? "terminating connection because tanist is shutting down"

@@ -22,6 +22,7 @@
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
 #include "server_answers_private.h"
+#include "proxy/client/state/shared_queue.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -363,7 +364,7 @@ static void scan_rest_of_message(struct chunk *k)
 /* Returns true if the rest of the chunk answers other clients (shared_reads.h). */
 static bool ends_share(const struct chunk *k)
 {
-    return k->ready && k->c->shared;
+    return k->ready && k->c->shared && k->c->shared->owed > 0;
 }
 
 static void scan(struct chunk *k)

@@ -25,6 +25,18 @@ static struct shared_queue *queue_at(struct list_node *n)
     return LIST_ENTRY(n, struct shared_queue, node);
 }
 
+static void close_queue(struct shared_queue *q)
+{
+    shared_release_all(q);
+    q->joined = SHARE_DEPTH;
+}
+
+void shared_reroute(struct worker *w)
+{
+    LIST_FOR_EACH (n, &w->shared.open)
+        close_queue(queue_at(n));
+}
+
 static void on_check(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
@@ -32,10 +44,8 @@ static void on_check(uv_timer_t *timer)
     size_t followers = 0;
     LIST_FOR_EACH (n, &w->shared.open) {
         struct shared_queue *q = queue_at(n);
-        if (now - q->since >= LINKING_MAX_US) {
-            shared_release_all(q);
-            q->joined = SHARE_DEPTH;
-        }
+        if (now - q->since >= LINKING_MAX_US)
+            close_queue(q);
         followers += q->followers.count;
     }
     LIST_FOR_EACH (n, &w->shared.sent) {

@@ -41,7 +41,6 @@ struct shared_queue {
     const struct params_ref *params;
     /* They were classified by this catalog. */
     const struct catalog_ref *catalog;
-    uint32_t generation;
     int node_index;
 
     /* Leases of the followers, in the order of their requests. */
@@ -69,6 +68,9 @@ void shared_queue_free(struct shared_queue *q);
 void shared_release(struct client *follower);
 /* The same for all followers. Their answers, if any are owed, are never used. */
 void shared_release_all(struct shared_queue *q);
+
+/* Releases the followers of all queues that were not sent, because the topology that routed them has changed. */
+void shared_reroute(struct worker *w);
 
 /* Ends the queue of a head that gives up its connection or its request. Owed answers are entered in the pipeline of its
  * connection, which must then be given back or closed. */
