@@ -62,6 +62,9 @@ void pool_window_advance(struct pool_window *w, usec_t now)
     } else if (w->state == WINDOW_PROBING &&
                round_no % WINDOW_PERIOD_ROUNDS >= WINDOW_PROBE_ROUNDS) {
         end_probe(w);
+    } else if (w->state == WINDOW_LIMITING && w->round.n > 0 &&
+               mean_hold(&w->round) > WINDOW_OUTDATED_FACTOR * w->size * w->best) {
+        w->state = WINDOW_OPEN;
     }
     if (w->state != WINDOW_PROBING)
         w->size = round_no == w->round_no + 1 ? size_for(w, &w->round) : WINDOW_MIN;

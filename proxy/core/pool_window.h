@@ -32,6 +32,8 @@ enum {
     WINDOW_PROBE_BUSY = 2,
     /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
     WINDOW_QUEUE_PERCENT = 150,
+    /* The limit ends when the mean hold is this many times what a full window of the best holds would explain. */
+    WINDOW_OUTDATED_FACTOR = 4,
     /* Each probe that shows none doubles the number of periods to the next one, up to 2 to this power. */
     WINDOW_MISSES_MAX = 4,
 };

@@ -99,6 +99,18 @@ static void test_nodes(void **state)
     }
 }
 
+/* The probe has met short requests, and those behind it take forty times as long. */
+static void test_longer_requests(void **state)
+{
+    struct pool_window w = {
+        .state = WINDOW_LIMITING, .size = WINDOW_MIN, .best = 100, .round_no = 5};
+    (void)state;
+    for (int i = 0; i < 5; i++)
+        pool_window_record(&w, 4000);
+    pool_window_advance(&w, 6 * WINDOW_ROUND_US);
+    assert_true(pool_window_admits(&w, (struct pool_window_use){.recent = POOL_SIZE - 1}));
+}
+
 /* Connections that are never released make the window grow in every round, whatever a probe has found. */
 static void test_all_held(void **state)
 {
@@ -127,9 +139,8 @@ static void test_rest_forgets(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_verdicts),
-        cmocka_unit_test(test_nodes),
-        cmocka_unit_test(test_all_held),
+        cmocka_unit_test(test_verdicts),        cmocka_unit_test(test_nodes),
+        cmocka_unit_test(test_longer_requests), cmocka_unit_test(test_all_held),
         cmocka_unit_test(test_rest_forgets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
