@@ -9,6 +9,7 @@
 #include "replication/manager.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/pool/cancel.h"
+#include "proxy/pool/catalogs.h"
 #include "proxy/client/state/client.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/pool.h"
@@ -306,6 +307,17 @@ static bool waits(const struct order *o)
     return o->req.op == CONTROL_PAUSE || o->req.op == CONTROL_WAIT_CLOSE;
 }
 
+/* The checks of code keep a connection that is in no pool. database NULL: all. */
+static void pause_checks(struct proxy *p, const char *database)
+{
+    const struct database_conf *d = database ? config_database(p->conf, database) : NULL;
+    if (d)
+        catalogs_pause(p->catalogs, config_database_cluster(p->conf, d),
+                       d->dbname[0] ? d->dbname : database);
+    else if (!database)
+        catalogs_pause(p->catalogs, 0, NULL);
+}
+
 /* Have all workers done it, and is nothing left? */
 static void consider(struct order *o)
 {
@@ -336,8 +348,11 @@ static void consider(struct order *o)
     /* Servers on their way between two workers are in nobody's list, but have their token. */
     if (o->req.op == CONTROL_PAUSE)
         o->left += limits_servers(c->proxy->limits, database);
-    if (o->left == 0)
-        finish(o, &e);
+    if (o->left > 0)
+        return;
+    if (o->req.op == CONTROL_PAUSE)
+        pause_checks(c->proxy, database);
+    finish(o, &e);
 }
 
 static void on_answer(struct loop_msg *m, struct loop *on)

@@ -5,7 +5,6 @@
 
 #include "replication/base/err.h"
 #include "replication/service/query.h"
-#include "proxy/core/sql/catalog_watch.h"
 #include "table_map_build.h"
 
 struct catalog_names {
@@ -44,15 +43,6 @@ bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other)
     r->names = other->names;
     r->cat = other->cat;
     return true;
-}
-
-bool catalog_ref_is_verified(struct catalog_ref *r, usec_t now)
-{
-    /* The count stops early, so that busy workers only read this cache line. */
-    if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX)
-        atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed);
-    return now < atomic_load_explicit(&r->verified_until, memory_order_relaxed) &&
-           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
 }
 
 /* -- from rows -------------------------------------------------------------------------------------------------------- */

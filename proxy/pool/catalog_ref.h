@@ -18,9 +18,11 @@ struct catalog_ref {
     _Atomic uint32_t refs;
     _Atomic bool outdated; /* there is code that it does not know: anything may change a session */
     _Atomic int64_t used_at; /* relaxed; a worker had clients then that use it */
-    /* Relaxed. Until then the primary is taken to have the code that it describes; 0: it has other code. */
+    /* Stored with release, behind verified_since. Until then the primary is taken to have the code that it describes; 0: it has other code. */
     _Atomic int64_t verified_until;
-    /* Relaxed. Calls of catalog_ref_is_verified since the manager's last tick, counted up to CATALOG_WATCH_DEMAND_MAX. */
+    /* Relaxed. The checks have followed each other without a lapse since then. */
+    _Atomic int64_t verified_since;
+    /* Relaxed. Calls of catalogs_verified since the manager's last tick, counted up to CATALOG_WATCH_DEMAND_MAX. */
     _Atomic uint32_t demand;
     /* The code that it describes was committed before this moment. */
     usec_t code_at;
@@ -41,8 +43,5 @@ struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */
 /* r uses the names of `other` from now on, if they are the same. Before anybody else has r. */
 bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other);
-/* Any thread. Did the primary have the code that r describes, at most CATALOG_WATCH_BOUND ago? The manager checks that only for
- * databases of which this is asked. */
-bool catalog_ref_is_verified(struct catalog_ref *r, usec_t now);
 
 #endif

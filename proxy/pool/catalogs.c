@@ -40,6 +40,9 @@ struct entry {
     /* When the version was last requested, and when a worker last reported DDL. */
     usec_t version_asked_at, changed_at;
     struct catalog_ref *current;
+    /* The checks of code keep a connection until then; 0: it is not counted in n_kept. */
+    usec_t kept_until;
+    unsigned demand; /* in the last tick */
 };
 
 struct catalogs {
@@ -48,6 +51,7 @@ struct catalogs {
     int n_asked;                         /* databases that are being asked */
     usec_t looked_at[REPL_CLUSTERS_MAX]; /* for what has moved */
     bool looking[REPL_CLUSTERS_MAX];
+    int n_kept[REPL_CLUSTERS_MAX];
 };
 
 /* Of a database: a command wants it for itself; there is none of the name, or another one; a worker has not used it for long. */
@@ -199,12 +203,20 @@ static enum check_verdict record_check(const struct entry *e, enum background_ki
     return failed_checks_record(e->owner->proxy, check, why ? why : &none);
 }
 
+static void uncount_kept(struct entry *e)
+{
+    e->owner->n_kept[e->cluster] -= e->kept_until != 0;
+    BUG_ON(e->owner->n_kept[e->cluster] < 0);
+    e->kept_until = 0;
+}
+
 /* There is no such database, or not any more, or nobody has used it for long. Sessions without a catalog ask for one again
  * (catalogs_miss). */
 static void forget(struct entry *e)
 {
     record_check(e, BACKGROUND_CATALOG, NULL);
     record_check(e, BACKGROUND_CODE, NULL);
+    uncount_kept(e);
     HASH_DEL(e->owner->all, e);
     catalog_unref(e->current);
     e->current = NULL;
@@ -305,6 +317,7 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
     ref->as_of = e->version_asked_at;
     const bool same_code = e->current && e->code[0] && strcmp(e->code, e->loading_code) == 0;
     ref->code_at = same_code ? e->current->code_at : e->asked_at;
+    atomic_init(&ref->verified_since, e->version_asked_at);
     atomic_init(&ref->verified_until,
                 e->loading_code[0] ? e->version_asked_at + CATALOG_WATCH_BOUND : 0);
     catalog_unref(e->current);
@@ -327,8 +340,11 @@ static bool verify_code(struct entry *e, const char *code, usec_t asked_at)
     if (!code || !e->current)
         return true;
     const bool same = strcmp(code, e->code) == 0;
+    /* Code that came and went during a lapse leaves the same answer, and its settings on the servers. */
+    if (asked_at > atomic_load_explicit(&e->current->verified_until, memory_order_relaxed))
+        atomic_store_explicit(&e->current->verified_since, asked_at, memory_order_relaxed);
     atomic_store_explicit(&e->current->verified_until, same ? asked_at + CATALOG_WATCH_BOUND : 0,
-                          memory_order_relaxed);
+                          memory_order_release);
     if (!same) {
         e->code[0] = '\0';
         e->watch.code_differs = true;
@@ -480,9 +496,19 @@ static void on_code(void *arg, const struct query_result *r, const struct err *e
     free(k);
 }
 
+static int kept_max(const struct catalogs *c)
+{
+    return catalog_watch_kept_max((int)c->proxy->conf->tanist.node_headroom);
+}
+
+/* Begins a check, if one is due and has a connection or room for one. */
 static void check_code(struct entry *e, usec_t now)
 {
     struct err err = {0};
+    int *n_kept = &e->owner->n_kept[e->cluster];
+    if (!catalog_watch_code_due(&e->watch, now) ||
+        (!e->kept_until && *n_kept >= kept_max(e->owner)))
+        return;
     struct code_check *k = malloc(sizeof(*k));
     if (!k)
         return;
@@ -493,25 +519,71 @@ static void check_code(struct entry *e, usec_t now)
                                     .sql = catalog_sql_code,
                                     .timeout = CATALOG_WATCH_BOUND,
                                     .keep = CATALOG_WATCH_BOUND};
-    if (manager_query(e->owner->proxy->manager, &spec, on_code, k, &err) < 0)
+    if (manager_query(e->owner->proxy->manager, &spec, on_code, k, &err) < 0) {
         free(k);
-    else
-        e->watch.code_next_at = USEC_NEVER;
+        return;
+    }
+    e->watch.code_next_at = USEC_NEVER;
+    *n_kept += !e->kept_until;
+    e->kept_until = now + spec.keep;
+}
+
+/* Closes the kept connection, unless the catalog is being read on it: a load that fails is not repeated for long. */
+static void stop_checks(struct entry *e)
+{
+    if (e->current)
+        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
+    e->demand = 0;
+    if (!e->kept_until || e->busy)
+        return;
+    uncount_kept(e);
+    manager_query_leave(e->owner->proxy->manager, e->cluster, e->dbname);
+}
+
+/* In each cluster, the busiest database without checks may take the place of the least busy one with them. */
+static void choose_checked(struct catalogs *c, usec_t now)
+{
+    struct entry *least[REPL_CLUSTERS_MAX] = {0}, *most[REPL_CLUSTERS_MAX] = {0}, *e, *tmp;
+    HASH_ITER(hh, c->all, e, tmp)
+    {
+        const int i = e->cluster;
+        e->demand =
+            e->current ? atomic_exchange_explicit(&e->current->demand, 0, memory_order_relaxed) : 0;
+        if (now >= e->kept_until)
+            uncount_kept(e);
+        if (e->kept_until && (!least[i] || e->demand < least[i]->demand))
+            least[i] = e;
+        if (!e->kept_until && catalog_watch_code_due(&e->watch, now) &&
+            e->demand > (most[i] ? most[i]->demand : 0))
+            most[i] = e;
+    }
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        const int room = kept_max(c) - c->n_kept[i];
+        if (least[i] && (room < 0 || (room == 0 && most[i] &&
+                                      catalog_watch_displaces(most[i]->demand, least[i]->demand))))
+            stop_checks(least[i]);
+        if (most[i])
+            check_code(most[i], now);
+    }
+}
+
+void catalogs_pause(struct catalogs *c, int cluster, const char *dbname)
+{
+    struct entry *e, *tmp;
+    HASH_ITER(hh, c->all, e, tmp)
+    if (!dbname || (e->cluster == cluster && strcmp(e->dbname, dbname) == 0))
+        stop_checks(e);
 }
 
 void catalogs_tick(struct catalogs *c)
 {
     const usec_t now = worker_now();
-    unsigned n_checked = 0;
     struct entry *e, *tmp;
+    choose_checked(c, now);
     HASH_ITER(hh, c->all, e, tmp)
     {
-        const unsigned demand =
-            e->current ? atomic_exchange_explicit(&e->current->demand, 0, memory_order_relaxed) : 0;
-        if (catalog_watch_code_due(&e->watch, now, demand, n_checked)) {
+        if (e->demand > 0)
             check_code(e, now);
-            n_checked++;
-        }
         const bool used = now - used_at(e) < CATALOG_WATCH_FRESH;
         if (used && !c->looking[e->cluster] &&
             now - c->looked_at[e->cluster] >= CATALOG_WATCH_FRESH)
@@ -577,6 +649,24 @@ static void on_news(struct loop_msg *m, struct loop *on)
     free(n);
 }
 
+static bool runs_out(const struct catalog_ref *r, usec_t now)
+{
+    return atomic_load_explicit(&r->verified_until, memory_order_relaxed) - now <
+           CATALOG_WATCH_RENEW;
+}
+
+static void on_demand(struct loop_msg *m, struct loop *on)
+{
+    (void)on;
+    struct note *n = CONTAINER_OF(m, struct note, msg);
+    struct entry *e =
+        n->proxy->stopping ? NULL : entry_find(n->proxy->catalogs, n->cluster, n->dbname);
+    const usec_t now = worker_now();
+    if (e && e->current && runs_out(e->current, now))
+        check_code(e, now);
+    free(n);
+}
+
 static void tell(struct worker *w, const struct note *what, const char *dbname,
                  void (*run)(struct loop_msg *m, struct loop *on))
 {
@@ -590,6 +680,21 @@ static void tell(struct worker *w, const struct note *what, const char *dbname,
     n->msg.run = run;
     if (!loop_post(&w->proxy->loop, &n->msg))
         free(n);
+}
+
+bool catalogs_verified(struct pool_group *g, usec_t since)
+{
+    struct catalog_ref *r = g->catalog;
+    const usec_t now = worker_now();
+    if (!r)
+        return false;
+    /* The count stops early, so that busy workers only read this cache line. Only the first call of a tick may send a message. */
+    if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX &&
+        atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed) == 0 && runs_out(r, now))
+        tell(g->w, &(struct note){.cluster = g->cluster}, g->dbname, on_demand);
+    return now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&
+           since >= atomic_load_explicit(&r->verified_since, memory_order_relaxed) &&
+           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
 }
 
 void catalogs_want(struct worker *w, int cluster, const char *dbname)

@@ -19,7 +19,12 @@ void catalogs_tick(struct catalogs *c);
 
 /* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */
 const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname);
+/* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
+void catalogs_pause(struct catalogs *c, int cluster, const char *dbname);
 
+/* Worker's thread. Has the primary had the code that the group's catalog describes, by checks without a lapse from `since` until
+ * at most CATALOG_WATCH_BOUND ago? The manager checks only databases of which this is asked, and begins at the first call. */
+bool catalogs_verified(struct pool_group *g, usec_t since);
 /* Worker's thread: asks for the catalog of the group's database. It is delivered to all workers: group->catalog of every
  * group with that database is replaced. */
 void catalogs_want(struct worker *w, int cluster, const char *dbname);

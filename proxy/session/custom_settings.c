@@ -3,7 +3,7 @@
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
  * look; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
- * describe the node's code (catalog_ref_is_verified), no code that sets has run there, and the session's own batch asks for no
+ * describe the node's code (catalogs_verified), no code that sets has run there, and the session's own batch asks for no
  * setting. A new catalog marks every used server as unsure (catalogs.c), which covers what ran before the change was noticed.
  *
  * Custom settings that a server has heard of: nothing makes PostgreSQL forget such a name: where it was set once it is
@@ -52,12 +52,12 @@ static bool may_run_older_code(const struct server *s)
 /* Must a server that others have used be reset before the session's batch? */
 static bool needs_reset(const struct session *ss, const struct server *s)
 {
-    const struct pool_group *g = ss->group;
+    struct pool_group *g = ss->group;
     const bool begins = ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
         (begins && g->custom.len > 0))
         return true;
-    return s->unsure || !g->catalog || !catalog_ref_is_verified(g->catalog, worker_now());
+    return s->unsure || !catalogs_verified(g, USEC_NEVER);
 }
 
 bool session_takes_over(struct session *ss)

@@ -22,7 +22,7 @@ my $t = Tanist->new(cluster => $c, settings => {
         auth           => { auth_query => q('SELECT * FROM public.passwords WHERE rolname = $1') },
         failover       => { mode       => 'follow' },
         tanist         => { workers    => 1 },
-        'pool *'       => { pool_size => 1 },
+        'pool *'       => { server_reset_query_always => 'on', pool_size => 1 },
     });
 $t->start;
 
@@ -80,6 +80,10 @@ SQL
     is(failing(), 'catalog', 'the console shows it');
     my $refusals = () = PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile) =~ /permission denied for database/g;
     is($refusals, 1, 'the refused login is not repeated at once');
+
+    # Checks of code would have been refused too, and counted above. They begin only now.
+    $t->set('pool *', server_reset_query_always => 'off');
+    $t->reload;
     $app->value('SELECT * FROM sets');
     is($t->wire->value(q(SELECT setting FROM pg_settings WHERE name = 'work_mem')), 4096, 'what unknown code sets does not reach another session');
     is($app->value('SHOW work_mem'), '7MB', 'it follows its own session');

@@ -7,6 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
+use List::Util qw(max);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use TestEnv qw(eventually_ok poll_until);
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
@@ -14,18 +15,36 @@ use Test::More;
 
 my $BOUND = 2;
 my $SETS  = q(set_config('search_path', 'elsewhere', false));
+my $UPDATES = q(UPDATE pg_settings SET setting = 'elsewhere' WHERE name = 'search_path');
 
-# Each has a database of its name: a statement, and the change that makes it set the search path.
+sub thousand { return "DO \$\$ BEGIN FOR i IN 1 .. 1000 LOOP EXECUTE format('$_[0]', i); END LOOP; END \$\$" }
+
+# Each has a database of its name: a statement, and the change that makes it set the search path. Some need more objects.
 my %cases = (
     by_function => [ 'SELECT f(1, 1)',            "CREATE OR REPLACE FUNCTION f(int, int) RETURNS text STABLE LANGUAGE plpgsql AS \$\$ BEGIN RETURN $SETS; END \$\$" ],
     by_view     => [ 'SELECT * FROM v',           "CREATE OR REPLACE VIEW v AS SELECT $SETS AS a" ],
     by_trigger  => [ 'INSERT INTO t VALUES (1)',  'CREATE TRIGGER sets BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION loud_trigger()' ],
     by_policy   => [ 'SELECT count(*) FROM t',    "ALTER POLICY p ON t USING ($SETS <> '')" ],
     by_default  => [ 'INSERT INTO t VALUES (1)',  "ALTER TABLE t ALTER b SET DEFAULT $SETS" ],
+    by_update   => [ 'SELECT f(1, 1)',            "CREATE OR REPLACE FUNCTION f(int, int) RETURNS text LANGUAGE plpgsql AS \$\$ BEGIN $UPDATES; RETURN ''; END \$\$" ],
+    by_rule     => [ 'INSERT INTO t VALUES (1)',  "CREATE RULE sets AS ON INSERT TO t DO INSTEAD $UPDATES" ],
+    by_child    => [ 'UPDATE parent SET a = a',   'ALTER TABLE child INHERIT parent', <<'SQL' ],
+CREATE TABLE parent (a int);
+CREATE TABLE sibling () INHERITS (parent);
+CREATE TABLE child AS SELECT 1 AS a;
+CREATE TRIGGER sets BEFORE UPDATE ON child FOR EACH ROW EXECUTE FUNCTION loud_trigger();
+GRANT ALL ON parent TO app;
+SQL
+    by_security => [ 'SELECT count(*) FROM t', 'ALTER TABLE t ENABLE ROW LEVEL SECURITY',
+        "ALTER TABLE t DISABLE ROW LEVEL SECURITY; ALTER POLICY p ON t USING ($SETS <> '');" . thousand('CREATE TYPE x%s AS ()') ],
+    by_rename => [ 'SELECT * FROM v', 'ALTER VIEW v RENAME TO old; ALTER VIEW sets RENAME TO v',
+        "CREATE VIEW sets AS SELECT $SETS AS a; GRANT ALL ON sets TO app;" . thousand('CREATE SEQUENCE x%s') ],
+    by_schema   => [ 'SELECT 1',                  'ALTER SCHEMA spare RENAME TO renamed', 'CREATE SCHEMA spare' ],
     by_operator => [ 'SELECT 1 ### 1',            'DROP OPERATOR ### (int, int); CREATE OPERATOR ### (LEFTARG = int, RIGHTARG = int, FUNCTION = loud)' ]);
 my $QUIET = q(CREATE OR REPLACE FUNCTION f(int, int) RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN 'quiet'; END $$);
 
 my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', q(CREATE ROLE second LOGIN PASSWORD 'second-secret'));
 $c->sql('pg1', "CREATE DATABASE $_") for keys %cases;
 $c->sql('pg1', <<"SQL", $_) for 'app', keys %cases;
 $QUIET;
@@ -43,6 +62,7 @@ CREATE TABLE elsewhere.place AS SELECT 'elsewhere'::text AS name;
 GRANT ALL ON v, t, place, elsewhere.place TO app;
 GRANT USAGE ON SCHEMA elsewhere TO app;
 SQL
+$c->sql('pg1', $cases{$_}[2], $_) for grep { $cases{$_}[2] } keys %cases;
 for my $node (qw(pg1 pg2)) {
     $c->sql($node, $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
 }
@@ -87,6 +107,15 @@ subtest 'at the defaults' => sub {
     must($many[0], 'RESET search_path');
 };
 
+sub kept { return $c->sql('pg1', q(SELECT string_agg(datname, ',' ORDER BY datname) FROM pg_stat_activity WHERE usename = 'tanist' AND query LIKE '%pg_event_trigger%' AND query NOT LIKE '%pg_stat_get%' AND pid <> pg_backend_pid())) }
+
+subtest 'the checks lapse' => sub {
+    eventually_ok(sub { take_turns(); kept() eq 'app' }, 'the checks keep a connection');
+    $t->console('PAUSE app');
+    eventually_ok(sub { kept() eq '' }, 'a paused database has none');
+    $t->console('RESUME app');
+};
+
 subtest 'server_reset_query_always = on' => sub {
     $t->set('pool *', server_reset_query_always => 'on');
     $t->reload;
@@ -105,7 +134,12 @@ subtest 'code is changed directly on the primary' => sub {
             $leaks{$db} = 1 if $pairs{$db}[1]->value('SELECT name FROM place') ne 'here';
         }
     };
+    my $n_kept = sub { $turn->(); scalar(my @names = split /,/, kept()) };
+    eventually_ok(sub { max(map { $n_kept->() } 1 .. 3) == 2 }, 'two databases are checked at the default node_headroom');
+    $t->set('tanist', node_headroom => 20);
+    $t->reload;
     eventually_ok(sub { resets('pg1', sub { $turn->() for 1 .. 20 }) == 0 }, 'there are no resets before');
+    my $mark = $t->log_offset;
     for my $db (keys %cases) {
         $c->sql('pg1', $cases{$db}[1], $db);
         $turn->() for 1 .. 10;
@@ -114,6 +148,7 @@ subtest 'code is changed directly on the primary' => sub {
     $turn->() while now() < $after;
     %leaks = ();
     $turn->() while now() < $after + $BOUND;
+    eventually_ok(sub { $turn->(); grep { $_->{msg} =~ /database by_schema:/ } $t->events('catalog.loaded', $mark) }, 'a renamed schema has the catalog read again');
     for my $db (sort keys %cases) {
         ok(!$leaks{$db}, "$db: nothing leaks after the bound");
         $_->terminate for @{ $pairs{$db} };

@@ -174,7 +174,7 @@ void catalog_write_sql(struct strbuf *b);
  * catalog_sql_code says. */
 extern const char *const catalog_sql_version;
 /* One row with a text of less than CATALOG_CODE_MAX bytes that changes with the commit that changes what statements run; NULL on a
- * replica. Its cost grows with the code of the database, not with its relations. */
+ * replica. Its cost grows with the code, the schemas and the partitions of the database, not with its other relations. */
 enum { CATALOG_CODE_MAX = 48 };
 extern const char *const catalog_sql_code;
 /* From any database: rows (database, a number that changes when rows of whatever table of it have changed). */

@@ -168,16 +168,19 @@ static const char sql_uses[] =
     " UNION ALL SELECT -oid::int8, oid::int8 FROM pg_catalog.pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')),";
 
 /* What may change the session, and what may ask for a custom setting. A body in a language that we cannot read is believed if it is
- * not volatile. A SET is looked for where a statement may begin, with comments and without (UPDATE has SET too). */
+ * not volatile. A SET is looked for where a statement may begin, with comments and without (UPDATE has SET too). An UPDATE of
+ * pg_settings is a SET, by a rule of that view. */
 static const char sql_loud[] =
     " loud(node) AS (SELECT f.oid::int8 FROM fn f WHERE CASE WHEN f.oid < 16384 THEN f.name IN (SELECT name FROM node WHERE loud)"
     " WHEN f.trusted THEN false"
     " WHEN f.lanname IN ('sql', 'plpgsql') THEN f.prosrc ~* '\\m(reset|discard|listen|unlisten|load|prepare|deallocate|execute|"
-    "temp|temporary|pg_temp|hold|create|drop|do[[:space:]]+(\\$|language)|dblink)\\M|pg_temp_|dblink_|\\mu&\"'"
+    "temp|temporary|pg_temp|hold|create|drop|do[[:space:]]+(\\$|language)|dblink)\\M|\\mupdate\\M.*\\mpg_settings\\M|pg_temp_|dblink_|\\mu&\"'"
     " OR f.prosrc ~* '(^|[;>*/'']|\\m(begin|then|else|loop|atomic)\\M)[[:space:]]*set\\M'"
     " OR pg_catalog.regexp_replace(f.prosrc, '--[^\\n]*|/[*].*?[*]/', ' ', 'g') ~* '(^|[;>]|\\m(begin|then|else|loop)\\M)[[:space:]]*set\\M'"
     " WHEN f.lanname IN ('c', 'internal') THEN f.provolatile = 'v' AND f.prokind <> 'a' AND f.name !~ '^(uuid_generate_|gen_random_|gen_salt$)'"
     " ELSE f.provolatile <> 'i' END"
+    " UNION SELECT owner FROM tree WHERE what IN ('f', 'w') AND body LIKE '%:commandType 2 %'"
+    " AND owner IN (SELECT owner FROM refs WHERE kind = 'rel' AND ref = 'pg_catalog.pg_settings'::regclass)"
     " UNION SELECT u.over FROM loud l JOIN uses u ON u.under = l.node),"
     " asks(node) AS (SELECT owner FROM asked WHERE name IS NULL OR name LIKE '%.%' UNION SELECT u.over FROM asks a JOIN uses u ON u.under = a.node),"
     /* What takes a session-level advisory lock. The C names of the built-in functions match as well. */
@@ -298,7 +301,8 @@ const char *const catalog_sql_moved = MOVED " WHERE d.datallowconn";
 
 /* The counters below will not do for a bound: a backend reports them ten seconds late, or behind its next transaction. A changed row
  * has another xmin at once. Catalogs of code are read whole, and pg_depend shows every use of a function that is not built in. Those
- * that grow with the relations are read from their end, where new defaults, constraints and triggers are. */
+ * that grow with the relations are read from their end, where new defaults, constraints and triggers are. Only
+ * pg_inherits has no end at which a new row is, but its rows are narrow. */
 #define ALL_OF(catalog) " UNION ALL SELECT xmin FROM pg_catalog." catalog " WHERE oid >= 16384"
 #define NEWEST_OF(catalog, among, those) \
     " UNION ALL SELECT xmin FROM (SELECT xmin, " those " AS counts FROM pg_catalog." catalog " WHERE " among \
@@ -307,7 +311,10 @@ const char *const catalog_sql_moved = MOVED " WHERE d.datallowconn";
     "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.concat(pg_catalog.count(*), '/', pg_catalog.sum(x::text::int8)) END" \
     " FROM (SELECT xmin FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_proc'::regclass AND refobjid >= 16384" \
     ALL_OF("pg_proc") ALL_OF("pg_rewrite") ALL_OF("pg_policy") ALL_OF("pg_operator") ALL_OF("pg_cast") ALL_OF("pg_event_trigger") \
-    NEWEST_OF("pg_class", "relpersistence <> 't'", "relkind IN ('r', 'p', 'v', 'f', 'c')") \
+    " UNION ALL SELECT xmin FROM pg_catalog.pg_namespace WHERE pg_catalog.left(nspname, 3) <> 'pg_'" \
+    " UNION ALL SELECT xmin FROM pg_catalog.pg_inherits" \
+    " UNION ALL SELECT (SELECT xmin FROM pg_catalog.pg_class WHERE oid = polrelid) FROM pg_catalog.pg_policy" \
+    NEWEST_OF("pg_class", "relpersistence <> 't' AND relkind IN ('r', 'p', 'v', 'f', 'c')", "true") \
     NEWEST_OF("pg_attrdef", "true", "true") NEWEST_OF("pg_trigger", "true", "true") \
     NEWEST_OF("pg_constraint", "true", "contype IN ('c', 'f')") NEWEST_OF("pg_type", "true", "typtype = 'd'") ") c(x)"
 const char *const catalog_sql_code = CODE;

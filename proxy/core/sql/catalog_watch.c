@@ -9,7 +9,9 @@ enum {
     /* Neither the checks of code nor the loads that they cause keep a backend busy for more than this part of the time. */
     CODE_PAUSE_FACTOR = 16,
     CODE_FAILED_SEC = 5,
-    DEMAND_STEP = 8,
+    /* The part of node_headroom that is left to the control connections and an administrator. */
+    HEADROOM_LEFT = 3,
+    KEPT_MAX = 16,
     /* An asynchronous commit is flushed within three times wal_writer_delay. */
     FLUSH_SEC = 1
 };
@@ -68,12 +70,21 @@ bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now)
     return now - w->used_at > KEPT_SEC * USEC_PER_SEC;
 }
 
-bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now, unsigned demand,
-                            unsigned n_checked)
+bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now)
 {
-    const unsigned needed = 1 + DEMAND_STEP * n_checked;
-    return demand >= needed && needed <= CATALOG_WATCH_DEMAND_MAX && !w->code_differs &&
-           now >= w->code_next_at;
+    return !w->code_differs && now >= w->code_next_at;
+}
+
+int catalog_watch_kept_max(int headroom)
+{
+    const int room = headroom - HEADROOM_LEFT;
+    return room < 1 ? 1 : room > KEPT_MAX ? KEPT_MAX : room;
+}
+
+/* A change of places costs a login and a reset of every connection, so databases that are about as busy do not take turns. */
+bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept)
+{
+    return demand > 2 * demand_of_kept;
 }
 
 void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed)

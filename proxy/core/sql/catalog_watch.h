@@ -12,8 +12,11 @@
 /* A check of a database's code holds for so long from the moment it was asked: the bound of doc/guarantees.md. */
 #define CATALOG_WATCH_BOUND (2 * USEC_PER_SEC)
 
-/* More demand than this makes no difference to catalog_watch_code_due. */
-enum { CATALOG_WATCH_DEMAND_MAX = 128 };
+/* A check that holds for less than this may run out before the next tick has had its answer. */
+#define CATALOG_WATCH_RENEW (CATALOG_WATCH_BOUND * 5 / 8)
+
+/* Databases with more demand than this in a tick count as equally busy. */
+enum { CATALOG_WATCH_DEMAND_MAX = 1024 };
 
 struct catalog_watch {
     usec_t used_at;    /* a session used the database then, or wanted to */
@@ -40,10 +43,12 @@ bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now);
 /* Has nobody used the database for long? */
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now);
 
-/* Is its code to be checked in this tick? demand: how many resets a check could have saved since the last tick. n_checked: the
- * databases that are checked in this tick already. Each check keeps a connection, so each further one needs more demand. */
-bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now, unsigned demand,
-                            unsigned n_checked);
+/* May a check of its code begin? */
+bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now);
+/* How many databases of a cluster may be checked at a time. Each keeps a connection, which comes out of node_headroom. */
+int catalog_watch_kept_max(int headroom);
+/* Does a database take the place of one that is checked? Demand is the number of resets that a check could save in a tick. */
+bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept);
 /* Records the end of such a check. One that fails or takes long is repeated less often. */
 void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed);
 /* Has a replica with these times (struct topo_node) replayed the code that was committed before code_at? */
