@@ -1,4 +1,4 @@
-/* A daemon's seat among several. Follows replication/cluster/cluster_council.c; without a store all of it answers as a single daemon
+/* A daemon's seat among several. Follows replication/cluster; without a store all of it answers as a single daemon
  * must. */
 #include <string.h>
 

@@ -119,7 +119,5 @@ void session_undo_since(struct session *ss, uint64_t first, struct pstmt *unname
 /* Returns true, and its name there, if s has the session's named statement and a Bind needs nothing else. Sends nothing. */
 bool session_statement_ready(const struct session *ss, struct server *s, struct slice name,
                              char out[PSTMT_NAME_MAX]) MUST_CHECK;
-/* As session_set_unnamed, for a request that goes to s. What s has as its unnamed statement is unknown from now on. */
-void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *p);
 
 #endif

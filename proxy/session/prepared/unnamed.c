@@ -36,13 +36,6 @@ void session_set_unnamed(struct session *ss, struct pstmt *p)
     pstmt_assign(&ss->unnamed_done, p);
 }
 
-void session_set_unnamed_on(struct session *ss, struct server *s, struct pstmt *p)
-{
-    BUG_ON(ss->server != NULL);
-    session_set_unnamed(ss, p);
-    server_forget_unnamed(s);
-}
-
 void session_query_sent(struct session *ss)
 {
     unnamed_sent(ss, NULL);
