@@ -103,7 +103,8 @@ struct server {
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */
-    bool unsure; /* it may have settings that params does not tell */
+    usec_t used_since; /* the first use since the login or the last reset */
+    bool unsure;       /* it may have settings that params does not tell */
     uint16_t
         knew; /* so many bytes of the group's names were known when code first set there what it liked; KNEW_ALL: it never did */
     struct sstmt_set prepared;

@@ -57,7 +57,14 @@ static bool needs_reset(const struct session *ss, const struct server *s)
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
         (begins && g->custom.len > 0))
         return true;
-    return s->unsure || !catalogs_verified(g, USEC_NEVER);
+    return s->unsure || !catalogs_verified(g, s->used_by ? s->used_since : USEC_NEVER);
+}
+
+static void mark_used(struct server *s, uint64_t by)
+{
+    if (s->used_by == 0)
+        s->used_since = worker_now();
+    s->used_by = by;
 }
 
 bool session_takes_over(struct session *ss)
@@ -66,7 +73,7 @@ bool session_takes_over(struct session *ss)
     const bool others = s->used_by != 0 && s->used_by != ss->serial;
     if (others && needs_reset(ss, s))
         return true;
-    s->used_by = others ? SEVERAL : ss->serial;
+    mark_used(s, others ? SEVERAL : ss->serial);
     s->unsure |= may_run_older_code(s);
     return false;
 }
@@ -74,6 +81,7 @@ bool session_takes_over(struct session *ss)
 void session_forgets(struct server *s, const struct session *ss)
 {
     s->used_by = ss ? ss->serial : 0;
+    s->used_since = worker_now();
     s->unsure = may_run_older_code(s);
 }
 
@@ -95,7 +103,7 @@ bool session_can_share(const struct session *ss, const struct server *s)
 
 void session_shares(struct server *s)
 {
-    s->used_by = SEVERAL;
+    mark_used(s, SEVERAL);
 }
 
 /* No program tells '' from NULL in tanist.*, so these names are no reason to replace a connection. */

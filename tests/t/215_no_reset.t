@@ -110,10 +110,24 @@ subtest 'at the defaults' => sub {
 sub kept { return $c->sql('pg1', q(SELECT string_agg(datname, ',' ORDER BY datname) FROM pg_stat_activity WHERE usename = 'tanist' AND query LIKE '%pg_event_trigger%' AND query NOT LIKE '%pg_stat_get%' AND pid <> pg_backend_pid())) }
 
 subtest 'the checks lapse' => sub {
+    my ($one, $other) = @many;
     eventually_ok(sub { take_turns(); kept() eq 'app' }, 'the checks keep a connection');
     $t->console('PAUSE app');
     eventually_ok(sub { kept() eq '' }, 'a paused database has none');
     $t->console('RESUME app');
+
+    my $after = now() + $BOUND;
+    poll_until(sub { must($one, 'UPDATE t SET a = a WHERE a = 0'); $after = now() + $BOUND if kept() ne ''; now() > $after });
+    $c->sql('pg1', 'CREATE TRIGGER sets BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION loud_trigger()', 'app');
+    must($one, 'INSERT INTO t VALUES (1)');
+    $c->sql('pg1', 'DROP TRIGGER sets ON t', 'app');
+
+    # Sessions of another pool have the checks resumed.
+    my @others = map { $t->wire('app', user => 'second') } 1 .. 2;
+    eventually_ok(sub { resets('pg1', sub { must($_, 'SELECT 1') for @others, @others }) == 0 }, 'they resume on demand');
+    is($other->value('SELECT name FROM place'), 'here', 'code that came and went meanwhile leaks nothing');
+    must($one, 'RESET search_path');
+    $_->terminate for @others;
 };
 
 subtest 'server_reset_query_always = on' => sub {
