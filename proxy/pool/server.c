@@ -353,6 +353,9 @@ void server_relink(struct server *s, struct lease *to)
 {
     BUG_ON(s->state != SERVER_LINKED);
     BUG_ON(to->in || to->place);
+    /* The window counts each read by itself, lest a full send pass for a long hold. */
+    holds_end(s);
+    holds_begin(s);
     assign(s, to);
 }
 

@@ -35,8 +35,8 @@ static void a_kind_shares_after_enough_short_calls(void **state)
 
 static void one_bad_call_starts_the_count_again(void **state)
 {
-    const struct share_call bad[] = {{.took = SHARE_SLOW_US},
-                                     {.took = 3600 * USEC_PER_SEC},
+    const struct share_call bad[] = {{.took = SHARE_SLOW_US, .own = SHARE_SLOW_US, .shared = true},
+                                     {.took = 3600 * USEC_PER_SEC, .own = 3600 * USEC_PER_SEC},
                                      {.took = 100, .answer_bytes = SHARE_ANSWER_MAX + 1},
                                      {.took = 100, .failed = true}};
     (void)state;
@@ -61,29 +61,66 @@ static void the_best_time_counts_not_the_load(void **state)
     share_history_add(&h, &loaded);
     assert_true(share_history_allows(&h));
 
-    /* A best time from before a slow call is forgotten. */
-    share_history_add(&h, &(struct share_call){.took = SHARE_SLOW_US});
+    /* A best time is forgotten with the credit. */
+    share_history_add(&h, &(struct share_call){.failed = true});
     for (int i = 0; i < SHARE_RUNS; i++)
         share_history_add(&h, &loaded);
     assert_false(share_history_allows(&h));
 }
 
-/* A slow call has on average half of a full send behind it. */
+static void a_stall_does_not_end_a_long_history(void **state)
+{
+    const struct share_call slow = {.took = SHARE_SLOW_US, .own = SHARE_SLOW_US, .shared = true};
+    struct share_history h = after(SHARE_CREDIT_MAX, &quick);
+    (void)state;
+    for (int i = 0; i < 4 * SHARE_DEPTH; i++)
+        share_history_add(&h,
+                          i % SHARE_DEPTH ? &(struct share_call){.took = SHARE_SLOW_US} : &slow);
+    assert_true(share_history_allows(&h));
+    share_history_add(&h,
+                      &(struct share_call){.took = SHARE_VERY_SLOW_US, .own = SHARE_VERY_SLOW_US});
+    assert_false(share_history_allows(&h));
+}
+
+/* Sharing is what ends the stalls of an overloaded node, so they must not keep it from beginning. */
+static void stalls_of_calls_that_do_not_share_cost_nothing(void **state)
+{
+    const struct share_call slow = {.took = SHARE_SLOW_US, .own = SHARE_SLOW_US};
+    struct share_history h = {0};
+    (void)state;
+    for (int i = 0; i < SHARE_RUNS; i++) {
+        share_history_add(&h, &slow);
+        assert_false(share_history_allows(&h));
+        share_history_add(&h, &quick);
+    }
+    assert_true(share_history_allows(&h));
+}
+
+/* Returns how many calls in a thousand are queued behind a slow one, which has on average half of a full send behind it. */
+static int delayed_permille(uint64_t one_in, usec_t slow_us)
+{
+    enum { CALLS = 500000 };
+    struct share_history h = {0};
+    struct prng rng;
+    int delayed = 0;
+    prng_init(&rng, one_in);
+    for (int i = 0; i < CALLS; i++) {
+        const bool slow = prng_next(&rng) % one_in == 0;
+        delayed += slow && share_history_allows(&h) ? (SHARE_DEPTH - 1) / 2 : 0;
+        share_history_add(&h, slow ? &(struct share_call){.took = slow_us,
+                                                          .own = slow_us,
+                                                          .shared = share_history_allows(&h)}
+                                   : &quick);
+    }
+    return delayed / (CALLS / 1000);
+}
+
 static void few_reads_are_queued_behind_slow_ones(void **state)
 {
-    enum { CALLS = 1000000 };
-    struct prng rng;
     (void)state;
-    prng_init(&rng, 1);
     for (uint64_t one_in = 2; one_in <= 8192; one_in *= 2) {
-        struct share_history h = {0};
-        int delayed = 0;
-        for (int i = 0; i < CALLS; i++) {
-            const bool slow = prng_next(&rng) % one_in == 0;
-            delayed += slow && share_history_allows(&h) ? (SHARE_DEPTH - 1) / 2 : 0;
-            share_history_add(&h, slow ? &(struct share_call){.took = 200000} : &quick);
-        }
-        assert_in_range(delayed, 0, CALLS / 90);
+        assert_in_range(delayed_permille(one_in, SHARE_VERY_SLOW_US), 0, 11);
+        assert_in_range(delayed_permille(one_in, SHARE_SLOW_US), 0, 28);
     }
 }
 
@@ -165,6 +202,8 @@ int main(void)
         cmocka_unit_test(a_kind_shares_after_enough_short_calls),
         cmocka_unit_test(one_bad_call_starts_the_count_again),
         cmocka_unit_test(the_best_time_counts_not_the_load),
+        cmocka_unit_test(a_stall_does_not_end_a_long_history),
+        cmocka_unit_test(stalls_of_calls_that_do_not_share_cost_nothing),
         cmocka_unit_test(few_reads_are_queued_behind_slow_ones),
         cmocka_unit_test(forms_of_requests),
         cmocka_unit_test(a_long_request_does_not_share),

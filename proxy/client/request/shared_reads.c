@@ -38,9 +38,12 @@ void shared_reads_note(struct client *c, usec_t now)
 {
     const struct batch *b = c->batch;
     struct share_history *h = is_lone_read(c) ? statements_sharing(&c->w->costs, b->cost) : NULL;
+    const usec_t due_since = c->shared ? c->shared->head_since : b->started;
     c->runs_alone = false;
     if (h)
         share_history_add(h, &(struct share_call){.took = now - b->started,
+                                                  .own = now - due_since,
+                                                  .shared = c->shared != NULL,
                                                   .answer_bytes = b->answer_bytes,
                                                   .failed = b->error != BATCH_FINE});
 }
@@ -236,6 +239,7 @@ void shared_reads_pass_on(struct client *head, usec_t now)
         return;
     }
     q->owed--;
+    q->head_since = now;
     head->shared = NULL;
     next->shared = q;
     client_wait_end(next);

@@ -104,7 +104,7 @@ void shared_queue_sent(struct shared_queue *q, usec_t now)
     list_remove(&q->w->shared.open, &q->node);
     list_push_back(&q->w->shared.sent, &q->node);
     q->state = SHARED_SENT;
-    q->since = now;
+    q->since = q->head_since = now;
 }
 
 void shared_queue_free(struct shared_queue *q)

@@ -35,6 +35,8 @@ struct shared_queue {
     enum shared_state state;
     /* When it was opened; from SHARED_SENT on, when it was sent. */
     usec_t since;
+    /* From SHARED_SENT on: when the answer of the present head became due. */
+    usec_t head_since;
 
     /* What its clients have in common. The pointers are only compared: the clients hold the references. */
     const struct pool_group *group;

@@ -6,21 +6,24 @@
 #include "proxy/wire/msgtype.h"
 #include "replication/base/bug.h"
 
-static_assert(SHARE_SLOW_US <= UINT16_MAX, "best_us holds every time that is not slow");
+static_assert(SHARE_CREDIT_MAX <= UINT16_MAX && SHARE_SLOW_US <= UINT16_MAX,
+              "a history holds them");
 static_assert(SHARE_SHORT_US <= SHARE_BUDGET_US, "one short read fits into a send");
 
 void share_history_add(struct share_history *h, const struct share_call *call)
 {
-    BUG_ON(call->took < 0);
-    BUG_ON(h->runs > SHARE_RUNS);
-    if (call->failed || call->took >= SHARE_SLOW_US || call->answer_bytes > SHARE_ANSWER_MAX) {
-        h->runs = 0;
-        return;
+    BUG_ON(call->own < 0 || call->own > call->took);
+    BUG_ON(h->credit > SHARE_CREDIT_MAX);
+    if (call->failed || call->own >= SHARE_VERY_SLOW_US || call->answer_bytes > SHARE_ANSWER_MAX) {
+        h->credit = 0;
+    } else if (call->own >= SHARE_SLOW_US && call->shared) {
+        h->credit = h->credit > SHARE_RUNS ? (uint16_t)(h->credit - SHARE_RUNS) : 0;
+    } else if (call->took < SHARE_SLOW_US) {
+        if (h->credit == 0 || call->took < h->best_us)
+            h->best_us = (uint16_t)call->took;
+        if (h->credit < SHARE_CREDIT_MAX)
+            h->credit++;
     }
-    if (h->runs == 0 || call->took < h->best_us)
-        h->best_us = (uint16_t)call->took;
-    if (h->runs < SHARE_RUNS)
-        h->runs++;
 }
 
 /* The messages of a request, and the body of the one that was taken last. */

@@ -1,10 +1,10 @@
 /* Which reads may share a server connection (client/request/shared_reads.h). Pure.
  *
  * A read that runs behind others on one connection is delayed by them. So a kind of statement, a
- * text without its values, shares only after SHARE_RUNS calls in a row were short and small, and one
- * call that is not starts the count again. With a fraction p of slow calls, the kind shares for
- * (1 - p)^SHARE_RUNS of the time. Whatever p is, about one read in a hundred at most is then queued
- * behind a slow one. */
+ * text without its values, must earn credit: one for each call that was short and small. It shares
+ * with SHARE_RUNS or more. A call that fails, is large or is very slow takes all credit away. One
+ * that is only slow costs SHARE_RUNS, and only if it shared: a busy machine stalls any statement now
+ * and then. So a kind shares rarely if more than one of its calls in SHARE_RUNS is slow. */
 #ifndef TANIST_CORE_SHARING_H
 #define TANIST_CORE_SHARING_H
 
@@ -17,6 +17,7 @@
 
 enum {
     SHARE_RUNS = 256,
+    SHARE_CREDIT_MAX = 16 * SHARE_RUNS,
     /* Reads in one send, and the sum of their best times. */
     SHARE_DEPTH = 16,
     SHARE_BUDGET_US = 6000,
@@ -24,21 +25,23 @@ enum {
     SHARE_SHORT_US = 2000,
     /* A call that takes this long is slow. The reads behind it run elsewhere. */
     SHARE_SLOW_US = 12000,
+    SHARE_VERY_SLOW_US = 100000,
     SHARE_REQUEST_MAX = 4096,
     SHARE_ANSWER_MAX = 8192
 };
 
 /* The recent calls of one kind of statement. Zero: none. */
 struct share_history {
-    /* Short and small calls in a row, up to SHARE_RUNS, and the best time among them. */
-    uint16_t runs;
+    uint16_t credit;
+    /* The best time since the credit was last zero. */
     uint16_t best_us;
 };
 
 struct share_call {
-    usec_t took;
+    /* From the send to the answer, and the part of it in which no other read was ahead. */
+    usec_t took, own;
     uint64_t answer_bytes;
-    bool failed;
+    bool failed, shared;
 };
 
 /* Adds a call that has ended. */
@@ -47,7 +50,7 @@ void share_history_add(struct share_history *h, const struct share_call *call);
 /* May the next call share a connection? */
 static inline bool share_history_allows(const struct share_history *h)
 {
-    return h->runs == SHARE_RUNS && h->best_us <= SHARE_SHORT_US;
+    return h->credit >= SHARE_RUNS && h->best_us <= SHARE_SHORT_US;
 }
 
 /* A request that can share. With a named statement, the name in Bind must be replaced. */
