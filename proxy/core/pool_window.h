@@ -25,13 +25,13 @@ enum {
     WINDOW_ROUND_US = 10000,
     /* Probes begin with a period of the clock, so that all pools and workers that share a machine probe together. The first
      * round of a probe drains the node, and the last one measures. */
-    WINDOW_PERIOD_ROUNDS = 100,
+    WINDOW_PERIOD_ROUNDS = 50,
     WINDOW_PROBE_ROUNDS = 2,
     WINDOW_PROBE_DIVISOR = 8,
     /* A pool probes if it had so many connections busy on average. */
     WINDOW_PROBE_BUSY = 2,
     /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
-    WINDOW_QUEUE_PERCENT = 150,
+    WINDOW_QUEUE_PERCENT = 125,
     /* The limit ends when the mean hold is this many times what a full window of the best holds would explain. */
     WINDOW_OUTDATED_FACTOR = 4,
     /* Each probe that shows none doubles the number of periods to the next one, up to 2 to this power. */
