@@ -276,13 +276,13 @@ sub ratio_cell
     my ($runs, $pgbouncer_runs, $key) = @_;
     return '' unless $runs;
     my @ratios = map { $runs->[$_]{$key} / $pgbouncer_runs->[$_]{$key} } 0 .. $#$runs;
-    return sprintf '%.2f (%.2f to %.2f)', median(@ratios), min(@ratios), max(@ratios);
+    return sprintf '%.2f (%.2f-%.2f)', median(@ratios), min(@ratios), max(@ratios);
 }
 
 sub cpu_cell
 {
     my ($runs) = @_;
-    return $runs ? join ' + ', map { whole_number(median_of($runs, $_)) } qw(proxy servers) : '';
+    return $runs ? join '+', map { whole_number(median_of($runs, $_)) } qw(proxy servers) : '';
 }
 
 sub measure_workload
