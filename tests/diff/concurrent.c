@@ -447,7 +447,7 @@ static void shuffle(struct run *r, struct session **list, int n)
 /* Each session plays its part. Afterwards its part is PART_PLAIN, or PART_OUTSTANDING until collect(). */
 static void play_round(struct run *r, bool may_begin)
 {
-    struct session *senders[CONCURRENT_SESSIONS_MAX], *awaited[CONCURRENT_SESSIONS_MAX];
+    struct session *senders[CONCURRENT_SESSIONS_MAX], *awaited[CONCURRENT_SESSIONS_MAX] = {0};
     int n_senders = 0, n_awaited = 0, transactions = 0;
     r->workload.round++;
     for (int i = 0; i < r->o.n_sessions; i++) {
