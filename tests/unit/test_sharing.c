@@ -36,7 +36,6 @@ static void a_kind_shares_after_enough_short_calls(void **state)
 static void one_bad_call_starts_the_count_again(void **state)
 {
     const struct share_call bad[] = {{.took = SHARE_SLOW_US, .own = SHARE_SLOW_US, .shared = true},
-                                     {.took = 3600 * USEC_PER_SEC, .own = 3600 * USEC_PER_SEC},
                                      {.took = 100, .answer_bytes = SHARE_ANSWER_MAX + 1},
                                      {.took = 100, .failed = true}};
     (void)state;
@@ -44,6 +43,27 @@ static void one_bad_call_starts_the_count_again(void **state)
         struct share_history h = after(SHARE_RUNS, &quick);
         share_history_add(&h, &bad[i]);
         for (int j = 0; j < SHARE_RUNS; j++) {
+            assert_false(share_history_allows(&h));
+            share_history_add(&h, &quick);
+        }
+        assert_true(share_history_allows(&h));
+    }
+}
+
+static void very_slow_calls_leave_a_bounded_debt(void **state)
+{
+    static const struct {
+        int slow_calls, calls_to_share;
+    } rows[] = {{1, 2 * SHARE_RUNS}, {2, 3 * SHARE_RUNS}, {1000, SHARE_CREDIT_MAX + SHARE_RUNS}};
+    const struct share_call slow = {.took = 3600 * USEC_PER_SEC, .own = 3600 * USEC_PER_SEC};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct share_history h = after(SHARE_CREDIT_MAX, &quick);
+        for (int j = 0; j < rows[i].slow_calls; j++)
+            share_history_add(&h, &slow);
+        /* A failure does not cancel the debt. */
+        share_history_add(&h, &(struct share_call){.failed = true});
+        for (int j = 0; j < rows[i].calls_to_share; j++) {
             assert_false(share_history_allows(&h));
             share_history_add(&h, &quick);
         }
@@ -118,6 +138,7 @@ static int delayed_permille(uint64_t one_in, usec_t slow_us)
 static void few_reads_are_queued_behind_slow_ones(void **state)
 {
     (void)state;
+    assert_int_equal(delayed_permille(100, SHARE_VERY_SLOW_US), 0);
     for (uint64_t one_in = 2; one_in <= 8192; one_in *= 2) {
         assert_in_range(delayed_permille(one_in, SHARE_VERY_SLOW_US), 0, 11);
         assert_in_range(delayed_permille(one_in, SHARE_SLOW_US), 0, 28);
@@ -201,6 +222,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_kind_shares_after_enough_short_calls),
         cmocka_unit_test(one_bad_call_starts_the_count_again),
+        cmocka_unit_test(very_slow_calls_leave_a_bounded_debt),
         cmocka_unit_test(the_best_time_counts_not_the_load),
         cmocka_unit_test(a_stall_does_not_end_a_long_history),
         cmocka_unit_test(stalls_of_calls_that_do_not_share_cost_nothing),

@@ -6,20 +6,27 @@
 #include "proxy/wire/msgtype.h"
 #include "replication/base/bug.h"
 
-static_assert(SHARE_CREDIT_MAX <= UINT16_MAX && SHARE_SLOW_US <= UINT16_MAX,
-              "a history holds them");
+static_assert(SHARE_CREDIT_MAX <= INT16_MAX && SHARE_SLOW_US <= UINT16_MAX, "a history holds them");
 static_assert(SHARE_SHORT_US <= SHARE_BUDGET_US, "one short read fits into a send");
+
+static int16_t at_least(int credit, int least)
+{
+    return (int16_t)(credit > least ? credit : least);
+}
 
 void share_history_add(struct share_history *h, const struct share_call *call)
 {
     BUG_ON(call->own < 0 || call->own > call->took);
-    BUG_ON(h->credit > SHARE_CREDIT_MAX);
-    if (call->failed || call->own >= SHARE_VERY_SLOW_US || call->answer_bytes > SHARE_ANSWER_MAX) {
-        h->credit = 0;
+    BUG_ON(h->credit > SHARE_CREDIT_MAX || h->credit < -SHARE_CREDIT_MAX);
+    const int16_t debt = h->credit < 0 ? h->credit : 0;
+    if (call->own >= SHARE_VERY_SLOW_US) {
+        h->credit = at_least(debt - SHARE_RUNS, -SHARE_CREDIT_MAX);
+    } else if (call->failed || call->answer_bytes > SHARE_ANSWER_MAX) {
+        h->credit = debt;
     } else if (call->own >= SHARE_SLOW_US && call->shared) {
-        h->credit = h->credit > SHARE_RUNS ? (uint16_t)(h->credit - SHARE_RUNS) : 0;
+        h->credit = at_least(h->credit - SHARE_RUNS, debt);
     } else if (call->took < SHARE_SLOW_US) {
-        if (h->credit == 0 || call->took < h->best_us)
+        if (h->credit <= 0 || call->took < h->best_us)
             h->best_us = (uint16_t)call->took;
         if (h->credit < SHARE_CREDIT_MAX)
             h->credit++;

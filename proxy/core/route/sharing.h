@@ -2,9 +2,10 @@
  *
  * A read that runs behind others on one connection is delayed by them. So a kind of statement, a
  * text without its values, must earn credit: one for each call that was short and small. It shares
- * with SHARE_RUNS or more. A call that fails, is large or is very slow takes all credit away. One
- * that is only slow costs SHARE_RUNS, and only if it shared: a busy machine stalls any statement now
- * and then. So a kind shares rarely if more than one of its calls in SHARE_RUNS is slow. */
+ * with SHARE_RUNS or more. A call that fails or is large takes all credit away, and a very slow one
+ * also leaves a debt of SHARE_RUNS. One that is only slow costs SHARE_RUNS, and only if it shared: a
+ * busy machine stalls any statement now and then. So a kind shares rarely if more than one of its
+ * calls in SHARE_RUNS is slow. */
 #ifndef TANIST_CORE_SHARING_H
 #define TANIST_CORE_SHARING_H
 
@@ -32,8 +33,8 @@ enum {
 
 /* The recent calls of one kind of statement. Zero: none. */
 struct share_history {
-    uint16_t credit;
-    /* The best time since the credit was last zero. */
+    int16_t credit;
+    /* The best time since the credit became positive. */
     uint16_t best_us;
 };
 
