@@ -9,66 +9,17 @@
 #include "replication/base/log.h"
 #include "replication/service/query.h"
 #include "proxy/core/sql/catalog_watch.h"
+#include "catalogs_private.h"
 #include "failed_checks.h"
 #include "pool.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 
 /* ASKED_MAX: one that takes long shall not hold up all others. */
-enum { DATABASES_MAX = 10000, KEY_MAX = 80, MOVED_MAX = 48, ASKED_MAX = 2 };
+enum { DATABASES_MAX = 10000, ASKED_MAX = 2 };
 
 static const usec_t MISS_PAUSE = USEC_PER_SEC;
 static const usec_t TIMEOUT = 30 * USEC_PER_SEC, REPLICA_TIMEOUT = 10 * USEC_PER_SEC;
-
-/* One database, on the manager's thread. */
-struct entry {
-    UT_hash_handle hh;
-    struct catalogs *owner;
-    int cluster;
-    char dbname[CONF_NAME_MAX];
-    char key[KEY_MAX];
-    struct catalog_watch watch;
-    char version[32], loading_version[32];
-    char moved[MOVED_MAX]; /* what catalog_sql_moved said when it was asked last */
-    /* What catalog_sql_code said before `current` was loaded; empty: not known, or it has said something else since. */
-    char code[CATALOG_CODE_MAX], loading_code[CATALOG_CODE_MAX];
-    bool busy;
-    bool on_replica;  /* a replica is asked for the names */
-    bool gone;        /* it is forgotten as soon as it is not busy */
-    unsigned changed; /* what commands have defined since: enum classify_defines */
-    usec_t asked_at;
-    /* When the version was last requested, and when a worker last reported DDL. */
-    usec_t version_asked_at, changed_at;
-    struct catalog_ref *current;
-    /* The checks of code keep a connection until then; 0: it is not counted in n_kept. */
-    usec_t kept_until;
-    unsigned demand; /* in the last tick */
-};
-
-struct catalogs {
-    struct proxy *proxy;
-    struct entry *all;
-    int n_asked;                         /* databases that are being asked */
-    usec_t looked_at[REPL_CLUSTERS_MAX]; /* for what has moved */
-    bool looking[REPL_CLUSTERS_MAX];
-    int n_kept[REPL_CLUSTERS_MAX];
-};
-
-/* Of a database: a command wants it for itself; there is none of the name, or another one; a worker has not used it for long. */
-enum news { NEWS_NONE = 0, NEWS_WANTED, NEWS_GONE, NEWS_UNUSED };
-
-/* From a worker: its catalog is wanted, or news; to a worker: here it is. */
-struct note {
-    struct loop_msg msg;
-    struct proxy *proxy;
-    int cluster;
-    struct worker *from;
-    enum news news;
-    unsigned changed;
-    bool missed; /* a name, in the catalog that there is */
-    char dbname[CONF_NAME_MAX];
-    struct catalog_ref *ref;
-};
 
 struct catalogs *catalogs_new(struct proxy *p)
 {
@@ -168,7 +119,7 @@ static void deliver(const struct entry *e)
     tell_workers(e->owner->proxy, e->cluster, e->dbname, e->current);
 }
 
-static struct entry *entry_find(const struct catalogs *c, int cluster, const char *dbname)
+struct entry *catalogs_find(const struct catalogs *c, int cluster, const char *dbname)
 {
     char key[KEY_MAX];
     struct entry *e = NULL;
@@ -179,7 +130,7 @@ static struct entry *entry_find(const struct catalogs *c, int cluster, const cha
 
 static struct entry *entry_get(struct catalogs *c, int cluster, const char *dbname)
 {
-    struct entry *e = entry_find(c, cluster, dbname);
+    struct entry *e = catalogs_find(c, cluster, dbname);
     if (e || HASH_COUNT(c->all) >= DATABASES_MAX)
         return e;
     e = calloc(1, sizeof(*e));
@@ -193,9 +144,8 @@ static struct entry *entry_get(struct catalogs *c, int cluster, const char *dbna
     return e;
 }
 
-/* why is NULL after a success. */
-static enum check_verdict record_check(const struct entry *e, enum background_kind kind,
-                                       const struct err *why)
+enum check_verdict catalogs_record(const struct entry *e, enum background_kind kind,
+                                   const struct err *why)
 {
     static const struct err none;
     const struct background_check check = {
@@ -203,20 +153,13 @@ static enum check_verdict record_check(const struct entry *e, enum background_ki
     return failed_checks_record(e->owner->proxy, check, why ? why : &none);
 }
 
-static void uncount_kept(struct entry *e)
-{
-    e->owner->n_kept[e->cluster] -= e->kept_until != 0;
-    BUG_ON(e->owner->n_kept[e->cluster] < 0);
-    e->kept_until = 0;
-}
-
 /* There is no such database, or not any more, or nobody has used it for long. Sessions without a catalog ask for one again
  * (catalogs_miss). */
 static void forget(struct entry *e)
 {
-    record_check(e, BACKGROUND_CATALOG, NULL);
-    record_check(e, BACKGROUND_CODE, NULL);
-    uncount_kept(e);
+    catalogs_record(e, BACKGROUND_CATALOG, NULL);
+    catalogs_record(e, BACKGROUND_CODE, NULL);
+    code_checks_uncount(e);
     HASH_DEL(e->owner->all, e);
     catalog_unref(e->current);
     e->current = NULL;
@@ -240,7 +183,7 @@ static void finish(struct entry *e, const struct err *why)
     if (why && why->code != ERR_CANCELED)
         log_warning("catalog.failed", "catalog of database %s: %s", e->dbname, why->text);
     /* Code may have changed unnoticed. Only a new catalog takes the mark away. */
-    if (record_check(e, BACKGROUND_CATALOG, why) == CHECK_BROKEN && e->current) {
+    if (catalogs_record(e, BACKGROUND_CATALOG, why) == CHECK_BROKEN && e->current) {
         atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
         e->watch.changed = true;
     }
@@ -251,14 +194,12 @@ static void finish(struct entry *e, const struct err *why)
     e->watch.awaited = e->watch.missed = e->watch.moved = e->watch.code_differs = false;
 }
 
-static void ask_next(struct catalogs *c);
-
 static void finish_and_go_on(struct entry *e, const struct err *why)
 {
     struct catalogs *c = e->owner;
     finish(e, why);
     if (!c->proxy->stopping)
-        ask_next(c);
+        catalogs_ask_next(c);
 }
 
 static int ask(struct entry *e, const char *sql, lsn_t replica_at, query_cb cb, struct err *err)
@@ -333,25 +274,6 @@ static void on_names(void *arg, const struct query_result *r, const struct err *
     finish_and_go_on(e, NULL);
 }
 
-/* Takes an answer of catalog_sql_code that was asked for at asked_at. False: the catalog describes other code, and is not verified
- * ever again, since only a new one makes workers reset what that code has left. */
-static bool verify_code(struct entry *e, const char *code, usec_t asked_at)
-{
-    if (!code || !e->current)
-        return true;
-    const bool same = strcmp(code, e->code) == 0;
-    /* Code that came and went during a lapse leaves the same answer, and its settings on the servers. */
-    if (asked_at > atomic_load_explicit(&e->current->verified_until, memory_order_relaxed))
-        atomic_store_explicit(&e->current->verified_since, asked_at, memory_order_relaxed);
-    atomic_store_explicit(&e->current->verified_until, same ? asked_at + CATALOG_WATCH_BOUND : 0,
-                          memory_order_release);
-    if (!same) {
-        e->code[0] = '\0';
-        e->watch.code_differs = true;
-    }
-    return same;
-}
-
 static void on_version(void *arg, const struct query_result *r, const struct err *err)
 {
     struct entry *e = arg;
@@ -364,7 +286,7 @@ static void on_version(void *arg, const struct query_result *r, const struct err
     }
     const char *version = query_text(r, 0, 0), *at = query_text(r, 0, 1),
                *moved = query_text(r, 0, 2), *code = query_text(r, 0, 3);
-    const bool same_code = verify_code(e, code, e->version_asked_at);
+    const bool same_code = code_checks_verify(e, code, e->version_asked_at);
     str_copy(e->moved, sizeof(e->moved), moved ? moved : "");
     /* Sessions tell the server's counters up to seconds late, so behind a command it is loaded whatever the version says. */
     if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed) {
@@ -402,7 +324,7 @@ static struct entry *next_due(const struct catalogs *c)
     return best;
 }
 
-static void ask_next(struct catalogs *c)
+void catalogs_ask_next(struct catalogs *c)
 {
     struct entry *e;
     while (c->n_asked < ASKED_MAX && (e = next_due(c)) != NULL) {
@@ -446,7 +368,7 @@ static void on_moved(void *arg, const struct query_result *r, const struct err *
     for (int i = 0; !err->code && i < query_n_rows(r); i++) {
         const char *moved = query_text(r, i, 1);
         char dbname[RAW_NAME_MAX + 1];
-        e = raw_name_decode(query_text(r, i, 0), dbname) ? entry_find(l->of, l->cluster, dbname)
+        e = raw_name_decode(query_text(r, i, 0), dbname) ? catalogs_find(l->of, l->cluster, dbname)
                                                          : NULL;
         if (!e || e->busy)
             continue;
@@ -456,7 +378,7 @@ static void on_moved(void *arg, const struct query_result *r, const struct err *
             e->watch.checked_at = l->at;
     }
     if (err->code != ERR_CANCELED)
-        ask_next(l->of);
+        catalogs_ask_next(l->of);
     free(l);
 }
 
@@ -475,115 +397,13 @@ static void look(struct catalogs *c, int cluster, usec_t now)
         free(l);
 }
 
-/* The entry is named, not pointed to: it may be forgotten before the answer. */
-struct code_check {
-    struct catalogs *of;
-    int cluster;
-    char dbname[CONF_NAME_MAX];
-    usec_t at;
-};
-
-static void on_code(void *arg, const struct query_result *r, const struct err *err)
-{
-    struct code_check *k = arg;
-    struct entry *e = entry_find(k->of, k->cluster, k->dbname);
-    if (e) {
-        catalog_watch_code_checked(&e->watch, k->at, worker_now(), err->code != 0);
-        record_check(e, BACKGROUND_CODE, err);
-        if (!err->code && query_n_rows(r) == 1 && !verify_code(e, query_text(r, 0, 0), k->at))
-            ask_next(k->of);
-    }
-    free(k);
-}
-
-static int kept_max(const struct catalogs *c)
-{
-    return catalog_watch_kept_max((int)c->proxy->conf->tanist.node_headroom);
-}
-
-/* Begins a check, if one is due and has a connection or room for one. */
-static void check_code(struct entry *e, usec_t now)
-{
-    struct err err = {0};
-    int *n_kept = &e->owner->n_kept[e->cluster];
-    if (!catalog_watch_code_due(&e->watch, now) ||
-        (!e->kept_until && *n_kept >= kept_max(e->owner)))
-        return;
-    struct code_check *k = malloc(sizeof(*k));
-    if (!k)
-        return;
-    *k = (struct code_check){.of = e->owner, .cluster = e->cluster, .at = now};
-    str_copy(k->dbname, sizeof(k->dbname), e->dbname);
-    const struct query_spec spec = {.cluster = e->cluster,
-                                    .dbname = e->dbname,
-                                    .sql = catalog_sql_code,
-                                    .timeout = CATALOG_WATCH_BOUND,
-                                    .keep = CATALOG_WATCH_BOUND};
-    if (manager_query(e->owner->proxy->manager, &spec, on_code, k, &err) < 0) {
-        free(k);
-        return;
-    }
-    e->watch.code_next_at = USEC_NEVER;
-    *n_kept += !e->kept_until;
-    e->kept_until = now + spec.keep;
-}
-
-/* Closes the kept connection, unless the catalog is being read on it: a load that fails is not repeated for long. */
-static void stop_checks(struct entry *e)
-{
-    if (e->current)
-        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
-    e->demand = 0;
-    if (!e->kept_until || e->busy)
-        return;
-    uncount_kept(e);
-    manager_query_leave(e->owner->proxy->manager, e->cluster, e->dbname);
-}
-
-/* In each cluster, the busiest database without checks may take the place of the least busy one with them. */
-static void choose_checked(struct catalogs *c, usec_t now)
-{
-    struct entry *least[REPL_CLUSTERS_MAX] = {0}, *most[REPL_CLUSTERS_MAX] = {0}, *e, *tmp;
-    HASH_ITER(hh, c->all, e, tmp)
-    {
-        const int i = e->cluster;
-        e->demand =
-            e->current ? atomic_exchange_explicit(&e->current->demand, 0, memory_order_relaxed) : 0;
-        if (now >= e->kept_until)
-            uncount_kept(e);
-        if (e->kept_until && (!least[i] || e->demand < least[i]->demand))
-            least[i] = e;
-        if (!e->kept_until && catalog_watch_code_due(&e->watch, now) &&
-            e->demand > (most[i] ? most[i]->demand : 0))
-            most[i] = e;
-    }
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
-        const int room = kept_max(c) - c->n_kept[i];
-        if (least[i] && (room < 0 || (room == 0 && most[i] &&
-                                      catalog_watch_displaces(most[i]->demand, least[i]->demand))))
-            stop_checks(least[i]);
-        if (most[i])
-            check_code(most[i], now);
-    }
-}
-
-void catalogs_pause(struct catalogs *c, int cluster, const char *dbname)
-{
-    struct entry *e, *tmp;
-    HASH_ITER(hh, c->all, e, tmp)
-    if (!dbname || (e->cluster == cluster && strcmp(e->dbname, dbname) == 0))
-        stop_checks(e);
-}
-
 void catalogs_tick(struct catalogs *c)
 {
     const usec_t now = worker_now();
     struct entry *e, *tmp;
-    choose_checked(c, now);
+    code_checks_tick(c, now);
     HASH_ITER(hh, c->all, e, tmp)
     {
-        if (e->demand > 0)
-            check_code(e, now);
         const bool used = now - used_at(e) < CATALOG_WATCH_FRESH;
         if (used && !c->looking[e->cluster] &&
             now - c->looked_at[e->cluster] >= CATALOG_WATCH_FRESH)
@@ -591,7 +411,7 @@ void catalogs_tick(struct catalogs *c)
         if (!e->busy && catalog_watch_is_over(&e->watch, now))
             forget(e);
     }
-    ask_next(c);
+    catalogs_ask_next(c);
 }
 
 /* -- what others want --------------------------------------------------------------------------------------------------- */
@@ -624,7 +444,7 @@ static void on_want(struct loop_msg *m, struct loop *on)
     }
     w->awaited |= has_none;
     free(n);
-    ask_next(c);
+    catalogs_ask_next(c);
 }
 
 static void on_news(struct loop_msg *m, struct loop *on)
@@ -632,7 +452,7 @@ static void on_news(struct loop_msg *m, struct loop *on)
     (void)on;
     struct note *n = CONTAINER_OF(m, struct note, msg);
     struct proxy *p = n->proxy;
-    struct entry *e = entry_find(p->catalogs, n->cluster, n->dbname);
+    struct entry *e = catalogs_find(p->catalogs, n->cluster, n->dbname);
     /* A check of code would come back to the database that a command is waiting for. */
     if (n->news == NEWS_WANTED && e && e->current)
         atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
@@ -649,26 +469,8 @@ static void on_news(struct loop_msg *m, struct loop *on)
     free(n);
 }
 
-static bool runs_out(const struct catalog_ref *r, usec_t now)
-{
-    return atomic_load_explicit(&r->verified_until, memory_order_relaxed) - now <
-           CATALOG_WATCH_RENEW;
-}
-
-static void on_demand(struct loop_msg *m, struct loop *on)
-{
-    (void)on;
-    struct note *n = CONTAINER_OF(m, struct note, msg);
-    struct entry *e =
-        n->proxy->stopping ? NULL : entry_find(n->proxy->catalogs, n->cluster, n->dbname);
-    const usec_t now = worker_now();
-    if (e && e->current && runs_out(e->current, now))
-        check_code(e, now);
-    free(n);
-}
-
-static void tell(struct worker *w, const struct note *what, const char *dbname,
-                 void (*run)(struct loop_msg *m, struct loop *on))
+void catalogs_tell(struct worker *w, const struct note *what, const char *dbname,
+                   void (*run)(struct loop_msg *m, struct loop *on))
 {
     struct note *n = malloc(sizeof(*n));
     if (!n)
@@ -682,39 +484,24 @@ static void tell(struct worker *w, const struct note *what, const char *dbname,
         free(n);
 }
 
-bool catalogs_verified(struct pool_group *g, usec_t since)
-{
-    struct catalog_ref *r = g->catalog;
-    const usec_t now = worker_now();
-    if (!r)
-        return false;
-    /* The count stops early, so that busy workers only read this cache line. Only the first call of a tick may send a message. */
-    if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX &&
-        atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed) == 0 && runs_out(r, now))
-        tell(g->w, &(struct note){.cluster = g->cluster}, g->dbname, on_demand);
-    return now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&
-           since >= atomic_load_explicit(&r->verified_since, memory_order_relaxed) &&
-           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
-}
-
 void catalogs_want(struct worker *w, int cluster, const char *dbname)
 {
-    tell(w, &(struct note){.cluster = cluster}, dbname, on_want);
+    catalogs_tell(w, &(struct note){.cluster = cluster}, dbname, on_want);
 }
 
 void catalogs_leave(struct worker *w, int cluster, const char *dbname)
 {
-    tell(w, &(struct note){.cluster = cluster, .news = NEWS_WANTED}, dbname, on_news);
+    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_WANTED}, dbname, on_news);
 }
 
 void catalogs_forget(struct worker *w, int cluster, const char *dbname)
 {
-    tell(w, &(struct note){.cluster = cluster, .news = NEWS_GONE}, dbname, on_news);
+    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_GONE}, dbname, on_news);
 }
 
 void catalogs_unused(struct worker *w, int cluster, const char *dbname)
 {
-    tell(w, &(struct note){.cluster = cluster, .news = NEWS_UNUSED}, dbname, on_news);
+    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_UNUSED}, dbname, on_news);
 }
 
 void catalogs_miss(struct worker *w, struct pool_group *g)
@@ -723,15 +510,15 @@ void catalogs_miss(struct worker *w, struct pool_group *g)
     if (now - g->missed_at < MISS_PAUSE)
         return;
     g->missed_at = now;
-    tell(w, &(struct note){.cluster = g->cluster, .missed = g->catalog != NULL}, g->dbname,
-         on_want);
+    catalogs_tell(w, &(struct note){.cluster = g->cluster, .missed = g->catalog != NULL}, g->dbname,
+                  on_want);
 }
 
 void catalogs_changed(struct worker *w, struct pool_group *g, unsigned defines)
 {
     if (g->catalog && (defines & DEFINES_CODE)) /* for all workers, and at once */
         atomic_store_explicit(&g->catalog->outdated, true, memory_order_relaxed);
-    tell(w, &(struct note){.cluster = g->cluster, .changed = defines}, g->dbname, on_want);
+    catalogs_tell(w, &(struct note){.cluster = g->cluster, .changed = defines}, g->dbname, on_want);
 }
 
 const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname)
@@ -741,6 +528,6 @@ const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char 
         return NULL;
     e->watch.used_at = worker_now();
     e->watch.awaited |= !e->current;
-    ask_next(c);
+    catalogs_ask_next(c);
     return e->current ? &e->current->cat : NULL;
 }

@@ -16,7 +16,7 @@ enum background_kind {
     BACKGROUND_CATALOG,   /* catalogs.c: functions and relations of one database */
     BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
     BACKGROUND_LOCKS,     /* stuck.c: whether all connections of a pool wait for locks */
-    BACKGROUND_CODE,      /* catalogs.c: whether the code of one database has changed */
+    BACKGROUND_CODE,      /* code_checks.c: whether the code of one database has changed */
     BACKGROUND_NR
 };
 
