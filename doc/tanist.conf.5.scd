@@ -334,7 +334,7 @@ Where statements go, and which replicas may serve reads\.
 	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
 
 *balance* (least\_busy \| round\_robin \| random \| latency; default least\_busy)
-	How a replica is chosen among those of the nearest zone that may serve a read\. least\_busy: by weight, unless another one has clearly fewer statements in flight for its weight\. round\_robin: by weight\. random: by chance and weight\. latency: the faster of two, by what reads have taken lately and what is in flight\.
+	How a replica is chosen among those of the nearest zone that may serve a read\. least\_busy: by weight, unless another one has clearly fewer statements running or waiting for its weight\. round\_robin: by weight\. random: by chance and weight\. latency: the faster of two, by what reads have taken lately and what is in flight\.
 
 *balance_by* (statement \| session; default statement)
 	statement: each read (or read-only transaction) is balanced\. session: a session's reads stay on one node as long as that may serve them\.
@@ -346,7 +346,7 @@ Where statements go, and which replicas may serve reads\.
 	Zones of nodes as seen from here, the nearest first, comma-separated; zones that are not listed come last\. Reads go to the nearest zone that has a replica which may serve them\. Empty: all are equally near\.
 
 *zone_spill* (number, 0 \.\. 100000; default 0)
-	Number of running statements per unit of weight, in one worker\. When every replica of the near zones has reached it, reads also go to the next zone\. 0: only if no nearer replica may serve them\.
+	Number of running or waiting statements per unit of weight, in one worker\. When every replica of the near zones has reached it, reads also go to the next zone\. 0: only if no nearer replica may serve them\.
 
 *allow_zones* (text)
 	Zones whose nodes may be used at all, comma-separated, for data residency: what no node in them may serve is refused, writes included\. Empty: all\.

@@ -367,7 +367,8 @@ static const struct conf_setting routing_rows[] = {
      .flags = CONF_RELOAD,
      .doc = "How a replica is chosen among those of the nearest zone that may serve a read. "
             "least_busy: "
-            "by weight, unless another one has clearly fewer statements in flight for its weight. "
+            "by weight, unless another one has clearly fewer statements running or waiting for its "
+            "weight. "
             "round_robin: by weight. random: by chance and weight. latency: the faster of two, by "
             "what "
             "reads have taken lately and what is in flight."},
@@ -388,7 +389,8 @@ static const struct conf_setting routing_rows[] = {
          "Empty: all are equally near."},
     {ROW(struct routing_conf, zone_spill), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Number of running statements per unit of weight, in one worker. When every replica of "
+     .doc = "Number of running or waiting statements per unit of weight, in one worker. When every "
+            "replica of "
             "the near zones has reached it, reads also go to the next zone. 0: only if no nearer "
             "replica may serve them."},
     {ROW(struct routing_conf, allow_zones), .type = CONF_STRING, .flags = CONF_RELOAD,

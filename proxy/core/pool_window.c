@@ -15,38 +15,48 @@ static usec_t mean_hold(const struct pool_window_holds *h)
 /* Little's law: connections in use = rate of requests * hold time. */
 static int size_for(const struct pool_window *w, const struct pool_window_holds *h)
 {
-    const usec_t needed = w->state == WINDOW_LIMITING
-                              ? (h->n - h->n_long) * w->best + h->n_long * WINDOW_LONG_US
-                              : h->sum;
+    const usec_t needed =
+        w->state == WINDOW_LIMITING ? (h->n - h->n_long) * w->best + h->sum_long : h->sum;
     return WINDOW_MIN + (int)(needed * WINDOW_GAIN_PERCENT / 100 / WINDOW_ROUND_US);
+}
+
+static bool probe_due(const struct pool_window *w, int64_t round_no)
+{
+    const bool outdated =
+        w->state == WINDOW_LIMITING && w->usual > WINDOW_OUTDATED_FACTOR * w->size * w->best;
+    return round_no % WINDOW_PERIOD_ROUNDS < WINDOW_PROBE_ROUNDS &&
+           (outdated || round_no / WINDOW_PERIOD_ROUNDS % (1 << w->backoff) == 0);
 }
 
 static void begin_period(struct pool_window *w, int64_t round_no)
 {
-    const int64_t period_no = round_no / WINDOW_PERIOD_ROUNDS;
     /* A limited pool is not busy by that measure, because of the limit. */
     const usec_t busy = w->state == WINDOW_LIMITING ? 1 : WINDOW_PROBE_BUSY;
-    w->usual = mean_hold(&w->period);
     const bool loaded = round_no - w->round_no < WINDOW_PERIOD_ROUNDS &&
                         w->period.sum >= busy * WINDOW_PERIOD_ROUNDS * WINDOW_ROUND_US;
-    if (!loaded)
-        w->misses = 0;
-    const bool due =
-        period_no % (1 << w->misses) == 0 && round_no % WINDOW_PERIOD_ROUNDS < WINDOW_PROBE_ROUNDS;
-    w->state = loaded && due ? WINDOW_PROBING : WINDOW_OPEN;
+    w->usual = mean_hold(&w->period);
     w->period = (struct pool_window_holds){0};
+    if (!loaded || w->state == WINDOW_PROBING) {
+        w->state = WINDOW_OPEN;
+        w->backoff = 0;
+    } else if (probe_due(w, round_no)) {
+        w->before_probe = w->state;
+        w->state = WINDOW_PROBING;
+    }
 }
 
 static void end_probe(struct pool_window *w)
 {
-    w->best = mean_hold(&w->round);
-    if (w->usual * 100 >= w->best * WINDOW_QUEUE_PERCENT) {
-        w->state = WINDOW_LIMITING;
-        w->misses = 0;
-    } else {
-        w->state = WINDOW_OPEN;
-        w->misses += w->misses < WINDOW_MISSES_MAX;
-    }
+    const usec_t probed = mean_hold(&w->round);
+    const bool queued = w->usual * 100 >= probed * WINDOW_QUEUE_PERCENT;
+    /* Noise only lengthens holds. A best time that has become too short ends the queue, and so the limit. */
+    if (w->before_probe != WINDOW_LIMITING || probed < w->best)
+        w->best = probed;
+    w->state = queued ? WINDOW_LIMITING : WINDOW_OPEN;
+    if (w->state != w->before_probe)
+        w->backoff = WINDOW_BACKOFF_CHANGED;
+    else if (w->backoff < (queued ? WINDOW_BACKOFF_LIMITING : WINDOW_BACKOFF_OPEN))
+        w->backoff++;
 }
 
 void pool_window_advance(struct pool_window *w, usec_t now)
@@ -62,9 +72,6 @@ void pool_window_advance(struct pool_window *w, usec_t now)
     } else if (w->state == WINDOW_PROBING &&
                round_no % WINDOW_PERIOD_ROUNDS >= WINDOW_PROBE_ROUNDS) {
         end_probe(w);
-    } else if (w->state == WINDOW_LIMITING && w->round.n > 0 &&
-               mean_hold(&w->round) > WINDOW_OUTDATED_FACTOR * w->size * w->best) {
-        w->state = WINDOW_OPEN;
     }
     if (w->state != WINDOW_PROBING)
         w->size = round_no == w->round_no + 1 ? size_for(w, &w->round) : WINDOW_MIN;
@@ -72,18 +79,20 @@ void pool_window_advance(struct pool_window *w, usec_t now)
     w->round = (struct pool_window_holds){0};
 }
 
-static void add_hold(struct pool_window_holds *h, usec_t held)
+static void add_hold(struct pool_window_holds *h, usec_t held, usec_t long_us)
 {
+    const bool is_long = held >= long_us;
     h->n++;
-    h->n_long += held >= WINDOW_LONG_US;
-    h->sum += held < WINDOW_LONG_US ? held : WINDOW_LONG_US;
+    h->n_long += is_long;
+    h->sum += is_long ? long_us : held;
+    h->sum_long += is_long ? long_us : 0;
 }
 
-void pool_window_record(struct pool_window *w, usec_t held)
+void pool_window_record(struct pool_window *w, usec_t held, usec_t long_us)
 {
-    BUG_ON(held < 0);
-    add_hold(&w->round, held);
-    add_hold(&w->period, held);
+    BUG_ON(held < 0 || long_us <= 0);
+    add_hold(&w->round, held, long_us);
+    add_hold(&w->period, held, long_us);
 }
 
 bool pool_window_admits(const struct pool_window *w, struct pool_window_use use)

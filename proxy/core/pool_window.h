@@ -19,41 +19,47 @@ enum {
     WINDOW_GAIN_PERCENT = 150,
     /* A hold counts against the window for this long. */
     WINDOW_LONG_US = 5000,
+    /* The same for reads that share a connection. They have always been short, so a delay means a queue in the node. */
+    WINDOW_LONG_SHARED_US = 15000,
     /* Clients that the window holds back are looked at this often. */
     WINDOW_RECHECK_MS = 2,
     /* The size is computed again after each round. */
     WINDOW_ROUND_US = 10000,
     /* Probes begin with a period of the clock, so that all pools and workers that share a machine probe together. The first
      * round of a probe drains the node, and the last one measures. */
-    WINDOW_PERIOD_ROUNDS = 50,
+    WINDOW_PERIOD_ROUNDS = 10,
     WINDOW_PROBE_ROUNDS = 2,
     WINDOW_PROBE_DIVISOR = 8,
     /* A pool probes if it had so many connections busy on average. */
     WINDOW_PROBE_BUSY = 2,
     /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
     WINDOW_QUEUE_PERCENT = 125,
-    /* The limit ends when the mean hold is this many times what a full window of the best holds would explain. */
+    /* A probe is due at once if a period's mean hold is this many times what a full window of the best holds would explain. */
     WINDOW_OUTDATED_FACTOR = 4,
-    /* Each probe that shows none doubles the number of periods to the next one, up to 2 to this power. */
-    WINDOW_MISSES_MAX = 4,
+    /* The periods from one probe to the next are 2 to the power of the backoff. It is 0 after a rest, and grows with each probe
+     * that confirms the state. */
+    WINDOW_BACKOFF_CHANGED = 2,
+    WINDOW_BACKOFF_LIMITING = 4,
+    WINDOW_BACKOFF_OPEN = 6,
 };
 
 enum pool_window_state {
-    WINDOW_OPEN = 0, /* anybody gets an idle connection */
+    WINDOW_OPEN = 0, /* every client gets an idle connection */
     WINDOW_PROBING,  /* from OPEN or LIMITING, at the start of a period */
-    WINDOW_LIMITING, /* from PROBING, until the end of the period */
+    WINDOW_LIMITING, /* from PROBING, until the next probe or a period without load */
 };
 
 struct pool_window_holds {
     int64_t n, n_long;
-    usec_t sum; /* a long hold counts as WINDOW_LONG_US */
+    /* A long hold counts up to the moment when it became long. */
+    usec_t sum, sum_long;
 };
 
 /* A zeroed window is valid. */
 struct pool_window {
-    enum pool_window_state state;
+    enum pool_window_state state, before_probe;
     int size;
-    int misses;
+    int backoff;
     int64_t round_no;
     struct pool_window_holds round, period;
     usec_t usual; /* mean hold of the period before the probe */
@@ -62,8 +68,8 @@ struct pool_window {
 
 /* Brings state and size up to now, which never goes back. */
 void pool_window_advance(struct pool_window *w, usec_t now);
-/* Records a hold, once: when it ends, or when it has lasted WINDOW_LONG_US. */
-void pool_window_record(struct pool_window *w, usec_t held);
+/* Records a hold, once: when it ends, or when it has lasted long_us and so has become long. */
+void pool_window_record(struct pool_window *w, usec_t held, usec_t long_us);
 
 struct pool_window_use {
     int recent;    /* connections that are held, and not yet for long */

@@ -9,9 +9,14 @@
 struct pool;
 struct server;
 
+/* The kinds differ in how long a hold counts against the window. */
+enum hold_kind { HOLD_ALONE = 0, HOLD_SHARED, HOLD_KINDS };
+
 /* Call these when s is linked, and when it is linked no longer. */
-void holds_begin(struct server *s);
+void holds_begin(struct server *s, enum hold_kind kind);
 void holds_end(struct server *s);
+/* Begins the hold of a linked connection anew, because the reads of several clients are sent on it. */
+void holds_share(struct server *s);
 
 /* Returns true if another lease may have an idle connection now. */
 bool holds_admit(struct pool *p);

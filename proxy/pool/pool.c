@@ -58,7 +58,8 @@ static COLD struct pool *pool_make(struct pool_group *g, const struct topology *
     list_init(&p->busy);
     list_init(&p->login);
     list_init(&p->waiters);
-    list_init(&p->recent);
+    for (int kind = 0; kind < HOLD_KINDS; kind++)
+        list_init(&p->recent[kind]);
     uv_timer_init(&g->w->loop.uv, &p->recheck);
     p->recheck.data = p;
     list_push_back(&g->w->pools, &p->all);

@@ -14,6 +14,7 @@
 #include "proxy/core/pool_window.h"
 #include "proxy/core/relay_kind.h"
 #include "proxy/core/route/route.h"
+#include "holds.h"
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
 #include "roles.h"
@@ -99,7 +100,8 @@ struct pool {
     struct list busy;         /* linked to a client, being cancelled or cleaned */
     struct list login;
     struct list waiters; /* clients, first come first served */
-    struct list recent;  /* linked servers that count against the window, oldest first (holds.h) */
+    /* Linked servers that count against the window, oldest first. */
+    struct list recent[HOLD_KINDS];
     struct pool_window window;
     enum pool_withheld withheld;
     uv_timer_t recheck;

@@ -341,7 +341,7 @@ void server_link(struct server *s, struct lease *l)
 {
     BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
     to_list(s, SERVER_LINKED, &s->pool->busy);
-    holds_begin(s);
+    holds_begin(s, HOLD_ALONE);
     assign(s, l);
     spread_link(s, l);
     s->tx = 'I';
@@ -355,7 +355,7 @@ void server_relink(struct server *s, struct lease *to)
     BUG_ON(to->in || to->place);
     /* The window counts each read by itself, lest a full send pass for a long hold. */
     holds_end(s);
-    holds_begin(s);
+    holds_begin(s, HOLD_SHARED);
     assign(s, to);
 }
 

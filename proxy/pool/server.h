@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "replication/base/list.h"
+#include "holds.h"
 #include "proxy/core/session/pipeline.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/core/session/signature.h"
@@ -58,6 +59,7 @@ struct server {
     struct list_node node;   /* in one of the pool's lists */
     struct list_node recent; /* holds.h */
     usec_t linked_at;
+    enum hold_kind hold;
     struct loop_free grave;
     struct pool *pool;
     struct limit *limit; /* whose token it holds */

@@ -63,7 +63,7 @@ static struct outcome run(struct pool_window *w, const struct node *n, int perio
         assert_true(hold < WINDOW_LONG_US);
         const int64_t requests = (int64_t)o.busy * WINDOW_ROUND_US / hold;
         for (int k = 0; k < requests; k++)
-            pool_window_record(w, hold);
+            pool_window_record(w, hold, WINDOW_LONG_US);
         o.requests += requests;
         o.probes += w->state == WINDOW_PROBING && w->round_no % WINDOW_PERIOD_ROUNDS == 0;
     }
@@ -73,17 +73,17 @@ static struct outcome run(struct pool_window *w, const struct node *n, int perio
 /* Each row begins with the window that the row before has left. */
 static void test_nodes(void **state)
 {
-    enum { SETTLE = 4, PERIODS = 16 };
+    enum { SETTLE = 1 << WINDOW_BACKOFF_OPEN, PERIODS = 4 * SETTLE };
     static const struct {
         struct node node;
         int busy_max, probes_max;
     } rows[] = {
-        {{.cores = 2, .cpu_us = 100}, 6, PERIODS},
-        {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 2},
-        {{.cores = 8, .cpu_us = 400}, 16, PERIODS},
-        {{.cores = 64, .cpu_us = 3000, .wait_us = 1000}, POOL_SIZE, 2},
-        {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 2},
-        {{.cores = 4, .cpu_us = 200, .wait_us = 1000}, 40, PERIODS},
+        {{.cores = 2, .cpu_us = 100}, 6, 18},
+        {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 5},
+        {{.cores = 8, .cpu_us = 400}, 16, 18},
+        {{.cores = 64, .cpu_us = 3000, .wait_us = 1000}, POOL_SIZE, 5},
+        {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 5},
+        {{.cores = 4, .cpu_us = 200, .wait_us = 1000}, 40, 18},
     };
     struct pool_window w = {.round_no = WINDOW_PERIOD_ROUNDS - 1};
     (void)state;
@@ -93,22 +93,55 @@ static void test_nodes(void **state)
         const struct outcome o = run(&w, n, PERIODS);
         const int64_t unlimited =
             (int64_t)PERIODS * PERIOD_US * POOL_SIZE / hold_with(n, POOL_SIZE);
-        assert_in_range(o.requests, unlimited * 95 / 100, unlimited);
+        assert_in_range(o.requests, unlimited * 97 / 100, unlimited);
         assert_in_range(o.probes, 0, rows[i].probes_max);
         assert_in_range(o.busy, 1, rows[i].busy_max);
     }
 }
 
-/* The probe has met short requests, and those behind it take forty times as long. */
+static void test_limit_begins_soon(void **state)
+{
+    struct pool_window w = {.round_no = 3 * WINDOW_PERIOD_ROUNDS - 1};
+    (void)state;
+    assert_in_range(run(&w, &(struct node){.cores = 2, .cpu_us = 100}, 2).busy, 1, POOL_SIZE / 3);
+}
+
+/* The probe has met short requests, and those behind it take forty times as long. The next regular probe is far. */
 static void test_longer_requests(void **state)
 {
-    struct pool_window w = {
-        .state = WINDOW_LIMITING, .size = WINDOW_MIN, .best = 100, .round_no = 5};
+    struct pool_window w = {.round_no = WINDOW_PERIOD_ROUNDS - 1};
     (void)state;
-    for (int i = 0; i < 5; i++)
-        pool_window_record(&w, 4000);
-    pool_window_advance(&w, 6 * WINDOW_ROUND_US);
-    assert_true(pool_window_admits(&w, (struct pool_window_use){.recent = POOL_SIZE - 1}));
+    (void)run(&w, &(struct node){.cores = 2, .cpu_us = 100}, 1 << WINDOW_BACKOFF_LIMITING);
+    assert_int_equal(w.state, WINDOW_LIMITING);
+    assert_int_equal(w.backoff, WINDOW_BACKOFF_LIMITING);
+    assert_int_equal(run(&w, &(struct node){.cores = 64, .cpu_us = 4000}, 2).busy, POOL_SIZE);
+}
+
+/* A probe that meets a stall of the machine does not widen the window. */
+static void test_noisy_probe(void **state)
+{
+    struct pool_window w = {.state = WINDOW_PROBING,
+                            .before_probe = WINDOW_LIMITING,
+                            .size = 1,
+                            .round_no = WINDOW_PROBE_ROUNDS - 1,
+                            .usual = 2000,
+                            .best = 100};
+    (void)state;
+    pool_window_record(&w, 1000, WINDOW_LONG_US);
+    pool_window_advance(&w, (usec_t)WINDOW_PROBE_ROUNDS * WINDOW_ROUND_US);
+    assert_int_equal(w.state, WINDOW_LIMITING);
+    assert_int_equal(w.best, 100);
+}
+
+/* Shared reads that a queue in the node has delayed are no reason for more connections. */
+static void test_delayed_shared_reads(void **state)
+{
+    struct pool_window w = {.state = WINDOW_LIMITING, .size = WINDOW_MIN, .best = 100};
+    (void)state;
+    for (int i = 0; i < 10; i++)
+        pool_window_record(&w, (usec_t)2 * WINDOW_LONG_US, WINDOW_LONG_SHARED_US);
+    pool_window_advance(&w, WINDOW_ROUND_US);
+    assert_int_equal(w.size, WINDOW_MIN);
 }
 
 /* Connections that are never released make the window grow in every round, whatever a probe has found. */
@@ -119,7 +152,7 @@ static void test_all_held(void **state)
     while (w.size < POOL_SIZE) {
         const int before = w.size;
         for (int i = 0; i < before * WINDOW_ROUND_US / WINDOW_LONG_US; i++)
-            pool_window_record(&w, WINDOW_LONG_US);
+            pool_window_record(&w, WINDOW_LONG_US, WINDOW_LONG_US);
         pool_window_advance(&w, (w.round_no + 1) * WINDOW_ROUND_US);
         assert_true(w.size > before * 3 / 2);
     }
@@ -141,7 +174,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_verdicts),        cmocka_unit_test(test_nodes),
         cmocka_unit_test(test_longer_requests), cmocka_unit_test(test_all_held),
-        cmocka_unit_test(test_rest_forgets),
+        cmocka_unit_test(test_rest_forgets),    cmocka_unit_test(test_limit_begins_soon),
+        cmocka_unit_test(test_noisy_probe),     cmocka_unit_test(test_delayed_shared_reads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,8 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/custom_settings.h"
@@ -18,12 +20,6 @@
 
 /* Queues that a request looks at for one that it can join, newest first. */
 enum { SEARCH_MAX = 16 };
-
-static struct client *first_follower(const struct shared_queue *q)
-{
-    BUG_ON(list_empty(&q->followers));
-    return client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node));
-}
 
 /* -- collecting ------------------------------------------------------------------------------------------------------ */
 
@@ -64,7 +60,7 @@ static struct shared_queue *find_queue(const struct client *c, int node, uint32_
     for (struct list_node *n = list_first(open); n && left-- > 0; n = list_next(open, n)) {
         struct shared_queue *q = LIST_ENTRY(n, struct shared_queue, node);
         if (q->group == c->group && q->node_index == node && q->params == c->session.params &&
-            q->catalog == c->group->catalog && q->joined < SHARE_DEPTH &&
+            q->catalog == c->group->catalog && q->room > 0 &&
             q->budget_us + best_us <= SHARE_BUDGET_US)
             return q;
     }
@@ -75,7 +71,7 @@ static struct shared_queue *find_queue(const struct client *c, int node, uint32_
 static void on_collected(struct loop_task *task)
 {
     struct shared_queue *q = CONTAINER_OF(task, struct shared_queue, task);
-    struct client *c = list_empty(&q->followers) ? NULL : first_follower(q);
+    struct client *c = list_empty(&q->followers) ? NULL : shared_first_follower(q);
     struct pool *p = c ? pool_of(c->group, q->node_index) : NULL;
     if (!p) {
         shared_queue_free(q);
@@ -109,7 +105,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     struct share_request request;
     BUG_ON(c->session.server || c->session.lease.in);
 
-    /* A client that has the pool to itself would only wait for nobody. */
+    /* A client that has the pool to itself has nobody to share with. */
     if (list_empty(&p->busy) || !conf->share_reads || conf->server_reset_query_always ||
         conf->pool_mode == POOL_SESSION)
         return false;
@@ -118,6 +114,9 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     const struct share_history *h = statements_sharing(&c->w->costs, c->batch->cost);
     if (!h || !(share_history_allows(h) || UNLIKELY(c->w->proxy->shares_at_once)) ||
         !share_request_read(c->view, end, &request))
+        return false;
+    /* Without a check of the database's code, each change of session needs a reset. */
+    if (!catalogs_verified(c->group, USEC_NEVER))
         return false;
 
     const uint32_t best_us = share_history_allows(h) ? h->best_us : 0;
@@ -149,7 +148,7 @@ static bool add_request(struct client *c, struct server *s)
     struct share_request request;
     char name[PSTMT_NAME_MAX];
     if (c->session.params != s->params || !session_can_share(&c->session, s) ||
-        !share_request_read(c->in.p, c->in.n, &request) || !client_route_accepts(c, s))
+        !share_request_read(c->in.p, c->in.n, &request) || !client_route_enter(c, s))
         return false;
     if (request.statement.n > 0) {
         if (!session_statement_ready(&c->session, s, request.statement, name))
@@ -177,7 +176,7 @@ void shared_reads_send(struct client *head)
 
     client_aim(head);
     for (size_t n = q->followers.count; n > 0; n--) {
-        struct client *c = first_follower(q);
+        struct client *c = shared_first_follower(q);
         if (!add_request(c, s)) {
             shared_release(c);
             continue;
@@ -193,6 +192,7 @@ void shared_reads_send(struct client *head)
         return;
     }
     session_shares(s);
+    holds_share(s);
     shared_queue_sent(q, head->batch->started);
     head->group->stats.shared_sends++;
     head->group->stats.shared_reads += q->owed;
@@ -232,7 +232,7 @@ void shared_reads_pass_on(struct client *head, usec_t now)
     struct server *s = head->session.server;
     BUG_ON(!q || q->state < SHARED_SENT || !s);
     const bool complete = q->owed > 0 && q->followers.count == q->owed;
-    struct client *next = complete ? first_follower(q) : NULL;
+    struct client *next = complete ? shared_first_follower(q) : NULL;
     if (!next || next->in.n != next->batch->used || s->close_after || s->tx != TX_IDLE ||
         !pipeline_empty(&s->pl)) {
         client_let_go_at(head, now);

@@ -104,13 +104,24 @@ static bool looks(const struct client *c)
     return c->batch->read || (c->batch->bits & ~reads) == 0;
 }
 
-static struct route_in input(struct client *c, usec_t now)
+/* Clients that wait in a node's pool are load of that node. Without them, one queue could grow while another stays empty. */
+static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_NODES_MAX])
+{
+    const struct pool_group *g = c->group;
+    for (int i = 0; i < n_nodes; i++)
+        load[i] = c->w->in_flight[g->cluster][i] +
+                  (g->pools[i] ? (uint32_t)g->pools[i]->waiters.count : 0);
+}
+
+/* The result borrows `load`, which this fills. */
+static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NODES_MAX])
 {
     struct worker *w = c->w;
     const int cluster = c->group->cluster;
     const struct routing_conf *r = &w->conf->routing;
     const enum consistency level = client_route_level(c);
     const struct topology *t = worker_topo(w, cluster);
+    count_load(c, t ? t->n_nodes : 0, load);
     struct route_in in = {
         .topo = t,
         .fresh = &c->session.floor,
@@ -146,7 +157,7 @@ static struct route_in input(struct client *c, usec_t now)
         .primary_weight = (uint32_t)r->primary_weight,
         .slow_start = w->conf->repl.lag.slow_start,
         .balance = {.policy = (enum balance_policy)r->balance, .spill = (uint32_t)r->zone_spill},
-        .in_flight = w->in_flight[cluster],
+        .in_flight = load,
         .latency = w->spread[cluster].latency,
         .tier = w->spread[cluster].tier,
         .balance_state = &w->balance[cluster],
@@ -222,7 +233,8 @@ static void begin_routing(struct client *c, usec_t now)
 
 bool client_route_waits(struct client *c, usec_t now)
 {
-    const struct route_in in = input(c, now);
+    uint32_t load[TOPO_NODES_MAX];
+    const struct route_in in = input(c, now, load);
     return in.topo && route_waits(&in);
 }
 
@@ -230,7 +242,8 @@ bool client_route_stays(struct client *c)
 {
     BUG_ON(!c->on_replica || !c->session.server);
     const usec_t now = worker_now();
-    struct route_in in = input(c, now);
+    uint32_t load[TOPO_NODES_MAX];
+    struct route_in in = input(c, now, load);
     in.read = true;
     in.began = now;
     in.need = need_of(c, now);
@@ -242,7 +255,8 @@ struct route_out client_route(struct client *c)
     const usec_t now = worker_now();
     if (!c->wait.until)
         begin_routing(c, now);
-    const struct route_in in = input(c, now);
+    uint32_t load[TOPO_NODES_MAX];
+    const struct route_in in = input(c, now, load);
     if (!in.topo)
         return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
     const struct route_out out = route_decide(&in);
@@ -293,7 +307,7 @@ void client_route_note(const struct client *c, const struct route_out *r)
 
 /* -- before and after ----------------------------------------------------------------------------------------------- */
 
-bool client_route_accepts(struct client *c, const struct server *s)
+bool client_route_enter(struct client *c, const struct server *s)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const int node = s->pool->node;
@@ -310,7 +324,7 @@ bool client_route_accepts(struct client *c, const struct server *s)
 
 enum step_stop client_route_linked(struct client *c)
 {
-    if (client_route_accepts(c, c->session.server)) {
+    if (client_route_enter(c, c->session.server)) {
         c->wait.until = 0;
         return STEP_GOES_ON;
     }

@@ -23,7 +23,7 @@ bool client_route_waits(struct client *c, usec_t now);
 bool client_route_stays(struct client *c);
 
 /* Notes that the batch is to run on s. False: s is newer than all that is known of its replica, and the client's level needs more. */
-bool client_route_accepts(struct client *c, const struct server *s) MUST_CHECK;
+bool client_route_enter(struct client *c, const struct server *s) MUST_CHECK;
 /* The server that was linked: may the batch be sent there? A connection may be newer than all that is known of its server; then
  * the client has let go of it and waits (STEP_QUEUED), or goes to the primary (STEP_RESTART). */
 enum step_stop client_route_linked(struct client *c);

@@ -28,7 +28,7 @@ static struct shared_queue *queue_at(struct list_node *n)
 static void close_queue(struct shared_queue *q)
 {
     shared_release_all(q);
-    q->joined = SHARE_DEPTH;
+    q->room = 0;
 }
 
 void shared_reroute(struct worker *w)
@@ -83,6 +83,7 @@ struct shared_queue *shared_queue_new(struct worker *w, usec_t now)
         return NULL;
     q->w = w;
     q->since = now;
+    q->room = SHARE_DEPTH;
     list_init(&q->followers);
     list_push_front(&w->shared.open, &q->node);
     return q;
@@ -91,11 +92,17 @@ struct shared_queue *shared_queue_new(struct worker *w, usec_t now)
 void shared_queue_add(struct shared_queue *q, struct client *c)
 {
     uv_timer_t *timer = &q->w->shared.timer;
-    BUG_ON(q->state >= SHARED_SENT || q->joined >= SHARE_DEPTH);
-    q->joined++;
+    BUG_ON(q->state >= SHARED_SENT || q->room == 0);
+    q->room--;
     client_wait_in(c, &q->followers);
     if (UNLIKELY(!uv_is_active((uv_handle_t *)timer)))
         uv_timer_start(timer, on_check, CHECK_MS, CHECK_MS);
+}
+
+struct client *shared_first_follower(const struct shared_queue *q)
+{
+    BUG_ON(list_empty(&q->followers));
+    return client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node));
 }
 
 void shared_queue_sent(struct shared_queue *q, usec_t now)
@@ -128,7 +135,7 @@ void shared_release(struct client *follower)
 void shared_release_all(struct shared_queue *q)
 {
     while (!list_empty(&q->followers))
-        shared_release(client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node)));
+        shared_release(shared_first_follower(q));
 }
 
 void shared_abandon(struct client *head)

@@ -47,8 +47,8 @@ struct shared_queue {
 
     /* Leases of the followers, in the order of their requests. */
     struct list followers;
-    /* Requests that have joined, and the sum of their best times. */
-    uint32_t joined, budget_us;
+    /* Requests that may still join, and the sum of the best times of those that have. */
+    uint32_t room, budget_us;
     /* Answers that the server sends behind the head's. More than there are followers if some have left. */
     uint32_t owed;
 };
@@ -61,7 +61,9 @@ void shared_stop(struct worker *w);
 struct shared_queue *shared_queue_new(struct worker *w, usec_t now) MUST_CHECK;
 /* Appends a follower to a queue that has room and was not sent. */
 void shared_queue_add(struct shared_queue *q, struct client *c);
-/* Moves it to SHARED_SENT. */
+/* Returns the follower whose turn is next. The queue must have one. */
+struct client *shared_first_follower(const struct shared_queue *q);
+/* Moves the queue to SHARED_SENT. */
 void shared_queue_sent(struct shared_queue *q, usec_t now);
 /* Releases the followers and frees the queue. No client may be its head. */
 void shared_queue_free(struct shared_queue *q);

@@ -115,7 +115,7 @@ struct route_in {
     const uint64_t *group_nodes;
     usec_t slow_start;
     struct balance_rules balance;
-    const uint32_t *in_flight; /* by node, of this worker */
+    const uint32_t *in_flight; /* by node, of this worker, with those that wait in its pool */
     const usec_t *latency;     /* the same; NULL: not known */
     const uint8_t *tier;       /* by node; NULL: all are equally near */
     struct balance_state *balance_state;
