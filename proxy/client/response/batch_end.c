@@ -1,6 +1,7 @@
 #include "batch_end.h"
 
 #include "proxy/pool/catalogs.h"
+#include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
@@ -74,6 +75,9 @@ static void settle_batch(struct client *c, uint8_t status)
         session_transaction_ends(&c->session, c->on_replica);
         if (UNLIKELY(c->session.defines))
             client_tell_defined(c);
+    } else {
+        /* An open transaction mostly waits for its client, and a limit on transactions would leave the node idle. */
+        holds_end(s);
     }
     client_begin_settle(c, status);
     txn_set_status(c, status, c->batch->started);
