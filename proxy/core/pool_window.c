@@ -32,13 +32,14 @@ static void begin_period(struct pool_window *w, int64_t round_no)
 {
     /* A limited pool is not busy by that measure, because of the limit. */
     const usec_t busy = w->state == WINDOW_LIMITING ? 1 : WINDOW_PROBE_BUSY;
-    const bool loaded = round_no - w->round_no < WINDOW_PERIOD_ROUNDS &&
-                        w->period.sum >= busy * WINDOW_PERIOD_ROUNDS * WINDOW_ROUND_US;
+    const bool rested = round_no - w->round_no >= WINDOW_PERIOD_ROUNDS || w->period.n == 0;
+    const bool loaded = !rested && w->period.sum >= busy * WINDOW_PERIOD_ROUNDS * WINDOW_ROUND_US;
     w->usual = mean_hold(&w->period);
     w->period = (struct pool_window_holds){0};
+    if (rested)
+        w->backoff = 0;
     if (!loaded || w->state == WINDOW_PROBING) {
         w->state = WINDOW_OPEN;
-        w->backoff = 0;
     } else if (probe_due(w, round_no)) {
         w->before_probe = w->state;
         w->state = WINDOW_PROBING;
@@ -49,8 +50,8 @@ static void end_probe(struct pool_window *w)
 {
     const usec_t probed = mean_hold(&w->round);
     const bool queued = w->usual * 100 >= probed * WINDOW_QUEUE_PERCENT;
-    /* Noise only lengthens holds. A best time that has become too short ends the queue, and so the limit. */
-    if (w->before_probe != WINDOW_LIMITING || probed < w->best)
+    if (w->before_probe != WINDOW_LIMITING || probed < w->best ||
+        probed > WINDOW_NOISE_FACTOR * w->best)
         w->best = probed;
     w->state = queued ? WINDOW_LIMITING : WINDOW_OPEN;
     if (w->state != w->before_probe)

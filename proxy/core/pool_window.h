@@ -35,11 +35,13 @@ enum {
     /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
     WINDOW_QUEUE_PERCENT = 125,
     /* A probe is due at once if a period's mean hold is this many times what a full window of the best holds would explain. */
-    WINDOW_OUTDATED_FACTOR = 4,
+    WINDOW_OUTDATED_FACTOR = 2,
+    /* While limiting, a probe raises the best hold time only by more than this factor. Less is taken for noise. */
+    WINDOW_NOISE_FACTOR = 3,
     /* The periods from one probe to the next are 2 to the power of the backoff. It is 0 after a rest, and grows with each probe
      * that confirms the state. */
     WINDOW_BACKOFF_CHANGED = 2,
-    WINDOW_BACKOFF_LIMITING = 4,
+    WINDOW_BACKOFF_LIMITING = 3,
     WINDOW_BACKOFF_OPEN = 6,
 };
 
@@ -63,7 +65,7 @@ struct pool_window {
     int64_t round_no;
     struct pool_window_holds round, period;
     usec_t usual; /* mean hold of the period before the probe */
-    usec_t best;  /* mean hold in the probe, while LIMITING */
+    usec_t best;  /* mean hold in the best probe, while LIMITING */
 };
 
 /* Brings state and size up to now, which never goes back. */

@@ -12,7 +12,7 @@ struct server;
 /* The kinds differ in how long a hold counts against the window. */
 enum hold_kind { HOLD_ALONE = 0, HOLD_SHARED, HOLD_KINDS };
 
-/* Call these when s is linked, and when it is linked no longer. */
+/* A hold begins when s is linked. It ends at the latest when s is linked no longer; a second holds_end does nothing. */
 void holds_begin(struct server *s, enum hold_kind kind);
 void holds_end(struct server *s);
 /* Begins the hold of a linked connection anew, because the reads of several clients are sent on it. */

@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
-use List::Util qw(sum0);
+use List::Util qw(sum0 uniq);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -31,9 +31,9 @@ sub outcomes { return [ map { outcome($_->result) } @_ ] }
 # tanist finds all requests in one turn of its loop. The first runs alone and makes the pool busy; the others can share.
 sub send_at_once
 {
-    my ($clients, $request) = @_;
+    my ($clients, $request, @order) = @_;
     TestEnv::suspend($t->pid);
-    $clients->[$_]->send_raw($request->($_)) for 0 .. $#$clients;
+    $clients->[$_]->send_raw($request->($_)) for @order ? @order : 0 .. $#$clients;
     kill 'CONT', $t->pid;
 }
 
@@ -69,7 +69,9 @@ subtest 'at defaults a kind of statement shares once it has a history' => sub {
         outcomes(@w);
     }
     is(counted('reads'), 0, '160 calls are too few');
-    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'later the reads share, and each client gets its own row');
+    # A stall of the machine can leave a debt of thousands of calls.
+    my $many_rounds = sub { [ uniq map { send_at_once(\@w, $by_value); "@{ outcomes(@w) }" } 1 .. 50 ] };
+    shared_ok('reads', $many_rounds, ["@{[ 0 .. 7 ]}"], 'later the reads share, and each client gets its own row');
 
     $t->set('pool *', share_reads => 'off')->reload;
     my $before = counted('reads');
@@ -133,7 +135,7 @@ sub flush_wal { return $c->sql('pg1', "SELECT pg_logical_emit_message(true, 'flu
 # Client 2 reads a table that is locked. The others must have their answers before $then ends its wait.
 sub blocked_ok
 {
-    my ($clients, $then, $expected, $name) = @_;
+    my ($clients, $then, $expected, $name, @order) = @_;
     my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret', database => 'app');
     my $waiting = "FROM pg_stat_activity WHERE usename = 'app' AND wait_event_type = 'Lock'";
     shared_ok(
@@ -142,7 +144,7 @@ sub blocked_ok
             $holder->query('BEGIN; LOCK locked');
             flush_wal();
             $c->poll_sql('pg2', "SELECT count(*) = 1 FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND locktype = 'relation'");
-            send_at_once($clients, sub { $_[0] == 2 ? query('SELECT n FROM locked') : $by_value->(@_) });
+            send_at_once($clients, sub { $_[0] == 2 ? query('SELECT n FROM locked') : $by_value->(@_) }, @order);
             my @got = @{ outcomes(@$clients[ 0, 1, 3 .. 7 ]) };
             push @got, $then->($holder, $waiting);
             $holder->query('ROLLBACK');
@@ -155,6 +157,9 @@ sub blocked_ok
 }
 
 subtest 'a read that waits for a lock holds up nobody' => sub {
+    # A follower runs twice if the reads ahead of it are slow. So a transaction keeps the pool busy, and client 2 sends first.
+    my $busy = $t->wire;
+    $busy->query('BEGIN READ ONLY; SELECT 1');
     blocked_ok(
         \@w,
         sub {
@@ -165,7 +170,9 @@ subtest 'a read that waits for a lock holds up nobody' => sub {
             return ($copies, outcome($w[2]->result));
         },
         [ 1, 1 ],
-        'it runs once, and is answered when the lock is released');
+        'it runs once, and is answered when the lock is released',
+        2, 0, 1, 3 .. 7);
+    $busy->terminate;
     blocked_ok(\@w, sub { $c->poll_sql('pg2', "SELECT count(*) > 0 $_[1]"); $w[2]->cancel; outcome($w[2]->result) },
         ['57014'], 'its cancel request hits no other client');
     blocked_ok(

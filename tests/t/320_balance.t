@@ -315,11 +315,12 @@ is(scalar(grep { !$_->result->{error} } @second), 4, 'who are answered in the en
 reconfigure(map { ("node $_" => { max_in_flight => 0 }) } @replicas);
 my $pg2_lock = $c->node('pg2')->background_psql('app');
 $pg2_lock->query_safe('SELECT pg_advisory_lock(1)');
-$_->send_message('Q', Wire::cstr('/* tanist: node=pg2 */ SELECT hold()')) for @second;
-eventually_ok(sub { waits() eq 'pool_size=3' }, "three reads wait in pg2's pool") or diag(waits());
+my @queued = map { $t->wire } 1 .. 12;
+$_->send_message('Q', Wire::cstr('/* tanist: node=pg2 */ SELECT hold()')) for @queued;
+eventually_ok(sub { waits() eq 'pool_size=11' }, "eleven reads wait in pg2's pool") or diag(waits());
 is(scalar(grep { $name{ $t->wire->value('SELECT here()') } ne 'pg2' } 1 .. 40), 40, 'least_busy sends no read to the end of that queue');
 $pg2_lock->quit;
-$_->result for @second;
+$_->result for @queued;
 
 # ---- The primary's share at level session ----
 

@@ -78,12 +78,14 @@ static void test_nodes(void **state)
         struct node node;
         int busy_max, probes_max;
     } rows[] = {
-        {{.cores = 2, .cpu_us = 100}, 6, 18},
+        {{.cores = 2, .cpu_us = 100}, 6, 34},
+        /* Longer requests on the same node. */
+        {{.cores = 2, .cpu_us = 900}, 6, 34},
         {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 5},
-        {{.cores = 8, .cpu_us = 400}, 16, 18},
+        {{.cores = 8, .cpu_us = 400}, 16, 34},
         {{.cores = 64, .cpu_us = 3000, .wait_us = 1000}, POOL_SIZE, 5},
         {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 5},
-        {{.cores = 4, .cpu_us = 200, .wait_us = 1000}, 40, 18},
+        {{.cores = 4, .cpu_us = 200, .wait_us = 1000}, 40, 34},
     };
     struct pool_window w = {.round_no = WINDOW_PERIOD_ROUNDS - 1};
     (void)state;
@@ -111,7 +113,7 @@ static void test_longer_requests(void **state)
 {
     struct pool_window w = {.round_no = WINDOW_PERIOD_ROUNDS - 1};
     (void)state;
-    (void)run(&w, &(struct node){.cores = 2, .cpu_us = 100}, 1 << WINDOW_BACKOFF_LIMITING);
+    (void)run(&w, &(struct node){.cores = 2, .cpu_us = 100}, 2 << WINDOW_BACKOFF_LIMITING);
     assert_int_equal(w.state, WINDOW_LIMITING);
     assert_int_equal(w.backoff, WINDOW_BACKOFF_LIMITING);
     assert_int_equal(run(&w, &(struct node){.cores = 64, .cpu_us = 4000}, 2).busy, POOL_SIZE);
@@ -127,7 +129,7 @@ static void test_noisy_probe(void **state)
                             .usual = 2000,
                             .best = 100};
     (void)state;
-    pool_window_record(&w, 1000, WINDOW_LONG_US);
+    pool_window_record(&w, 250, WINDOW_LONG_US);
     pool_window_advance(&w, (usec_t)WINDOW_PROBE_ROUNDS * WINDOW_ROUND_US);
     assert_int_equal(w.state, WINDOW_LIMITING);
     assert_int_equal(w.best, 100);

@@ -7,7 +7,6 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
 #include "proxy/pool/catalogs.h"
-#include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/custom_settings.h"
@@ -192,8 +191,7 @@ void shared_reads_send(struct client *head)
         return;
     }
     session_shares(s);
-    holds_share(s);
-    shared_queue_sent(q, head->batch->started);
+    shared_queue_sent(q, s, head->batch->started);
     head->group->stats.shared_sends++;
     head->group->stats.shared_reads += q->owed;
     head->w->stats.nodes[head->group->cluster][s->pool->node].reads += q->owed;

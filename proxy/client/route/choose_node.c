@@ -110,7 +110,7 @@ static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_N
     const struct pool_group *g = c->group;
     for (int i = 0; i < n_nodes; i++)
         load[i] = c->w->in_flight[g->cluster][i] +
-                  (g->pools[i] ? (uint32_t)g->pools[i]->waiters.count : 0);
+                  (g->pools[i] && !g->paused ? (uint32_t)g->pools[i]->waiters.count : 0);
 }
 
 /* The result borrows `load`, which this fills. */

@@ -5,6 +5,7 @@
 #include "client.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
+#include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "replication/base/bug.h"
@@ -50,10 +51,13 @@ static void on_check(uv_timer_t *timer)
     }
     LIST_FOR_EACH (n, &w->shared.sent) {
         struct shared_queue *q = queue_at(n);
-        if (q->state == SHARED_LATE)
+        if (q->state == SHARED_LATE && !list_empty(&q->followers)) {
+            /* The slow read must not keep its followers out of the pool's window. */
+            holds_end(q->server);
             shared_release_all(q);
-        else if (now - q->since >= LATE_US)
+        } else if (now - q->since >= LATE_US) {
             q->state = SHARED_LATE;
+        }
         followers += q->followers.count;
     }
     if (followers == 0)
@@ -105,12 +109,14 @@ struct client *shared_first_follower(const struct shared_queue *q)
     return client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node));
 }
 
-void shared_queue_sent(struct shared_queue *q, usec_t now)
+void shared_queue_sent(struct shared_queue *q, struct server *s, usec_t now)
 {
     BUG_ON(q->state != SHARED_LINKING);
     list_remove(&q->w->shared.open, &q->node);
     list_push_back(&q->w->shared.sent, &q->node);
     q->state = SHARED_SENT;
+    q->server = s;
+    holds_share(s);
     q->since = q->head_since = now;
 }
 

@@ -14,6 +14,7 @@ struct catalog_ref;
 struct client;
 struct params_ref;
 struct pool_group;
+struct server;
 struct worker;
 
 enum shared_state {
@@ -37,6 +38,8 @@ struct shared_queue {
     usec_t since;
     /* From SHARED_SENT on: when the answer of the present head became due. */
     usec_t head_since;
+    /* From SHARED_SENT on: the connection. Valid while there are followers. */
+    struct server *server;
 
     /* What its clients have in common. The pointers are only compared: the clients hold the references. */
     const struct pool_group *group;
@@ -64,7 +67,7 @@ void shared_queue_add(struct shared_queue *q, struct client *c);
 /* Returns the follower whose turn is next. The queue must have one. */
 struct client *shared_first_follower(const struct shared_queue *q);
 /* Moves the queue to SHARED_SENT. */
-void shared_queue_sent(struct shared_queue *q, usec_t now);
+void shared_queue_sent(struct shared_queue *q, struct server *s, usec_t now);
 /* Releases the followers and frees the queue. No client may be its head. */
 void shared_queue_free(struct shared_queue *q);
 

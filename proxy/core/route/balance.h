@@ -31,11 +31,12 @@ enum balance_policy {
 
 struct balance_load {
     bool eligible;
-    uint8_t tier;       /* of its zone, 0: the nearest; farther ones serve when no nearer one can */
-    uint32_t weight;    /* in BALANCE_UNITs; 0: only when no other is eligible */
-    uint32_t in_flight; /* statements and transactions on it now, as far as this worker knows */
-    usec_t latency;     /* smoothed; 0: not known */
-    usec_t since;       /* eligible since then: a node that was away begins anew */
+    uint8_t tier;    /* of its zone, 0: the nearest; farther ones serve when no nearer one can */
+    uint32_t weight; /* in BALANCE_UNITs; 0: only when no other is eligible */
+    uint32_t
+        in_flight;  /* requests that run there or wait in its pool, as far as this worker knows */
+    usec_t latency; /* smoothed; 0: not known */
+    usec_t since;   /* eligible since then: a node that was away begins anew */
 };
 
 struct balance_rules {
