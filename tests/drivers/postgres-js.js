@@ -78,7 +78,10 @@ async function main() {
     await sql`CREATE TABLE copied (a int, b text)`;
     await pipeline(Readable.from([...Array(5000).keys()].map((i) => `${i}\trow ${i}\n`)), await sql`COPY copied FROM STDIN`.writable());
     let bytes = 0;
-    for await (const chunk of await sql`COPY copied TO STDOUT`.readable()) bytes += chunk.length;
+    // With any server, postgres.js often leaves the socket paused after this COPY, and the next query on it hangs.
+    const own = open({ max: 1 });
+    for await (const chunk of await own`COPY copied TO STDOUT`.readable()) bytes += chunk.length;
+    await own.end({ timeout: 1 });
     ok('COPY in and out', bytes > 60000, bytes);
   });
   await section('listen', async () => {
