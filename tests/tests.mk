@@ -99,7 +99,7 @@ check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, o
 build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
 
 unit: $(UNIT_BIN) ## build and run the unit tests
-	@CMOCKA_MESSAGE_OUTPUT=TAP prove --exec '' $(UNIT_BIN)
+	@CMOCKA_MESSAGE_OUTPUT=TAP prove -j$$(nproc) --exec '' $(UNIT_BIN)
 
 # Sanitizers learn nothing from planted bugs, and these take longest.
 sim: $(B)/sim ## run the failover simulator over SEEDS
@@ -136,6 +136,9 @@ chaos-members: all $(B)/chaos ## the same with several tanists that agree by etc
 
 check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
 	prove -I tests/lib --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
+
+# Sanitized builds are compiled for one run, which -O2 would not repay.
+asan tsan: export CFLAGS := -Og -g1
 
 asan: ## unit tests and some end-to-end tests under address and undefined sanitizers
 	$(MAKE) $(JOBS) SAN=address all build-tests
@@ -176,8 +179,7 @@ fuzz-run: $(FUZZ_BIN)
 
 # Regression of the seed corpora only, without new input: fast enough for CI.
 fuzz-seeds:
-	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
-	$(MAKE) SAN=fuzz fuzz-seeds-run
+	$(MAKE) $(JOBS) SAN=fuzz B=$(B)-seeds CFLAGS='-O0 -g1' fuzz-build fuzz-seeds-run
 
 fuzz-seeds-run: $(FUZZ_BIN)
 	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; echo "== $$n"; $$f -runs=0 tests/fuzz/corpus/$$n 2>&1 | tail -1; \
@@ -232,6 +234,9 @@ bench-rules: all ## CPU for a statement with one rule and with a thousand (ROUND
 bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
 	BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/http.pl
 
+bench-behind-slow: all $(B)/tanist-test ## how long a slow read delays those that share its connection (ROUNDS=100)
+	BENCH_ROUNDS=$(ROUNDS) prove -I tests/lib --timer -v tests/bench/behind_slow.pl
+
 bench-classify: ## nanoseconds per statement of the classifier
 	$(MAKE) $(B)/unit/bench_classify && $(B)/unit/bench_classify
 
@@ -282,5 +287,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb
