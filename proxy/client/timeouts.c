@@ -84,8 +84,9 @@ static void on_wait_over(struct client *c)
         snprintf(text, sizeof(text),
                  "no server connection to node %s became free in time (query_wait_timeout)",
                  p->name);
-    snprintf(hint, sizeof(hint), "It waited for: %s. Raise that limit, or end transactions sooner.",
-             why);
+    snprintf(hint, sizeof(hint), "It waited for: %s. %s", why,
+             p->full ? "Raise that limit, or end transactions sooner."
+                     : "Check the load of the node.");
     const char *advice = p->group->paused || refused ? NULL : hint;
     client_wait_end(c);
     if (c->session.lease.homing == HOMING) {

@@ -68,6 +68,11 @@ struct lease {
 void lease_wait(struct lease *l, struct list *queue);
 /* Does nothing if it does not wait. */
 void lease_leave(struct lease *l);
+/* Ends the time that counts against query_wait_timeout. The next lease_wait begins it anew. */
+static inline void lease_stop_clock(struct lease *l)
+{
+    l->asked_at = 0;
+}
 /* Before it or its last server ends. NULL is fine. */
 void lease_forget_last(struct lease *l);
 

@@ -190,6 +190,10 @@ subtest 'a read that waits for a lock holds up nobody' => sub {
     $_->query("SET lock_timeout = '300ms'") for @timed;
     blocked_ok(\@timed, sub { outcome($timed[2]->result) }, ['55P03'], 'its lock_timeout hits no other client');
     $_->terminate for @timed;
+
+    $t->set('pool *', query_timeout => '3s')->reload;
+    blocked_ok(\@w, sub { outcome($w[2]->result) }, ['57014'], "tanist's query_timeout hits no other client");
+    $t->set('pool *', query_timeout => undef)->reload;
 };
 
 subtest 'a node is lost while reads share a connection' => sub {

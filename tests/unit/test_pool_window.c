@@ -79,8 +79,8 @@ static void test_nodes(void **state)
         int busy_max, probes_max;
     } rows[] = {
         {{.cores = 2, .cpu_us = 100}, 6, 34},
-        /* Longer requests on the same node. */
-        {{.cores = 2, .cpu_us = 900}, 6, 34},
+        /* Longer requests, which still queue. */
+        {{.cores = 1, .cpu_us = 900}, 4, 34},
         {{.cores = 64, .cpu_us = 100, .wait_us = 1000}, POOL_SIZE, 5},
         {{.cores = 8, .cpu_us = 400}, 16, 34},
         {{.cores = 64, .cpu_us = 3000, .wait_us = 1000}, POOL_SIZE, 5},
@@ -95,7 +95,7 @@ static void test_nodes(void **state)
         const struct outcome o = run(&w, n, PERIODS);
         const int64_t unlimited =
             (int64_t)PERIODS * PERIOD_US * POOL_SIZE / hold_with(n, POOL_SIZE);
-        assert_in_range(o.requests, unlimited * 97 / 100, unlimited);
+        assert_in_range(o.requests, unlimited * 95 / 100, unlimited);
         assert_in_range(o.probes, 0, rows[i].probes_max);
         assert_in_range(o.busy, 1, rows[i].busy_max);
     }

@@ -242,7 +242,7 @@ static void go_on_arrived(struct client *c)
 {
     c->state = CLIENT_READY;
     c->ready_at = worker_now();
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     if (listen_any(&c->session)) /* what came in between is lost */
         client_on_missed(&c->session, 0);
     client_wake(c);
@@ -295,7 +295,7 @@ void client_login_welcome(struct client *c)
     c->state = CLIENT_READY;
     c->role = g->role.now.role;
     c->deadline = 0;
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     c->ready_at = worker_now();
     client_login_send(c, &w);
     if (c->w->conf->tanist.log_connections)

@@ -168,7 +168,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
         client_replay_fail(c);
         return;
     }
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     /* A cancel is meant for the request that waits behind the move. */
     if (UNLIKELY(c->begin.moves_idle) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
         table_locks_uncount(c);

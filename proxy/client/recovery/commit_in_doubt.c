@@ -144,7 +144,7 @@ static void end(struct client *c, enum doubt_verdict v)
     free(c->doubt);
     c->doubt = NULL;
     phase_move(c, c->session.server ? PHASE_SETTLING : PHASE_READ);
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     if (c->session.server) {
         end_on_server(c, &d, v);
         return;

@@ -1,5 +1,6 @@
 #include "retry.h"
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/errresp.h"
@@ -25,6 +26,7 @@ void client_run_again(struct client *c, bool on_primary)
 
 void client_retry(struct client *c)
 {
+    BUG_ON(!c->session.server);
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
     client_begin_again(c);
     client_let_go(c);

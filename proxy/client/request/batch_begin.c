@@ -108,7 +108,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         c->batch->retained_for_setup = scanned.flush;
     session_batch_begins(&c->session);
     c->request_at = c->batch->started = now;
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)
         n->reads++;

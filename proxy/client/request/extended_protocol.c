@@ -1,5 +1,6 @@
 #include "extended_protocol.h"
 
+#include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/rewrite.h"
@@ -28,6 +29,7 @@ struct step extended_forward(struct client *c, const struct frame *f, const uint
                              size_t have)
 {
     struct session *ss = &c->session;
+    BUG_ON(!ss->server || have > f->body_len);
     if (f->type == MSG_F_EXECUTE) {
         c->group->stats.queries++;
         c->batch->asked++;

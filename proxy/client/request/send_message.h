@@ -17,6 +17,7 @@ struct step client_send_message(struct client *c, const struct frame *f);
 /* Returns true if the server ignores such a message, because it skips up to a Sync after an error. */
 bool client_server_skips(const struct client *c, uint8_t type);
 
+/* Returns true for the messages that a client sends during COPY FROM STDIN. */
 static inline bool msg_is_copy(uint8_t type)
 {
     return type == MSG_F_COPY_DATA || type == MSG_F_COPY_DONE || type == MSG_F_COPY_FAIL;

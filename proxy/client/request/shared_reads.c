@@ -207,7 +207,7 @@ static void account_request(struct client *c, usec_t sent_at)
     const struct inbuf request = client_retain_input(c);
     session_batch_begins(&c->session);
     c->request_at = c->batch->started = sent_at;
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     c->inspected = 0;
     c->batch->sent = BATCH_OPEN;
     phase_move(c, PHASE_SENT);

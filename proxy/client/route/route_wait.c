@@ -113,7 +113,7 @@ static void look_again(struct worker *w, int cluster)
         c->wait.kind = awaited == AWAITS_SHOWN ? awaited : AWAITS_FRESH;
         /* No server is granted for SHOW tanist.floor, which would end the wait of its request. */
         if (awaited == AWAITS_FLOOR)
-            c->session.lease.asked_at = 0;
+            lease_stop_clock(&c->session.lease);
         client_wake(c);
     }
 }

@@ -147,7 +147,7 @@ static void on_slot(struct rule_claim *claim)
     if (is_parked(c)) {
         client_wait_end(c);
         /* query_wait_timeout begins with the queue of a pool. */
-        c->session.lease.asked_at = 0;
+        lease_stop_clock(&c->session.lease);
     } else {
         /* Its message is not inspected again. */
         r->batch.waited += worker_now() - r->waits_since;
@@ -253,7 +253,7 @@ static void end_wait(struct client *c, enum rule_failure failure)
     fail_capped(c, failure);
     if (is_parked(c)) {
         client_wait_end(c);
-        c->session.lease.asked_at = 0;
+        lease_stop_clock(&c->session.lease);
     }
     client_wake(c);
 }

@@ -251,6 +251,7 @@ struct client *client_find(const struct worker *w, uint32_t slot, uint64_t seria
 /* Returns true if a request of the client is stopped because this daemon has no write lease. */
 bool client_waits_for_write_lease(const struct client *c);
 
+/* Returns the column `state` of SHOW CLIENTS. */
 const char *client_state_name(const struct client *c);
 
 #endif

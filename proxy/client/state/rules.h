@@ -22,6 +22,7 @@ struct route_in;
 
 /* Matches the session anew after a reload or a change of application_name. Call it before requests are processed. False: no memory. */
 bool client_rules_refresh(struct client *c) MUST_CHECK;
+/* Frees client.rules, which may be NULL. */
 void client_rules_free(struct client *c);
 
 /* Matches the statement of a message that has just been inspected. `at` is the message's offset in c->view. */

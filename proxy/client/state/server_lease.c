@@ -1,6 +1,7 @@
 /* A client as the holder of a server connection: how it waits for one, and in what state it gives it back. */
 #include "server_lease.h"
 
+#include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "shared_queue.h"
@@ -64,6 +65,7 @@ void client_let_go_at(struct client *c, usec_t now)
 {
     struct server *s = c->session.server;
     const struct batch *b = c->batch;
+    BUG_ON(!s);
     struct server_left left = {.unusable = c->forward_left > 0 || s->copy != COPY_NOT};
     if (c->session.lease.homing != HOMING) {
         left.dirty =

@@ -33,6 +33,7 @@ struct step {
     enum step_stop stop;
 };
 
+/* The two results of a step: it has used n > 0 bytes, or it stops. */
 static inline struct step step_used(size_t n)
 {
     return (struct step){.used = n};
@@ -43,6 +44,7 @@ static inline struct step step_stops(enum step_stop why)
     return (struct step){.stop = why};
 }
 
+/* Returns true if the client's socket is not to be read until the client is woken. */
 static inline bool step_blocks(enum step_stop why)
 {
     return why >= STEP_QUEUED;

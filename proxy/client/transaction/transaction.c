@@ -52,7 +52,7 @@ void txn_stop_idle_move(struct client *c)
     BUG_ON(!c->begin.moves_idle || c->session.server);
     client_wait_end(c);
     spread_give(c->w, &c->session.lease);
-    c->session.lease.asked_at = 0;
+    lease_stop_clock(&c->session.lease);
     c->begin.moves_idle = false;
     client_batch_reset(c, false);
     client_wake(c);
