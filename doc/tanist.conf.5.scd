@@ -68,7 +68,7 @@ The daemon\.
 	Maximum number of clients of each user\. 0: no limit\. \[user NAME\] can override it\.
 
 *node_headroom* (number, 0 \.\. 100000; default 5)
-	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\.
+	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\. Only the busiest node\_headroom - 3 databases (1 to 16) save resets and share reads\.
 
 ## [listen NAME]
 

@@ -146,7 +146,8 @@ static const struct conf_setting tanist_rows[] = {
      .flags = CONF_RELOAD,
      .doc = "Number of connections on each node that the pools leave free, out of max_connections "
             "without those reserved for superusers. The control connections of tanist use some of "
-            "them."},
+            "them. Only the busiest node_headroom - 3 databases (1 to 16) save resets and share "
+            "reads."},
 };
 
 static const struct conf_setting listen_rows[] = {
