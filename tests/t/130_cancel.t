@@ -72,7 +72,7 @@ send_query($w, sleeper('keep'));
 ok(sleeps('keep'), 'a query sleeps');
 my $other = $t->wire;
 $other->cancel(pid => $w->{backend_pid}, secret => "\0\0\0\0");
-$other->cancel(pid => $w->{backend_pid}, secret => $w->{secret} ^ "\0\0\0\1");
+$other->cancel(pid => $w->{backend_pid}, secret => $w->{secret} ^ pack 'N', 1 << 8 * $_) for 0 .. 3;
 $other->cancel(pid => $w->{backend_pid} + 1, secret => $w->{secret});
 $other->cancel(pid => 0xffffffff, secret => $w->{secret});
 $other->cancel(pid => 0, secret => $w->{secret});
@@ -115,6 +115,25 @@ $hold[0]->query('BEGIN; INSERT INTO t VALUES (7)');
 $hold[0]->cancel;
 is($hold[0]->query('INSERT INTO t VALUES (7)')->{tags}[0], 'INSERT 0 1', 'a cancel between two statements of a transaction hits neither');
 is($hold[0]->query('COMMIT')->{tags}[0], 'COMMIT', 'and it commits');
+
+# ---- A request behind a cancel that is still on its way ----
+
+# The stopped postmaster keeps the cancel on its way while the query ends by itself.
+my $gate = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret', database => 'app');
+my ($postmaster) = $c->pids('pg1');
+$gate->value('BEGIN; LOCK t');
+$w->value('BEGIN');
+send_query($w, 'INSERT INTO t VALUES (8)');
+$c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE query LIKE '%VALUES (8)%' AND wait_event_type = 'Lock'));
+TestEnv::suspend($postmaster);
+$w->cancel;
+$gate->value('ROLLBACK');
+is($w->result->{tags}[0], 'INSERT 0 1', 'a query ends before its cancel arrives');
+send_query($w, 'COMMIT');
+$t->console('SHOW CLIENTS');    # Each worker answers this after it has read what its clients sent.
+kill CONT => $postmaster;
+is($w->result->{tags}[0], 'COMMIT', 'the next request runs when the cancel is over, and is not hit');
+$gate->terminate;
 
 # ---- While the server is given the session's settings ----
 

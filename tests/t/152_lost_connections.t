@@ -49,5 +49,16 @@ lose_one(q(wait_event = 'PgSleep'));
 is($unsure->result->{error}{C}, '08007', 'a session loses its server after a commit');
 is($unsure->value('SELECT count(*) FROM t'), '1', 'and finds the write when it checks the outcome');
 
+# The state of a session in session mode is known to its server only.
+$t->set('pool *', pool_mode => 'session')->reload;
+$t->console('SHOW POOLS');    # Each worker answers this after it has taken the settings.
+my $whole = $t->wire;
+$whole->value($_) for q(SET work_mem = '5MB'), 'BEGIN';
+$locker->value('BEGIN; LOCK t');
+$whole->send_message('Q', Wire::cstr('INSERT INTO t VALUES (2)'));
+lose_one($waits);
+$locker->value('ROLLBACK');
+is(join(' ', @{ $whole->result->{error} }{qw(S C)}), 'FATAL 08006', 'in session mode the session ends with its connection');
+
 $t->stop;
 done_testing();

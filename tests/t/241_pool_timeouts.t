@@ -89,6 +89,14 @@ while (++$n < 1000) {
 }
 cmp_ok($n, '<', 1000, 'in time');
 reused($pid, 'transaction_timeout between queries');
+# A pipeline of short queries is never idle, and none of them lasts as long as the limit.
+$w = $t->wire;
+$w->query("BEGIN; $held");
+$w->send_raw(Wire::message('Q', Wire::cstr('SELECT pg_sleep(0.1)')) x 100);
+my $error;
+$error //= $w->result->{error} for 1 .. 100;
+is($error->{C}, '25P04', 'transaction_timeout counts from BEGIN while a query runs');
+$w->close;
 is($c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 0, 'all rolled back');
 $w = $t->wire;
 send_query($w, 'SELECT pg_sleep(600) FROM txid_current()');

@@ -155,6 +155,8 @@ is($?, 0, 'and the new one is served');
 is($rc, 0, 'tanist pause app');
 is(row('DATABASES', name => 'app')->{paused}, 1, 'paused');
 # query_wait_timeout holds meanwhile.
+my $paused_at = $t->log_offset;
+$t->set('pool app.app', min_pool_size => 1);
 $t->set('pool *', query_wait_notify => '50ms');
 is(($t->reload)[0], 0, 'reload');
 send_query($w[0], $write);
@@ -165,6 +167,11 @@ my $r = $w[0]->result;
 is($r->{error}{C}, '53300', 'query_wait_timeout goes on');
 like($r->{error}{M}, qr/is paused/, 'and says that it is paused');
 like($w[0]{notices}[-1]{M}, qr/is paused/, 'as the NOTICE did');
+# The tick that sent the NOTICE also fills pools. A connection that it made is still there, or its end is in the log.
+my @opened = grep { $_->{database} eq 'app' } $t->console('SHOW SERVERS');
+push @opened, grep { $_->{msg} =~ /^server of app\b/ } $t->events('server.closed', $paused_at);
+is(scalar @opened, 0, 'min_pool_size opens no connection to a paused database');
+$t->drop_section('pool app.app');
 $t->set('pool *', query_wait_timeout => undef, query_wait_notify => undef);
 is(($t->reload)[0], 0, 'reload');
 ($rc) = $t->cli('resume', 'app');

@@ -109,6 +109,17 @@ subtest 'only sessions with equal settings share' => sub {
     $_->query('RESET TimeZone') for @w;
 };
 
+subtest 'reads under a rule do not share, which would evade its cap' => sub {
+    my @capped = map { $t->wire('app', parameters => { application_name => 'capped' }) } 0 .. 7;
+    answers_ok(\@capped, $by_value, [ 0 .. 7 ], 'without the rule they share');
+    $t->set('rule capped', application_name => 'capped', max_in_flight => 2, max_in_flight_wait => '1min')->reload;
+    my $before = counted('reads');
+    my @answers = uniq map { send_at_once(\@capped, $by_value); "@{ outcomes(@capped) }" } 1 .. 5;
+    is_deeply([ @answers, counted('reads') ], [ "@{[ 0 .. 7 ]}", $before ], 'with it each runs alone');
+    $_->terminate for @capped;
+    $t->drop_section('rule capped')->reload;
+};
+
 subtest 'an error or a large answer concerns one client' => sub {
     my @expected = (0 .. 7);
     $expected[3] = '22012';

@@ -50,6 +50,9 @@ is($w->query('INSERT INTO kv VALUES (2, 0)')->{error}{C}, '25006', 'where writes
 $w->query('SET tanist.route TO DEFAULT');
 $w->query("SET tanist.max_lag = '1min'");
 is($w->value('SHOW tanist.max_lag'), '60000ms', 'a bound');
+$w->send_raw(join('', map { Wire::parse('', $_) . Wire::bind('', '') . Wire::execute('') } 'SELECT 1/0', 'DISCARD ALL') . Wire::sync());
+is($w->result->{error}{C}, '22012', 'DISCARD ALL is skipped behind an error');
+is($w->value('SHOW tanist.max_lag'), '60000ms', 'and resets nothing');
 $w->query('DISCARD ALL');
 is($w->value('SHOW tanist.max_lag'), '0ms', 'DISCARD ALL resets them');
 my %bad = (
