@@ -116,6 +116,7 @@ subtest 'reads under a rule do not share, which would evade its cap' => sub {
     my $before = counted('reads');
     my @answers = uniq map { send_at_once(\@capped, $by_value); "@{ outcomes(@capped) }" } 1 .. 5;
     is_deeply([ @answers, counted('reads') ], [ "@{[ 0 .. 7 ]}", $before ], 'with it each runs alone');
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'reads that no rule matches still share');
     $_->terminate for @capped;
     $t->drop_section('rule capped')->reload;
 };
@@ -152,6 +153,9 @@ sub blocked_ok
     shared_ok(
         'repeats',
         sub {
+            # The check of the database's code lapses during a long scene.
+            my $before = counted('reads');
+            poll_until(sub { send_at_once($clients, $by_value); outcomes(@$clients); counted('reads') > $before });
             $holder->query('BEGIN; LOCK locked');
             flush_wal();
             $c->poll_sql('pg2', "SELECT count(*) = 1 FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND locktype = 'relation'");
@@ -170,7 +174,7 @@ sub blocked_ok
 subtest 'a read that waits for a lock holds up nobody' => sub {
     # A follower runs twice if the reads ahead of it are slow. So a transaction keeps the pool busy, and client 2 sends first.
     my $busy = $t->wire;
-    $busy->query('BEGIN READ ONLY; SELECT 1');
+    $busy->query($_) for 'BEGIN READ ONLY', 'SELECT 1';
     blocked_ok(
         \@w,
         sub {

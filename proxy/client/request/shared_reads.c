@@ -4,6 +4,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/rules.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
 #include "proxy/pool/catalogs.h"
@@ -48,8 +49,8 @@ static bool needs_nothing(const struct client *c)
 {
     const struct session *ss = &c->session;
     return !(ss->touches | ss->releases | ss->asks) && ss->subs.count == 0 && !ss->sql->naming &&
-           !ss->lease.home && !ss->lease.place && !c->batch->ruled && !c->continues_pipeline &&
-           !c->replay;
+           !ss->lease.home && !ss->lease.place && !client_rules_matched(c) &&
+           !c->continues_pipeline && !c->replay;
 }
 
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)

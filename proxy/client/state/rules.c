@@ -167,6 +167,11 @@ void client_rules_match(struct client *c, uint8_t type, size_t at)
     client_rules_keep_stricter(c);
 }
 
+bool client_rules_matched(const struct client *c)
+{
+    return c->batch->ruled && c->rules->batch.first != NULL;
+}
+
 /* -- routing --------------------------------------------------------------------------------------------------------- */
 
 static struct rule_state *routing_state(const struct client *c)

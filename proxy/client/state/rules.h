@@ -22,6 +22,8 @@ struct route_in;
 
 /* Matches the session anew after a reload or a change of application_name. Call it before requests are processed. False: no memory. */
 bool client_rules_refresh(struct client *c) MUST_CHECK;
+/* Returns true if a statement of the inspected batch has a rule. */
+bool client_rules_matched(const struct client *c);
 /* Frees client.rules, which may be NULL. */
 void client_rules_free(struct client *c);
 
