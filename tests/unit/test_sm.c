@@ -69,8 +69,8 @@ static void edges(void **state)
         [DOOR_CLOSED] = {[DOOR_OPEN] = true, [DOOR_GONE] = true},
         [DOOR_OPEN] = {[DOOR_CLOSED] = true},
     };
-    for (int from = DOOR_CLOSED; from < DOOR_NR; from++) {
-        for (int to = -1; to <= 64; to++) {
+    for (volatile int from = DOOR_CLOSED; from < DOOR_NR; from++) {
+        for (volatile int to = -1; to <= 64; to++) {
             static struct sm sm;
             sm_init(&sm, "door", doors, DOOR_NR, DOOR_CLOSED);
             if (from != DOOR_CLOSED)
