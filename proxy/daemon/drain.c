@@ -120,8 +120,8 @@ static void release_held(struct worker *w, int cluster)
         const usec_t since = c->session.lease.since, waited = c->session.lease.asked_at;
         const bool notified = c->wait.notified;
         client_wait_end(c);
-        lease_stop_clock(
-            &c->session.lease); /* query_wait_timeout begins with the queue of a pool */
+        /* query_wait_timeout begins with the queue of a pool. */
+        lease_stop_clock(&c->session.lease);
         client_process(c);
         if (c->session.lease.in != l)
             continue;

@@ -24,7 +24,7 @@ struct route_in;
 bool client_rules_refresh(struct client *c) MUST_CHECK;
 /* Returns true if a statement of the inspected batch has a rule. */
 bool client_rules_matched(const struct client *c);
-/* Frees client.rules, which may be NULL. */
+/* Frees client.rules, which must not be NULL. */
 void client_rules_free(struct client *c);
 
 /* Matches the statement of a message that has just been inspected. `at` is the message's offset in c->view. */
