@@ -295,6 +295,15 @@ int view_followers(const struct view *v, int i)
     return n;
 }
 
+uint64_t view_found(const struct view *v)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].found)
+            bits |= UINT64_C(1) << i;
+    return bits;
+}
+
 uint64_t view_ready(const struct view *v, int but)
 {
     uint64_t bits = 0;

@@ -29,6 +29,8 @@ struct view_node {
     int priority; /* higher is preferred among equally advanced candidates */
     bool promotable;
     bool drained; /* by the operator */
+    /* The node is one address of a name (discover = on). It is never promoted, counted in a quorum or changed. */
+    bool found;
 
     /* Known. */
     int64_t server; /* as in struct topo_node */
@@ -108,6 +110,8 @@ int view_at(const struct view *v, const char *host, uint16_t port, int but);
 lsn_t view_position(const struct view *v, int i);
 /* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
 bool view_limits_below(const struct view *v, int i, int primary);
+/* Returns the nodes that were found by a name: bit i is node i. */
+uint64_t view_found(const struct view *v);
 /* Replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
 uint64_t view_ready(const struct view *v, int but);
 /* Bit i: node i, other than `but`, does not answer and was not last seen as a primary. */
