@@ -503,6 +503,12 @@ What happens when the primary is down\.
 *notify_command* (text)
 	Shell command that runs at the end of each failover and switchover (TANIST\_RESULT: promoted, kept or gave-up)\. Nothing waits for it\.
 
+*node_command* (text)
+	Shell command that starts, stops, rewinds and copies a node, as TANIST\_ACTION says\. With it, stopped nodes are started and old primaries become replicas, unless they are drained\. contrib/hooks/node is ready to use\. Empty: an operator does that\.
+
+*rebuild* (manual \| automatic; default manual)
+	When a node that cannot catch up gets a new copy by node\_command\. manual: on \`tanist rebuild\`\. automatic: at once\.
+
 *rejoin_command* (text)
 	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: the node stays fenced\.
 

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,8 @@
 /* How often a group that was told to end is looked at. A process that the kernel does not let go after SIGKILL runs no line of its program
  * any more: it is awaited for a while only. */
 enum { HOOK_ENVIRON_MAX = 1024, LOOK_MS = 20, UNKILLABLE_MS = 5000 };
+/* One turn of the loop reads at most what a pipe holds. */
+enum { PIPE_BYTES = 65536 };
 
 enum hook_state {
     HOOK_RUNNING = 1,
@@ -25,10 +28,17 @@ enum hook_state {
 struct hook {
     uv_process_t process;
     uv_timer_t timer;
+    uv_poll_t poll;
+    int output; /* our end of the pipe; -1: there is none */
+    void (*on_line)(void *arg, const char *line);
+    char line[HOOK_LINE_MAX];
+    size_t line_n;
+    uint64_t timeout_ms;
     enum hook_state state;
     pid_t group;
     uint64_t grace_ms, since; /* since: the state, by the loop's clock in ms */
     bool exited;              /* the shell */
+    int exit_status;
     hook_cb cb;
     void *arg;
     struct err result;
@@ -42,16 +52,42 @@ static void on_handle_closed(uv_handle_t *handle)
     struct hook *h = handle->data;
     if (--h->handles > 0)
         return;
-    const hook_cb cb = h->cb;
-    void *arg = h->arg;
-    void (*done)(void *) = h->done;
-    void *done_arg = h->done_arg;
-    const struct err e = h->result;
+    if (h->output >= 0)
+        close(h->output);
+    if (h->cb)
+        h->cb(h->arg, &h->result);
+    if (h->done)
+        h->done(h->done_arg);
     free(h);
-    if (cb)
-        cb(arg, &e);
-    if (done)
-        done(done_arg);
+}
+
+static void end_line(struct hook *h)
+{
+    h->line[h->line_n] = '\0';
+    if (h->line_n && h->cb)
+        h->on_line(h->arg, h->line);
+    h->line_n = 0;
+}
+
+static void read_output(struct hook *h)
+{
+    char bytes[PIPE_BYTES];
+    const ssize_t n = read(h->output, bytes, sizeof(bytes));
+    for (ssize_t i = 0; i < n; i++) {
+        if (bytes[i] == '\n' || bytes[i] == '\r')
+            end_line(h);
+        else if (h->line_n + 1 < sizeof(h->line))
+            h->line[h->line_n++] = bytes[i];
+    }
+    if (n == 0)
+        uv_poll_stop(&h->poll);
+}
+
+static void on_output(uv_poll_t *p, int status, int events)
+{
+    (void)status;
+    (void)events;
+    read_output(p->data);
 }
 
 static void hook_end(struct hook *h)
@@ -59,6 +95,12 @@ static void hook_end(struct hook *h)
     if (h->state == HOOK_OVER)
         return;
     h->state = HOOK_OVER;
+    /* The end of the pipe is not awaited: a server that the command has started may hold it. */
+    if (h->output >= 0) {
+        read_output(h);
+        end_line(h);
+        uv_close((uv_handle_t *)&h->poll, on_handle_closed);
+    }
     uv_close((uv_handle_t *)&h->process, on_handle_closed);
     uv_close((uv_handle_t *)&h->timer, on_handle_closed);
 }
@@ -132,6 +174,7 @@ static void on_exit_status(uv_process_t *p, int64_t status, int sig)
     h->exited = true;
     if (h->state != HOOK_RUNNING)
         return;
+    h->exit_status = sig ? -1 : (int)status;
     if (sig)
         err_set(&h->result, ERR_IO, "the command was ended by signal %d", sig);
     else if (status)
@@ -139,7 +182,7 @@ static void on_exit_status(uv_process_t *p, int64_t status, int sig)
     hook_end(h);
 }
 
-static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec)
+static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec, int output)
 {
     char shell[] = "/bin/sh", flag[] = "-c";
     char *env[HOOK_ENVIRON_MAX + HOOK_ENV_MAX + 1];
@@ -152,8 +195,8 @@ static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec)
     char *args[] = {shell, flag, (char *)(uintptr_t)spec->command, NULL};
     uv_stdio_container_t io[3] = {
         {.flags = UV_IGNORE},
-        {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
-        {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
+        {.flags = UV_INHERIT_FD, .data.fd = output},
+        {.flags = UV_INHERIT_FD, .data.fd = output},
     };
     const uv_process_options_t options = {.exit_cb = on_exit_status,
                                           .file = shell,
@@ -168,16 +211,27 @@ static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec)
 struct hook *hook_start(uv_loop_t *loop, const struct hook_spec *spec, hook_cb cb, void *arg,
                         struct err *e)
 {
+    int ends[2] = {-1, STDERR_FILENO};
     struct hook *h = calloc(1, sizeof(*h));
-    if (!h) {
-        err_set(e, ERR_NOMEM, "out of memory");
+    if (!h || (spec->on_line && pipe2(ends, O_CLOEXEC) != 0)) {
+        err_errno(e, errno, "the command cannot be started");
+        free(h);
         return NULL;
     }
     BUG_ON(uv_timer_init(loop, &h->timer) != 0);
     h->timer.data = h->process.data = h;
     h->handles = 2; /* also a process that could not be spawned wants closing */
     h->state = HOOK_RUNNING;
-    const int rc = spawn(loop, h, spec);
+    h->exit_status = -1;
+    h->output = ends[0];
+    const int rc = spawn(loop, h, spec, ends[1]);
+    if (spec->on_line) {
+        close(ends[1]);
+        BUG_ON(uv_poll_init(loop, &h->poll, h->output) != 0); /* makes it non-blocking */
+        h->poll.data = h;
+        h->handles++;
+        uv_poll_start(&h->poll, UV_READABLE, on_output);
+    }
     if (rc != 0) {
         err_set(e, ERR_IO, "the command cannot be started: %s", uv_strerror(rc));
         hook_end(h);
@@ -187,8 +241,22 @@ struct hook *hook_start(uv_loop_t *loop, const struct hook_spec *spec, hook_cb c
     h->grace_ms = (uint64_t)(spec->grace / USEC_PER_MS);
     h->cb = cb;
     h->arg = arg;
-    uv_timer_start(&h->timer, on_timer, (uint64_t)(spec->timeout / USEC_PER_MS), 0);
+    h->on_line = spec->on_line;
+    h->timeout_ms = (uint64_t)(spec->timeout / USEC_PER_MS);
+    hook_renew(h);
     return h;
+}
+
+int hook_exit_status(const struct hook *h)
+{
+    BUG_ON(h->state != HOOK_OVER);
+    return h->exit_status;
+}
+
+void hook_renew(struct hook *h)
+{
+    if (h->state == HOOK_RUNNING)
+        uv_timer_start(&h->timer, on_timer, h->timeout_ms, 0);
 }
 
 void hook_close(struct hook *h, void (*done)(void *arg), void *arg)

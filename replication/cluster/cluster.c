@@ -10,6 +10,7 @@
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_follow.h"
+#include "cluster_node_command.h"
 #include "cluster_outlier.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
@@ -306,6 +307,7 @@ static void on_handle_closed(uv_handle_t *h)
 static void close_all(struct cluster *c)
 {
     c->closing = 3 + c->n_nodes + c->dropping;
+    c->closing += cluster_node_command_close(c, cluster_closed_one);
     uv_close((uv_handle_t *)&c->tick, on_handle_closed);
     uv_close((uv_handle_t *)&c->soon, on_handle_closed);
     uv_close((uv_handle_t *)&c->sample_timer, on_handle_closed);

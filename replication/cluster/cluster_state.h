@@ -95,6 +95,7 @@ struct cluster_wishes {
     _Atomic uint64_t shows; /* somebody waits for what the writer shows (core/observe/visible.h) */
 };
 
+struct cluster_node_run;
 struct strbuf;
 struct store;
 
@@ -235,6 +236,8 @@ struct cluster {
     usec_t ended_at; /* of the last run */
     bool promoted_last;
     usec_t rejoin_at[TOPO_NODES_MAX]; /* not sooner */
+    /* Actions of node_command that are under way, in no order (cluster_node_command.c). */
+    struct cluster_node_run *node_runs[TOPO_NODES_MAX];
 
     usec_t settle_until; /* after a run: watch the followers closely */
 

@@ -14,6 +14,7 @@
 static const char *const mode_values[] = {"automatic", "manual", "follow", NULL};
 static const char *const profile_values[] = {"fast", "conservative", NULL};
 static const char *const demote_values[] = {"off", "sql", NULL};
+static const char *const rebuild_values[] = {"manual", "automatic", NULL};
 static const char *const sync_values[] = {"off", "quorum", NULL};
 static const char *const missed_values[] = {"warn", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
@@ -195,6 +196,14 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, notify_command), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Shell command that runs at the end of each failover and switchover (TANIST_RESULT: "
             "promoted, kept or gave-up). Nothing waits for it."},
+    {ROW(struct failover_conf, node_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Shell command that starts, stops, rewinds and copies a node, as TANIST_ACTION says. "
+            "With it, stopped nodes are started and old primaries become replicas, unless they are "
+            "drained. contrib/hooks/node is ready to use. Empty: an operator does that."},
+    {ROW(struct failover_conf, rebuild), .type = CONF_ENUM, .def = "manual",
+     .values = rebuild_values, .flags = CONF_RELOAD,
+     .doc = "When a node that cannot catch up gets a new copy by node_command. manual: on `tanist "
+            "rebuild`. automatic: at once."},
     {ROW(struct failover_conf, rejoin_command), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc =
          "Shell command that makes a returned old primary a replica of the new one. It finds "

@@ -16,6 +16,8 @@ enum { REPL_CLUSTERS_MAX = 16, REPL_CONNINFO_MAX = 1024, REPL_QUORUM = 2, REPL_D
 /* What becomes of commits with synchronous_commit below `on` in quorum mode. */
 enum repl_weak { REPL_WEAK_MARK = 1, REPL_WEAK_REFUSE, REPL_WEAK_ALLOW };
 
+enum repl_rebuild { REPL_REBUILD_MANUAL = 1, REPL_REBUILD_AUTOMATIC };
+
 enum commit_resolution { RESOLVE_OFF = 1, RESOLVE_TRANSACTIONS, RESOLVE_ALL };
 
 enum missed_notifications { MISSED_WARN = 1, MISSED_DISCONNECT };
@@ -75,6 +77,8 @@ struct failover_conf {
     char notify_command[REPL_CONNINFO_MAX];
     char rejoin_command[REPL_CONNINFO_MAX];
     char demote_command[REPL_CONNINFO_MAX];
+    char node_command[REPL_CONNINFO_MAX];
+    int rebuild; /* enum repl_rebuild */
 };
 
 struct lag_conf {

@@ -1,0 +1,41 @@
+/* Runs one action of node_command: its environment, its output and its result. The owner's loop only. */
+#ifndef TANIST_NODE_COMMAND_H
+#define TANIST_NODE_COMMAND_H
+
+#include <uv.h>
+
+#include "replication/base/clock.h"
+#include "replication/core/decide/node_report.h"
+
+struct node_command;
+
+struct node_command_place {
+    const char *name, *host; /* NULL: there is none */
+    unsigned port;
+};
+
+/* Texts are lent for the call. Those that are NULL, and numbers that are 0, are passed as empty. */
+struct node_command_spec {
+    const char *command;
+    enum node_action action;
+    const char *cluster;
+    struct node_command_place node, primary;
+    uint64_t epoch, system_identifier;
+    uint32_t timeline;
+    const char *monitor, *slot, *replication_user;
+    usec_t timeout; /* of a rewind and a clone: since their last line of output */
+};
+
+/* The report is lent for the call. e has the command's own sentence, unless the result is DONE. */
+typedef void (*node_command_cb)(void *arg, const struct node_report *r, const struct err *e);
+
+/* Returns a handle that is valid until the callback, or NULL with e set. The callback comes once,
+ * never from within this call. Free text of the command is logged. */
+struct node_command *node_command_start(uv_loop_t *loop, const struct node_command_spec *spec,
+                                        node_command_cb cb, void *arg, struct err *e);
+/* Returns what it has said so far (borrowed). */
+const struct node_report *node_command_report(const struct node_command *n);
+/* Ends its processes. The callback comes with ERR_CANCELED when all are gone. May be repeated. */
+void node_command_cancel(struct node_command *n, const char *why);
+
+#endif

@@ -1,0 +1,142 @@
+#include "cluster_node_command.h"
+
+#include <stdlib.h>
+
+#include "replication/action/node_command.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+
+/* An action under way. It has the node's name, because a reload may move the nodes. */
+struct cluster_node_run {
+    struct cluster *c;
+    int place; /* in c->node_runs */
+    char node[TOPO_NAME_MAX];
+    enum node_action action;
+    struct node_command *command;
+    cluster_node_cb done;
+    void (*closed)(void *arg);
+};
+
+static struct cluster_node_run *run_on(const struct cluster *c, int node)
+{
+    BUG_ON(node < 0 || node >= c->view.n_nodes);
+    for (int i = 0; i < TOPO_NODES_MAX; i++)
+        if (c->node_runs[i] && strcmp(c->node_runs[i]->node, c->view.nodes[node].name) == 0)
+            return c->node_runs[i];
+    return NULL;
+}
+
+static void on_ended(void *arg, const struct node_report *r, const struct err *e)
+{
+    const struct cluster_node_run run = *(struct cluster_node_run *)arg;
+    struct cluster *c = run.c;
+    free(arg);
+    c->node_runs[run.place] = NULL;
+    if (run.closed) {
+        run.closed(c);
+        return;
+    }
+    const int node = view_find(&c->view, run.node);
+    if (node >= 0)
+        node_probe(c->nodes[node], c->health_policy.check_timeout);
+    run.done(c, node, r, e);
+    cluster_mark_dirty(c);
+}
+
+static struct node_command_place place_of(const struct cluster *c, int node)
+{
+    if (node < 0)
+        return (struct node_command_place){0};
+    const struct view_node *n = &c->view.nodes[node];
+    return (struct node_command_place){.name = n->name, .host = n->host, .port = n->port};
+}
+
+static int refuse(const struct cluster *c, int node, struct err *e)
+{
+    const struct cluster_node_run *other = run_on(c, node);
+    if (!c->failover_conf.node_command[0])
+        return err_set(e, ERR_REFUSED, "node_command is not set: set it in section [failover]");
+    if (c->decide_policy.mode == FAILOVER_FOLLOW)
+        return err_set(e, ERR_REFUSED,
+                       "failover.mode is follow: another manager changes this cluster");
+    if (c->closing || cluster_authority(c) != AUTHORITY_HELD)
+        return err_set(e, ERR_REFUSED, "this tanist is not the leader of the cluster");
+    if (other)
+        return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
+                       node_report_action_name(other->action), other->node);
+    return 0;
+}
+
+int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
+{
+    BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
+    const int rc = refuse(c, r->node, e);
+    if (rc != 0)
+        return rc;
+    int place = 0;
+    while (place < TOPO_NODES_MAX && c->node_runs[place])
+        place++;
+    if (place == TOPO_NODES_MAX)
+        return err_set(e, ERR_AGAIN, "node_command is running on %d nodes: try again later", place);
+    char slot[TOPO_NAME_MAX];
+    slots_name(c->view.nodes[r->node].name, slot);
+    /* The name by which a replica confirms commits is not passed. Only SQL under the leader's lock
+     * sets it, so that a late command cannot give an old primary its quorum back. */
+    const struct node_command_spec spec = {
+        .command = c->failover_conf.node_command,
+        .action = r->action,
+        .cluster = c->conf.name,
+        .node = place_of(c, r->node),
+        .primary = place_of(c, r->primary),
+        .epoch = c->topo.epoch,
+        .system_identifier = c->memory.system_identifier,
+        .timeline = c->memory.timeline,
+        .monitor = c->conf.monitor,
+        .slot = (c->slotless >> r->node) & 1 ? NULL : slot,
+        .replication_user = c->conf.replication_user,
+        .timeout = r->timeout > USEC_PER_MS ? r->timeout : USEC_PER_MS,
+    };
+    struct cluster_node_run *run = malloc(sizeof(*run));
+    BUG_ON(!run);
+    *run = (struct cluster_node_run){.c = c, .place = place, .action = r->action, .done = r->done};
+    str_copy(run->node, sizeof(run->node), spec.node.name);
+    run->command = node_command_start(&c->loop->uv, &spec, on_ended, run, e);
+    if (!run->command) {
+        free(run);
+        return e->code;
+    }
+    c->node_runs[place] = run;
+    return 0;
+}
+
+enum node_action cluster_node_command_running(const struct cluster *c, int node)
+{
+    const struct cluster_node_run *run = run_on(c, node);
+    return run ? run->action : NODE_ACTION_NONE;
+}
+
+const struct node_report *cluster_node_command_report(const struct cluster *c, int node)
+{
+    const struct cluster_node_run *run = run_on(c, node);
+    return run ? node_command_report(run->command) : NULL;
+}
+
+void cluster_node_command_cancel(struct cluster *c, int node, const char *why)
+{
+    const struct cluster_node_run *run = run_on(c, node);
+    if (run)
+        node_command_cancel(run->command, why);
+}
+
+int cluster_node_command_close(struct cluster *c, void (*closed)(void *arg))
+{
+    int n = 0;
+    for (int i = 0; i < TOPO_NODES_MAX; i++) {
+        if (!c->node_runs[i])
+            continue;
+        c->node_runs[i]->closed = closed;
+        node_command_cancel(c->node_runs[i]->command, "the daemon stops");
+        n++;
+    }
+    return n;
+}
