@@ -3,7 +3,8 @@
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
 
-/* demote = sql: the old primary of a switchover is asked, in SQL, to restart itself as a replica of the candidate. */
+/* The old primary of a switchover. With demote = sql it is asked, in SQL, to restart itself as a replica of the candidate. With
+ * node_command it is only readied for its stop. */
 
 /* It has most likely never been a replica: how one logs in to the new primary is what the candidate knows. It follows nobody yet: if
  * the promotion is not seen and another node is promoted, both begin the same timeline, and a replica of the first would be taken
@@ -106,4 +107,27 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     default:
         return STEP_DONE;
     }
+}
+
+/* The shutdown checkpoint is written only when every logical walsender has had all WAL confirmed. One whose receiver lags or hangs
+ * would hold writers for wal_sender_timeout. Source: WalSndWaitStopping in walsender.c. */
+#define LAGGING                                                                             \
+    " FROM pg_catalog.pg_stat_replication r JOIN pg_catalog.pg_stat_activity a USING (pid)" \
+    " WHERE a.datid IS NOT NULL"                                                            \
+    " AND coalesce(r.write_lsn, '0/0') < pg_catalog.pg_current_wal_flush_lsn()"
+
+/* A round takes 10 ms and one statement. */
+enum { LAGGING_ROUNDS = 20, LAGGING_ENDED = 2 * LAGGING_ROUNDS + 1 };
+
+enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev)
+{
+    const int at = r->at++;
+    if (at >= LAGGING_ENDED || (prev && pgresult_rows(prev) == 0))
+        return STEP_DONE;
+    if (at % 2)
+        return STEP_WAIT;
+    str_copy(r->sql, sizeof(r->sql),
+             r->at < LAGGING_ENDED ? "SELECT pid" LAGGING
+                                   : "SELECT pg_catalog.pg_terminate_backend(pid)" LAGGING);
+    return STEP_OPTIONAL;
 }

@@ -27,11 +27,6 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
     if (best >= 0)
         strbuf_addf(b, "would promote: %s\n", cluster_node_name(c, best));
     if (r->kind == FAILOVER_SWITCHOVER)
-        strbuf_addf(b, "the old primary would be %s\n",
-                    c->failover_policy.step_down         ? "restarted as a replica (demote = sql)"
-                    : c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
-                                                         : "fenced until an operator rebuilds it");
-    if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_slots_plan(c, writer, best, b);
     for (int i = 0; i < list.n; i++)

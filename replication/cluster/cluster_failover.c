@@ -8,6 +8,7 @@
 #include "cluster_etcd.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
+#include "cluster_stop.h"
 #include "replication/action/crash_at.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -33,7 +34,8 @@ static void report_effect(struct cluster *c, const struct failover_effect *fx, c
     struct failover_event ev = {.kind = e->code ? FAILOVER_EV_FAILED : FAILOVER_EV_DONE,
                                 .effect = fx->kind,
                                 .node = fx->node,
-                                .to = fx->to};
+                                .to = fx->to,
+                                .lsn = fx->lsn_to};
     str_copy(ev.detail, sizeof(ev.detail), e->text);
     queue_event(c, &ev);
 }
@@ -338,6 +340,10 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_NOTIFY:
         do_notify(c, fx);
         return;
+    case FX_STOP:
+    case FX_START:
+        cluster_stop_effect(c, fx, cluster_action_ended);
+        return;
     case FX_FENCE:
     case FX_UNFENCE:
     case FX_UNFENCE_NEW:
@@ -389,9 +395,10 @@ static void log_progress(struct cluster *c, enum failover_state was)
         char took[24];
         log_event(LOG_NOTICE, "switchover.demoted",
                   LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, f->old_writer)},
-                         {"action", failover_effect_name(FX_STEP_DOWN)},
+                         {"action", failover_effect_name(f->stop ? FX_STOP : FX_STEP_DOWN)},
                          {"took_ms", ms_between(c->run.step_down_at, clock_now(c->clock), took)}),
-                  4, "%s has restarted as a replica", cluster_node_name(c, f->old_writer));
+                  4, "%s has %s", cluster_node_name(c, f->old_writer),
+                  f->stop ? "shut down cleanly" : "restarted as a replica");
     } else if (now == FAILOVER_ANNOUNCING && !c->run.promoted_at) {
         c->run.promoted_at = clock_now(c->clock);
         log_event(LOG_NOTICE, "failover.promoted",

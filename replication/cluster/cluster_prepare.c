@@ -1,15 +1,30 @@
 #include "cluster_prepare.h"
 
 #include "cluster_failover.h"
+#include "cluster_node_command.h"
+#include "cluster_sql.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
 /* Between two extra probes of all nodes. */
 static const usec_t PROBE_GAP = 20 * USEC_PER_MS;
+static const usec_t CHECKPOINT_TIMEOUT = 600 * USEC_PER_SEC;
+static const usec_t STATUS_TIMEOUT = 30 * USEC_PER_SEC;
+
+static const char *fate_of_old_primary(const struct cluster *c)
+{
+    if (c->failover_policy.step_down == STEP_DOWN_SQL)
+        return "restarted as a replica (demote = sql)";
+    if (c->failover_policy.step_down == STEP_DOWN_STOP)
+        return "stopped cleanly, and started as a replica afterwards (node_command)";
+    return c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
+                                              : "fenced until an operator rebuilds it";
+}
 
 void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b)
 {
+    strbuf_addf(b, "the old primary would be %s\n", fate_of_old_primary(c));
     if (writer < 0 || next < 0)
         return;
     const struct view_node *n = &c->view.nodes[next];
@@ -43,6 +58,67 @@ void cluster_prepare_end(struct cluster *c, const char *why)
     command.done(command.arg, &e, "");
 }
 
+static void wait_for_replica(struct cluster *c)
+{
+    struct cluster_preparing *p = &c->preparing;
+    p->stage = PREPARING_REPLICA;
+    p->probed_at = clock_now(c->clock);
+    prepare_start(&p->wait, p->probed_at, c->failover_policy.catchup_timeout);
+    cluster_probe_all(c);
+}
+
+static void end_for_node_command(struct cluster *c, const char *trouble)
+{
+    struct err e = {0};
+    err_set(&e, ERR_REFUSED, "node_command cannot stop %s (see tanist check --live): %s",
+            c->preparing.writer, trouble);
+    cluster_prepare_end(c, e.text);
+}
+
+static void on_status(struct cluster *c, int node, const struct node_report *r, const struct err *e)
+{
+    (void)node;
+    if (!c->preparing.command.active || c->preparing.stage != PREPARING_STATUS)
+        return;
+    if (e->code)
+        end_for_node_command(c, e->text);
+    else if (strcmp(r->state, "running") != 0 || strcmp(r->role, "primary") != 0)
+        end_for_node_command(c, "it finds no running primary there");
+    else
+        wait_for_replica(c);
+}
+
+/* A role that may not run CHECKPOINT only gets a longer pause. The status shows that node_command works before a writer is held,
+ * and opens the ssh connection that the stop uses. */
+static void on_checkpoint(struct cluster *c, const struct cluster_sql *q, const struct err *e)
+{
+    struct cluster_preparing *p = &c->preparing;
+    const struct cluster_node_request r = {.action = NODE_ACTION_STATUS,
+                                           .node = view_find(&c->view, p->writer),
+                                           .primary = -1,
+                                           .timeout = STATUS_TIMEOUT,
+                                           .done = on_status};
+    struct err why = {0};
+    if (!p->command.active || p->serial != q->serial || r.node < 0)
+        return;
+    p->stage = PREPARING_STATUS;
+    if (e->code == ERR_TIMEOUT)
+        cluster_prepare_end(c, "the checkpoint of the primary did not end in time");
+    else if (cluster_node_command(c, &r, &why) != 0)
+        end_for_node_command(c, why.text);
+}
+
+/* The shutdown checkpoint has to write only what changes after this one. */
+static void checkpoint(struct cluster *c)
+{
+    c->preparing.stage = PREPARING_CHECKPOINT;
+    cluster_sql(c, &(struct cluster_sql){.kind = FX_CHECKPOINT,
+                                         .node = c->topo.writer,
+                                         .timeout = CHECKPOINT_TIMEOUT,
+                                         .serial = c->preparing.serial,
+                                         .done = on_checkpoint});
+}
+
 int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
                           const struct cluster_command *command, struct err *e)
 {
@@ -53,17 +129,18 @@ int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
     const int rc = cluster_run_check(c, r, e);
     if (rc != 0)
         return rc;
-    const usec_t now = clock_now(c->clock);
     *p = (struct cluster_preparing){
-        .command = *command, .accept_loss = r->accept_loss, .probed_at = now};
+        .command = *command, .accept_loss = r->accept_loss, .serial = p->serial + 1};
     str_copy(p->writer, sizeof(p->writer), cluster_node_name(c, c->topo.writer));
     str_copy(p->named, sizeof(p->named), r->named < 0 ? "" : cluster_node_name(c, r->named));
-    prepare_start(&p->wait, now, c->failover_policy.catchup_timeout);
     log_event(LOG_NOTICE, "switchover.preparing",
               LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
               "waiting for %s to replay what %s has; writes go on",
               p->named[0] ? p->named : "a replica", p->writer);
-    cluster_probe_all(c);
+    if (c->failover_policy.step_down == STEP_DOWN_STOP)
+        checkpoint(c);
+    else
+        wait_for_replica(c);
     return 0;
 }
 
@@ -91,6 +168,8 @@ void cluster_prepare_tick(struct cluster *c)
         cluster_prepare_end(c, why);
         return;
     }
+    if (p->stage != PREPARING_REPLICA)
+        return;
     const usec_t now = clock_now(c->clock);
     struct failover_request r = {.kind = FAILOVER_SWITCHOVER,
                                  .named = p->named[0] ? view_find(&c->view, p->named) : -1,

@@ -33,6 +33,8 @@ enum {
     CLUSTER_STALL_MS = 200 /* a tick that is later than this: the loop stood still */
 };
 
+struct cluster;
+
 /* An operator's command that waits for the machine, and what its report needs. */
 struct cluster_command {
     bool active;
@@ -47,6 +49,9 @@ struct cluster_preparing {
     /* Names, because a reload may move the nodes. `named` is empty for any replica. */
     char writer[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
     bool accept_loss;
+    /* With node_command: a CHECKPOINT and a status come before the wait for a replica. */
+    enum { PREPARING_REPLICA = 0, PREPARING_CHECKPOINT, PREPARING_STATUS } stage;
+    uint64_t serial;
     struct prepare wait;
     usec_t probed_at;
 };
@@ -70,7 +75,9 @@ struct cluster_runs {
 /* Moments of a run, for the report and the log. */
 struct cluster_run {
     usec_t detected_at, held_at, drained_at, promote_sent_at, promoted_at, announced_at;
-    usec_t step_down_at; /* demote = sql: the old primary was told to restart */
+    usec_t step_down_at; /* the old primary was told to restart, or to stop */
+    /* Receives the results of FX_STOP and FX_START (cluster_stop.h). */
+    void (*stop_ended)(struct cluster *c, const struct failover_effect *fx, const struct err *e);
     uint64_t lost_bytes;
     lsn_t lost_from, lost_to;
     bool lost_known;

@@ -17,6 +17,8 @@ static void mislead_positions(struct sim *s, struct sim_daemon *d, bool on)
     if (s->bug == SIM_BUG_SHORT_SWITCHOVER && on && st == FAILOVER_CATCHUP &&
         d->m.run.old_writer >= 0)
         v->nodes[d->m.run.old_writer].obs.flush_lsn = 1;
+    if (s->bug == SIM_BUG_EARLY_PROMOTE && d->m.run.stop == STOP_CLEAN)
+        d->m.run.stop_lsn = 1;
 }
 
 /* Bugs of quorum mode. */
@@ -84,6 +86,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_LOST_IF_SILENT] = "lost-if-silent",
         [SIM_BUG_NO_SECOND_CHANCE] = "no-second-chance",
         [SIM_BUG_NO_PREPARE] = "no-prepare",
+        [SIM_BUG_EARLY_PROMOTE] = "early-promote",
         [SIM_BUG_IGNORE_LIMITS] = "ignore-limits",
         [SIM_BUG_IGNORE_STALL] = "ignore-stall",
         [SIM_BUG_IGNORE_PROMOTION] = "ignore-promotion",

@@ -181,6 +181,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
         sim_check_fail(s, "promote only after the journal", "journal has step %d target %s",
                        m->step, m->target);
     sim_check_others(s, d);
+    sim_stop_check_promote(s, d, node);
     if (s->quorum.k) {
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");

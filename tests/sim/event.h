@@ -17,6 +17,7 @@ enum sim_event_kind {
     SIM_EV_PROMOTED, /* a = node, id = incarnation: promotion completes */
     SIM_EV_STREAM,   /* all nodes: replication goes on */
     SIM_EV_UP,       /* a = node, id = incarnation: start-up is done */
+    SIM_EV_STOP,     /* likewise: a slow or late stop ends */
     SIM_EV_CLIENT,   /* a = worker, b = client: next write */
     SIM_EV_WRITE_AT, /* a = worker, b = client, c = node, id = connection */
     SIM_EV_WRITE_BACK,

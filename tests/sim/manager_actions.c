@@ -89,7 +89,9 @@ void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *
     if (a->fx.kind == FX_PROMOTE && n->recovery)
         a->fork = (struct term_fork){.frontier = sim_tx_frontier(s, a->fx.node, n->replay),
                                      .replayed = n->replay};
-    a->ok = sim_seat_entitled(s, target_of(&a->fx), a->term) && sim_pg_act(s, &a->fx);
+    a->ok = sim_seat_entitled(s, target_of(&a->fx), a->term) &&
+            (a->fx.kind == FX_STOP || a->fx.kind == FX_START ? sim_stop_act(s, a)
+                                                             : sim_pg_act(s, &a->fx));
     const bool names = a->fx.kind == FX_SET_SYNC ||
                        (a->fx.kind == FX_PROMOTE && s->quorum.k && s->bug != SIM_BUG_LATE_NAMES);
     if (a->ok && names)
@@ -124,7 +126,8 @@ void sim_action_done(struct sim *s, struct sim_daemon *d, const struct sim_event
                                               .effect = a.fx.kind,
                                               .node = a.fx.node,
                                               .to = a.fx.to,
-                                              .epoch = a.fx.epoch});
+                                              .epoch = a.fx.epoch,
+                                              .lsn = a.fx.lsn_to});
     } else if (a.fx.kind == FX_CHECKPOINT) {
         d->m.confirm_at = 0;
         if (ok && d->m.watch.in_force_since && a.sent_at >= d->m.watch.in_force_since) {

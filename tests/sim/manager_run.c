@@ -123,6 +123,8 @@ static void execute(struct sim *s, struct sim_daemon *d, const struct failover_e
     case FX_STOP_RECEIVER:
     case FX_PROMOTE:
     case FX_STEP_DOWN:
+    case FX_STOP:
+    case FX_START:
     case FX_CREATE_SLOT:
     case FX_REPOINT:
     case FX_DROP_SLOT:

@@ -52,7 +52,7 @@ void sim_pg_crash(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     if (n->up && !n->starting && !n->recovery)
         sim_tx_end(s, i);
-    n->up = n->frozen = n->starting = n->promoting = n->streaming = false;
+    n->up = n->frozen = n->starting = n->promoting = n->streaming = n->stopping = false;
     n->incarnation = sim_id(s);
     n->receive = n->confirmed = 0;
     n->paused_at = 0;
@@ -70,7 +70,7 @@ void sim_pg_start(struct sim *s, int i)
     if (n->up)
         return;
     n->up = n->starting = true;
-    n->dead_host = false;
+    n->dead_host = n->stopped = false;
     sim_push(s, (100 + (usec_t)sim_below(s, 3000)) * SIM_MS,
              (struct sim_event){.kind = SIM_EV_UP, .a = i, .id = n->incarnation});
 }

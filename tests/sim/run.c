@@ -41,7 +41,8 @@ static void configure(struct sim *s)
     s->failover.promote_timeout = 8 * SIM_SEC;
     if (s->store.on && !s->quorum.k) /* who is silent is waited for until its permit has run out */
         s->failover.hold_timeout = 7 * SIM_SEC;
-    s->failover.step_down = sim_chance(s, 40);
+    if (sim_chance(s, 40))
+        s->failover.step_down = s->seed % 2 ? STEP_DOWN_SQL : STEP_DOWN_STOP;
     s->write_every = (sim_chance(s, 50) ? 40 : 300) * SIM_MS;
     if (s->store.on) /* as many clients, but they come by several ways */
         s->write_every *= s->n_daemons;
@@ -86,6 +87,9 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_PROMOTED:
     case SIM_EV_UP:
         sim_pg_event(s, ev);
+        break;
+    case SIM_EV_STOP:
+        sim_stop_event(s, ev);
         break;
     case SIM_EV_STREAM:
         sim_pg_stream(s);

@@ -91,6 +91,8 @@ struct sim_node {
     uint32_t limit, limit_in_wal;
     /* Its receiver was told to stop, and still runs. */
     bool leaving;
+    /* A switchover's stop is under way; it has ended, and the node has not started since. */
+    bool stopping, stopped;
     /* Now, and when that began last; 0: never in this run. */
     bool disk_hangs;
     usec_t disk_hung;
@@ -121,6 +123,7 @@ enum sim_bug {
     SIM_BUG_LOST_IF_SILENT,   /* whose id was not heard of is told that it was lost */
     SIM_BUG_NO_SECOND_CHANCE, /* silence counts although all were silent */
     SIM_BUG_NO_PREPARE,       /* a switchover does not wait for replay before it holds writers */
+    SIM_BUG_EARLY_PROMOTE,    /* a switchover does not wait for the shutdown checkpoint */
     SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
     SIM_BUG_IGNORE_STALL,     /* a primary that answers counts as well */
     SIM_BUG_IGNORE_PROMOTION, /* follow mode keeps the old primary while it answers */
@@ -440,6 +443,12 @@ void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out);
 bool sim_pg_idle_slots(const struct sim *s, int i);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
+
+/* stop.c */
+/* FX_STOP or FX_START at the node. A stop leaves its checkpoint in a->fx.lsn_to. */
+bool sim_stop_act(struct sim *s, struct sim_action *a);
+void sim_stop_event(struct sim *s, const struct sim_event *ev);
+void sim_stop_check_promote(struct sim *s, const struct sim_daemon *d, int node);
 
 /* conditions.c */
 bool sim_cond_paused(const struct sim_node *n);

@@ -108,6 +108,18 @@ static void do_effect(const struct failover_effect *e)
         coreview_replica(&v, e->to, -1, 1100, 1100);
         coreview_replica(&v, e->node, e->to, 1100, 1100);
         break;
+    case FX_STOP:
+        if (told_to_step_down != STAYS)
+            coreview_down(&v, e->node, now);
+        v.nodes[e->node].health.reason =
+            told_to_step_down == STAYS ? HEALTH_ANSWERS : HEALTH_REFUSED;
+        if (told_to_step_down == STEPS_DOWN)
+            coreview_replica(&v, f.candidate, -1, 1100, 1100);
+        break;
+    case FX_START:
+        if (!(fails & BIT(e->kind)) && e->to < 0)
+            coreview_ok(&v, e->node, now);
+        break;
     case FX_REPOINT:
         if (!(fails & BIT(e->kind))) {
             const int from = v.nodes[e->to].obs.role == ROLE_REPLICA ? e->to : e->node;
@@ -142,7 +154,7 @@ static bool is_answered(enum failover_effect_kind k)
 {
     return k == FX_JOURNAL || k == FX_DRAIN || k == FX_FENCE || k == FX_UNFENCE ||
            k == FX_STEP_DOWN || k == FX_STOP_RECEIVER || k == FX_PROMOTE || k == FX_CREATE_SLOT ||
-           k == FX_REPOINT || k == FX_END_SENDERS;
+           k == FX_REPOINT || k == FX_END_SENDERS || k == FX_STOP || k == FX_START;
 }
 
 static void take(const struct failover_effects *fx)
@@ -192,7 +204,8 @@ static bool answer_one(void)
                                   .effect = e.kind,
                                   .node = e.node,
                                   .to = e.to,
-                                  .epoch = now_topology.epoch});
+                                  .epoch = now_topology.epoch,
+                                  .lsn = 1000});
     return true;
 }
 
@@ -351,7 +364,7 @@ static void switchover_steps_down(void **state)
     (void)state;
     for (int k = 0; k < 2; k++) { /* its answer may be lost in the stop */
         setup_world(3);
-        fp.step_down = true;
+        fp.step_down = STEP_DOWN_SQL;
         fails = k ? BIT(FX_STEP_DOWN) : 0;
         assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
         run();
@@ -365,7 +378,7 @@ static void switchover_steps_down(void **state)
     }
     /* It cannot be stopped so: it goes on as the writer. */
     setup_world(3);
-    fp.step_down = true;
+    fp.step_down = STEP_DOWN_SQL;
     fails = BIT(FX_STEP_DOWN);
     told_to_step_down = STAYS;
     assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
@@ -385,7 +398,7 @@ static void step_down_is_not_the_end(void **state)
     decide_policy_default(&p);
     for (int back = 0; back < 2; back++) {
         setup_world(3);
-        fp.step_down = true;
+        fp.step_down = STEP_DOWN_SQL;
         told_to_step_down = VANISHES;
         assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
         run();
@@ -403,6 +416,69 @@ static void step_down_is_not_the_end(void **state)
         assert_int_equal(f.result, FAILOVER_PROMOTED);
         assert_int_equal(now_topology.writer, 1);
     }
+}
+
+static void run_with_stop(int how, uint64_t failing, uint64_t unanswered)
+{
+    setup_world(3);
+    fp.step_down = STEP_DOWN_STOP;
+    told_to_step_down = how;
+    fails = failing;
+    mute = unanswered;
+    assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
+    run();
+    assert_int_equal(count[FX_STOP], 1);
+}
+
+static void switchover_stops_the_old_primary(void **state)
+{
+    (void)state;
+    run_with_stop(STEPS_DOWN, 0, 0);
+    assert_int_equal(f.result, FAILOVER_PROMOTED);
+    assert_int_equal(count[FX_SHUT_OUT], 0);
+    assert_int_equal(last[FX_START].to, 1);
+    assert_true(strstr(trace_text, "start:1") > strstr(trace_text, "announce:2"));
+    assert_non_null(strstr(trace_text, "stop:1 create-slot:1"));
+}
+
+static void abort_starts_the_old_primary(void **state)
+{
+    (void)state;
+    static const struct {
+        int how;
+        uint64_t fails, mute;
+    } cases[] = {
+        /* The candidate does not get the checkpoint. */
+        {VANISHES, 0, 0},
+        /* The stop never ends. */
+        {VANISHES, 0, BIT(FX_STOP)},
+        {VANISHES, BIT(FX_STOP), 0},
+        /* node_command does not work at all. */
+        {STAYS, BIT(FX_STOP) | BIT(FX_START), 0},
+        {STAYS, BIT(FX_STOP), BIT(FX_START)},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(cases); k++) {
+        run_with_stop(cases[k].how, cases[k].fails, cases[k].mute);
+        assert_int_equal(f.result, FAILOVER_KEPT);
+        assert_int_equal(now_topology.writer, 0);
+        assert_int_equal(count[FX_PROMOTE], 0);
+        assert_int_equal(count[FX_START], 1);
+        assert_int_equal(count[FX_UNFENCE], 1);
+        assert_int_equal(view_followers(&v, 0), 2);
+    }
+}
+
+/* In mode manual, too: no operator has asked for a cluster without a primary. */
+static void failed_start_is_followed_by_a_failover(void **state)
+{
+    (void)state;
+    static struct decision d;
+    struct decide_policy p;
+    decide_policy_default(&p);
+    run_with_stop(VANISHES, BIT(FX_START), 0);
+    assert_int_equal(f.result, FAILOVER_GAVE_UP);
+    decide(&v, &f.memory, &p, AUTHORITY_HELD, &now_topology, now + 5 * SEC, &d);
+    assert_true(d.start);
 }
 
 static void writer_dies_in_switchover(void **state)
@@ -780,6 +856,9 @@ int main(void)
         cmocka_unit_test(switchover_goes_back),
         cmocka_unit_test(switchover_steps_down),
         cmocka_unit_test(step_down_is_not_the_end),
+        cmocka_unit_test(switchover_stops_the_old_primary),
+        cmocka_unit_test(abort_starts_the_old_primary),
+        cmocka_unit_test(failed_start_is_followed_by_a_failover),
         cmocka_unit_test(writer_dies_in_switchover),
         cmocka_unit_test(false_alarm),
         cmocka_unit_test(worker_does_not_drain),

@@ -273,7 +273,7 @@ static void announced_claims(const struct scene *s, const struct decide_policy *
     answer(d, a->health.verdict == HEALTH_OK ? DECIDE_STEADY : DECIDE_SUSPECT, s->announced, false);
 }
 
-/* A switchover of ours told the writer to become a replica (demote = sql). */
+/* A switchover of ours told the writer to stop, or to become a replica. */
 static bool stepped_down(const struct decide_memory *m)
 {
     return m->demoted[0] && !strcmp(m->demoted, m->writer);

@@ -181,6 +181,7 @@ void failover_step(struct failover *f, const struct failover_event *ev,
     if (!failover_running(f))
         return;
     BUG_ON(ev->node >= TOPO_NODES_MAX);
+    failover_stop_absorb(f, ev, in->now);
     if (ev->kind == FAILOVER_EV_DONE)
         absorb_done(f, ev, in->now);
     else if (ev->kind == FAILOVER_EV_FAILED)
@@ -327,6 +328,8 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_STOP_RECEIVER] = "stop-receiver",
         [FX_DEMOTE] = "demote",
         [FX_STEP_DOWN] = "step-down",
+        [FX_STOP] = "stop",
+        [FX_START] = "start",
         [FX_PROMOTE] = "promote",
         [FX_ANNOUNCE] = "announce",
         [FX_CREATE_SLOT] = "create-slot",

@@ -47,6 +47,10 @@ enum failover_effect_kind {
     /* * demote = sql: the old writer is stopped cleanly and started as a replica of `to`. Its answer may be lost in the stop:
      * the machine waits for what probes see */
     FX_STEP_DOWN,
+    /* * node_command stops the old writer. DONE carries the position of its shutdown checkpoint */
+    FX_STOP,
+    /* * node_command starts it as the primary again; with `to` as a replica of that node, and no answer is awaited */
+    FX_START,
     /* * In quorum mode first the plan of memory as synchronous_standby_names, until it is seen in force; then pg_promote. DONE
      * means that the server took the request, the machine waits for what probes see */
     FX_PROMOTE,
@@ -110,6 +114,27 @@ struct failover_event {
     int node, to;                     /* DONE, FAILED: of the effect */
     uint64_t epoch;                   /* DONE of DRAIN: the epoch that is drained */
     char detail[OBSERVE_TEXT_MAX];    /* FAILED: why, for people */
+    lsn_t lsn;                        /* DONE of STOP; 0: the shutdown was not clean */
+};
+
+/* What a switchover does to the old primary before it promotes. */
+enum step_down {
+    STEP_DOWN_OFF = 0, /* it stays fenced */
+    STEP_DOWN_SQL,     /* demote = sql: it restarts as a replica */
+    STEP_DOWN_STOP,    /* node_command stops it */
+};
+
+/* Progress of STEP_DOWN_STOP (failover_stop.c). Only ABORTING goes beyond the stop.
+ *
+ *   NONE -> SENT -> CLEAN or FAILED -> STARTING -> STARTED or NOT_STARTED */
+enum failover_stop {
+    STOP_NONE = 0,
+    STOP_SENT,
+    STOP_CLEAN,
+    STOP_FAILED,
+    STOP_STARTING,
+    STOP_STARTED,
+    STOP_NOT_STARTED,
 };
 
 struct failover_policy {
@@ -123,7 +148,7 @@ struct failover_policy {
     usec_t
         wait_timeout; /* WAITING for a candidate before giving up the run (no writer is published, holding off) */
     uint64_t failover_max_lag;
-    bool step_down; /* demote = sql */
+    enum step_down step_down;
     bool has_fence; /* fence_command */
     bool has_veto;  /* pre_promote_command */
     usec_t hook_timeout;
@@ -202,6 +227,12 @@ struct failover {
     lsn_t seen_replay;
     usec_t seen_at, failed_at;
     int stalls;
+    /* The stop of the old writer, its last move, and where the shutdown checkpoint begins. */
+    enum failover_stop stop;
+    usec_t stop_at;
+    lsn_t stop_lsn;
+    /* An answer to a probe of this time or later shows that the stop is undone; 0: not yet. */
+    usec_t back_after;
 };
 
 void failover_init(struct failover *f, const struct decide_memory *m);

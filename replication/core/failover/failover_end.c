@@ -156,6 +156,8 @@ static void unfence(const struct failover_ctx *c)
 bool failover_end_aborting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
+    if (f->phase == 0 && !failover_stop_undo(c))
+        return false;
     if (f->phase == 0) {
         bool keep = failover_run_old_fits(c) && failover_run_promoted(c) < 0;
         f->result = keep ? FAILOVER_KEPT : FAILOVER_GAVE_UP;

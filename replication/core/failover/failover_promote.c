@@ -118,8 +118,8 @@ static bool replayed(const struct failover_ctx *c, lsn_t goal)
     return goal && o->sent_at >= c->f->since && o->replay_lsn >= goal;
 }
 
-/* demote = sql. What the old writer writes when it is stopped reaches the candidate before it ends, or it could not follow.
- * From the moment that it is told there is no way back to it: if this fails, decide() starts a failover. That one does not
+/* What the old writer writes when it is stopped reaches the candidate before the promotion, or it could not follow. Once it has
+ * started as a replica there is no way back to it: if this fails, decide() starts a failover. That one does not
  * promote it either: replicas that were away would still follow it, and could not tell its new timeline from another's. */
 static bool step_down(const struct failover_ctx *c)
 {
@@ -134,12 +134,23 @@ static bool step_down(const struct failover_ctx *c)
         }
         f->deadline = c->in->now + c->in->policy->catchup_timeout;
         f->stepped_down = true;
-        failover_run_emit(c, FX_STEP_DOWN, f->old_writer)->to = f->candidate;
+        if (c->in->policy->step_down == STEP_DOWN_STOP)
+            failover_stop_send(c);
+        else
+            failover_run_emit(c, FX_STEP_DOWN, f->old_writer)->to = f->candidate;
         f->phase = PLAN_STEP_DOWN;
     }
+    /* A replay position is the end of a record. */
+    if (f->stop == STOP_CLEAN && replayed(c, f->stop_lsn + 1))
+        return follow_up(c);
     if (failover_run_ready(c, f->old_writer) && o->sent_at >= f->since &&
         replayed(c, view_position(c->in->view, f->old_writer)))
         return follow_up(c);
+    const char *trouble = failover_stop_trouble(c);
+    if (trouble) {
+        failover_run_abort(c, trouble);
+        return true;
+    }
     if (f->step_down_failed && !f->failed_at)
         f->failed_at = c->in->now;
     const bool refused = f->failed_at && failover_run_old_back(c, f->failed_at + PROMOTE_LOOK);
@@ -414,6 +425,8 @@ bool failover_promote_announcing(const struct failover_ctx *c)
     failover_promote_announce(c, f->candidate);
     report_loss(c);
     failover_run_emit(c, FX_CHECKPOINT, f->candidate);
+    if (f->stop == STOP_CLEAN)
+        failover_run_emit(c, FX_START, f->old_writer)->to = f->candidate;
     /* The workers are not waited for: in quorum mode clients wait until somebody follows. */
     failover_run_move(c, FAILOVER_REPOINTING, c->in->policy->repoint_timeout,
                       "the new primary is announced");

@@ -60,6 +60,14 @@ void failover_promote_announce(const struct failover_ctx *c, int node);
 bool failover_promote_catchup(const struct failover_ctx *c);
 bool failover_promote_promoting(const struct failover_ctx *c);
 bool failover_promote_announcing(const struct failover_ctx *c);
+/* Tells node_command to stop the old writer. The journal must name it as demoted. */
+void failover_stop_send(const struct failover_ctx *c);
+/* Takes the answer to FX_STOP or FX_START, and ignores other events. */
+void failover_stop_absorb(struct failover *f, const struct failover_event *ev, usec_t now);
+/* Returns why CATCHUP waits for the stop in vain, or NULL. */
+const char *failover_stop_trouble(const struct failover_ctx *c);
+/* ABORTING: starts a stopped old writer again. Returns false while it may still come back. */
+bool failover_stop_undo(const struct failover_ctx *c);
 /* Slots on `to` for those that have none yet. */
 void failover_end_slots(const struct failover_ctx *c, uint64_t nodes, int to);
 /* Who can follow the candidate. */
