@@ -44,7 +44,10 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
     quorum_policy_default(&c->quorum_policy);
     c->quorum_policy.k = conf->failover.synchronous == REPL_QUORUM ? (int)conf->failover.quorum : 0;
     c->decide_policy.quorum = c->failover_policy.quorum = c->quorum_policy;
-    c->failover_policy.step_down = conf->failover.demote == REPL_DEMOTE_SQL;
+    const bool stops = conf->failover.node_command[0] && !conf->failover.demote_command[0];
+    c->failover_policy.step_down = conf->failover.demote == REPL_DEMOTE_SQL ? STEP_DOWN_SQL
+                                   : stops                                  ? STEP_DOWN_STOP
+                                                                            : STEP_DOWN_OFF;
 }
 
 static void configure_view_node(struct view_node *v, const struct node_conf *n, const char *addr)
