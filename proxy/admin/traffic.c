@@ -9,6 +9,7 @@
 #include "replication/service/status.h"
 #include "control.h"
 #include "proxy/context/proxy.h"
+#include "proxy/pool/shares.h"
 #include "stats.h"
 #include "averages.h"
 #include "bouncer.h"
@@ -171,7 +172,11 @@ static void traffic_on_nodes(void *arg, struct table *t)
     struct table *nodes = status_nodes(call->proxy->manager);
     struct table *spread = status_spread(call->proxy->manager);
     struct table *both = counters && nodes ? traffic_join(nodes, counters) : NULL;
-    struct table *out = both && spread ? traffic_join(both, spread) : NULL;
+    struct table *all = both && spread ? traffic_join(both, spread) : NULL;
+    struct table *limits = shares_table(call->proxy->shares);
+    struct table *out = all && limits ? traffic_join(all, limits) : NULL;
+    table_free(all);
+    table_free(limits);
     table_free(counters);
     table_free(nodes);
     table_free(spread);

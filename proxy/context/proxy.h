@@ -30,6 +30,7 @@ struct manager;
 struct members;
 struct publish;
 struct roles;
+struct shares;
 struct successor;
 struct takeover;
 struct worker;
@@ -55,6 +56,7 @@ struct proxy {
     struct hub *hub; /* listen.c */
     struct http *http;
     struct limits *limits;
+    struct shares *shares;
     struct last_writes_registry *last_writes;
     struct read_locks read_locks;
     struct control *control;

@@ -20,6 +20,7 @@
 #include "proxy/session/listen/listen.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/limits.h"
+#include "proxy/pool/shares.h"
 #include "listener.h"
 #include "proxy/client/request/members.h"
 #include "reload.h"
@@ -61,6 +62,7 @@ void proxy_shutdown(struct proxy *p)
     listeners_close(p->listeners, successor_is_there(p->successor) || elder_serves);
     successor_close(p->successor);
     takeover_close(p->takeover);
+    shares_close(p->shares);
     control_stop(p->control);
     for (int i = 0; i < p->n_workers; i++)
         worker_stop(p->workers[i]);
@@ -183,7 +185,8 @@ static int proxy_init(struct proxy *p, struct err *e)
         return rc;
     p->member = members_own(p->members);
     p->hub = hub_new(p);
-    if (!p->hub)
+    p->shares = shares_new(p);
+    if (!p->hub || !p->shares)
         return err_set(e, ERR_NOMEM, "no memory to start");
     rc = start_workers(p, e);
     if (rc < 0)
@@ -231,6 +234,7 @@ static void proxy_fini(struct proxy *p)
     catalogs_free(p->catalogs);
     hub_free(p->hub);
     auth_free(p->auth);
+    shares_free(p->shares);
     limits_free(p->limits);
     last_writes_registry_free(p->last_writes);
     loop_fini(&p->loop);

@@ -18,6 +18,7 @@
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/limits.h"
+#include "proxy/pool/shares.h"
 #include "proxy.h"
 #include "service.h"
 #include "takeover.h"
@@ -150,6 +151,7 @@ static void fail(struct successor *s, const char *why)
                 "goes on: %s",
                 why);
     s->state = SUCCESSOR_FAILED;
+    shares_set_restarting(s->proxy->shares, false);
     decide_again(s);
     struct err e;
     err_set(&e, ERR_STATE, "the new process has failed, and this one goes on: see the log");
@@ -338,6 +340,7 @@ int successor_meet(struct proxy *p, struct err *e)
     uv_timer_start(&s->again, on_again, AGAIN_MS, AGAIN_MS);
     s->way = w;
     s->state = SUCCESSOR_MET;
+    shares_set_restarting(p->shares, true);
     log_notice("takeover.begins", "another process takes over");
     return 0;
 }

@@ -14,6 +14,7 @@
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
+#include "proxy/pool/shares.h"
 #include "proxy.h"
 #include "worker.h"
 
@@ -110,6 +111,7 @@ static void part(struct takeover *t)
     close(t->fd);
     t->fd = -1;
     publish_elder(t->proxy->publish, NULL, NULL);
+    shares_set_restarting(t->proxy->shares, false);
 }
 
 static void say(struct takeover *t, const char *word, uint32_t number)
@@ -238,6 +240,7 @@ void takeover_start(struct takeover *t, struct proxy *p)
     t->started_at = clock_now(clock_real());
     t->poll.data = t->look.data = t;
     publish_elder(p->publish, end_elder, t);
+    shares_set_restarting(p->shares, true);
     BUG_ON(uv_poll_init(&p->loop.uv, &t->poll, t->fd) != 0);
     uv_poll_start(&t->poll, UV_READABLE, on_elder);
     uv_timer_init(&p->loop.uv, &t->look);

@@ -29,6 +29,10 @@ struct limit {
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
     _Atomic int64_t stuck_until, stuck_asked; /* relaxed; of a pool: stuck.h */
     _Atomic int in_flight, places;            /* relaxed; of a node with max_in_flight (spread.h) */
+    /* Relaxed; of a node. What other processes leave to this one (shares.h); 0: all. */
+    _Atomic int share;
+    /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */
+    _Atomic int demand;
     struct limits *of;
     struct limit *shared[LIMIT_SHARED_NR]; /* of a pool; else NULL */
     struct list claims;                    /* of a shared one; under the mutex */
@@ -66,9 +70,19 @@ static inline int limit_servers(const struct limit *l)
 {
     return atomic_load_explicit(&l->servers, memory_order_relaxed);
 }
+static inline void limit_set_share(struct limit *l, int share)
+{
+    atomic_store_explicit(&l->share, share, memory_order_relaxed);
+}
+/* Returns max (0: no limit), or the share of l if that is less. */
+static inline int limit_within_share(const struct limit *l, int max)
+{
+    const int share = atomic_load_explicit(&l->share, memory_order_relaxed);
+    return share > 0 && (max == 0 || share < max) ? share : max;
+}
 static inline int limit_max(const struct limit *l)
 {
-    return atomic_load_explicit(&l->max, memory_order_relaxed);
+    return limit_within_share(l, atomic_load_explicit(&l->max, memory_order_relaxed));
 }
 
 /* A token for a pool that may have `capacity` servers and whose first client has waited since then. NULL: taken; else the

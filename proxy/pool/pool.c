@@ -30,6 +30,14 @@ void pool_set_limits(struct pool *p, const struct config *c)
                                              (int)c->tanist.node_headroom));
 }
 
+void pool_set_demand(struct pool *p, int demand)
+{
+    if (demand != p->demand)
+        atomic_fetch_add_explicit(&p->limit->shared[LIMIT_NODE]->demand, demand - p->demand,
+                                  memory_order_relaxed);
+    p->demand = demand;
+}
+
 void pool_set_budgets(struct worker *w)
 {
     LIST_FOR_EACH (n, &w->pools)

@@ -108,6 +108,8 @@ struct pool {
     uint32_t n_homes; /* servers that are some session's home (home.h) */
     usec_t retry_at;  /* no new logins before, after one failed */
     uint32_t grants;
+    /* Its part of the demand in the limit of its node. */
+    int demand;
     int asked; /* other workers that have not answered whether they can spare a server */
     struct err last_error; /* of a login, until one succeeds */
 };

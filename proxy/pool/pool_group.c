@@ -66,6 +66,7 @@ static void pool_discard(struct pool *p, const char *why)
     close_all(&p->busy, why);
     close_all(&p->idle, why);
     limit_unclaim(&p->claim);
+    pool_set_demand(p, 0);
     if (p->group->welcome_at == p)
         p->group->welcome_at = NULL;
     list_remove(&p->group->w->pools, &p->all);

@@ -41,6 +41,15 @@ static bool idle_is_over(const struct server *s, usec_t now)
            ((poolpolicy_idle_over(&v) || pool_too_many(p)) && !role_spares(s));
 }
 
+/* Dedicated backends are closed last, but another member's clients may wait for their place. */
+static bool exceeds_node_limit(const struct server *s, usec_t now)
+{
+    const struct limit *node = s->limit->shared[LIMIT_NODE];
+    const int max = limit_max(node);
+    (void)now;
+    return max > 0 && limit_servers(node) > max && !role_spares(s);
+}
+
 static bool login_is_over(const struct server *s, usec_t now)
 {
     return s->deadline && now > s->deadline;
@@ -69,6 +78,8 @@ static void expire_servers(struct pool *p, usec_t now)
     struct server *s;
     while ((s = pool_find(&p->idle, idle_is_over, now)) != NULL)
         server_close(s, "idle or old");
+    while ((s = pool_find(&p->idle, exceeds_node_limit, now)) != NULL)
+        server_close(s, "the node's limit was lowered");
     while ((s = pool_find(&p->login, login_is_over, now)) != NULL) {
         struct err e;
         err_set(&e, ERR_TIMEOUT, "login to node %s took longer than server_connect_timeout",
@@ -168,6 +179,21 @@ static void take_back(struct pool *p, usec_t now)
             break;
 }
 
+/* A connection that was used a moment ago is in use: a tick sees few short statements. */
+static int count_demand(const struct pool *p, usec_t now)
+{
+    const size_t size = (size_t)p->group->conf.pool_size;
+    size_t n = p->busy.count + p->login.count;
+    LIST_FOR_EACH (at, &p->idle) {
+        if (now - LIST_ENTRY(at, struct server, node)->last_used > POOLPOLICY_LINGER * USEC_PER_MS)
+            break;
+        n++;
+    }
+    if (p->full == p->limit->shared[LIMIT_NODE])
+        n += pool_demand(p) < size ? pool_demand(p) : size;
+    return (int)n;
+}
+
 void pool_groups_tick(struct worker *w, usec_t now)
 {
     struct pool_group *g, *tmp;
@@ -183,6 +209,7 @@ void pool_groups_tick(struct worker *w, usec_t now)
         if (UNLIKELY(p->full == p->limit) && !list_empty(&p->waiters))
             stuck_ask(p, now);
         pool_kick(p);
+        pool_set_demand(p, count_demand(p, now));
         p->group->uses_sequences |=
             atomic_load_explicit(&p->limit->sequences, memory_order_relaxed);
         if (p->group->uses_sequences)

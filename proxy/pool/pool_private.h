@@ -9,6 +9,9 @@
 /* Sets the shared limits above a pool from the settings and from what its node reports. */
 void pool_set_limits(struct pool *p, const struct config *c);
 
+/* Replaces the pool's part of the demand in the limit of its node. */
+void pool_set_demand(struct pool *p, int demand);
+
 /* How many clients wait for a server of it, and since when the first of them does (now: nobody does). */
 size_t pool_demand(const struct pool *p);
 usec_t pool_demand_since(const struct pool *p, usec_t now);

@@ -1,0 +1,339 @@
+#include "shares.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/pg/pgconn.h"
+#include "replication/publish/publish.h"
+#include "proxy/context/proxy.h"
+#include "proxy/core/node_share.h"
+#include "proxy/core/poolpolicy.h"
+#include "limits.h"
+
+enum { TICK_MS = 50, CLAIM_TEXT_MAX = 64 };
+
+static const usec_t INTERVAL = 500 * USEC_PER_MS;
+static const usec_t INTERVAL_URGENT = 100 * USEC_PER_MS;
+/* The time for a login or an answer, and that for which a limit outlasts failures. */
+static const usec_t TIMEOUT = 3 * USEC_PER_SEC;
+
+/* PostgreSQL shows a query before it runs it, so of two processes that claim at once, at least one
+ * sees the other's claim. Only claims of the monitoring role count. A role without pg_monitor does
+ * not see the backend_type of others. */
+#define CLAIM_PREFIX "/* tanist share "
+static const char CENSUS_SQL[] =
+    "WITH a AS (SELECT pid, pid = pg_catalog.pg_backend_pid() AS own, usesysid, datid,"
+    " backend_type, state_change, query FROM pg_catalog.pg_stat_get_activity(NULL))"
+    " SELECT own, pg_catalog.split_part(query, ' ', 4), pg_catalog.split_part(query, ' ', 5),"
+    " pg_catalog.split_part(query, ' ', 6), (SELECT pg_catalog.count(*) FROM a WHERE"
+    " coalesce(backend_type = 'client backend', datid IS NOT NULL AND usesysid IS NOT NULL))"
+    " FROM a WHERE usesysid = (SELECT usesysid FROM a WHERE own)"
+    " AND pg_catalog.starts_with(query, '" CLAIM_PREFIX "')"
+    " AND (own OR state_change > pg_catalog.now() - interval '5 s') ORDER BY pid";
+enum { COL_OWN = 0, COL_RESERVED, COL_OPEN, COL_WANTED, COL_BACKENDS };
+
+struct shared_node {
+    struct list_node link;
+    struct shares *of;
+    int cluster;
+    char name[TOPO_NAME_MAX];
+    struct limit *limit;
+    /* NULL: there is no connection. */
+    struct pgconn *conn;
+    struct node_share share;
+    struct node_claim announced;
+    /* When the last regular census or login began. */
+    usec_t asked_at;
+    /* When the first of the present failures happened; 0: the last census succeeded. */
+    usec_t failing_since;
+    /* The census under way follows a regular one, to confirm a higher limit. */
+    bool confirms;
+    bool warned;
+};
+
+struct shares {
+    struct proxy *proxy;
+    struct list nodes;
+    uv_timer_t timer;
+};
+
+/* Returns borrowed, or NULL if the node is gone. */
+static const struct topo_node *topo_node_of(const struct shared_node *n)
+{
+    const struct topology *t = publish_current(n->of->proxy->publish, n->cluster);
+    const int i = t ? topology_find(t, n->name) : -1;
+    return i >= 0 ? &t->nodes[i] : NULL;
+}
+
+static void disconnect(struct shared_node *n)
+{
+    if (n->conn)
+        pgconn_close(n->conn, NULL, NULL);
+    n->conn = NULL;
+}
+
+/* Without a census the process takes an equal part, or the whole node if it never had one. The
+ * others then count its connections like those of direct clients, and make room. */
+static void census_failed(struct shared_node *n, const struct err *e)
+{
+    const usec_t now = clock_now(clock_real());
+    const struct topo_node *node = topo_node_of(n);
+    if (!pgconn_usable(n->conn))
+        disconnect(n);
+    if (!n->failing_since)
+        n->failing_since = now;
+    const bool lasts = now - n->failing_since >= TIMEOUT;
+    if (n->share.equal == 0) {
+        limit_set_share(n->limit, 0);
+    } else if (lasts) {
+        n->share.limit = n->share.next = n->share.equal;
+        limit_set_share(n->limit, n->share.limit);
+    }
+    if (!lasts || n->warned || !node || !node->well)
+        return;
+    n->warned = true;
+    LOG_AT(LOG_WARNING, "pool.share.failed", LOG_KV({"node", n->name}),
+           "cannot share the connections of %s with other tanists: %s", n->name, e->text);
+}
+
+static bool read_count(const struct pgresult *r, int row, int col, int *out)
+{
+    const char *text = pgresult_text(r, row, col);
+    uint64_t value;
+    if (!text || !str_to_u64(text, &value) || value > NODE_SHARE_COUNT_MAX)
+        return false;
+    *out = (int)value;
+    return true;
+}
+
+/* Returns false if the result lacks this process's claim. */
+static bool read_census(const struct pgresult *r, struct node_census *c)
+{
+    c->own = -1;
+    for (int row = 0; row < pgresult_rows(r) && c->n_claims < NODE_SHARE_MEMBERS_MAX; row++) {
+        struct node_claim *claim = &c->claims[c->n_claims];
+        const char *own = pgresult_text(r, row, COL_OWN);
+        if (!read_count(r, row, COL_RESERVED, &claim->reserved) ||
+            !read_count(r, row, COL_OPEN, &claim->open) ||
+            !read_count(r, row, COL_WANTED, &claim->wanted) ||
+            !read_count(r, row, COL_BACKENDS, &c->backends))
+            continue;
+        if (own && own[0] == 't')
+            c->own = c->n_claims;
+        c->n_claims++;
+    }
+    return c->own >= 0;
+}
+
+static struct node_claim present_claim(const struct shared_node *n)
+{
+    return node_share_claim(&n->share, limit_servers(n->limit),
+                            atomic_load_explicit(&n->limit->demand, memory_order_relaxed));
+}
+
+static void announce(struct shared_node *n, bool confirms);
+
+static void on_census(void *arg, const struct pgresult *r, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct shared_node *n = arg;
+    const struct topo_node *node = topo_node_of(n);
+    struct node_census c = {.headroom = (int)n->of->proxy->conf->tanist.node_headroom};
+    struct err why = *e;
+    (void)fail;
+    if (!node || node->connections_max == 0)
+        return;
+    if (!r || !read_census(r, &c)) {
+        if (r)
+            err_set(&why, ERR_STATE,
+                    "pg_stat_activity shows no queries: set track_activities = on");
+        census_failed(n, &why);
+        return;
+    }
+    c.connections_max = (int)node->connections_max;
+    n->failing_since = 0;
+    n->warned = false;
+    node_share_decide(&n->share, &c);
+    limit_set_share(n->limit, n->share.limit);
+    if (n->share.next > n->share.limit && !n->confirms)
+        announce(n, true);
+}
+
+static void announce(struct shared_node *n, bool confirms)
+{
+    char sql[CLAIM_TEXT_MAX + sizeof(CENSUS_SQL)];
+    n->confirms = confirms;
+    n->announced = present_claim(n);
+    snprintf(sql, sizeof(sql), CLAIM_PREFIX "%d %d %d */ %s", n->announced.reserved,
+             n->announced.open, n->announced.wanted, CENSUS_SQL);
+    pgconn_query(n->conn, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census, n);
+}
+
+static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    (void)e;
+    (void)fail;
+    disconnect(arg);
+}
+
+static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    if (fail == PGCONN_OK)
+        announce(arg, false);
+    else
+        census_failed(arg, e);
+}
+
+static void connect_to(struct shared_node *n, const struct topo_node *node)
+{
+    struct proxy *p = n->of->proxy;
+    const struct pgconn_target target = {.conninfo = p->conf->repl.clusters[n->cluster].monitor,
+                                         .host = node->host,
+                                         .addr = node->addr,
+                                         .port = node->port,
+                                         .server = node->server};
+    n->conn = pgconn_new(&p->loop.uv, on_lost, n);
+    if (n->conn)
+        pgconn_connect(n->conn, &target, TIMEOUT, on_connected, n);
+}
+
+static bool is_reachable(const struct topo_node *node)
+{
+    return node->connections_max > 0 && node->unreadable != READ_DOWN &&
+           (node->addr[0] || node->host[0] == '/');
+}
+
+static void step_node(struct shared_node *n, const struct topo_node *node, usec_t now)
+{
+    if (pgconn_busy(n->conn))
+        return;
+    const int64_t server = n->conn ? pgconn_peer(n->conn)->server : 0;
+    if (server && node->server && server != node->server)
+        disconnect(n);
+    const struct node_claim claim = present_claim(n);
+    const bool urgent = !n->failing_since && node_share_is_urgent(&n->share, &n->announced, &claim);
+    if (now - n->asked_at < (urgent ? INTERVAL_URGENT : INTERVAL) ||
+        (!n->conn && !is_reachable(node)))
+        return;
+    n->asked_at = now;
+    if (n->conn)
+        announce(n, false);
+    else
+        connect_to(n, node);
+}
+
+static void remove_node(struct shared_node *n)
+{
+    disconnect(n);
+    limit_set_share(n->limit, 0);
+    list_remove(&n->of->nodes, &n->link);
+    free(n);
+}
+
+static void add_node(struct shares *s, int cluster, const char *name)
+{
+    LIST_FOR_EACH (at, &s->nodes)
+        if (strcmp(LIST_ENTRY(at, struct shared_node, link)->name, name) == 0)
+            return;
+    struct limit *limit = limits_node(s->proxy->limits, name);
+    struct shared_node *n = limit ? calloc(1, sizeof(*n)) : NULL;
+    if (!n)
+        return;
+    *n = (struct shared_node){.of = s,
+                              .cluster = cluster,
+                              .limit = limit,
+                              .share = node_share_begin(limit_servers(limit))};
+    (void)str_copy(n->name, sizeof(n->name), name);
+    limit_set_share(limit, n->share.limit);
+    list_push_back(&s->nodes, &n->link);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct shares *s = timer->data;
+    const usec_t now = clock_now(clock_real());
+    for (int cluster = 0; cluster < s->proxy->conf->repl.n_clusters; cluster++) {
+        const struct topology *t = publish_current(s->proxy->publish, cluster);
+        for (int i = 0; t && i < t->n_nodes; i++)
+            add_node(s, cluster, t->nodes[i].name);
+    }
+    for (struct list_node *at = list_first(&s->nodes), *next; at; at = next) {
+        struct shared_node *n = LIST_ENTRY(at, struct shared_node, link);
+        const struct topo_node *node = topo_node_of(n);
+        next = list_next(&s->nodes, at);
+        if (node)
+            step_node(n, node, now);
+        else
+            remove_node(n);
+    }
+}
+
+static void stop_sharing(struct shares *s)
+{
+    uv_timer_stop(&s->timer);
+    while (!list_empty(&s->nodes))
+        remove_node(LIST_ENTRY(list_first(&s->nodes), struct shared_node, link));
+}
+
+struct shares *shares_new(struct proxy *p)
+{
+    struct shares *s = calloc(1, sizeof(*s));
+    if (!s)
+        return NULL;
+    s->proxy = p;
+    list_init(&s->nodes);
+    uv_timer_init(&p->loop.uv, &s->timer);
+    s->timer.data = s;
+    shares_set_restarting(s, false);
+    return s;
+}
+
+void shares_set_restarting(struct shares *s, bool restarting)
+{
+    BUG_ON(uv_is_closing((uv_handle_t *)&s->timer));
+    if (restarting || s->proxy->conf->repl.coordination.etcd[0])
+        uv_timer_start(&s->timer, on_tick, 0, TICK_MS);
+    else
+        stop_sharing(s);
+}
+
+static void add_limit_cell(struct table *t, const struct proxy *p, const struct topo_node *node)
+{
+    const struct limit *l = limits_node(p->limits, node->name);
+    const int budget =
+        poolpolicy_node_budget(node->connections_max, (int)p->conf->tanist.node_headroom);
+    if (l && budget > 0)
+        table_cell_i64(t, limit_within_share(l, budget));
+    else
+        table_cell(t, NULL);
+}
+
+struct table *shares_table(const struct shares *s)
+{
+    static const char *const columns[] = {"cluster", "node", "server_limit"};
+    struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
+    for (int cluster = 0; t && cluster < s->proxy->conf->repl.n_clusters; cluster++) {
+        const struct topology *topo = publish_current(s->proxy->publish, cluster);
+        for (int i = 0; topo && i < topo->n_nodes; i++) {
+            table_cell(t, topo->cluster);
+            table_cell(t, topo->nodes[i].name);
+            add_limit_cell(t, s->proxy, &topo->nodes[i]);
+        }
+    }
+    return t;
+}
+
+void shares_close(struct shares *s)
+{
+    stop_sharing(s);
+    uv_close((uv_handle_t *)&s->timer, NULL);
+}
+
+void shares_free(struct shares *s)
+{
+    free(s);
+}

@@ -1,0 +1,237 @@
+/* The division of a node's connections among processes: tables, and seeded runs of many members. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include "proxy/core/node_share.h"
+#include "replication/base/attrs.h"
+#include "replication/base/prng.h"
+
+enum { MEMBERS = 8, SEEDS = 300, EVENTS = 600, SETTLE_ROUNDS = 30 };
+
+static void test_capacity(void **state)
+{
+    (void)state;
+    static const struct {
+        int connections_max, headroom, unpooled, capacity;
+    } rows[] = {
+        {47, 5, 0, 42},   {47, 5, 9, 33},   {47, 0, 9, 38},
+        {97, 50, 30, 47}, {97, 50, 60, 32}, {47, 5, 47, 0},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct node_census c = {.connections_max = rows[i].connections_max,
+                                      .headroom = rows[i].headroom};
+        assert_int_equal(node_share_capacity(&c, rows[i].unpooled), rows[i].capacity);
+    }
+}
+
+static void test_divide(void **state)
+{
+    (void)state;
+    static const struct {
+        int capacity, wanted[3], open[3], parts[3];
+    } rows[] = {
+        /* All are idle, or all are busy. */
+        {33, {0, 0, 0}, {0, 0, 0}, {11, 11, 11}},
+        {34, {90, 20, 50}, {30, 2, 2}, {12, 11, 11}},
+        /* One busy member gets most of the node, also from the idle connections of others. */
+        {33, {90, 0, 0}, {11, 0, 0}, {29, 2, 2}},
+        {33, {0, 0, 20}, {15, 15, 2}, {7, 6, 20}},
+        /* A small wish is met, and the others share the rest. */
+        {33, {90, 5, 90}, {29, 2, 2}, {14, 5, 14}},
+        /* Idle connections stay while nobody needs their place. */
+        {33, {0, 0, 0}, {26, 0, 0}, {27, 3, 3}},
+        {2, {5, 5, 5}, {1, 1, 1}, {1, 1, 0}},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct node_census c = {.n_claims = 3};
+        int parts[NODE_SHARE_MEMBERS_MAX];
+        for (int k = 0; k < 3; k++)
+            c.claims[k] = (struct node_claim){.open = rows[i].open[k], .wanted = rows[i].wanted[k]};
+        node_share_divide(&c, rows[i].capacity, parts);
+        for (int k = 0; k < 3; k++)
+            assert_int_equal(parts[k], rows[i].parts[k]);
+    }
+}
+
+/* A member opens 20 connections between its claim and our census. */
+static void test_one_wrong_count_changes_nothing(void **state)
+{
+    (void)state;
+    struct node_share s = node_share_begin(40);
+    struct node_census c = {.connections_max = 97, .headroom = 5, .backends = 66, .n_claims = 2};
+    c.claims[0] = (struct node_claim){.reserved = 43, .open = 40, .wanted = 90};
+    c.claims[1] = (struct node_claim){.reserved = 43, .open = 20, .wanted = 90};
+    node_share_decide(&s, &c);
+    assert_int_equal(s.limit, 43);
+    c.backends += 20;
+    node_share_decide(&s, &c);
+    assert_int_equal(s.limit, 43);
+    for (int i = 1; i < NODE_SHARE_SAMPLES; i++)
+        node_share_decide(&s, &c);
+    assert_int_equal(s.limit, 33);
+}
+
+struct member {
+    enum { ABSENT = 0, ANNOUNCES, READS } phase;
+    struct node_share share;
+    struct node_claim claim;
+    int open, wanted;
+};
+
+struct model {
+    struct prng prng;
+    int connections_max, headroom, unpooled;
+    struct member members[MEMBERS];
+};
+
+static struct node_census census_of(const struct model *m, const struct member *own)
+{
+    struct node_census c = {
+        .connections_max = m->connections_max, .headroom = m->headroom, .backends = m->unpooled};
+    for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
+        if (k->phase == ABSENT)
+            continue;
+        if (k == own)
+            c.own = c.n_claims;
+        c.claims[c.n_claims++] = k->claim;
+        c.backends += k->open;
+    }
+    return c;
+}
+
+/* Other members may act between a claim and the census that follows it. */
+static void exchange(const struct model *m, struct member *k)
+{
+    if (k->phase == READS) {
+        const struct node_census c = census_of(m, k);
+        node_share_decide(&k->share, &c);
+        assert_in_range(k->share.limit, 1, k->claim.reserved);
+        k->phase = ANNOUNCES;
+    } else {
+        k->claim = node_share_claim(&k->share, k->open, k->wanted);
+        k->phase = READS;
+    }
+}
+
+/* The pools keep idle connections as long as the limit allows. */
+static void run_pools(struct member *k)
+{
+    k->open = k->wanted > k->open ? k->wanted : k->open;
+    k->open = k->open > k->share.limit ? k->share.limit : k->open;
+}
+
+static void random_event(struct model *m)
+{
+    struct member *k = &m->members[prng_below(&m->prng, MEMBERS)];
+    const uint32_t what = prng_below(&m->prng, 100);
+    if (k->phase == ABSENT) {
+        if (what < 5) {
+            *k = (struct member){.phase = ANNOUNCES, .share = node_share_begin(0)};
+            exchange(m, k);
+        }
+    } else if (what < 2) {
+        *k = (struct member){.phase = ABSENT};
+    } else if (what < 6) {
+        k->wanted = 0;
+    } else if (what < 14) {
+        k->wanted = (int)prng_below(&m->prng, (uint32_t)m->connections_max);
+    } else if (what < 35) {
+        run_pools(k);
+    } else {
+        exchange(m, k);
+    }
+}
+
+/* A member may always have one connection, so only what exceeds that is counted. */
+static void check_sum(const struct model *m)
+{
+    int sum = 0;
+    for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
+        const int most = k->open > k->share.limit ? k->open : k->share.limit;
+        sum += k->phase != ABSENT && most > 1 ? most : 0;
+    }
+    assert_in_range(sum, 0, m->connections_max - m->headroom);
+}
+
+static void run_rounds(struct model *m, int rounds)
+{
+    for (int round = 0; round < rounds; round++)
+        for (struct member *k = m->members; k < m->members + MEMBERS; k++) {
+            if (k->phase == ABSENT)
+                continue;
+            if (k->phase == ANNOUNCES)
+                exchange(m, k);
+            exchange(m, k);
+            run_pools(k);
+            check_sum(m);
+        }
+}
+
+static void check_settled(const struct model *m)
+{
+    const struct node_census c = census_of(m, NULL);
+    const int capacity = node_share_capacity(&c, m->unpooled);
+    int sum = 0;
+    for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
+        if (k->phase == ABSENT)
+            continue;
+        const struct node_claim now = node_share_claim(&k->share, k->open, k->wanted);
+        assert_true(k->open >= k->wanted || k->open >= capacity / c.n_claims);
+        assert_false(node_share_is_urgent(&k->share, &k->claim, &now));
+        sum += k->share.limit;
+    }
+    assert_int_equal(sum, c.n_claims > 0 ? capacity : 0);
+}
+
+static void test_members_converge(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct model m = {.headroom = 5};
+        prng_init(&m.prng, seed);
+        m.connections_max = 40 + (int)prng_below(&m.prng, 200);
+        m.unpooled = (int)prng_below(&m.prng, 20);
+        for (int i = 0; i < EVENTS; i++) {
+            random_event(&m);
+            check_sum(&m);
+        }
+        run_rounds(&m, SETTLE_ROUNDS);
+        check_settled(&m);
+        /* Direct clients come or go. */
+        m.unpooled = (int)prng_below(&m.prng, 25);
+        run_rounds(&m, SETTLE_ROUNDS);
+        check_settled(&m);
+    }
+}
+
+static void test_busy_member_gives_back(void **state)
+{
+    (void)state;
+    struct model m = {.connections_max = 47, .headroom = 5, .unpooled = 9};
+    for (int i = 0; i < 3; i++)
+        m.members[i] = (struct member){.phase = ANNOUNCES, .share = node_share_begin(0)};
+    m.members[0].wanted = 100;
+    run_rounds(&m, SETTLE_ROUNDS);
+    assert_int_equal(m.members[0].open, 29);
+    m.members[1].wanted = m.members[2].wanted = 100;
+    run_rounds(&m, 2);
+    assert_int_equal(m.members[0].open, 11);
+    run_rounds(&m, NODE_SHARE_SAMPLES);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(m.members[i].open, 11);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_capacity),
+        cmocka_unit_test(test_divide),
+        cmocka_unit_test(test_one_wrong_count_changes_nothing),
+        cmocka_unit_test(test_members_converge),
+        cmocka_unit_test(test_busy_member_gives_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
