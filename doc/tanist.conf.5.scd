@@ -50,7 +50,7 @@ The daemon\.
 	A client that has not logged in after this time is disconnected\. 0: no limit\.
 
 *stop_timeout* (duration, 0 \.\. 1h; default 10s)
-	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\.
+	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\. After a restart, clients that cannot move to the new process have this time, and their open transactions 60 times as long\.
 
 *stop_delay* (duration, 0 \.\. 1h, or auto; default auto)
 	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if \[coordination\] has other members and a check came within the last minute; else 0\.

@@ -119,7 +119,8 @@ static const struct conf_setting tanist_rows[] = {
      .doc = "How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, "
             "SIGTERM). Sessions between two transactions end at once (57P01), and new ones are "
             "refused (57P03), so that clients go on to the next host. 0: everything ends at once, "
-            "as with SIGINT."},
+            "as with SIGINT. After a restart, clients that cannot move to the new process have "
+            "this time, and their open transactions 60 times as long."},
     {ROW(struct tanist_conf, stop_delay), .type = CONF_DURATION, .def = "auto", .unit = "s",
      .flags = CONF_RELOAD | CONF_AUTO, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a stop fails the health checks of a load balancer (/readyz, HAProxy's "

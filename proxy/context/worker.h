@@ -123,6 +123,8 @@ struct worker {
     uv_timer_t janitor;
     struct worker_stats stats;
     int heir; /* the way to the process that takes over, which gets our clients; -1: there is none */
+    /* Sessions that cannot move to the heir end between two transactions. */
+    bool overdue;
     bool leaving; /* sessions end where their transactions do, and no new ones are let in */
     bool stopping;
     _Atomic int64_t n_clients; /* relaxed; read by the listener to choose the least loaded */

@@ -14,6 +14,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/core/session/carried.h"
 #include "proxy/http/http.h"
+#include "cancel_inlet.h"
 #include "listener.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
@@ -24,7 +25,11 @@
 #include "takeover.h"
 #include "worker.h"
 
-enum { AGAIN_MS = 20 };
+enum {
+    AGAIN_MS = 20,
+    /* A transaction that never ends must not keep this process, which blocks the next restart. */
+    STOP_TIMEOUTS_MAX = 60
+};
 
 static const usec_t LOGIN_MAX = 5 * USEC_PER_SEC;
 
@@ -53,7 +58,9 @@ struct successor {
     struct proxy *proxy;
     struct child *child; /* NULL: none runs */
     enum successor_state state;
-    struct way *way;  /* NULL: none */
+    struct way *way; /* NULL: none */
+    /* NULL: it cannot send us cancel requests. */
+    struct cancel_inlet *cancels;
     daemon_done done; /* of who has asked for it; NULL: nobody waits */
     void *arg;
     uv_timer_t again;
@@ -98,6 +105,8 @@ static void on_way_closed(uv_handle_t *h)
 static void part(struct successor *s)
 {
     struct way *w = s->way;
+    cancel_inlet_close(s->cancels);
+    s->cancels = NULL;
     if (!w)
         return;
     s->way = NULL;
@@ -158,6 +167,18 @@ static void fail(struct successor *s, const char *why)
     answer(s, &e);
 }
 
+/* Versions that do not know the message ignore it, and close the descriptor. */
+static void offer_cancels(struct successor *s)
+{
+    struct err e = {0};
+    int theirs = -1;
+    s->cancels = cancel_inlet_new(s->proxy, &theirs, &e);
+    if (!s->cancels || passage_send(s->way->fd, "cancels", TAKEOVER_VERSION, &theirs, 1, &e) < 0)
+        log_warning("cancel.failed", "cancel requests will not reach the old process: %s", e.text);
+    if (theirs >= 0)
+        close(theirs);
+}
+
 static void retire(struct successor *s)
 {
     struct err e = {0};
@@ -169,6 +190,8 @@ static void retire(struct successor *s)
         s->state = SUCCESSOR_DECIDES;
     if (rc < 0 || passage_send(s->way->fd, "yours", TAKEOVER_VERSION, NULL, 0, &e) < 0)
         fail(s, e.text);
+    else
+        offer_cancels(s);
 }
 
 /* Versions that do not know the message ignore it. */
@@ -216,23 +239,30 @@ static bool is_deserted(const struct successor *s, usec_t now)
 }
 
 /* To each worker its own way. */
-static void hand_over(const struct successor *s)
+static void hand_over(const struct successor *s, bool overdue)
 {
     const struct proxy *p = s->proxy;
     for (int i = 0; i < p->n_workers; i++) {
         const int heir = fcntl(s->way->fd, F_DUPFD_CLOEXEC, 0);
         if (heir >= 0)
-            worker_hand_over(p->workers[i], heir);
+            worker_hand_over(p->workers[i], heir, overdue);
     }
 }
 
+/* Sessions that cannot move have stop_timeout to end by themselves, as short ones do. After that,
+ * each ends when its transaction has. */
 static void look_after_clients(const struct successor *s)
 {
-    const usec_t now = clock_now(clock_real());
+    struct proxy *p = s->proxy;
+    const usec_t now = clock_now(clock_real()), timeout = p->conf->tanist.stop_timeout;
+    const bool overdue = now - s->served_at >= timeout;
     if (s->way && s->form == CARRIED_VERSION)
-        hand_over(s);
-    if (is_deserted(s, now) || now - s->served_at >= s->proxy->conf->tanist.stop_timeout)
-        proxy_shutdown(s->proxy);
+        hand_over(s, overdue);
+    else if (overdue)
+        for (int i = 0; i < p->n_workers; i++)
+            worker_leave(p->workers[i]);
+    if (is_deserted(s, now) || now - s->served_at >= STOP_TIMEOUTS_MAX * timeout)
+        proxy_shutdown(p);
 }
 
 static void on_again(uv_timer_t *t)
@@ -294,10 +324,10 @@ static int check(const struct successor *s, struct err *e)
     if (s->state != SUCCESSOR_NONE)
         return err_set(e, ERR_STATE, "another process is taking over already");
     if (takeover_elder(p->takeover))
-        return err_set(
-            e, ERR_STATE,
-            "the process before this one still serves clients, for stop_timeout at most: "
-            "take over when it has ended");
+        return err_set(e, ERR_STATE,
+                       "the process before this one still serves clients: take over when their "
+                       "transactions have ended, or end it at once with kill -INT %d",
+                       takeover_elder_pid(p->takeover));
     if (control_any(p->control))
         return err_set(e, ERR_STATE,
                        "a database is paused or disabled, of which a new process would not know: "

@@ -112,6 +112,7 @@ static void part(struct takeover *t)
     t->fd = -1;
     publish_elder(t->proxy->publish, NULL, NULL);
     shares_set_restarting(t->proxy->shares, false);
+    members_set_elder(t->proxy->members, -1);
 }
 
 static void say(struct takeover *t, const char *word, uint32_t number)
@@ -175,6 +176,10 @@ static int hear(struct takeover *t, struct err *e)
         return rc;
     if (strcmp(m.word, "session") == 0 && m.n_fds == 2) {
         on_session(t, &m);
+        return 0;
+    }
+    if (strcmp(m.word, "cancels") == 0 && m.n_fds == 1) {
+        members_set_elder(t->proxy->members, m.fds[0]);
         return 0;
     }
     for (int i = 0; i < m.n_fds; i++) {
@@ -255,6 +260,12 @@ bool takeover_waits(const struct takeover *t)
 bool takeover_elder(const struct takeover *t)
 {
     return t && t->fd >= 0;
+}
+
+int takeover_elder_pid(const struct takeover *t)
+{
+    BUG_ON(!takeover_elder(t));
+    return passage_pid(t->fd);
 }
 
 void takeover_close(struct takeover *t)

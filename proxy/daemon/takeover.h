@@ -6,6 +6,7 @@
  *                       <-- "sockets"   those that it listens on
  *     "decide"          -->             stops deciding, lets go of the files in state_dir
  *                       <-- "yours"
+ *                       <-- "cancels"   where we pass on cancel requests for its clients (cancel_inlet.h)
  *     "serves"          -->             closes its sockets: we accept now. Its clients stay with it until they end
  *                       <-- "held"      the sockets that systemd keeps open, if there are any
  *     "end"             -->             the primary is about to change, or we stop: it ends at once
@@ -45,6 +46,8 @@ void takeover_start(struct takeover *t, struct proxy *p);
 bool takeover_waits(const struct takeover *t);
 /* Does the other process still serve clients? */
 bool takeover_elder(const struct takeover *t);
+/* Returns its process id. takeover_elder() must be true. */
+int takeover_elder_pid(const struct takeover *t);
 void takeover_close(struct takeover *t); /* its handles, while the loop runs; NULL is fine */
 void takeover_free(struct takeover *t);  /* NULL is fine */
 

@@ -324,6 +324,7 @@ void worker_leave(struct worker *w)
 struct legacy {
     struct loop_msg msg;
     int heir;
+    bool overdue;
 };
 
 static bool any_server(const struct server *s, usec_t now)
@@ -351,6 +352,7 @@ static void on_hand_over(struct loop_msg *m, struct loop *on)
     if (w->heir >= 0)
         close(w->heir);
     w->heir = l->heir;
+    w->overdue = l->overdue;
     free(l);
     HASH_ITER(hh, w->groups, g, tmp)
     g->moved = true; /* so that each client is looked at when its transaction ends */
@@ -361,11 +363,11 @@ static void on_hand_over(struct loop_msg *m, struct loop *on)
     close_spare(g);
 }
 
-void worker_hand_over(struct worker *w, int heir)
+void worker_hand_over(struct worker *w, int heir, bool overdue)
 {
     struct legacy *l = calloc(1, sizeof(*l));
     if (l)
-        *l = (struct legacy){.heir = heir, .msg.run = on_hand_over};
+        *l = (struct legacy){.heir = heir, .overdue = overdue, .msg.run = on_hand_over};
     if (l && loop_post(&w->loop, &l->msg))
         return;
     free(l);

@@ -21,8 +21,8 @@ int worker_start(struct worker *w, struct err *e) MUST_CHECK;
  * login may be under way. Any thread. */
 void worker_leave(struct worker *w);
 /* Like worker_leave, but sessions move to the process at the other end of `heir`. A session that
- * cannot move stays. Takes the descriptor. Any thread. */
-void worker_hand_over(struct worker *w, int heir);
+ * cannot move stays; if `overdue`, only for its transaction. Takes the descriptor. Any thread. */
+void worker_hand_over(struct worker *w, int heir, bool overdue);
 
 /* Closes every client and server connection, then ends the loop. Any thread. */
 void worker_stop(struct worker *w);

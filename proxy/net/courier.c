@@ -75,6 +75,16 @@ int courier_start(struct courier *c, struct loop *l, const struct sockaddr *addr
     return rc;
 }
 
+int courier_start_on(struct courier *c, struct loop *l, int fd, struct err *e)
+{
+    const int rc = stream_open(&c->st, &ops, l, fd, e);
+    if (rc < 0)
+        return rc;
+    start_timer(c, l);
+    on_ready(&c->st);
+    return 0;
+}
+
 static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
     struct courier *c = CONTAINER_OF(req, struct courier, resolve);

@@ -27,6 +27,8 @@ int courier_start(struct courier *c, struct loop *l, const struct sockaddr *addr
                   socklen_t addr_len, struct err *e) MUST_CHECK;
 int courier_start_by_name(struct courier *c, struct loop *l, const char *host, const char *port,
                           struct err *e) MUST_CHECK;
+/* Takes fd, a connected socket, also on failure. */
+int courier_start_on(struct courier *c, struct loop *l, int fd, struct err *e) MUST_CHECK;
 void courier_end(struct courier *c); /* idempotent */
 
 #endif

@@ -226,11 +226,11 @@ static void step_node(struct shared_node *n, const struct topo_node *node, usec_
         connect_to(n, node);
 }
 
-static void remove_node(struct shared_node *n)
+static void remove_node(struct shares *s, struct shared_node *n)
 {
     disconnect(n);
     limit_set_share(n->limit, 0);
-    list_remove(&n->of->nodes, &n->link);
+    list_remove(&s->nodes, &n->link);
     free(n);
 }
 
@@ -268,15 +268,17 @@ static void on_tick(uv_timer_t *timer)
         if (node)
             step_node(n, node, now);
         else
-            remove_node(n);
+            remove_node(s, n);
     }
 }
 
 static void stop_sharing(struct shares *s)
 {
     uv_timer_stop(&s->timer);
-    while (!list_empty(&s->nodes))
-        remove_node(LIST_ENTRY(list_first(&s->nodes), struct shared_node, link));
+    for (struct list_node *at = list_first(&s->nodes), *next; at; at = next) {
+        next = list_next(&s->nodes, at);
+        remove_node(s, LIST_ENTRY(at, struct shared_node, link));
+    }
 }
 
 struct shares *shares_new(struct proxy *p)

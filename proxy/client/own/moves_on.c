@@ -12,8 +12,10 @@
 #include "proxy/pool/pool.h"
 #include "proxy/session/carry.h"
 #include "proxy/context/worker.h"
+#include "proxy/wire/errresp.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/server_lease.h"
+#include "own_answers.h"
 
 enum { ROOM = 16 * 1024 }; /* for most sessions */
 
@@ -73,11 +75,11 @@ static int write_down(const struct client *c)
     return fd;
 }
 
-bool client_moves_on(struct client *c)
+static bool hand_over(struct client *c)
 {
     struct err e = {0};
     const struct worker *w = c->w;
-    if (w->heir < 0 || w->leaving || !may_go(c))
+    if (!may_go(c))
         return false;
     /* It gives up what currval() says, as if others waited for its server. */
     if (c->session.server && client_lends(c, worker_now()))
@@ -94,5 +96,27 @@ bool client_moves_on(struct client *c)
     if (rc < 0)
         return false; /* it is asked again, or stays */
     client_close(c, "another process goes on with it");
+    return true;
+}
+
+/* Output that is still buffered may be the answer to a COMMIT. Replication has no transactions. */
+static bool is_between_transactions(const struct client *c)
+{
+    return c->state == CLIENT_RELAY ||
+           (c->state == CLIENT_READY && c->session.tx == TX_IDLE && !batch_opened(c->batch) &&
+            !c->batch->started && c->phase != PHASE_SHARED && !c->doubt && !client_woken(c) &&
+            stream_kept(&c->st) == 0);
+}
+
+bool client_moves_on(struct client *c)
+{
+    if (c->w->heir < 0 || c->w->leaving)
+        return false;
+    if (hand_over(c))
+        return true;
+    if (!c->w->overdue || !is_between_transactions(c))
+        return false;
+    client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, "terminating connection because tanist was restarted",
+                 "Connect again.");
     return true;
 }

@@ -7,7 +7,7 @@
 struct client;
 
 /* If it is between two transactions and its connection can be given away: true, and it is closed here. Not those with TLS, on a server of their
- * own, or bound to one. */
+ * own, or bound to one: once the worker is overdue, these are ended there with 57P01, and true is returned, too. */
 bool client_moves_on(struct client *c);
 
 #endif

@@ -117,7 +117,8 @@ static void on_elsewhere(struct loop_msg *m, struct loop *on)
     struct forward *f = CONTAINER_OF(m, struct forward, msg);
     (void)on;
     members_cancel(f->from->proxy->members,
-                   &(struct members_cancel){.number = cancel_member(f->pid),
+                   &(struct members_cancel){.passed_on = f->passed_on,
+                                            .number = cancel_member(f->pid),
                                             .pid = f->pid,
                                             .key = f->key.bytes,
                                             .key_len = f->key.len},
@@ -132,7 +133,7 @@ static void on_forward(struct loop_msg *m, struct loop *on)
     f->found |= cancel_here(on->data, f->pid, &f->key);
     if (f->pid < KEY_PID_VIRTUAL && !f->found && f->worker + 1 < p->n_workers)
         next = &p->workers[++f->worker]->loop;
-    else if (!f->found && !f->passed_on && p->member)
+    else if (!f->found && ((!f->passed_on && p->member) || p->takeover))
         f->msg.run = on_elsewhere;
     else
         next = NULL;

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "replication/base/list.h"
 #include "replication/base/log.h"
@@ -9,6 +11,7 @@
 #include "replication/base/table.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/net/courier.h"
+#include "proxy/net/passage.h"
 #include "proxy/wire/startup.h"
 
 enum { SENDERS_MAX = 256, PATIENCE_MS = 5000, ADDRESS_MAX = 256 };
@@ -18,6 +21,7 @@ struct members {
     struct table *(*rows)(void *arg);
     void *arg;
     struct list senders;
+    int elder;
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -53,7 +57,7 @@ struct members *members_new(struct loop *l, struct table *(*rows)(void *arg), vo
     struct members *m = calloc(1, sizeof(*m));
     if (!m)
         return NULL;
-    *m = (struct members){.loop = l, .rows = rows, .arg = arg};
+    *m = (struct members){.loop = l, .rows = rows, .arg = arg, .elder = -1};
     list_init(&m->senders);
     return m;
 }
@@ -109,11 +113,32 @@ static bool split(char *address, const char **host, const char **port)
     return true;
 }
 
-static void send_to(struct members *m, const char *address, struct request *r)
+static bool start_to_member(struct member *k)
 {
-    const struct members_cancel *c = r->cancel;
     const char *host, *port;
     struct err e;
+    return split(k->host, &host, &port) &&
+           courier_start_by_name(&k->courier, k->m->loop, host, port, &e) == 0;
+}
+
+static bool start_to_elder(struct member *k)
+{
+    struct err e;
+    int fds[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) < 0)
+        return false;
+    const int rc = passage_send(k->m->elder, "cancel", 0, &fds[1], 1, &e);
+    close(fds[1]);
+    if (rc == 0)
+        return courier_start_on(&k->courier, k->m->loop, fds[0], &e) == 0;
+    close(fds[0]);
+    return false;
+}
+
+static void send_to(struct members *m, const char *address, struct request *r,
+                    bool (*start)(struct member *k))
+{
+    const struct members_cancel *c = r->cancel;
     struct member *k = m->senders.count < SENDERS_MAX ? calloc(1, sizeof(*k)) : NULL;
     if (!k)
         return;
@@ -124,8 +149,7 @@ static void send_to(struct members *m, const char *address, struct request *r)
     k->courier.message = writer_of(k->courier.bytes, sizeof(k->courier.bytes));
     startup_write_cancel(&k->courier.message, c->pid | KEY_PID_PASSED_ON, c->key, c->key_len);
     str_copy(k->host, sizeof(k->host), address);
-    if (!split(k->host, &host, &port) ||
-        courier_start_by_name(&k->courier, m->loop, host, port, &e) < 0) {
+    if (!start(k)) {
         free(k);
         return;
     }
@@ -192,15 +216,24 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
         return;
     }
     *r = (struct request){.left = 1, .cancel = k, .done = done, .arg = arg};
-    struct table *t = m->rows(m->arg);
+    if (m->elder >= 0)
+        send_to(m, "the old process", r, start_to_elder);
+    struct table *t = k->passed_on ? NULL : m->rows(m->arg);
     for (int i = 0; t && i < table_n_rows(t); i++) {
         const char *address = table_value(t, i, "address");
         const bool may = !k->number || members_number(table_value(t, i, "member")) == k->number;
         if (address && may && !is_here(t, i) && !is_repeated(t, i, address))
-            send_to(m, address, r);
+            send_to(m, address, r, start_to_member);
     }
     table_free(t);
     release(r);
+}
+
+void members_set_elder(struct members *m, int fd)
+{
+    if (m->elder >= 0)
+        close(m->elder);
+    m->elder = fd;
 }
 
 void members_free(struct members *m)

@@ -29,7 +29,13 @@ bool members_unheard(struct members *m);
  * our own connection to etcd. */
 bool members_have_other(struct members *m);
 
+/* Takes fd, the passage to the old process of a restart (daemon/cancel_inlet.h), which gets every
+ * cancel request from now on. -1: that process has ended. */
+void members_set_elder(struct members *m, int fd);
+
 struct members_cancel {
+    /* It comes from another member, so only our own old process may get it. */
+    bool passed_on;
     int number; /* of the member that has the session; 0: any may have it */
     uint32_t pid, key_len;
     const uint8_t *key;
