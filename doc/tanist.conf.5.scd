@@ -137,7 +137,7 @@ One PostgreSQL server\.
 	Share of the reads relative to other replicas\. 0: reads only when no other replica can serve them\.
 
 *zone* (text)
-	Location of the node; any word\. See zones and allow\_zones of \[routing\]\.
+	Location of the node; any word\. See zones and allow\_zones of \[routing\], and quorum\_zone of \[failover\]\.
 
 *group* (text; default default)
 	Groups of the node, comma-separated\. A replica outside of the group default serves only the reads that a \[rule\] sends to one of its groups\. Groups do not affect failover\.
@@ -152,7 +152,7 @@ One PostgreSQL server\.
 	Whether the node may become primary\.
 
 *priority* (number, -1000 \.\. 1000; default 0)
-	Preference among equally advanced candidates for promotion; the higher is preferred\.
+	The candidate with the highest priority is promoted\. It first fetches the WAL that a more advanced replica has\.
 
 *patroni* (text)
 	URL of the REST API of the node's Patroni, without a path: http://10\.0\.0\.1:8008\. Set it for every node\. tanist then follows, and sends no writes to a node that is not Patroni's leader\.
@@ -439,6 +439,12 @@ What happens when the primary is down\.
 
 *quorum* (number, 1 \.\. 15; default 1)
 	With synchronous = quorum: how many replicas must have a commit before it is acknowledged\. A failover needs all but (quorum - 1) of the synchronous replicas to answer; with fewer than \`quorum\` replicas commits wait\.
+
+*quorum_zone* (any \| other; default any)
+	With synchronous = quorum\. other: only replicas outside of the primary's zone confirm commits\. Every node needs a zone\.
+
+*quorum_yield* (duration, at most 1h, or off; default off)
+	With synchronous = quorum: commits stop waiting for missing replicas after this time\. No automatic failover happens until replicas have caught up\.
 
 *weak_commits* (mark \| refuse \| allow; default mark)
 	With synchronous = quorum: how to treat clients with synchronous\_commit below on\. mark: their commits are counted, and a failover does not count as safe until the quorum has them\. refuse: lowering it, and writes of sessions that begin with less, get an error\. allow: nothing; the promise of quorum mode is not for them\.

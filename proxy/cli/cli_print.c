@@ -32,22 +32,11 @@ static struct selection select_columns(const struct table *t, const char *const 
 /* Columns that hold t or f. */
 static bool name_is_bool(const char *name)
 {
-    static const char *const names[] = {"readable",
-                                        "eligible",
-                                        "streaming",
-                                        "replay_paused",
-                                        "failover_possible",
-                                        "failover_safe",
-                                        "promotable",
-                                        "here",
-                                        "decides",
-                                        "may_decide",
-                                        "may_write",
-                                        "can_write",
-                                        "ready",
-                                        "accepts_logins",
-                                        "healthy",
-                                        NULL};
+    static const char *const names[] = {
+        "readable",       "eligible",   "streaming", "replay_paused",  "failover_possible",
+        "failover_safe",  "promotable", "here",      "decides",        "may_decide",
+        "may_write",      "can_write",  "ready",     "accepts_logins", "healthy",
+        "quorum_yielded", NULL};
     for (int i = 0; names[i]; i++)
         if (strcmp(name, names[i]) == 0)
             return true;

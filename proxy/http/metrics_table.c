@@ -70,6 +70,8 @@ const struct metric metrics[] = {
           .help = "1 if a failover would work now."),
     GAUGE("tanist_cluster_failover_safe", CLUSTERS, "cluster", .column = "failover_safe",
           .help = "1 if a failover now would lose no acknowledged write."),
+    GAUGE("tanist_cluster_quorum_yielded", CLUSTERS, "cluster", .column = "quorum_yielded",
+          .help = "1 while commits are unprotected because the quorum has yielded."),
     GAUGE("tanist_cluster_maintenance", CLUSTERS, "cluster", .column = "mode", .is = "maintenance",
           .help = "1 during maintenance: nothing is promoted by itself."),
     GAUGE("tanist_cluster_timeline", CLUSTERS, "cluster", .column = "timeline",

@@ -21,6 +21,18 @@ static const char *set_or_empty(const char *command)
     return command[0] ? "set" : "empty";
 }
 
+/* Versions that lack a setting do not compare its line. So these two extend a value that all versions compare, unless they have
+ * their defaults: a member that would ignore them then differs, and does not lead. */
+static void add_quorum(struct strbuf *b, const struct failover_conf *f)
+{
+    strbuf_addf(b, "failover.quorum %lld", (long long)f->quorum);
+    if (f->quorum_zone == REPL_ZONE_OTHER)
+        strbuf_adds(b, " quorum_zone=other");
+    if (f->quorum_yield)
+        strbuf_addf(b, " quorum_yield=%lldms", (long long)(f->quorum_yield / USEC_PER_MS));
+    strbuf_addc(b, '\n');
+}
+
 /* The settings that decide whether, and to which node, a failover happens, and what it may lose. */
 static void add_failover(struct strbuf *b, const struct failover_conf *f)
 {
@@ -32,23 +44,27 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
     BUG_ON(f->mode < FAILOVER_AUTOMATIC || f->mode > FAILOVER_FOLLOW);
     BUG_ON(f->weak_commits < REPL_WEAK_MARK || f->weak_commits > REPL_WEAK_ALLOW);
     strbuf_addf(b, "failover.mode %s\n", modes[f->mode]);
-    if (f->synchronous == REPL_QUORUM)
-        strbuf_addf(b, "failover.quorum %lld\nfailover.weak_commits %s\n", (long long)f->quorum,
-                    weak[f->weak_commits]);
-    else
+    if (f->synchronous == REPL_QUORUM) {
+        add_quorum(b, f);
+        strbuf_addf(b, "failover.weak_commits %s\n", weak[f->weak_commits]);
+    } else {
         strbuf_addf(b, "failover.failover_max_lag %lluB\n",
                     (unsigned long long)f->failover_max_lag);
+    }
     strbuf_addf(b, "failover.ignore_manager %s\n", f->ignore_manager ? "on" : "off");
     strbuf_addf(b, "failover.demote %s\n", f->demote == REPL_DEMOTE_SQL ? "sql" : "off");
     strbuf_addf(b, "failover.fence_command %s\n", set_or_empty(f->fence_command));
     strbuf_addf(b, "failover.pre_promote_command %s\n", set_or_empty(f->pre_promote_command));
 }
 
-static void add_node(struct strbuf *b, const struct node_conf *n)
+/* The zone is shortened so that 64 nodes fit COUNCIL_SETTINGS_MAX. */
+static void add_node(struct strbuf *b, const struct node_conf *n, const struct failover_conf *f)
 {
-    char values[64], address[TOPO_HOST_MAX + 24];
-    snprintf(values, sizeof(values), "promotable=%s priority=%lld", n->promotable ? "on" : "off",
-             (long long)n->priority);
+    char values[128], address[TOPO_HOST_MAX + 24];
+    const bool zoned = f->synchronous == REPL_QUORUM && f->quorum_zone == REPL_ZONE_OTHER;
+    snprintf(values, sizeof(values), "promotable=%s priority=%lld%s%.48s",
+             n->promotable ? "on" : "off", (long long)n->priority, zoned ? " zone=" : "",
+             zoned ? n->zone : "");
     snprintf(address, sizeof(address), "%s:%lld", n->host, (long long)n->port);
     council_settings_add_node(b, n->name, values, address);
 }
@@ -65,7 +81,7 @@ char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
     add_failover(&b, &conf->failover);
     for (int i = 0; i < conf->n_nodes; i++)
         if (strcmp(conf->nodes[i].cluster, cluster) == 0)
-            add_node(&b, &conf->nodes[i]);
+            add_node(&b, &conf->nodes[i], &conf->failover);
     BUG_ON(b.truncated);
     return text;
 }

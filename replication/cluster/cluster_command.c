@@ -22,10 +22,12 @@ static const usec_t PLAN_LATE =
 static void candidates_text(struct cluster *c, const struct failover_request *r, struct strbuf *b)
 {
     struct candidate_list list;
-    const int writer = cluster_rank(c, r, &list), best = list.n ? list.order[0] : -1;
+    const int writer = cluster_rank(c, r, &list), best = list.preferred;
     strbuf_addf(b, "writer now: %s\n", cluster_node_name(c, writer));
     if (best >= 0)
         strbuf_addf(b, "would promote: %s\n", cluster_node_name(c, best));
+    if (best >= 0 && r->kind == FAILOVER_UNPLANNED && best != list.order[0])
+        strbuf_addf(b, "it would first fetch what %s has\n", cluster_node_name(c, list.order[0]));
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_slots_plan(c, writer, best, b);

@@ -111,8 +111,9 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
     c->run.lost_to = fx->lsn_to;
     c->run.lost_known = true;
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)fx->lost_bytes);
-    /* Asynchronous mode: the old primary may have gone on after its last known position. */
-    const bool unknown = c->failover.kind == FAILOVER_UNPLANNED && !c->quorum_policy.k &&
+    /* Without a proof by the quorum: the old primary may have gone on after its last known position. */
+    const bool unknown = c->failover.kind == FAILOVER_UNPLANNED &&
+                         (!c->quorum_policy.k || c->failover.accept_loss) &&
                          (c->run.lost_unseen || !fx->lost_bytes);
     const struct log_kv kv[] = {
         RUN_KV(c),
@@ -388,7 +389,7 @@ static void log_progress(struct cluster *c, enum failover_state was)
         log_event(LOG_NOTICE, "failover.chosen",
                   LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, f->candidate)},
                          {"missing_bytes", missing}),
-                  3, "%s is the most advanced of %d candidates", cluster_node_name(c, f->candidate),
+                  3, "%s is chosen among %d candidates", cluster_node_name(c, f->candidate),
                   f->candidates.n);
     } else if (now == FAILOVER_PROMOTING && f->stepped_down) {
         /* Not at the answer to the restart's statement, which the restart may cut off. */

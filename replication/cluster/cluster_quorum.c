@@ -19,6 +19,7 @@ static struct quorum_look look(const struct cluster *c)
     return (struct quorum_look){.view = &c->view,
                                 .writer = c->decision.kept,
                                 .policy = &c->quorum_policy,
+                                .term = cluster_term(c),
                                 .now = clock_now(c->clock)};
 }
 
@@ -67,6 +68,16 @@ enum quorum_reason cluster_quorum_safe(const struct cluster *c)
     return why == QUORUM_OK && cluster_quorum_weak(c) > 0 ? QUORUM_WEAK : why;
 }
 
+struct zones_loss cluster_quorum_zones(const struct cluster *c)
+{
+    return zones_judge(&(struct zones_facts){.view = &c->view,
+                                             .primary = c->topo.writer,
+                                             .policy = &c->quorum_policy,
+                                             .record = &c->memory.quorum,
+                                             .safe = cluster_quorum_safe(c),
+                                             .candidates = &c->readiness.candidates});
+}
+
 static void log_record(const struct cluster *c, enum quorum_reason why)
 {
     char text[TOPO_NODES_MAX * 8];
@@ -98,6 +109,9 @@ static bool take(struct cluster *c, const struct quorum_step *s)
         return false;
     }
     log_record(c, s->reason);
+    if (quorum_yielded(&was) && !quorum_yielded(&s->record))
+        log_event(LOG_NOTICE, "quorum.restored", LOG_KV({"cluster", c->conf.name}), 1,
+                  "the quorum has every commit again, and commits wait for it");
     return cluster_recorded(c, &c->memory); /* nothing is done before it is, and it stays */
 }
 
@@ -147,6 +161,9 @@ static void say(struct cluster *c)
     if (now == c->quorum_said)
         return;
     c->quorum_said = now;
+    if (now == QUORUM_YIELDED)
+        log_event(LOG_WARNING, "quorum.yielded", LOG_KV({"cluster", c->conf.name}), 1,
+                  "unprotected: commits do not wait for the missing replicas (quorum_yield)");
     log_event(now == QUORUM_OK || now == QUORUM_OFF ? LOG_NOTICE : LOG_WARNING,
               now == QUORUM_OK ? "quorum.safe" : "quorum.unsafe",
               LOG_KV({"cluster", c->conf.name}, {"because", quorum_reason_name(now)}), 2,

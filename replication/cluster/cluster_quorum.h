@@ -4,7 +4,10 @@
 #define TANIST_CLUSTER_QUORUM_H
 
 #include "cluster_state.h"
+#include "replication/core/decide/zones.h"
 
+/* Returns the zones that may be lost now. The candidates are those of the last cluster_readiness(). */
+struct zones_loss cluster_quorum_zones(const struct cluster *c);
 /* Takes the next steps that are due. Not during a failover. */
 void cluster_quorum(struct cluster *c);
 /* Returns QUORUM_OK if a failover would lose nothing now, else why it might. */

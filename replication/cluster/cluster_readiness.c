@@ -124,6 +124,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .read_only = cluster_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
         .n_nodes = c->n_nodes,
+        .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
         .quorum_unreachable = c->quorum_policy.k && !quorum_revoked(&c->memory.quorum, &c->view,
                                                                     view_ready(&c->view, primary)),

@@ -7,6 +7,7 @@
 #include "replication/pg/passfile.h"
 #include "replication/pg/pgconn.h"
 #include "repl_conf_coordination.h"
+#include "repl_conf_quorum.h"
 
 #define ROW(type_, member) \
     .name = #member, .offset = offsetof(type_, member), .size = sizeof(((type_ *)0)->member)
@@ -15,6 +16,7 @@ static const char *const mode_values[] = {"automatic", "manual", "follow", NULL}
 static const char *const profile_values[] = {"fast", "conservative", NULL};
 static const char *const demote_values[] = {"off", "sql", NULL};
 static const char *const rebuild_values[] = {"manual", "automatic", NULL};
+static const char *const zone_values[] = {"any", "other", NULL};
 static const char *const sync_values[] = {"off", "quorum", NULL};
 static const char *const missed_values[] = {"warn", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
@@ -62,7 +64,8 @@ static const struct conf_setting node_rows[] = {
      .doc = "Share of the reads relative to other replicas. 0: reads only when no other replica "
             "can serve them."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Location of the node; any word. See zones and allow_zones of [routing]."},
+     .doc = "Location of the node; any word. See zones and allow_zones of [routing], and "
+            "quorum_zone of [failover]."},
     {ROW(struct node_conf, group), .type = CONF_STRING, .def = "default", .flags = CONF_RELOAD,
      .doc = "Groups of the node, comma-separated. A replica outside of the group default serves "
             "only the reads that a [rule] sends to one of its groups. Groups do not affect "
@@ -77,7 +80,8 @@ static const struct conf_setting node_rows[] = {
      .doc = "Whether the node may become primary."},
     {ROW(struct node_conf, priority), .type = CONF_INT, .def = "0", .min = -1000, .max = 1000,
      .flags = CONF_RELOAD,
-     .doc = "Preference among equally advanced candidates for promotion; the higher is preferred."},
+     .doc = "The candidate with the highest priority is promoted. It first fetches the WAL that "
+            "a more advanced replica has."},
     {ROW(struct node_conf, patroni), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "URL of the REST API of the node's Patroni, without a path: http://10.0.0.1:8008. "
             "Set it for every node. tanist then follows, and sends no writes to a node that is "
@@ -101,6 +105,14 @@ static const struct conf_setting failover_rows[] = {
      .doc = "With synchronous = quorum: how many replicas must have a commit before it is "
             "acknowledged. A failover needs all but (quorum - 1) of the synchronous replicas to "
             "answer; with fewer than `quorum` replicas commits wait."},
+    {ROW(struct failover_conf, quorum_zone), .type = CONF_ENUM, .def = "any", .values = zone_values,
+     .flags = CONF_RELOAD,
+     .doc = "With synchronous = quorum. other: only replicas outside of the primary's zone "
+            "confirm commits. Every node needs a zone."},
+    {ROW(struct failover_conf, quorum_yield), .type = CONF_DURATION, .def = "off", .unit = "s",
+     .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
+     .doc = "With synchronous = quorum: commits stop waiting for missing replicas after this "
+            "time. No automatic failover happens until replicas have caught up."},
     {ROW(struct failover_conf, weak_commits), .type = CONF_ENUM, .def = "mark",
      .values = weak_values, .flags = CONF_RELOAD,
      .doc = "With synchronous = quorum: how to treat clients with synchronous_commit below on. "
@@ -505,24 +517,6 @@ static void check_node(struct repl_conf *c, int at, struct conf_diags *diags)
     }
 }
 
-static void check_quorum(const struct repl_conf *c, struct conf_diags *diags)
-{
-    for (int i = 0; i < c->n_clusters; i++) {
-        int nodes = 0;
-        for (int j = 0; j < c->n_nodes; j++)
-            nodes += strcmp(c->nodes[j].cluster, c->clusters[i].name) == 0;
-        if (nodes <= (int)c->failover.quorum)
-            conf_diag_add(diags, false, "failover", "quorum",
-                          "= %d needs at least %d nodes, and cluster %s has %d: no commit could "
-                          "ever be confirmed",
-                          (int)c->failover.quorum, (int)c->failover.quorum + 1, c->clusters[i].name,
-                          nodes);
-    }
-    if (c->failover.mode == FAILOVER_FOLLOW)
-        conf_diag_add(diags, false, "failover", "synchronous",
-                      "= quorum needs another mode: in follow mode nothing is changed");
-}
-
 static void check_coordination(const struct repl_conf *c, struct conf_diags *diags)
 {
     const char *setting = "";
@@ -541,7 +535,6 @@ void repl_conf_check(struct repl_conf *c, struct conf_diags *diags)
         check_node(c, i, diags);
     for (int i = 0; i < c->n_clusters; i++)
         check_cluster(c, &c->clusters[i], diags);
-    if (c->failover.synchronous == REPL_QUORUM)
-        check_quorum(c, diags);
+    repl_conf_quorum_check(c, diags);
     check_coordination(c, diags);
 }

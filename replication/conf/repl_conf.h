@@ -18,6 +18,9 @@ enum repl_weak { REPL_WEAK_MARK = 1, REPL_WEAK_REFUSE, REPL_WEAK_ALLOW };
 
 enum repl_rebuild { REPL_REBUILD_MANUAL = 1, REPL_REBUILD_AUTOMATIC };
 
+/* Where the members of the quorum lie, seen from the primary. */
+enum repl_zone { REPL_ZONE_ANY = 1, REPL_ZONE_OTHER };
+
 enum commit_resolution { RESOLVE_OFF = 1, RESOLVE_TRANSACTIONS, RESOLVE_ALL };
 
 enum missed_notifications { MISSED_WARN = 1, MISSED_DISCONNECT };
@@ -33,7 +36,7 @@ struct node_conf {
     char tags[256];
     char group[256];
     bool promotable;
-    int64_t priority;                 /* candidate preference among equals; higher first */
+    int64_t priority;                 /* preference for promotion; higher first */
     char patroni[TOPO_HOST_MAX + 32]; /* URL of its REST API; empty: none */
 };
 
@@ -52,6 +55,8 @@ struct failover_conf {
     int mode;                  /* enum failover_mode */
     int synchronous;           /* 1 off, 2 quorum */
     int64_t quorum;            /* replicas that must confirm a commit, when synchronous is quorum */
+    int quorum_zone;           /* enum repl_zone */
+    usec_t quorum_yield;       /* 0: off */
     int weak_commits;          /* enum repl_weak */
     uint64_t failover_max_lag; /* bytes */
     usec_t client_hold;

@@ -249,7 +249,7 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
     strbuf_init(&b, why, sizeof(why));
     if (reason == FAILOVER_WOULD_WORK) {
         strbuf_addf(
-            &b, "%s can take over (%d candidates%s)", c->view.nodes[list->order[0]].name, list->n,
+            &b, "%s can take over (%d candidates%s)", c->view.nodes[list->preferred].name, list->n,
             c->maintenance                                ? "; by command only: maintenance"
             : c->decide_policy.mode == FAILOVER_AUTOMATIC ? ""
                                                           : "; by command only: failover.mode");
@@ -329,6 +329,26 @@ static void readiness_cells(struct table *t, const struct readiness *r)
     table_cell_bool(t, r->healthy);
 }
 
+/* NULL if no node has a zone. */
+static void zones_cell(struct table *t, const struct view *v, uint64_t all, uint64_t zones)
+{
+    char text[TOPO_NODES_MAX * (TOPO_NAME_MAX + 2)];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    for (int i = 0; i < v->n_nodes; i++)
+        if ((zones >> i) & 1)
+            strbuf_addf(&b, "%s%s", b.n ? ", " : "", v->nodes[i].zone);
+    table_cell(t, all ? text : NULL);
+}
+
+static void protection_cells(struct table *t, const struct cluster *c)
+{
+    const struct zones_loss zones = cluster_quorum_zones(c);
+    table_cell_bool(t, quorum_yielded(&c->memory.quorum));
+    zones_cell(t, &c->view, zones.all, zones.losable);
+    zones_cell(t, &c->view, zones.all, zones.blocking);
+}
+
 static void cluster_row(struct table *t, struct cluster *c, bool stopping)
 {
     const struct readiness r = cluster_readiness(c, stopping);
@@ -347,6 +367,7 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     quorum_cells(t, c);
     advice_cells(t, c, r.hint);
     readiness_cells(t, &r);
+    protection_cells(t, c);
 }
 
 void status_note_failed_checks(struct manager *m, uint64_t clusters)
@@ -374,7 +395,9 @@ struct table *status_clusters(struct manager *m, bool stopping)
                                           "advice",          "can_write",
                                           "write_reason",    "write_because",
                                           "failover_reason", "ready",
-                                          "accepts_logins",  "healthy"};
+                                          "accepts_logins",  "healthy",
+                                          "quorum_yielded",  "losable_zones",
+                                          "blocking_zones"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
         cluster_row(t, m->clusters[i], stopping);

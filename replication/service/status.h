@@ -43,7 +43,7 @@ bool status_maintenance(const struct manager *m, int cluster);
 
 /* cluster, epoch, version, timeline, writer, mode, authority, failover_possible, because, system_identifier, nodes, quorum,
  * failover_safe, safe_because, weak_commits, verdict, advice, can_write, write_reason, write_because, failover_reason,
- * ready, accepts_logins, healthy. stopping: the daemon has begun a planned stop. */
+ * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones. stopping: the daemon has begun a planned stop. */
 struct table *status_clusters(struct manager *m, bool stopping);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */

@@ -36,6 +36,36 @@ static void mislead_quorum(struct sim *s, struct sim_daemon *d, bool on)
     }
 }
 
+static void mislead_preference(struct sim *s, struct sim_daemon *d, bool on)
+{
+    struct failover *f = &d->m.run;
+    if (s->bug == SIM_BUG_NO_FETCH && on)
+        f->source = -1;
+    for (int i = 0; s->bug == SIM_BUG_NO_PRIORITY && i < s->n_nodes; i++)
+        d->m.view.nodes[i].priority = on ? 0 : s->names.nodes[i].priority;
+}
+
+bool sim_bugs_yield(struct sim *s, struct sim_daemon *d, struct quorum_step *step)
+{
+    struct quorum_record *r = &step->record;
+    if (s->bug == SIM_BUG_EARLY_PROTECTED && quorum_yielded(r) && r->n > 1) {
+        r->c[0] = r->c[r->n - 1];
+        r->n = 1;
+    }
+    /* The order goes first, and the record follows at one of the next looks. */
+    if (s->bug != SIM_BUG_EARLY_YIELD || step->reason != QUORUM_YIELDED || sim_chance(s, 30))
+        return false;
+    const struct quorum_record was = sim_memory(s, d)->quorum;
+    const struct failover_effect fx = {.kind = FX_SET_SYNC,
+                                       .node = d->m.kept,
+                                       .to = -1,
+                                       .deadline = sim_manager_now(s, d) + SIM_SEC};
+    sim_memory(s, d)->quorum = *r;
+    sim_action_send(s, d, &fx, false);
+    sim_memory(s, d)->quorum = was;
+    return true;
+}
+
 /* A probe's answer that is not taken as it is. */
 void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struct observation *o)
 {
@@ -57,6 +87,7 @@ void sim_bugs_mislead(struct sim *s, struct sim_daemon *d, bool on)
 {
     mislead_positions(s, d, on);
     mislead_quorum(s, d, on);
+    mislead_preference(s, d, on);
 }
 
 const char *sim_bug_name(enum sim_bug b)
@@ -90,6 +121,12 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_IGNORE_LIMITS] = "ignore-limits",
         [SIM_BUG_IGNORE_STALL] = "ignore-stall",
         [SIM_BUG_IGNORE_PROMOTION] = "ignore-promotion",
+        [SIM_BUG_EARLY_YIELD] = "early-yield",
+        [SIM_BUG_EARLY_PROTECTED] = "early-protected",
+        [SIM_BUG_SAME_ZONE] = "same-zone",
+        [SIM_BUG_SAME_ZONE_PLAN] = "same-zone-plan",
+        [SIM_BUG_NO_FETCH] = "no-fetch",
+        [SIM_BUG_NO_PRIORITY] = "no-priority",
         [SIM_BUG_LATE_PERMIT] = "late-permit",
         [SIM_BUG_BELL_PERMIT] = "bell-permit",
         [SIM_BUG_OLD_OFFICE] = "old-office",

@@ -73,10 +73,14 @@ void sim_check_served(struct sim *s, int node, uint32_t branch, lsn_t lsn)
         return;
     const struct decide_memory *m = sim_record(s);
     has_all(s, node, "a server that acknowledges has all that was acknowledged before");
-    if (!strcmp(s->names.nodes[node].name, m->writer))
-        check_held(s, &m->quorum, branch, lsn);
-    else if (!strcmp(s->names.nodes[node].name, m->target))
-        check_held(s, &m->plan, branch, lsn);
+    const char *name = s->names.nodes[node].name;
+    const struct quorum_record *r = !strcmp(name, m->writer)   ? &m->quorum
+                                    : !strcmp(name, m->target) ? &m->plan
+                                                               : NULL;
+    if (r) {
+        check_held(s, r, branch, lsn);
+        sim_layout_check_served(s, r, node, lsn);
+    }
     if (lsn > s->check.served[branch])
         s->check.served[branch] = lsn;
 }
@@ -158,10 +162,14 @@ static void check_revoked(struct sim *s, struct sim_daemon *d)
 {
     const struct quorum_record *r = &d->m.run.memory.quorum;
     uint64_t revoked = 0;
-    for (int i = 0; i < s->n_nodes; i++)
+    for (int i = 0; i < s->n_nodes; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        const bool fetches =
+            d->m.run.fetch != FETCH_NOT_TRIED && n->upstream != d->m.run.old_writer;
         /* Who was promoted already, and is not known to be, confirms nothing to the old writer either. */
-        if (!s->nodes[i].streaming && (s->nodes[i].upstream < 0 || !s->nodes[i].recovery))
+        if (fetches || (!n->streaming && (n->upstream < 0 || !n->recovery)))
             revoked |= BIT(i);
+    }
     if (!quorum_revoked(r, &d->m.view, revoked))
         sim_check_fail(s, "I2: a quorum is revoked before a node is promoted", "revoked %llx",
                        (unsigned long long)revoked);
@@ -299,8 +307,9 @@ static bool may_follow(const struct sim_node *n, const struct sim_node *w)
 static int followers_of(const struct sim *s, int w)
 {
     int n = 0;
-    for (int i = 0; w >= 0 && i < s->n_nodes; i++)
-        n += i != w && may_follow(&s->nodes[i], &s->nodes[w]);
+    const uint64_t allowed = w < 0 ? 0 : quorum_allowed(&s->names, &s->quorum, w);
+    for (int i = 0; i < s->n_nodes; i++)
+        n += (allowed & BIT(i)) && may_follow(&s->nodes[i], &s->nodes[w]);
     return n;
 }
 
@@ -308,7 +317,8 @@ static int followers_of(const struct sim *s, int w)
 bool sim_check_hopeless(struct sim *s)
 {
     const int writer = view_find(&s->names, sim_record(s)->writer);
-    return s->quorum.k && followers_of(s, writer) < s->quorum.k;
+    const bool yields = s->quorum.yield_after && writer >= 0 && !s->nodes[writer].recovery;
+    return s->quorum.k && !yields && followers_of(s, writer) < s->quorum.k;
 }
 
 /* Replicas that we never pointed may have become a cascade behind somebody's back: they have all, and we leave them. */
@@ -372,6 +382,7 @@ void sim_check_end(struct sim *s)
         sim_check_fail(s, "in the end writes succeed", "last one %lld ms ago",
                        (long long)((s->now - s->check.acked_at) / SIM_MS));
     sim_check_council_end(s, w);
+    sim_layout_check_end(s, followers_of(s, w));
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w))
             sim_check_fail(s, "in the end all that can follow the writer do",

@@ -249,6 +249,28 @@ void sim_faults_quorum(struct sim *s)
              sim_chance(s, 50) ? when : some_ms(s, 600), 0);
 }
 
+void sim_faults_behind(struct sim *s, int writer, uint64_t replicas, usec_t time)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        if (i != writer && ((replicas >> i) & 1))
+            plan(s, &(struct sim_event){.a = 1 + FAULT_CUT_PAIR, .b = writer, .c = i}, 0, time);
+    const usec_t when = time / 2 + (usec_t)sim_below(s, (uint32_t)time);
+    const usec_t away = 2 * SIM_SEC + some_ms(s, 6000);
+    plan(s, &(struct sim_event){.a = 1 + away_for(s), .b = writer}, when, away);
+}
+
+void sim_faults_fetch(struct sim *s, int candidate, int source)
+{
+    if (!aims(s, 70))
+        return;
+    const usec_t time = some_ms(s, 8000), delay = some_ms(s, 40);
+    const int node = sim_chance(s, 70) ? candidate : source;
+    if (sim_chance(s, 40))
+        plan(s, &(struct sim_event){.a = 1 + FAULT_CUT_PAIR, .b = candidate, .c = source}, 0, time);
+    else
+        plan(s, &(struct sim_event){.a = 1 + away_for(s), .b = node}, delay, time);
+}
+
 /* Replicas fall behind the writer just before the operator wants another one: what the last look told of them is not so. */
 void sim_faults_operator(struct sim *s)
 {

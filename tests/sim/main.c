@@ -96,6 +96,7 @@ static void print_broken(const struct sim *s, const char *prefix)
 struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
+    long zones_lost, yields, fetches;
 };
 
 static void add(struct sums *t, const struct sim_check *c)
@@ -130,6 +131,9 @@ static bool run_seeds(const struct options *o, struct sums *t)
     for (uint64_t seed = o->from; seed <= o->to; seed++) {
         bool ok = run_one(o, seed);
         add(t, &sim.check);
+        t->zones_lost += sim.layout.zones_lost;
+        t->yields += sim.layout.yields;
+        t->fetches += sim.layout.fetches;
         if (!ok && !o->go_on)
             return false;
         if (!ok)
@@ -149,6 +153,8 @@ static void print_sums(const struct sums *t, const char *prefix)
     printf("%s%ld commits in doubt: %ld told as committed, %ld as lost, %ld as not known; "
            "%ld as committed that were not, by a life that nobody saw\n",
            prefix, t->doubts, t->committed, t->not_committed, t->unknown, t->wrong);
+    printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL\n", prefix,
+           t->zones_lost, t->yields, t->fetches);
 }
 
 static bool same_hash(uint64_t seed)

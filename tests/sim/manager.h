@@ -57,6 +57,8 @@ bool sim_seat_all_drained(const struct sim *s, const struct sim_daemon *d);
 
 /* bugs.c */
 void sim_bugs_mislead(struct sim *s, struct sim_daemon *d, bool on);
+/* Spoils a step of the quorum's record. Returns true if the step is not recorded. */
+bool sim_bugs_yield(struct sim *s, struct sim_daemon *d, struct quorum_step *step);
 void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struct observation *o);
 
 /* bugs_council.c */

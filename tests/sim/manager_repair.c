@@ -74,8 +74,14 @@ static void cohort(struct sim *s, struct sim_daemon *d)
     static struct quorum_step next;
     struct sim_manager *m = &d->m;
     const usec_t now = sim_manager_now(s, d);
-    const struct quorum_look l = {
-        .view = &m->view, .writer = m->kept, .policy = &s->quorum, .random = sim_id(s), .now = now};
+    struct quorum_policy policy = s->quorum;
+    policy.other_zone = policy.other_zone && s->bug != SIM_BUG_SAME_ZONE;
+    const struct quorum_look l = {.view = &m->view,
+                                  .writer = m->kept,
+                                  .policy = &policy,
+                                  .random = sim_id(s),
+                                  .term = m->seat.term,
+                                  .now = now};
     m->unnamed = 0;
     if (!cohort_taken(s, d))
         return;
@@ -86,7 +92,7 @@ static void cohort(struct sim *s, struct sim_daemon *d)
         m->unnamed = next.unnamed;
         if (next.what != QUORUM_JOURNAL)
             break;
-        if (sim_chance(s, (uint32_t)s->journal_fail_percent))
+        if (sim_chance(s, (uint32_t)s->journal_fail_percent) || sim_bugs_yield(s, d, &next))
             return;
         if (s->bug == SIM_BUG_FORGET_OLD && next.record.n > 1) {
             next.record.c[0] = next.record.c[next.record.n - 1];

@@ -161,8 +161,10 @@ void sim_run_step(struct sim *s, struct sim_daemon *d, const struct failover_eve
         sim_trace(s, "run: %s -> %s (%s)", failover_state_name(was),
                   failover_state_name(failover_state_of(&m->run)),
                   m->run.moves[m->run.n_moves - 1].reason);
-    if (failover_state_of(&m->run) == FAILOVER_CATCHUP && was != FAILOVER_CATCHUP)
+    if (failover_state_of(&m->run) == FAILOVER_CATCHUP && was != FAILOVER_CATCHUP) {
         sim_cond_check_chosen(s, d);
+        sim_layout_check_chosen(s, d);
+    }
     if (m->run.kind != FAILOVER_SWITCHOVER && failover_running(&m->run))
         s->check.pure_switchover = false;
     for (int i = 0; i < effects.n; i++)

@@ -138,7 +138,8 @@ static void acknowledge(struct sim *s, const struct sim_event *ev)
 {
     struct sim_event back = *ev;
     usec_t delay;
-    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1)
+    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 &&
+        !quorum_yielded(&sim_record(s)->quorum))
         sim_check_fail(s, "a promoted node acknowledges with a quorum only", "node %d", ev->c);
     /* Past us, on a node that was only just promoted, before its checkpointer knows of the quorum: nobody's promise. */
     const struct sim_node *n = &s->nodes[ev->c];

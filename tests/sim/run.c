@@ -94,6 +94,7 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STREAM:
         sim_pg_stream(s);
         sim_proxy_synced(s);
+        sim_layout_tick(s);
         sim_push(s, STREAM_EVERY, *ev);
         break;
     case SIM_EV_CLIENT:
@@ -194,17 +195,20 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     configure_daemons(s, o->daemons);
     configure(s);
     sim_pg_init(s);
+    sim_layout_init(s);
     if (s->store.on)
         sim_store_init(s);
     for (int i = 0; i < s->n_daemons; i++)
         start(s, i);
     sim_faults_init(s);
-    if (s->store.on)
+    if (s->layout.zones_only)
+        s->fault_kinds = 0;
+    else if (s->store.on)
         sim_trouble_init(s);
     sim_push(s, STREAM_EVERY, (struct sim_event){.kind = SIM_EV_STREAM});
     if (s->quorum.k)
         sim_push(s, SIM_SEC, (struct sim_event){.kind = SIM_EV_BYPASS});
-    if (sim_chance(s, 50) && !s->store_only)
+    if (sim_chance(s, 50) && !s->store_only && !s->layout.zones_only)
         sim_push(s, (5 + (usec_t)sim_below(s, 30)) * SIM_SEC,
                  (struct sim_event){.kind = SIM_EV_OPERATOR});
     while (!s->check.broken && sim_pop(s, &ev)) {

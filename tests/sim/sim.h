@@ -127,6 +127,12 @@ enum sim_bug {
     SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
     SIM_BUG_IGNORE_STALL,     /* a primary that answers counts as well */
     SIM_BUG_IGNORE_PROMOTION, /* follow mode keeps the old primary while it answers */
+    SIM_BUG_EARLY_YIELD,      /* commits stop waiting before that is recorded */
+    SIM_BUG_EARLY_PROTECTED,  /* a yield is forgotten as soon as a replica is back */
+    SIM_BUG_SAME_ZONE,        /* a replica in the primary's zone joins the quorum */
+    SIM_BUG_SAME_ZONE_PLAN,   /* ... or is planned for the quorum of the next primary */
+    SIM_BUG_NO_FETCH,         /* the preferred node is promoted without what it lacks */
+    SIM_BUG_NO_PRIORITY,      /* priorities are not looked at */
     /* of several daemons */
     SIM_BUG_LATE_PERMIT,     /* a permit is counted from the answer */
     SIM_BUG_BELL_PERMIT,     /* a bell is taken for a permit */
@@ -338,6 +344,22 @@ struct sim_check {
     char detail[160];
 };
 
+/* Zones, yield and priorities (layout.c). */
+struct sim_layout {
+    struct prng prng;
+    /* Nothing goes wrong but the loss of whole zones, so that deadlines can be demanded. */
+    bool zones_only;
+    /* The nodes that are gone with their zone, since when, and when they return or the next zone is lost. */
+    uint64_t lost;
+    usec_t lost_at, next_at;
+    /* What status said of that zone: it may be lost; commits go on without it. */
+    bool losable, writable;
+    bool yielded;
+    /* When replicas are next made to fall behind; 0: never. */
+    usec_t behind_at;
+    long zones_lost, yields, fetches;
+};
+
 struct sim {
     uint64_t seed;
     enum sim_bug bug;
@@ -386,6 +408,7 @@ struct sim {
     struct decide_policy decide;
     struct failover_policy failover;
     struct quorum_policy quorum;
+    struct sim_layout layout;
 };
 
 /* End points of a daemon. */
@@ -470,6 +493,16 @@ void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answe
 void sim_cond_check_decision(struct sim *s, const struct sim_daemon *d,
                              const struct decision *found);
 
+/* layout.c */
+/* Gives some seeds zones, a quorum that yields, or priorities. After sim_pg_init. */
+void sim_layout_init(struct sim *s);
+/* Loses a zone or brings it back, when that is due, and checks the deadlines. */
+void sim_layout_tick(struct sim *s);
+/* Rules: a write was acknowledged under record r; a run has chosen its candidate; the faults are long over. */
+void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int node, lsn_t lsn);
+void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d);
+void sim_layout_check_end(struct sim *s, int followers);
+
 /* manager.c */
 void sim_manager_start(struct sim *s, struct sim_daemon *d);
 void sim_manager_crash(struct sim *s, struct sim_daemon *d);
@@ -508,6 +541,10 @@ void sim_faults_init(struct sim *s);
 void sim_faults_promoted(struct sim *s, int node);
 void sim_faults_quorum(struct sim *s);
 void sim_faults_run(struct sim *s);
+/* These replicas lose the writer for `time`, and the writer fails during that time or soon after. */
+void sim_faults_behind(struct sim *s, int writer, uint64_t replicas, usec_t time);
+/* A candidate begins to fetch WAL from `source`. */
+void sim_faults_fetch(struct sim *s, int candidate, int source);
 /* The operator wants a switchover. */
 void sim_faults_operator(struct sim *s);
 void sim_faults_event(struct sim *s, const struct sim_event *ev);

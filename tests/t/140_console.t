@@ -51,7 +51,7 @@ my %columns = (
     HELP           => [ qw(command description rights) ],
     CLUSTERS       => [ qw(cluster epoch version timeline writer mode authority failover_possible because system_identifier nodes
         quorum failover_safe safe_because weak_commits verdict advice
-        can_write write_reason write_because failover_reason ready accepts_logins healthy) ],
+        can_write write_reason write_because failover_reason ready accepts_logins healthy quorum_yielded losable_zones blocking_zones) ],
     NODES          => [ qw(cluster node host port role state readable reason timeline lag_ms lag_bytes replay_lsn weight zone last_probe_ms probe_ms
             probes probe_failures server_version epoch_since reads writes in_flight servers connects connect_failures
             share ejected_ms returns_ms drained max_in_flight patroni server_limit) ],

@@ -210,6 +210,12 @@ static void dead_quorum(void)
     m.quorum.c[0] = (struct quorum_config){.k = 1, .n = 2, .members = {"pg2", "pg3"}};
 }
 
+static void dead_unprotected(void)
+{
+    dead_quorum();
+    m.quorum.c[0].k = 0;
+}
+
 static void dead_paused(void)
 {
     dead();
@@ -308,6 +314,7 @@ static const struct row {
     {dead_alone, "down-no-candidate", "no-candidate", "start it"},
     {dead_manual_alone, "down-manual", "no-candidate", "start it"},
     {dead_quorum, "down-quorum", "quorum", "pg1"},
+    {dead_unprotected, "down-quorum", "unprotected", "pg1"},
     {dead_paused, "down-planned", "paused", "tanist resume"},
     {dead_resumed, "down-planned", "resumed", "pg1"},
     {cut_off, "down-vetoed", "cut-off", "network"},

@@ -147,6 +147,38 @@ static void order(void **state)
     assert_int_equal(list.order[2], 3);
 }
 
+static int preferred(const struct candidate_rules *r)
+{
+    (void)candidate_rank(&v, r, &list);
+    return list.preferred;
+}
+
+static void preference(void **state)
+{
+    (void)state;
+    struct candidate_rules r = rules();
+    coreview_make(&v, 4, 10);
+    coreview_replica(&v, 2, 0, 500, 500);
+    coreview_replica(&v, 3, 0, 990, 990);
+    assert_int_equal(preferred(&r), 1);
+    v.nodes[2].priority = v.nodes[3].priority = 1;
+    assert_int_equal(preferred(&r), 3);
+    /* failover_max_lag is about what it has after the fetch. */
+    v.nodes[2].priority = 2;
+    assert_int_equal(preferred(&r), 2);
+    assert_int_equal(list.order[0], 1);
+    v.nodes[2].slots_lacking = 1;
+    assert_int_equal(preferred(&r), 3);
+    v.nodes[3].obs.replay_paused = true;
+    assert_int_equal(preferred(&r), 1);
+    v.nodes[3].obs.replay_paused = false;
+    r.no_fetch = true;
+    assert_int_equal(preferred(&r), 1);
+    r.no_fetch = false;
+    coreview_replica(&v, 1, 0, 991 + CANDIDATE_FETCH_MAX, 991 + CANDIDATE_FETCH_MAX);
+    assert_int_equal(preferred(&r), 1);
+}
+
 static void randomize(struct prng *g, int n)
 {
     coreview_make(&v, n, 10);
@@ -227,6 +259,7 @@ int main(void)
         cmocka_unit_test(lag_bound),
         cmocka_unit_test(lineage),
         cmocka_unit_test(order),
+        cmocka_unit_test(preference),
         cmocka_unit_test(is_a_total_order),
         cmocka_unit_test(best_has_most_of_the_lineage),
         cmocka_unit_test(sixty_four),

@@ -298,6 +298,59 @@ static void named_is_fast_forwarded(void **state)
     assert_int_equal(start(FAILOVER_UNPLANNED, 1, false), ERR_REFUSED);
 }
 
+/* Quorum mode with both replicas as members: pg2 has the priority, pg3 has the commits. */
+static void start_with_priority(void)
+{
+    setup_world(3);
+    fp.quorum.k = 1;
+    f.memory.quorum =
+        (struct quorum_record){.n = 1, .c = {{.k = 1, .n = 2, .members = {"pg2", "pg3"}}}};
+    coreview_replica(&v, 2, 0, 1400, 1400);
+    v.nodes[1].priority = 1;
+    kill_writer();
+    assert_int_equal(start(FAILOVER_UNPLANNED, -1, false), 0);
+}
+
+static void expect_promoted(int node)
+{
+    run();
+    assert_int_equal(f.result, FAILOVER_PROMOTED);
+    assert_int_equal(now_topology.writer, node);
+    assert_true(last[FX_REPORT_LOSS].lsn_from == 1400);
+    assert_int_equal(count[FX_PROMOTE], 1);
+}
+
+static void preferred_node_fetches_or_is_passed_over(void **state)
+{
+    (void)state;
+    start_with_priority();
+    expect_promoted(1);
+
+    start_with_priority();
+    fails = BIT(FX_REPOINT);
+    expect_promoted(2);
+    assert_true(now - 10 * SEC < SEC);
+
+    start_with_priority();
+    mute = BIT(FX_CREATE_SLOT);
+    expect_promoted(2);
+    assert_true(f.moves[f.n_moves - 2].at - 10 * SEC < fp.catchup_timeout);
+
+    /* The quorum needs both detached, and the proof of that outlives the preferred node. */
+    start_with_priority();
+    for (int i = 0; i < 100 && f.source < 0; i++)
+        if (!answer_one())
+            event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+    assert_int_equal(f.source, 2);
+    coreview_down(&v, 1, now);
+    expect_promoted(2);
+
+    /* A replica that may not be promoted is a source all the same. */
+    start_with_priority();
+    v.nodes[2].promotable = false;
+    expect_promoted(1);
+}
+
 static void switchover(void **state)
 {
     (void)state;
@@ -852,6 +905,7 @@ int main(void)
         cmocka_unit_test(automatic),
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
+        cmocka_unit_test(preferred_node_fetches_or_is_passed_over),
         cmocka_unit_test(switchover),
         cmocka_unit_test(switchover_goes_back),
         cmocka_unit_test(switchover_steps_down),

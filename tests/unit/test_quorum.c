@@ -19,6 +19,7 @@ static struct quorum_record record;
 static struct quorum_watch watch;
 static struct quorum_step step;
 static usec_t now;
+static uint64_t term;
 static usec_t waited; /* how long the question waited for its answer */
 
 static void set_up(int nodes, int k)
@@ -64,10 +65,10 @@ static void peer(int i, lsn_t lsn)
 static enum quorum_do ask(usec_t later)
 {
     now += later;
-    v.nodes[0].obs.sent_at = now - waited;
+    v.nodes[0].obs.sent_at = v.nodes[0].clock_asked = now - waited;
     v.nodes[0].obs.received_at = now;
     const struct quorum_look l = {
-        .view = &v, .writer = 0, .policy = &policy, .random = 0xabc, .now = now};
+        .view = &v, .writer = 0, .policy = &policy, .random = 0xabc, .term = term, .now = now};
     quorum_next(&record, &watch, &l, &step);
     if (step.what == QUORUM_JOURNAL)
         record = step.record;
@@ -346,6 +347,168 @@ static void beyond_the_fork(void **state)
     assert_int_equal(safe(), QUORUM_OK);
 }
 
+/* One letter for each node. */
+static void place(const char *zones)
+{
+    for (int i = 0; zones[i]; i++)
+        v.nodes[i].zone[0] = zones[i];
+    policy.other_zone = true;
+}
+
+static uint64_t members(const struct quorum_record *r)
+{
+    return quorum_members(quorum_newest(r), &v);
+}
+
+static void settle_down(void)
+{
+    for (int i = 0; i < 6; i++)
+        if (look(SEC) == QUORUM_APPLY)
+            apply();
+}
+
+static void members_lie_in_other_zones(void **state)
+{
+    (void)state;
+    formed(4, 1);
+    place("aabc");
+    assert_int_equal(safe(), QUORUM_ZONE);
+    settle_down();
+    assert_int_equal(members(&record), BIT(2) | BIT(3));
+    assert_int_equal(safe(), QUORUM_OK);
+    /* The neighbour does not stand in for them. */
+    peer(2, 0);
+    peer(3, 0);
+    settle_down();
+    assert_int_equal(members(&record), BIT(2));
+    assert_int_equal(safe(), QUORUM_SHORT);
+}
+
+static void a_neighbour_is_replaced_by_a_node_that_is_away(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    peer(2, 0);
+    settle_down();
+    assert_int_equal(members(&record), BIT(1));
+    place("aab");
+    settle_down();
+    assert_int_equal(members(&record), BIT(2));
+    assert_int_equal(safe(), QUORUM_SHORT);
+}
+
+static void the_plan_keeps_to_the_zones(void **state)
+{
+    (void)state;
+    struct quorum_record plan;
+    formed(5, 1);
+    place("aabbc");
+    quorum_after(&v, &policy, 2, BIT(1) | BIT(3) | BIT(4), &plan);
+    assert_int_equal(members(&plan), BIT(1) | BIT(4));
+    v.nodes[0].promotable = false;
+    quorum_after(&v, &policy, 2, BIT(3), &plan);
+    assert_int_equal(members(&plan), BIT(1));
+}
+
+/* Looks until the quorum yields, which must take the whole time. */
+static void yield_now(void)
+{
+    policy.yield_after = 3 * SEC;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(look(SEC), QUORUM_NOTHING);
+    assert_int_equal(look(SEC), QUORUM_JOURNAL);
+    assert_int_equal(step.reason, QUORUM_YIELDED);
+    assert_int_equal(safe(), QUORUM_YIELDED);
+    /* This is all that an older version looks at. */
+    assert_int_equal(record.c[0].k, 0);
+    assert_false(quorum_revoked(&record, &v, ~UINT64_C(0)));
+    assert_int_equal(look(0), QUORUM_APPLY);
+}
+
+static void yields_and_is_restored(void **state)
+{
+    (void)state;
+    for (int nodes = 2; nodes <= 5; nodes++) {
+        formed(nodes, nodes - 1);
+        peer(1, 0);
+        yield_now();
+        /* The replica is back, but the order may be on its way: it is completed first. */
+        peer(1, 1000);
+        assert_int_equal(look(SEC), QUORUM_APPLY);
+        apply();
+        assert_string_equal(v.nodes[0].obs.synchronous_standby_names, "");
+        v.nodes[0].obs.flush_lsn = 2000;
+        policy.yield_after = 60 * SEC;
+        settle_down();
+        assert_int_equal(quorum_newest(&record)->k, nodes - 1);
+        assert_int_equal(safe(), QUORUM_YIELDED);
+        /* The primary stays ahead, as a busy one does. */
+        v.nodes[0].obs.flush_lsn = 3000;
+        for (int i = 1; i < nodes; i++)
+            peer(i, 2000);
+        assert_int_equal(look(0), QUORUM_JOURNAL);
+        assert_int_equal(safe(), QUORUM_OK);
+    }
+}
+
+static void a_replica_that_hangs_is_missing(void **state)
+{
+    (void)state;
+    formed(2, 1);
+    v.nodes[0].obs.flush_lsn = 2000;
+    yield_now();
+    apply();
+    settle_down();
+    assert_int_equal(record.n, 1);
+    peer(1, 2000);
+    settle_down();
+    assert_int_equal(safe(), QUORUM_OK);
+}
+
+static void a_slow_or_idle_quorum_does_not_yield(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    policy.yield_after = SEC;
+    peer(2, 0);
+    settle_down();
+    v.nodes[0].obs.flush_lsn = 9000;
+    for (lsn_t at = 1001; at < 1010; at++) {
+        peer(1, at);
+        assert_int_equal(look(SEC), QUORUM_NOTHING);
+    }
+    /* Nobody has looked meanwhile: maintenance. */
+    assert_int_equal(look(60 * SEC), QUORUM_NOTHING);
+    assert_int_equal(safe(), QUORUM_OK);
+}
+
+static void yields_after_a_promotion(void **state)
+{
+    (void)state;
+    set_up(2, 1);
+    quorum_after(&v, &policy, 0, 0, &record);
+    assert_false(quorum_yielded(&record));
+    apply();
+    yield_now();
+    apply();
+    policy.yield_after = 0;
+    settle_down();
+    assert_int_equal(quorum_newest(&record)->k, 1);
+    assert_int_equal(safe(), QUORUM_YIELDED);
+}
+
+/* Another leader has yielded and named the same members again. */
+static void a_new_term_confirms_anew(void **state)
+{
+    (void)state;
+    formed(2, 1);
+    record.c[1] = record.c[0];
+    record.c[0].k = 0;
+    record.n = 2;
+    term++;
+    assert_int_equal(ask(SEC), QUORUM_CONFIRM);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +524,14 @@ int main(void)
         cmocka_unit_test(after_a_promotion),
         cmocka_unit_test(switched_off),
         cmocka_unit_test(beyond_the_fork),
+        cmocka_unit_test(members_lie_in_other_zones),
+        cmocka_unit_test(a_neighbour_is_replaced_by_a_node_that_is_away),
+        cmocka_unit_test(the_plan_keeps_to_the_zones),
+        cmocka_unit_test(yields_and_is_restored),
+        cmocka_unit_test(a_replica_that_hangs_is_missing),
+        cmocka_unit_test(a_slow_or_idle_quorum_does_not_yield),
+        cmocka_unit_test(yields_after_a_promotion),
+        cmocka_unit_test(a_new_term_confirms_anew),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,6 +38,7 @@ static const struct {
     {"a single node", {ALONE, .n_nodes = 1, .n_candidates = 0}, "ok", "no-replica", "write ready logins healthy"},
     {"follow mode", {ALONE, .mode = FAILOVER_FOLLOW}, "ok", "follow", "write ready logins healthy"},
     {"no replica may be promoted", {ALONE, .n_candidates = 0}, "ok", "no-candidate", "write ready logins healthy"},
+    {"the quorum has yielded", {ALONE, .quorum_unreachable = true, .quorum_yielded = true}, "ok", "unprotected", "write ready logins healthy"},
     {"the quorum cannot be fenced", {ALONE, .quorum_unreachable = true}, "ok", "no-quorum", "write ready logins healthy"},
     {"the query on roles fails", {ALONE, .check_fails = true}, "ok", "ok", "write ready logins"},
     {"the clock jumped", {ALONE, .verdict = DECIDE_TILT}, "ok", "ok", "write ready logins"},

@@ -143,7 +143,8 @@ static struct advice down(const struct advice_facts *f, int w)
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
         return about(ADVICE_FOLLOW, w, -1);
     if (verdict == DECIDE_DOWN_QUORUM)
-        return about(ADVICE_QUORUM, w, -1);
+        return about(quorum_yielded(&f->memory->quorum) ? ADVICE_UNPROTECTED : ADVICE_QUORUM, w,
+                     -1);
     return about(f->decision->candidates.n ? ADVICE_COMMAND : ADVICE_NO_CANDIDATE, w, -1);
 }
 
@@ -257,6 +258,8 @@ static const struct {
                         "$1 is down: start it, or see what tanist failover --dry-run says"},
     [ADVICE_FOLLOW] = {"follow", "$1 is down: the manager of the cluster decides what follows"},
     [ADVICE_QUORUM] = {"quorum", "$1 is down: start it, or the replicas of its quorum"},
+    [ADVICE_UNPROTECTED] = {"unprotected",
+                            "$1 is down and may have commits that no replica has: start it"},
     [ADVICE_NO_CANDIDATE] = {"no-candidate", "$1 is down and no replica can take over: start it"},
     [ADVICE_DEMOTED] =
         {"demoted",

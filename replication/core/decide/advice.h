@@ -35,6 +35,7 @@ enum advice_id {
     ADVICE_COMMAND, /* down, and only a command starts a failover */
     ADVICE_FOLLOW,  /* down, and another manager changes the cluster */
     ADVICE_QUORUM,
+    ADVICE_UNPROTECTED,
     ADVICE_NO_CANDIDATE,
     ADVICE_DEMOTED,
     ADVICE_NOT_LEADER,

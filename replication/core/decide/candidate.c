@@ -105,6 +105,14 @@ static bool replays_late(const struct view_node *n)
     return n->lag.known && n->lag.time > USEC_PER_SEC && n->obs.replay_lsn < n->obs.receive_lsn;
 }
 
+/* What speaks for a node apart from its WAL: negative when x is better. */
+static int compare_merit(const struct view_node *x, const struct view_node *y)
+{
+    if (x->slots_lacking != y->slots_lacking)
+        return x->slots_lacking < y->slots_lacking ? -1 : 1;
+    return x->priority > y->priority ? -1 : x->priority < y->priority ? 1 : 0;
+}
+
 int candidate_compare(const struct view *v, int a, int b)
 {
     const struct view_node *x = &v->nodes[a], *y = &v->nodes[b];
@@ -114,7 +122,7 @@ int candidate_compare(const struct view *v, int a, int b)
     if (!c)
         c = replays_late(x) - replays_late(y);
     if (!c)
-        c = x->priority > y->priority ? -1 : x->priority < y->priority ? 1 : 0;
+        c = compare_merit(x, y);
     if (!c)
         c = by_key(x->weight, y->weight);
     if (!c)
@@ -138,6 +146,33 @@ static uint32_t newest_timeline(const struct view *v, const struct candidate_rul
     return newest;
 }
 
+/* Node i could soon have all that the most advanced candidate has. A replica changes its source only when replay needs more WAL. */
+static bool can_draw_level(const struct view *v, const struct candidate_rules *r,
+                           const struct candidate_list *list, int i)
+{
+    const struct view_node *n = &v->nodes[i];
+    const bool eligible =
+        list->reason[i] == CANDIDATE_OK || (list->reason[i] == CANDIDATE_LAG && r->named < 0);
+    if (!eligible || n->timeline != v->nodes[list->order[0]].timeline || replays_late(n))
+        return false;
+    const uint64_t lacks = missing_bytes(v, i, view_position(v, list->order[0]));
+    return lacks == 0 || (!r->no_fetch && !n->obs.replay_paused && lacks <= CANDIDATE_FETCH_MAX);
+}
+
+static int preferred_of(const struct view *v, const struct candidate_rules *r,
+                        const struct candidate_list *list)
+{
+    int best = list->n ? list->order[0] : -1;
+    for (int i = 0; best >= 0 && i < v->n_nodes; i++) {
+        if (!can_draw_level(v, r, list, i))
+            continue;
+        const int merit = compare_merit(&v->nodes[i], &v->nodes[best]);
+        if (merit < 0 || (merit == 0 && candidate_compare(v, i, best) < 0))
+            best = i;
+    }
+    return best;
+}
+
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out)
 {
@@ -155,6 +190,7 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
         out->order[at] = i;
     }
     BUG_ON(out->n > v->n_nodes);
+    out->preferred = preferred_of(v, r, out);
     return out->n ? out->order[0] : -1;
 }
 

@@ -1,4 +1,5 @@
-/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then priority, weight, name. */
+/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then ready slots, priority,
+ * weight, name. A node that is better by slots or priority is preferred to the first of that order if it can fetch what it lacks. */
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
@@ -32,6 +33,9 @@ enum candidate_reason {
     CANDIDATE_NR
 };
 
+/* A node that lacks more WAL than the most advanced candidate by this is not preferred: clients wait while it fetches. */
+#define CANDIDATE_FETCH_MAX (UINT64_C(64) << 20)
+
 struct candidate_rules {
     uint64_t system_identifier; /* 0: any */
     uint32_t timeline;          /* of the last writer; 0: the newest among the replicas */
@@ -46,6 +50,8 @@ struct candidate_rules {
     bool accept_loss;           /* the operator said so: max_lag does not apply */
     bool
         will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
+    /* A node that would have to fetch WAL from another one is not preferred. */
+    bool no_fetch;
 };
 
 struct candidate_list {
@@ -53,9 +59,11 @@ struct candidate_list {
     int order[TOPO_NODES_MAX];                    /* best first */
     enum candidate_reason reason[TOPO_NODES_MAX]; /* for each node of the view */
     uint64_t missing[TOPO_NODES_MAX];             /* bytes behind writer_lsn */
+    /* The node to promote, once it has all that order[0] has; -1 if n is 0. Its reason may be CANDIDATE_LAG. */
+    int preferred;
 };
 
-/* Best candidate or -1. */
+/* Fills *out, and returns the most advanced candidate or -1. */
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
 /* < 0 when a is better than b; never 0 for a != b. Both eligible. */

@@ -465,6 +465,7 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     out->fenced = 0;
     out->start = false;
     out->candidates.n = 0;
+    out->candidates.preferred = -1;
     memset(out->candidates.reason, 0, sizeof(out->candidates.reason));
     /* A zeroed snapshot is the one before the first: nothing was published. */
     int published = prev->version ? prev->writer : TOPO_NO_WRITER;

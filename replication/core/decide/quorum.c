@@ -9,6 +9,8 @@
 #define BIT(i) (UINT64_C(1) << (i))
 
 static const uint64_t SECRET_MASK = UINT64_C(0xffffffffffff);
+/* After a longer pause between two looks it is not known whether commits have waited all the time. */
+static const usec_t LOOK_GAP = 2 * USEC_PER_SEC;
 
 void quorum_policy_default(struct quorum_policy *p)
 {
@@ -64,6 +66,27 @@ void quorum_text(uint64_t secret, const struct quorum_config *c, char out[QUORUM
 const struct quorum_config *quorum_newest(const struct quorum_record *r)
 {
     return r->n ? &r->c[r->n - 1] : NULL;
+}
+
+static bool is_yielded(const struct quorum_config *c)
+{
+    return c->k == 0 && c->n > 0;
+}
+
+bool quorum_yielded(const struct quorum_record *r)
+{
+    return r->n > 0 && is_yielded(&r->c[0]);
+}
+
+uint64_t quorum_allowed(const struct view *v, const struct quorum_policy *p, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (i != primary && !v->nodes[i].found &&
+            (!p->other_zone || strcmp(v->nodes[i].zone, v->nodes[primary].zone) != 0))
+            bits |= BIT(i);
+    return bits;
 }
 
 uint64_t quorum_members(const struct quorum_config *c, const struct view *v)
@@ -132,7 +155,7 @@ bool quorum_covered(const struct quorum_record *r, const struct view *v, int wri
 
 static bool suitable(const struct view_node *n)
 {
-    return n->promotable && !n->drained && !n->obs.delayed;
+    return n->promotable && !n->found && !n->drained && !n->obs.delayed;
 }
 
 static void add_members(struct quorum_config *c, const struct view *v, uint64_t bits)
@@ -142,18 +165,29 @@ static void add_members(struct quorum_config *c, const struct view *v, uint64_t 
             (void)str_copy(c->members[c->n++], TOPO_NAME_MAX, v->nodes[i].name);
 }
 
+static uint64_t suitable_nodes(const struct view *v)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (suitable(&v->nodes[i]))
+            bits |= BIT(i);
+    return bits;
+}
+
+/* Adds nodes of `spare` to `members` until there are k. */
+static uint64_t fill_members(uint64_t members, int k, uint64_t spare)
+{
+    for (int i = 0; i < TOPO_NODES_MAX && count(members) < k; i++)
+        members |= spare & BIT(i);
+    return members;
+}
+
 void quorum_after(const struct view *v, const struct quorum_policy *p, int node, uint64_t ready,
                   struct quorum_record *out)
 {
-    const uint64_t all = v->n_nodes == 64 ? ~UINT64_C(0) : BIT(v->n_nodes) - 1;
-    uint64_t members = 0;
-    for (int i = 0; i < v->n_nodes; i++)
-        if (i != node && (ready & BIT(i)) && suitable(&v->nodes[i]))
-            members |= BIT(i);
+    const uint64_t allowed = quorum_allowed(v, p, node), good = allowed & suitable_nodes(v);
     /* Too few: the others are named as well, and commits wait until one of them is back. */
-    for (int i = 0; i < v->n_nodes && count(members) < p->k; i++)
-        if (i != node)
-            members |= BIT(i) & all;
+    const uint64_t members = fill_members(fill_members(ready & good, p->k, good), p->k, allowed);
     out->n = 2;
     out->c[0] = (struct quorum_config){0};
     out->c[1] = (struct quorum_config){.k = p->k};
@@ -171,14 +205,19 @@ static bool same(const struct quorum_config *a, const struct quorum_config *b)
 }
 
 /* Members that stay and replicas that may join; fewer than k: the old members stay, and if there were none, nothing is
- * formed (k = 0). */
+ * formed (k = 0). A member that the policy forbids is replaced even by a node that is away. */
 static void desire(const struct quorum_record *r, struct quorum_watch *w,
                    const struct quorum_look *l, struct quorum_config *out)
 {
     const struct view *v = l->view;
     const lsn_t at = v->nodes[l->writer].obs.flush_lsn;
     const struct quorum_config *c = quorum_newest(r);
-    const uint64_t old = c && c->k ? quorum_members(c, v) & ~BIT(l->writer) : 0;
+    const int k = l->policy->k;
+    const uint64_t allowed = quorum_allowed(v, l->policy, l->writer);
+    const uint64_t good = allowed & suitable_nodes(v);
+    /* The members of a quorum that has yielded are awaited again if yielding is switched off. */
+    const bool awaited = c->k || !l->policy->yield_after;
+    const uint64_t old = awaited ? quorum_members(c, v) & ~BIT(l->writer) : 0;
     uint64_t members = 0;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct observe_peer *p = i == l->writer ? NULL : peer_of(r, v, l->writer, i);
@@ -186,17 +225,20 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
             w->away_since[i] = 0;
         else if (!w->away_since[i])
             w->away_since[i] = l->now;
-        if (i == l->writer || !suitable(&v->nodes[i]))
+        if (!(good & BIT(i)))
             continue;
         const bool stays =
             (old & BIT(i)) && (p || l->now - w->away_since[i] < l->policy->away_after);
-        const bool joins = p && p->flush_lsn + l->policy->max_lag >= at;
+        /* A replica that hangs keeps its walsender for long: after a yield it must show progress. */
+        const bool joins =
+            p && p->flush_lsn + l->policy->max_lag >= at && p->flush_lsn >= w->yielded_lsn;
         if (stays || joins)
             members |= BIT(i);
     }
-    for (int i = 0; i < v->n_nodes && count(members) < l->policy->k; i++)
-        members |= old & BIT(i);
-    *out = (struct quorum_config){.k = l->policy->k};
+    members = fill_members(members, k, old & allowed);
+    if (old & ~allowed)
+        members = fill_members(fill_members(members, k, good), k, allowed);
+    *out = (struct quorum_config){.k = k};
     add_members(out, v, members);
     if (out->n < out->k)
         *out = (struct quorum_config){0};
@@ -266,7 +308,7 @@ static bool has_open(const struct quorum_record *r)
 }
 
 /* The newest names are what the writer uses; the older ones may be forgotten when all is covered. */
-static void settle(const struct quorum_record *r, const struct quorum_watch *w,
+static void settle(const struct quorum_record *r, struct quorum_watch *w,
                    const struct quorum_look *l, struct quorum_step *out)
 {
     const struct observation *o = &l->view->nodes[l->writer].obs;
@@ -277,12 +319,91 @@ static void settle(const struct quorum_record *r, const struct quorum_watch *w,
         out->reason = QUORUM_CHANGING;
         return;
     }
-    if (o->sent_at < w->in_force_since + l->policy->settle ||
-        !quorum_covered(r, l->view, l->writer, o->flush_lsn))
+    if (o->sent_at < w->in_force_since + l->policy->settle)
+        return;
+    /* The goal stays fixed: distant members never have the newest position of a busy primary. */
+    if (w->goal_since != w->in_force_since) {
+        w->goal_since = w->in_force_since;
+        w->goal = o->flush_lsn;
+    }
+    if (!quorum_covered(r, l->view, l->writer, w->goal))
         return;
     change(out, r, QUORUM_OK);
     out->record.c[0] = r->c[r->n - 1];
     out->record.n = 1;
+}
+
+/* The highest position that k members of c have flushed; 0 if too few stream. */
+static lsn_t confirmed_lsn(const struct quorum_record *r, const struct quorum_look *l,
+                           const struct quorum_config *c)
+{
+    const uint64_t members = quorum_members(c, l->view);
+    lsn_t best = 0;
+    for (int i = 0; i < l->view->n_nodes; i++) {
+        const struct observe_peer *p = members & BIT(i) ? peer_of(r, l->view, l->writer, i) : NULL;
+        if (p && p->flush_lsn > best && flushed(r, l, c, p->flush_lsn) >= c->k)
+            best = p->flush_lsn;
+    }
+    return best;
+}
+
+/* Progress counts, not connections: the walsender of a replica that hangs or is cut off stays until wal_sender_timeout. */
+static bool yield_is_due(const struct quorum_record *r, struct quorum_watch *w,
+                         const struct quorum_look *l)
+{
+    const struct view_node *n = &l->view->nodes[l->writer];
+    const struct quorum_config *c = quorum_newest(r);
+    const bool wanted = c->k && l->policy->yield_after;
+    const lsn_t confirmed = wanted ? confirmed_lsn(r, l, c) : 0;
+    if (!wanted || (confirmed && confirmed >= n->obs.flush_lsn)) {
+        w->waiting_since = 0;
+        return false;
+    }
+    if (!w->waiting_since || confirmed > w->confirmed || l->now - w->waiting_seen > LOOK_GAP) {
+        w->waiting_since = n->obs.received_at;
+        w->confirmed = confirmed;
+    }
+    w->waiting_seen = l->now;
+    /* Only full probes bring the walsenders. */
+    return n->clock_asked - w->waiting_since >= l->policy->yield_after;
+}
+
+static void add_config(const struct quorum_record *r, const struct quorum_config *c,
+                       struct quorum_step *out)
+{
+    change(out, r, QUORUM_CHANGING);
+    /* One change after the other and none of them settled: an open one stands for all, which is the most careful. */
+    if (r->n == QUORUM_CONFIGS_MAX) {
+        if (!quorum_yielded(r))
+            out->record.c[0] = (struct quorum_config){0};
+        out->record.n = 1;
+    }
+    out->record.c[out->record.n++] = *c;
+}
+
+static void record_yield(const struct quorum_record *r, struct quorum_step *out)
+{
+    change(out, r, QUORUM_YIELDED);
+    out->record.c[0] = r->c[r->n - 1];
+    out->record.c[0].k = 0;
+    out->record.n = 1;
+}
+
+static void update_watch(const struct quorum_record *r, struct quorum_watch *w,
+                         const struct quorum_look *l)
+{
+    /* What was seen of another writer, or before another member led, says nothing. */
+    if (w->secret != r->secret || w->term != l->term) {
+        w->secret = r->secret;
+        w->term = l->term;
+        w->in_force_since = w->waiting_since = 0;
+        w->yielded_lsn = 0;
+        w->sure = false;
+    }
+    if (!is_yielded(quorum_newest(r)))
+        w->yielded_lsn = 0;
+    else if (!w->yielded_lsn)
+        w->yielded_lsn = l->view->nodes[l->writer].obs.flush_lsn;
 }
 
 void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const struct quorum_look *l,
@@ -310,15 +431,13 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
     }
     const struct quorum_config *newest = quorum_newest(r);
     BUG_ON(!newest);
-    if (w->secret != r->secret) { /* another writer: what was seen of the last one says nothing */
-        w->secret = r->secret;
-        w->in_force_since = 0;
-        w->sure = false;
-    }
+    update_watch(r, w, l);
     out->unnamed = unnamed(r, l);
     struct quorum_config wish;
     desire(r, w, l, &wish);
-    if (newest->k && !in_force(r, o)) {
+    const bool yields = yield_is_due(r, w, l);
+    /* A yield is completed before the next quorum is formed, so that it cannot take effect after that. */
+    if (newest->n && !in_force(r, o)) {
         w->in_force_since = 0;
         w->sure = false;
         out->what = QUORUM_APPLY;
@@ -338,18 +457,15 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
     }
     if (newest->k)
         settle(r, w, l, out);
-    if ((out->what == QUORUM_NOTHING || out->what == QUORUM_CONFIRM) && wish.k &&
-        !same(&wish, newest)) {
-        change(out, r, QUORUM_CHANGING);
-        /* One change after the other and none of them settled: an open one stands for all, which is the most careful. */
-        if (r->n == QUORUM_CONFIGS_MAX) {
-            out->record.c[0] = (struct quorum_config){0};
-            out->record.n = 1;
-        }
-        out->record.c[out->record.n++] = wish;
-        w->in_force_since = 0;
-        w->sure = false;
-    }
+    const bool changes = wish.k && !same(&wish, newest);
+    if (out->what == QUORUM_JOURNAL || (!changes && !yields))
+        return;
+    if (changes)
+        add_config(r, &wish, out);
+    else
+        record_yield(r, out);
+    w->in_force_since = 0;
+    w->sure = false;
 }
 
 enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quorum_watch *w,
@@ -358,6 +474,8 @@ enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quoru
     const struct quorum_config *c = quorum_newest(r);
     if (!l->policy->k)
         return QUORUM_OFF;
+    if (quorum_yielded(r))
+        return QUORUM_YIELDED;
     if (!writer_ready(l))
         return QUORUM_NO_WRITER;
     if (!c || !c->k)
@@ -366,43 +484,8 @@ enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quoru
         return flushed(r, l, c, 0) < c->k ? QUORUM_SHORT : QUORUM_CHANGING;
     if (flushed(r, l, c, 0) < c->k)
         return QUORUM_SHORT;
+    if (quorum_members(c, l->view) & ~quorum_allowed(l->view, l->policy, l->writer))
+        return QUORUM_ZONE;
     return quorum_revoked(r, l->view, view_ready(l->view, l->writer)) ? QUORUM_OK
                                                                       : QUORUM_UNREACHED;
-}
-
-static const struct {
-    const char *name, *text;
-} reasons[QUORUM_REASON_NR] = {
-    [QUORUM_OK] = {"ok", "every acknowledged write is on enough replicas that can be detached"},
-    [QUORUM_OFF] = {"off", "replication is asynchronous (failover.synchronous)"},
-    [QUORUM_NO_WRITER] = {"no-writer", "there is no healthy primary"},
-    [QUORUM_FEW] = {"few", "fewer replicas stream than the quorum needs: writes are not protected"},
-    [QUORUM_CHANGING] = {"changing",
-                         "the quorum is being changed, or its members have not caught up yet"},
-    [QUORUM_FOREIGN] =
-        {"foreign", "synchronous_standby_names was changed outside of tanist: setting it again"},
-    [QUORUM_SHORT] = {"short", "fewer members stream than the quorum needs: commits wait for them"},
-    [QUORUM_WEAK] = {"weak", "clients commit with synchronous_commit below on: the quorum may not "
-                             "have the last of these commits"},
-    [QUORUM_UNREACHED] = {"unreached",
-                          "too few members answer: they could not be detached for a failover"},
-    [QUORUM_UNTOLD] = {"untold", "the leader has not reported it yet"},
-};
-
-const char *quorum_reason_name(enum quorum_reason r)
-{
-    return (unsigned)r < QUORUM_REASON_NR ? reasons[r].name : "invalid";
-}
-
-const char *quorum_reason_text(enum quorum_reason r)
-{
-    return (unsigned)r < QUORUM_REASON_NR ? reasons[r].text : "is in an invalid state";
-}
-
-enum quorum_reason quorum_reason_of(const char *name)
-{
-    for (int r = 0; r < QUORUM_REASON_NR; r++)
-        if (strcmp(reasons[r].name, name) == 0)
-            return (enum quorum_reason)r;
-    return QUORUM_UNTOLD;
 }

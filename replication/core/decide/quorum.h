@@ -8,7 +8,10 @@
  * members of the newest have all that was ever acknowledged under them (a new member counts only after it caught up).
  *
  * A configuration with k = 0 is "open": commits were acknowledged without a quorum. Nothing can be revoked to make up for
- * that, so no automatic promotion happens until it has been dropped. */
+ * that, so no automatic promotion happens until it has been dropped.
+ *
+ * A quorum that has yielded (quorum_yield) is an open configuration that keeps the names of its members. A version that does not
+ * know of yielding reads it as open, and so promotes nothing either. */
 #ifndef TANIST_CORE_QUORUM_H
 #define TANIST_CORE_QUORUM_H
 
@@ -39,6 +42,10 @@ struct quorum_policy {
     usec_t away_after; /* a member that does not stream for so long leaves the cohort */
     usec_t settle;     /* names must be seen in force for so long before older ones are dropped */
     uint64_t max_lag;  /* bytes: a replica joins when it is at most so far behind */
+    /* Members lie outside of the primary's zone. */
+    bool other_zone;
+    /* The quorum yields when it has confirmed nothing for so long; 0: never. */
+    usec_t yield_after;
 };
 
 void quorum_policy_default(struct quorum_policy *p); /* off, 2s, 500ms, 16MB */
@@ -49,6 +56,16 @@ struct quorum_watch {
     usec_t in_force_since; /* 0: the newest names are not in force */
     bool sure;             /* a checkpoint that began since then has ended (QUORUM_CONFIRM) */
     usec_t away_since[TOPO_NODES_MAX];
+    /* The leader term of all this: another leader may have changed the names in between. */
+    uint64_t term;
+    /* The position that covers all commits of older configurations, and the in_force_since that it belongs to. */
+    lsn_t goal;
+    usec_t goal_since;
+    /* The quorum has not got beyond `confirmed` since waiting_since (0: no WAL waits); the last look at that. */
+    lsn_t confirmed;
+    usec_t waiting_since, waiting_seen;
+    /* The primary's position when the quorum was seen to have yielded; 0: it has not. */
+    lsn_t yielded_lsn;
 };
 
 /* The application name of a node's receiver. */
@@ -65,6 +82,10 @@ bool quorum_revoked(const struct quorum_record *r, const struct view *v, uint64_
 /* k members of the newest configuration have flushed `lsn`, by what the writer says of them. */
 bool quorum_covered(const struct quorum_record *r, const struct view *v, int writer, lsn_t lsn);
 const struct quorum_config *quorum_newest(const struct quorum_record *r); /* NULL: none */
+/* Returns true from the record of a yield until a quorum has all that was acknowledged meanwhile. */
+bool quorum_yielded(const struct quorum_record *r);
+/* Returns the nodes that the policy allows as members of the quorum of `primary`, a node of the view. */
+uint64_t quorum_allowed(const struct view *v, const struct quorum_policy *p, int primary);
 
 /* The record of `node` once it is promoted: commits of the old epoch may be nowhere else yet, so it begins with an open
  * configuration. ready: replicas that can follow it. */
@@ -92,6 +113,10 @@ enum quorum_reason {
     QUORUM_WEAK, /* commits with less than synchronous_commit = on may not be on the quorum yet (the shell's) */
     QUORUM_UNREACHED, /* too few members answer us: they could not be revoked */
     QUORUM_UNTOLD,    /* another tanist decides, and has not said it (the shell's) */
+    /* quorum_yielded() */
+    QUORUM_YIELDED,
+    /* A member is in the primary's zone, against the policy. */
+    QUORUM_ZONE,
     QUORUM_REASON_NR
 };
 struct quorum_step {
@@ -105,6 +130,8 @@ struct quorum_look {
     int writer; /* TOPO_NO_WRITER: none */
     const struct quorum_policy *policy;
     uint64_t random; /* for a first secret */
+    /* The leader term; 0 without etcd. */
+    uint64_t term;
     usec_t now;
 };
 void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const struct quorum_look *l,

@@ -85,6 +85,8 @@ static const struct {
     [FAILOVER_NO_PRIMARY] = {"no-primary", "no primary is known"},
     [FAILOVER_NO_QUORUM] = {"no-quorum",
                             "too few members of the quorum answer, or it has just changed"},
+    [FAILOVER_UNPROTECTED] = {"unprotected",
+                              "the quorum has yielded, and replicas have not caught up yet"},
     [FAILOVER_NO_CANDIDATE] = {"no-candidate", "no replica may be promoted"},
     [FAILOVER_DIFFERS] =
         {"differs", "no member is the leader, and the settings of this one are not the cluster's"},
@@ -173,7 +175,7 @@ static enum failover_reason why_failover(const struct readiness_facts *f)
     if (f->primary == PRIMARY_NONE || f->primary == PRIMARY_NOT_CONFIGURED)
         return FAILOVER_NO_PRIMARY;
     if (f->quorum_unreachable)
-        return FAILOVER_NO_QUORUM;
+        return f->quorum_yielded ? FAILOVER_UNPROTECTED : FAILOVER_NO_QUORUM;
     return f->n_candidates > 0 ? FAILOVER_WOULD_WORK : FAILOVER_NO_CANDIDATE;
 }
 

@@ -75,6 +75,8 @@ struct readiness_facts {
     int n_candidates;
     /* Quorum mode: too few members of the quorum answer to fence the primary. */
     bool quorum_unreachable;
+    /* The quorum has yielded, and is not in force again (quorum.h). */
+    bool quorum_yielded;
 };
 
 enum write_reason {
@@ -110,6 +112,7 @@ enum failover_reason {
     FAILOVER_NO_LEADER,
     FAILOVER_NO_PRIMARY,
     FAILOVER_NO_QUORUM,
+    FAILOVER_UNPROTECTED,
     FAILOVER_NO_CANDIDATE,
     FAILOVER_DIFFERS,
     FAILOVER_REASON_NR

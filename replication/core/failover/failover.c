@@ -169,6 +169,9 @@ static void absorb_failed(struct failover *f, const struct failover_event *ev)
                 (s == FAILOVER_REPOINTING || s == FAILOVER_ABORTING))) {
         f->pending &= ~node;
     }
+    if ((ev->effect == FX_CREATE_SLOT || ev->effect == FX_REPOINT) && s == FAILOVER_CATCHUP &&
+        f->source >= 0 && ev->node == f->candidate)
+        f->fetch = FETCH_FAILED;
     if (ev->effect == FX_CREATE_SLOT && ev->to == f->slots_on)
         f->slots_asked &= ~node;
     /* In a switchover's CATCHUP a receiver that was not stopped stays pending: the run must not go on. */
@@ -259,6 +262,10 @@ static int refuse_quorum(const struct failover *f, const struct failover_request
     if (!in->policy->quorum.k || r->accept_loss ||
         quorum_revoked(&f->memory.quorum, in->view, view_ready(in->view, f->old_writer)))
         return 0;
+    if (quorum_yielded(&f->memory.quorum))
+        return err_set(e, ERR_REFUSED,
+                       "the quorum has yielded and no replica is known to have caught up: "
+                       "acknowledged writes could be lost");
     return err_set(e, ERR_REFUSED,
                    "too few replicas of the primary's quorum answer, or the quorum is being "
                    "changed: acknowledged writes could be lost");

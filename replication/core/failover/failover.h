@@ -182,7 +182,7 @@ struct failover {
     int old_writer;                     /* -1 none */
     int candidate;                      /* -1 none yet */
     int named;                          /* operator's wish; -1 any */
-    int source;                         /* it gives the named node what that lacks; -1 nobody */
+    int source;                         /* it gives the candidate what that lacks; -1 nobody */
     bool accept_loss;
     enum failover_result result; /* of this or the last run */
     lsn_t old_lsn;               /* last known flush position of the old writer */
@@ -216,6 +216,8 @@ struct failover {
     bool stepped_down;              /* the old writer was told to become a replica */
     bool hook_pending, hook_failed; /* fence_command, pre_promote_command */
     bool step_down_failed;
+    /* A run lets one node fetch WAL, unless the operator has named it. */
+    enum { FETCH_NOT_TRIED = 0, FETCH_TRIED, FETCH_FAILED } fetch;
     bool drain_failed, fence_pending, fence_failed, fenced, promote_failed;
     uint64_t pending, repoint_sent;   /* nodes */
     uint64_t slots_asked, slots_made; /* ... that have a slot on slots_on, or will */

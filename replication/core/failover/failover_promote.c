@@ -229,42 +229,13 @@ static bool replayed_all(const struct failover_ctx *c)
     return f->stalls >= STALLS_MAX;
 }
 
-/* The named node follows the most advanced one until it has the same, and is cut off again: then it is chosen anew. */
-static bool fast_forward(const struct failover_ctx *c)
-{
-    struct failover *f = c->f;
-    const uint64_t bit = BIT(f->candidate);
-    if (f->cancel || failover_run_late(c)) {
-        failover_run_abort(c, f->cancel ? "canceled" : "the named node did not get what it lacks");
-        return true;
-    }
-    if (f->phase == 0) {
-        f->revoked &= ~bit;
-        failover_end_point(c, bit, f->source);
-        f->phase = 1;
-    }
-    if (f->phase == 1 && failover_end_pointed(c, f->source))
-        f->phase = 2;
-    if (f->phase == 2 && failover_run_node(c, f->candidate)->obs.sent_at >= f->since &&
-        view_position(c->in->view, f->candidate) >= view_position(c->in->view, f->source)) {
-        failover_run_stop(c, -1);
-        f->phase = 3;
-        return false;
-    }
-    if (f->phase == 3 && !f->pending) {
-        failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
-                          "the named node has the same");
-        return true;
-    }
-    failover_run_ask_again(c, -1);
-    return false;
-}
-
 bool failover_promote_catchup(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (failover_run_adopt(c, "an earlier promotion succeeded"))
         return true;
+    if (f->source >= 0)
+        return failover_fetch_step(c);
     if (!failover_run_ready(c, f->candidate) &&
         failover_run_node(c, f->candidate)->health.verdict != HEALTH_SUSPECT) {
         if (f->stepped_down) {
@@ -277,8 +248,6 @@ bool failover_promote_catchup(const struct failover_ctx *c)
     }
     if (f->kind == FAILOVER_SWITCHOVER)
         return step_catchup_planned(c);
-    if (f->source >= 0)
-        return fast_forward(c);
     if (f->cancel) {
         failover_run_abort(c, "canceled");
         return true;

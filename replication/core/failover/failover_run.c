@@ -342,6 +342,7 @@ int failover_run_rank(const struct failover_ctx *c)
         .level = f->kind == FAILOVER_SWITCHOVER ? f->level : 0,
         .accept_loss = f->accept_loss,
         .will_catch_up = f->kind == FAILOVER_SWITCHOVER,
+        .no_fetch = f->fetch != FETCH_NOT_TRIED,
     };
     return candidate_rank(c->in->view, &r, &f->candidates);
 }
@@ -408,22 +409,14 @@ static bool step_choosing(const struct failover_ctx *c)
         failover_run_ask_again(c, -1);
         return false;
     }
-    if (failover_run_strict(c) && f->kind == FAILOVER_UNPLANNED)
-        f->only = failover_run_known(c);
-    f->source = failover_run_ahead(c);
-    f->candidate = f->source >= 0 ? f->source : failover_run_rank(c);
-    if (failover_run_strict(c) && f->kind == FAILOVER_UNPLANNED && !failover_run_proven(c, f->only))
-        f->candidate = -1;
-    f->only = 0;
-    if (f->candidate >= 0 && f->source >= 0)
-        f->candidate = f->named;
+    failover_fetch_choose(c);
     /* Whose promotion failed may be the only one that has all that was acknowledged: it is tried again. */
     if (f->candidate < 0 && failover_run_strict(c))
         f->excluded = 0;
-    if (f->candidate >= 0)
-        failover_run_move(c, FAILOVER_CATCHUP, c->in->policy->catchup_timeout,
-                          f->source >= 0 ? "the named node lacks what another one has"
-                                         : "candidate chosen");
+    if (f->source >= 0)
+        failover_fetch_begin(c);
+    else if (f->candidate >= 0)
+        failover_run_move(c, FAILOVER_CATCHUP, c->in->policy->catchup_timeout, "candidate chosen");
     else if (f->kind == FAILOVER_SWITCHOVER)
         failover_run_abort(c, "no candidate");
     else

@@ -56,6 +56,12 @@ bool failover_run_old_fits(const struct failover_ctx *c);
 int failover_run_promoted(const struct failover_ctx *c);
 bool failover_run_adopt(const struct failover_ctx *c, const char *reason);
 void failover_run_stop(const struct failover_ctx *c, int but);
+/* Sets f->candidate (-1: none), and f->source if the candidate must first fetch WAL from that node (else -1). */
+void failover_fetch_choose(const struct failover_ctx *c);
+/* Enters CATCHUP with a source. */
+void failover_fetch_begin(const struct failover_ctx *c);
+/* One step of that CATCHUP; returns true if the run has moved. */
+bool failover_fetch_step(const struct failover_ctx *c);
 void failover_promote_announce(const struct failover_ctx *c, int node);
 bool failover_promote_catchup(const struct failover_ctx *c);
 bool failover_promote_promoting(const struct failover_ctx *c);

@@ -26,7 +26,7 @@ struct view_node {
     char addr[64];
     uint16_t port;
     uint32_t weight;
-    int priority; /* higher is preferred among equally advanced candidates */
+    int priority; /* higher is preferred for promotion */
     bool promotable;
     bool drained; /* by the operator */
     /* The node is one address of a name (discover = on). It is never promoted, counted in a quorum or changed. */
@@ -47,6 +47,8 @@ struct view_node {
     struct stall stall;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
+    /* Slots of other programs on the primary that this node could not continue. */
+    int slots_lacking;
     enum patroni_verdict patroni; /* set by the manager before decide */
     bool patroni_leader;          /* likewise: its Patroni is the leader, and nothing contradicts */
     enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */

@@ -1,0 +1,80 @@
+#include "repl_conf_quorum.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static bool is_node_of(const struct node_conf *n, const char *cluster)
+{
+    return strcmp(n->cluster, cluster) == 0;
+}
+
+static void check_size(const struct repl_conf *c, const char *cluster, struct conf_diags *diags)
+{
+    const int quorum = (int)c->failover.quorum;
+    int nodes = 0;
+    for (int i = 0; i < c->n_nodes; i++)
+        nodes += is_node_of(&c->nodes[i], cluster);
+    if (nodes <= quorum)
+        conf_diag_add(diags, false, "failover", "quorum",
+                      "= %d needs at least %d nodes, and cluster %s has %d: no commit could "
+                      "ever be confirmed",
+                      quorum, quorum + 1, cluster, nodes);
+}
+
+/* Any node may be the primary, so each zone needs a quorum outside of it. */
+static void check_zone_of(const struct repl_conf *c, const struct node_conf *primary,
+                          struct conf_diags *diags)
+{
+    int outside = 0;
+    for (const struct node_conf *n = c->nodes; n < c->nodes + c->n_nodes; n++) {
+        if (!is_node_of(n, primary->cluster))
+            continue;
+        const bool same = strcmp(n->zone, primary->zone) == 0;
+        /* The first node of the zone has reported it. */
+        if (same && n < primary)
+            return;
+        outside += !same && n->promotable;
+    }
+    if (outside < c->failover.quorum)
+        conf_diag_add(diags, false, "failover", "quorum_zone",
+                      "= other needs %d promotable node(s) outside of zone %s, and cluster %s has "
+                      "%d: add one, or lower quorum",
+                      (int)c->failover.quorum, primary->zone, primary->cluster, outside);
+}
+
+static void check_zones(const struct repl_conf *c, const char *cluster, struct conf_diags *diags)
+{
+    for (int i = 0; i < c->n_nodes; i++) {
+        const struct node_conf *n = &c->nodes[i];
+        char section[TOPO_NAME_MAX + 8];
+        if (!is_node_of(n, cluster))
+            continue;
+        snprintf(section, sizeof(section), "node %s", n->name);
+        if (n->zone[0])
+            check_zone_of(c, n, diags);
+        else
+            conf_diag_add(diags, false, section, "zone",
+                          "is not set: with quorum_zone = other, set it for every node");
+    }
+}
+
+void repl_conf_quorum_check(const struct repl_conf *c, struct conf_diags *diags)
+{
+    static const char NO_EFFECT[] = "has no effect: set synchronous = quorum";
+    const struct failover_conf *f = &c->failover;
+    if (f->synchronous != REPL_QUORUM) {
+        if (f->quorum_zone == REPL_ZONE_OTHER)
+            conf_diag_add(diags, true, "failover", "quorum_zone", "%s", NO_EFFECT);
+        if (f->quorum_yield)
+            conf_diag_add(diags, true, "failover", "quorum_yield", "%s", NO_EFFECT);
+        return;
+    }
+    for (int i = 0; i < c->n_clusters; i++) {
+        check_size(c, c->clusters[i].name, diags);
+        if (f->quorum_zone == REPL_ZONE_OTHER)
+            check_zones(c, c->clusters[i].name, diags);
+    }
+    if (f->mode == FAILOVER_FOLLOW)
+        conf_diag_add(diags, false, "failover", "synchronous",
+                      "= quorum needs another mode: in follow mode nothing is changed");
+}

@@ -1,0 +1,68 @@
+#include "zones.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+
+#define BIT(i) (UINT64_C(1) << (i))
+
+static uint64_t nodes_in(const struct view *v, const char *zone)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (!v->nodes[i].found && strcmp(v->nodes[i].zone, zone) == 0)
+            bits |= BIT(i);
+    return bits;
+}
+
+/* Returns the primary after the loss of these nodes, or -1 if there is none with every acknowledged commit. */
+static int primary_without(const struct zones_facts *f, uint64_t lost)
+{
+    const struct candidate_list *list = f->candidates;
+    if (!(lost & BIT(f->primary)))
+        return f->primary;
+    if (f->safe != QUORUM_OK || list->n == 0 ||
+        !quorum_revoked(f->record, f->view, view_ready(f->view, f->primary) & ~lost))
+        return -1;
+    if (!(lost & BIT(list->preferred)))
+        return list->preferred;
+    for (int i = 0; i < list->n; i++)
+        if (!(lost & BIT(list->order[i])))
+            return list->order[i];
+    return -1;
+}
+
+static bool commits_would_wait(const struct zones_facts *f, int primary, uint64_t lost)
+{
+    const struct view *v = f->view;
+    const uint64_t left = view_ready(v, primary) & ~lost;
+    const struct quorum_config *now = quorum_newest(f->record);
+    struct quorum_record next;
+    if (!f->policy->k || f->policy->yield_after || !now || !now->k)
+        return false;
+    quorum_after(v, f->policy, primary, left, &next);
+    return __builtin_popcountll(quorum_members(quorum_newest(&next), v) & left) < f->policy->k;
+}
+
+struct zones_loss zones_judge(const struct zones_facts *f)
+{
+    const struct view *v = f->view;
+    BUG_ON(f->primary >= v->n_nodes);
+    const bool serves = f->primary >= 0 && v->nodes[f->primary].health.verdict == HEALTH_OK;
+    const uint64_t anywhere = nodes_in(v, "");
+    struct zones_loss out = {0};
+    uint64_t judged = anywhere;
+    for (int i = 0; i < v->n_nodes; i++) {
+        if (v->nodes[i].found || (judged & BIT(i)))
+            continue;
+        const uint64_t lost = nodes_in(v, v->nodes[i].zone) | anywhere;
+        const int primary = serves ? primary_without(f, lost) : -1;
+        judged |= lost;
+        out.all |= BIT(i);
+        if (primary >= 0)
+            out.losable |= BIT(i);
+        if (primary >= 0 && commits_would_wait(f, primary, lost))
+            out.blocking |= BIT(i);
+    }
+    return out;
+}
