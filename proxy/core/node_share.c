@@ -73,8 +73,9 @@ void node_share_divide(const struct node_census *c, int capacity, int parts[NODE
     for (int i = 0; i < n; i++)
         wishes[i] = c->claims[i].open;
     left = raise_parts(parts, wishes, n, left);
+    /* One part stays unclaimed, so that a process can start or grow before others have given way. */
     for (int i = 0; i < n; i++)
-        parts[i] += left / n + (i < left % n);
+        parts[i] += left / (n + 1);
 }
 
 static void record_unpooled(struct node_share *s, const struct node_census *c)

@@ -67,7 +67,7 @@ bool node_share_is_urgent(const struct node_share *s, const struct node_claim *a
 
 /* Returns what all pools together may have of a node with `unpooled` other client backends. */
 int node_share_capacity(const struct node_census *c, int unpooled);
-/* Divides `capacity` among the claims of c; the parts add up to it exactly. */
+/* Divides `capacity` among the claims of c; the parts add up to no more than it. */
 void node_share_divide(const struct node_census *c, int capacity,
                        int parts[NODE_SHARE_MEMBERS_MAX]);
 

@@ -34,7 +34,7 @@ static void test_divide(void **state)
         int capacity, wanted[3], open[3], parts[3];
     } rows[] = {
         /* All are idle, or all are busy. */
-        {33, {0, 0, 0}, {0, 0, 0}, {11, 11, 11}},
+        {33, {0, 0, 0}, {0, 0, 0}, {8, 8, 8}},
         {34, {90, 20, 50}, {30, 2, 2}, {12, 11, 11}},
         /* One busy member gets most of the node, also from the idle connections of others. */
         {33, {90, 0, 0}, {11, 0, 0}, {29, 2, 2}},
@@ -42,7 +42,7 @@ static void test_divide(void **state)
         /* A small wish is met, and the others share the rest. */
         {33, {90, 5, 90}, {29, 2, 2}, {14, 5, 14}},
         /* Idle connections stay while nobody needs their place. */
-        {33, {0, 0, 0}, {26, 0, 0}, {27, 3, 3}},
+        {33, {0, 0, 0}, {26, 0, 0}, {26, 2, 2}},
         {2, {5, 5, 5}, {1, 1, 1}, {1, 1, 0}},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -175,6 +175,7 @@ static void check_settled(const struct model *m)
     const struct node_census c = census_of(m, NULL);
     const int capacity = node_share_capacity(&c, m->unpooled);
     int sum = 0;
+    bool short_of = false;
     for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
         if (k->phase == ABSENT)
             continue;
@@ -182,8 +183,9 @@ static void check_settled(const struct model *m)
         assert_true(k->open >= k->wanted || k->open >= capacity / c.n_claims);
         assert_false(node_share_is_urgent(&k->share, &k->claim, &now));
         sum += k->share.limit;
+        short_of |= k->open < k->wanted;
     }
-    assert_int_equal(sum, c.n_claims > 0 ? capacity : 0);
+    assert_in_range(sum, short_of ? capacity : 0, capacity);
 }
 
 static void test_members_converge(void **state)
@@ -224,6 +226,19 @@ static void test_busy_member_gives_back(void **state)
         assert_int_equal(m.members[i].open, 11);
 }
 
+/* The new process of a restart gets all clients at once. */
+static void test_newcomer_need_not_wait(void **state)
+{
+    (void)state;
+    struct model m = {.connections_max = 97, .headroom = 5, .unpooled = 6};
+    m.members[0] = (struct member){.phase = ANNOUNCES, .share = node_share_begin(0), .wanted = 20};
+    run_rounds(&m, SETTLE_ROUNDS);
+    m.members[1] = (struct member){.phase = ANNOUNCES, .share = node_share_begin(0)};
+    for (int i = 0; i < 4; i++)
+        exchange(&m, &m.members[1]);
+    assert_true(m.members[1].share.limit >= 20);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +246,7 @@ int main(void)
         cmocka_unit_test(test_divide),
         cmocka_unit_test(test_one_wrong_count_changes_nothing),
         cmocka_unit_test(test_members_converge),
+        cmocka_unit_test(test_newcomer_need_not_wait),
         cmocka_unit_test(test_busy_member_gives_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
