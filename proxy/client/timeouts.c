@@ -57,6 +57,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                              : running   ? c->batch->started
                                          : 0,
         .canceled_at = c->batch->canceled_at,
+        .cancel_sent_at = running ? c->session.server->cancel_sent_at : 0,
         .ready_at = c->ready_at,
     };
     return poolpolicy_client_over(&v, &t, now);
@@ -204,6 +205,10 @@ static void look(struct client *c, usec_t now)
         return;
     case POOLPOLICY_OVER_QUERY:
         on_query_over(c, now);
+        return;
+    case POOLPOLICY_OVER_QUERY_AGAIN:
+        if (c->session.server->cancels == 0)
+            cancel_batch(c);
         return;
     case POOLPOLICY_OVER_CANCEL:
         c->session.server->close_after = true; /* it did not hear of the cancel, or does not care */

@@ -85,9 +85,12 @@ enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
                    : POOLPOLICY_OVER_NONE;
     if (c->commits)
         return POOLPOLICY_OVER_NONE;
+    if (c->running && c->canceled_at && over(t->cancel_grace, c->canceled_at, now))
+        return POOLPOLICY_OVER_CANCEL;
     if (c->running && c->canceled_at)
-        return over(t->cancel_grace, c->canceled_at, now) ? POOLPOLICY_OVER_CANCEL
-                                                          : POOLPOLICY_OVER_NONE;
+        return over(POOLPOLICY_CANCEL_AGAIN * USEC_PER_MS, c->cancel_sent_at, now)
+                   ? POOLPOLICY_OVER_QUERY_AGAIN
+                   : POOLPOLICY_OVER_NONE;
     if (c->running)
         return over(t->query, c->query_since, now) ? POOLPOLICY_OVER_QUERY : POOLPOLICY_OVER_NONE;
     if (c->in_transaction)

@@ -69,10 +69,14 @@ enum poolpolicy_over {
     POOLPOLICY_OVER_TRANSACTION,      /* transaction_timeout */
     POOLPOLICY_OVER_IDLE_TRANSACTION, /* idle_transaction_timeout */
     POOLPOLICY_OVER_QUERY,            /* query_timeout: cancel it */
+    POOLPOLICY_OVER_QUERY_AGAIN,      /* the cancel had no effect yet: repeat it */
     POOLPOLICY_OVER_CANCEL,           /* it was cancelled, and still runs */
     POOLPOLICY_OVER_IDLE,             /* client_idle_timeout */
     POOLPOLICY_OVER_NR
 };
+
+/* A backend ignores a cancel request that comes before it has read the statement. */
+enum { POOLPOLICY_CANCEL_AGAIN = 1000 /* ms */ };
 
 struct poolpolicy_timeouts { /* 0: none */
     usec_t query_wait, query_wait_notify, query, transaction, idle_transaction, client_idle;
@@ -90,6 +94,7 @@ struct poolpolicy_client {
     usec_t query_since;       /* when running */
     usec_t transaction_since; /* 0: it is in none */
     usec_t canceled_at;       /* 0: not by us */
+    usec_t cancel_sent_at;    /* of the last cancel request for its server */
     usec_t ready_at;          /* when it was last told to go on */
 };
 

@@ -69,6 +69,7 @@ void cancel_server(struct server *s)
     struct err e;
     const socklen_t n = server_address(s->pool, &addr);
     struct cancel *k = n ? calloc(1, sizeof(*k)) : NULL;
+    s->cancel_sent_at = worker_now();
     if (!k || s->key_len == 0) {
         free(k);
         return;

@@ -124,6 +124,8 @@ is($w->{status}, 'E', 'which has failed then');
 $w->query('ROLLBACK');
 is($w->query('SELECT pg_sleep(600)')->{error}{C}, '57014', 'a read on a replica, too');
 is($w->query('SELECT pg_sleep(0.05)')->{error}, undef, 'a short one is not hit');
+$r = $w->query('DO $$ BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN PERFORM pg_sleep(600); END $$');
+is("$r->{error}{S} $r->{error}{C}", 'ERROR 57014', 'a cancel that has no effect is repeated');
 # A query that the node does not end: the client is told, and goes. The node must not count as down before that.
 $t->set('cluster prod', check_timeout => '60s');
 settings(query_timeout => '300ms');

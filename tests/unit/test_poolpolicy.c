@@ -226,7 +226,13 @@ static void test_client_over(void **state)
         {{.held = true, .notified = true}, 1000, POOLPOLICY_OVER_NONE}, /* client_hold's */
         {{.running = true}, 9, POOLPOLICY_OVER_NONE},
         {{.running = true}, 10, POOLPOLICY_OVER_QUERY},
-        {{.running = true, .canceled_at = 10 * SEC}, 12, POOLPOLICY_OVER_NONE},
+        {{.running = true, .canceled_at = 10 * SEC, .cancel_sent_at = 11 * SEC + 1},
+         12,
+         POOLPOLICY_OVER_NONE},
+        {{.running = true, .canceled_at = 10 * SEC, .cancel_sent_at = 11 * SEC},
+         12,
+         POOLPOLICY_OVER_QUERY_AGAIN},
+        {{.running = true, .commits = true, .canceled_at = 10 * SEC}, 12, POOLPOLICY_OVER_NONE},
         {{.running = true, .canceled_at = 10 * SEC}, 13, POOLPOLICY_OVER_CANCEL},
         {{.running = true, .in_transaction = true, .query_since = 55 * SEC, .transaction_since = 1},
          59,
@@ -257,8 +263,7 @@ static void test_client_over(void **state)
         const usec_t now = rows[i].now * SEC;
         assert_int_equal(poolpolicy_client_over(&rows[i].c, &all, now), rows[i].over);
         const enum poolpolicy_over without = poolpolicy_client_over(&rows[i].c, &none, now);
-        assert_int_equal(without, rows[i].over == POOLPOLICY_OVER_CANCEL ? POOLPOLICY_OVER_CANCEL
-                                                                         : POOLPOLICY_OVER_NONE);
+        assert_int_equal(without, rows[i].c.canceled_at ? rows[i].over : POOLPOLICY_OVER_NONE);
     }
 }
 
