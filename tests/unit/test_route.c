@@ -152,20 +152,21 @@ static unsigned check_policies(const struct topology *t, const struct session *s
         for (int when = 1; when <= 3; when++, n++) {
             const struct freshness before = floor_of(s);
             struct freshness f = before;
-            const struct route_in in = {.topo = t,
-                                        .fresh = &f,
-                                        .read = bits & 1,
-                                        .force_primary = bits & 2,
-                                        .force_replica = bits & 4,
-                                        .retry = bits & 8,
-                                        .split = bits & 16,
-                                        .level =
-                                            bits & 32 ? CONSISTENCY_EVENTUAL : CONSISTENCY_SESSION,
-                                        .when_no_replica = when,
-                                        .balance = {.policy = BALANCE_LEAST_BUSY},
-                                        .in_flight = in_flight,
-                                        .balance_state = &st,
-                                        .prng = &prng};
+            struct route_in in = {.topo = t,
+                                  .fresh = &f,
+                                  .read = bits & 1,
+                                  .force_primary = bits & 2,
+                                  .force_replica = bits & 4,
+                                  .retry = bits & 8,
+                                  .split = bits & 16,
+                                  .level = bits & 32 ? CONSISTENCY_EVENTUAL : CONSISTENCY_SESSION,
+                                  .when_no_replica = when,
+                                  .balance = {.policy = BALANCE_LEAST_BUSY},
+                                  .in_flight = in_flight,
+                                  .balance_state = &st,
+                                  .prng = &prng};
+            if (!route_balances(&in))
+                in.in_flight = NULL;
             check(&in, &before);
         }
     return n;

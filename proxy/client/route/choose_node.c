@@ -113,7 +113,7 @@ static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_N
                   (g->pools[i] && !g->paused ? (uint32_t)g->pools[i]->waiters.count : 0);
 }
 
-/* The result borrows `load`, which this fills. */
+/* The result borrows `load`, which this fills if there is a choice of nodes. */
 static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NODES_MAX])
 {
     struct worker *w = c->w;
@@ -121,7 +121,6 @@ static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NO
     const struct routing_conf *r = &w->conf->routing;
     const enum consistency level = client_route_level(c);
     const struct topology *t = worker_topo(w, cluster);
-    count_load(c, t ? t->n_nodes : 0, load);
     struct route_in in = {
         .topo = t,
         .fresh = &c->session.floor,
@@ -166,6 +165,8 @@ static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NO
         client_rules_steer(c, &in);
     if (UNLIKELY(in.when_no_replica != NO_REPLICA_PRIMARY) && in.n_groups == 0 && txn_may_write(c))
         in.when_no_replica = NO_REPLICA_PRIMARY;
+    if (t && route_balances(&in))
+        count_load(c, t->n_nodes, load);
     return in;
 }
 

@@ -314,6 +314,11 @@ static enum route_reason needs_primary(const struct route_in *in)
     return in->read ? RR_NONE : RR_WRITE;
 }
 
+bool route_balances(const struct route_in *in)
+{
+    return needs_primary(in) == RR_NONE;
+}
+
 bool route_waits(const struct route_in *in)
 {
     const bool behind = in->looks && !shown(in) && may_wait_shown(in);

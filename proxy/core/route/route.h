@@ -132,6 +132,9 @@ struct route_out {
     uint64_t wanted;  /* ROUTE_QUEUE: a place on any of these would do */
 };
 
+/* Returns false if only the primary will do. Then no function here reads in->in_flight. */
+bool route_balances(const struct route_in *in);
+
 struct route_out route_decide(const struct route_in *in);
 
 /* Would route_decide give ROUTE_WAIT again? For reads that wait already; leaves no trace in the balance. */
