@@ -43,6 +43,8 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
     }
     quorum_policy_default(&c->quorum_policy);
     c->quorum_policy.k = conf->failover.synchronous == REPL_QUORUM ? (int)conf->failover.quorum : 0;
+    c->quorum_policy.other_zone = conf->failover.quorum_zone == REPL_ZONE_OTHER;
+    c->quorum_policy.yield_after = conf->failover.quorum_yield;
     c->decide_policy.quorum = c->failover_policy.quorum = c->quorum_policy;
     const bool stops = conf->failover.node_command[0] && !conf->failover.demote_command[0];
     c->failover_policy.step_down = conf->failover.demote == REPL_DEMOTE_SQL ? STEP_DOWN_SQL
