@@ -34,6 +34,15 @@ struct catalog_ref {
     usec_t as_of;
 };
 
+/* Returns whether checks without a lapse from `since` until `now` have found the code that r
+ * describes. r may be NULL. Unlike catalogs_verified(), it asks for no further checks. */
+static inline bool catalog_is_verified(const struct catalog_ref *r, usec_t since, usec_t now)
+{
+    return r && now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&
+           since >= atomic_load_explicit(&r->verified_since, memory_order_relaxed) &&
+           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
+}
+
 /* Writes the query for the catalog and the table map. It needs at most CATALOG_REF_SQL_MAX bytes. */
 enum { CATALOG_REF_SQL_MAX = CATALOG_SQL_MAX + 8 * 1024 };
 void catalog_ref_write_sql(struct strbuf *b);

@@ -166,7 +166,5 @@ bool catalogs_verified(struct pool_group *g, usec_t since)
     if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX &&
         atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed) == 0 && runs_out(r, now))
         catalogs_tell(g->w, &(struct note){.cluster = g->cluster}, g->dbname, on_demand);
-    return now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&
-           since >= atomic_load_explicit(&r->verified_since, memory_order_relaxed) &&
-           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
+    return catalog_is_verified(r, since, now);
 }
