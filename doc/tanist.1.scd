@@ -26,6 +26,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *rebuild* _node_ [*--yes*] [*-c* _file_]
+
 *tanist* *pause*|*resume* [_database_] [*-c* _file_]
 
 *tanist* *maintenance* on|off [*-c* _file_]
@@ -65,7 +67,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Says where the statement would go now, and why. It is not run.
 
 *cancel*
-	Cancels a scheduled switchover, or an attempt that has not sent a promotion yet.
+	Cancels a scheduled switchover, a rebuild, or an attempt that has not sent a promotion yet.
 
 *switchover* [*--to* _node_] [*--at* _time_]
 	Planned change of the primary: transactions may end within _drain_timeout_, nothing is lost.
@@ -76,6 +78,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *adopt* _node_
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
 	primary.
+
+*rebuild* _node_
+	Replaces its data by a new copy of the primary.
 
 *drain* _node_, *undrain* _node_
 	Sends no new work to a node; takes it back.
@@ -138,7 +143,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	How long to wait for the daemon's answer.
 
 *--yes*
-	Does not ask. Without a terminal to ask at, *switchover*, *failover* and *adopt* need it.
+	Does not ask. Without a terminal to ask at, *switchover*, *failover*, *adopt* and *rebuild* need it.
 
 # EXIT STATUS
 

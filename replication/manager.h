@@ -71,6 +71,8 @@ struct manager_cmd {
         MANAGER_UNDRAIN,
         MANAGER_MAINTENANCE_ON,
         MANAGER_MAINTENANCE_OFF,
+        MANAGER_REBUILD,      /* node gets a new copy; the command ends at once */
+        MANAGER_REBUILD_WAIT, /* ends when that has advanced */
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

@@ -91,6 +91,8 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_CANCEL;
     case CONSOLE_ADOPT:
         return MANAGER_ADOPT;
+    case CONSOLE_REBUILD:
+        return parsed->wait ? MANAGER_REBUILD_WAIT : MANAGER_REBUILD;
     case CONSOLE_DRAIN:
         return MANAGER_DRAIN;
     case CONSOLE_UNDRAIN:

@@ -127,6 +127,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_FAILOVER] = commands_manager,
     [CONSOLE_CANCEL] = commands_manager,
     [CONSOLE_ADOPT] = commands_manager,
+    [CONSOLE_REBUILD] = commands_manager,
     [CONSOLE_DRAIN] = commands_manager,
     [CONSOLE_UNDRAIN] = commands_manager,
     [CONSOLE_MAINTENANCE] = commands_manager,

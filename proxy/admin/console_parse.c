@@ -186,6 +186,8 @@ static int parse_node_args(const char **p, struct console_parsed *out, struct er
         rc = parse_cluster(p, out, e);
     if (rc == 0 && out->id == CONSOLE_ADOPT)
         out->dry_run = accept_words(p, "DRY RUN");
+    if (rc == 0 && out->id == CONSOLE_REBUILD)
+        out->wait = accept(p, "WAIT");
     return rc;
 }
 

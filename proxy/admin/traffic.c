@@ -174,7 +174,11 @@ static void traffic_on_nodes(void *arg, struct table *t)
     struct table *both = counters && nodes ? traffic_join(nodes, counters) : NULL;
     struct table *all = both && spread ? traffic_join(both, spread) : NULL;
     struct table *limits = shares_table(call->proxy->shares);
-    struct table *out = all && limits ? traffic_join(all, limits) : NULL;
+    struct table *limited = all && limits ? traffic_join(all, limits) : NULL;
+    struct table *repairs = status_repairs(call->proxy->manager);
+    struct table *out = limited && repairs ? traffic_join(limited, repairs) : NULL;
+    table_free(limited);
+    table_free(repairs);
     table_free(all);
     table_free(limits);
     table_free(counters);

@@ -62,6 +62,7 @@ int cli_switchover(const struct cli *cli);
 int cli_cancel(const struct cli *cli);
 int cli_failover(const struct cli *cli);
 int cli_adopt(const struct cli *cli);
+int cli_rebuild(const struct cli *cli);
 int cli_drain(const struct cli *cli);
 int cli_undrain(const struct cli *cli);
 int cli_pause(const struct cli *cli);

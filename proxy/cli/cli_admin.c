@@ -120,6 +120,35 @@ int cli_adopt(const struct cli *cli)
     return change(cli, sql);
 }
 
+/* Each answer to WAIT is a line of progress, and the last one has none. */
+int cli_rebuild(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX];
+    struct strbuf b;
+    struct cli_conn *conn;
+    strbuf_init(&b, sql, sizeof sql);
+    add_name(&b, "REBUILD ", cli->args[0]);
+    add_name(&b, " CLUSTER ", cli->cluster);
+    if (!confirmed(cli, sql))
+        return CLI_REFUSED;
+    int rc = cli_ask_connect(cli, &conn);
+    for (bool first = true, more = true; rc == CLI_OK && more; first = false) {
+        struct table *t = NULL;
+        rc = cli_ask(cli, conn, sql, CLI_CHANGE_TIMEOUT_S, &t);
+        more = t != NULL;
+        if (t)
+            print_report(t);
+        (void)fflush(stdout);
+        table_free(t);
+        if (first)
+            strbuf_adds(&b, " WAIT");
+    }
+    if (rc == CLI_OK)
+        fputs("done: the new copy streams, and the old data is removed\n", stderr);
+    cli_conn_close(conn);
+    return rc;
+}
+
 static int on_node(const struct cli *cli, const char *word)
 {
     char sql[CLI_SQL_MAX];

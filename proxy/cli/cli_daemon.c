@@ -11,6 +11,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/service/node_check.h"
 #include "replication/service/store_check.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
@@ -199,14 +200,16 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version, and whether a replica has its password in a setting; one row. */
+/* Role, system identifier, version, whether a replica has its password in a setting, and whether pg_rewind can work; one row. */
 static const char live_sql[] =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
     " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
     " pg_catalog.current_setting('server_version'),"
     " pg_catalog.current_setting('server_version_num')::int >= 150000,"
     " pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_settings"
-    " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@')";
+    " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
+    " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
+    " pg_catalog.current_setting('data_checksums'))";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
@@ -274,6 +277,12 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
                 "warning: node %s has a password in primary_conninfo, which PostgreSQL logs when a "
                 "failover changes the setting: put it into a passfile\n",
                 n->name);
+    if (facts && c->repl.failover.mode != FAILOVER_FOLLOW && c->repl.n_nodes > 1 &&
+        strcmp(table_get(facts, 0, 5), "t") != 0)
+        fprintf(stderr,
+                "warning: pg_rewind cannot work on node %s, so it will need a new copy after a "
+                "failover: set wal_log_hints = on, and restart it\n",
+                n->name);
     table_free(facts);
     return rc != 0;
 }
@@ -308,6 +317,8 @@ static int check_live(const struct cli *cli, const struct config *c)
         bad += check_node(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t);
     bad += check_same_system(t);
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
+    (void)fflush(stdout);
+    bad += node_check(&c->repl, t, stderr);
     table_free(t);
     return bad;
 }

@@ -14,6 +14,7 @@ enum metric_source {
     FROM_MEMBERS,
     FROM_NODES,
     FROM_SPREAD,
+    FROM_REPAIRS,
     FROM_TRAFFIC,
     FROM_POOLS,
     FROM_DATABASES,

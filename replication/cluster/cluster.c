@@ -11,11 +11,13 @@
 #include "cluster_failover.h"
 #include "cluster_follow.h"
 #include "cluster_node_command.h"
+#include "cluster_node_repair.h"
 #include "cluster_outlier.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
 #include "cluster_readiness.h"
+#include "cluster_rebuild.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -105,6 +107,10 @@ static void decide_steady(struct cluster *c)
         d->start = false;
         d->verdict = DECIDE_DOWN_TOO_SOON;
     }
+    if (d->start && cluster_node_repair_may_run(c, FAILOVER_UNPLANNED, NULL) != 0) {
+        d->start = false;
+        d->verdict = DECIDE_DOWN_STARTING;
+    }
     log_verdict(c, d);
     if (d->start) {
         cluster_failover_start(c);
@@ -144,15 +150,18 @@ static void cluster_decide(struct cluster *c)
     cluster_judge_patroni(c);
     view_refresh(&c->view, c->topo.writer, &c->lag_policy, clock_now(c->clock));
     if (failover_running(&c->failover)) {
+        cluster_node_repair_tick(c);
         cluster_failover_tick(c);
         if (failover_running(&c->failover))
             cluster_publish(c, c->topo.writer, c->topo.holding, 0);
     } else {
         decide_steady(c);
+        cluster_node_repair_tick(c);
     }
     cluster_prepare_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
+    cluster_rebuild_answer(c, NULL);
     cluster_answer_waits(c, NULL);
 }
 
@@ -317,6 +326,7 @@ static void close_all(struct cluster *c)
     struct err e;
     err_set(&e, ERR_CANCELED, "the daemon stops");
     cluster_answer_waits(c, &e);
+    cluster_rebuild_answer(c, &e);
     cluster_prepare_end(c, e.text);
     cluster_errands_end(c, &e);
     if (c->command.active) {

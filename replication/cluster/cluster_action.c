@@ -205,6 +205,8 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
     if (node < 0)
         return;
     c->repairing &= ~BIT(node);
+    if (p->kind == FX_REJOIN)
+        c->nodes[node]->rejoin_failed = e->code != 0;
     /* A run that began meanwhile has noted a newer fence. */
     if (p->kind == FX_UNFENCE && !e->code && !failover_running(&c->failover) &&
         strcmp(c->memory.fenced, p->node) == 0) {
@@ -295,20 +297,34 @@ static bool diverged(struct cluster *c, int i)
     return c->diverged_since[i] && now - c->diverged_since[i] > STUCK_AFTER;
 }
 
+/* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command. */
+static bool awaits_hook(struct cluster *c, int i)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    struct node *node = c->nodes[i];
+    if (n->health.verdict == HEALTH_OK && (n->obs.streaming || i == c->decision.kept))
+        node->rejoin_failed = false;
+    return n->health.reason == HEALTH_REFUSED && !n->drained && c->planned.state == PLANNED_NONE &&
+           c->failover_conf.rejoin_command[0] &&
+           (node->rejoin_failed || node->repair.state == NODE_REPAIR_HOOK);
+}
+
 static void rejoin(struct cluster *c, int i, int w)
 {
     const usec_t now = clock_now(c->clock);
     const struct view_node *n = &c->view.nodes[i], *to = &c->view.nodes[w];
     const enum rejoin need = rejoin_need(&c->view, i);
     const bool asked = c->view.lineage.timeline == c->topo.timeline;
-    if ((c->repairing & BIT(i)) || now < c->rejoin_at[i])
+    const bool command = c->failover_conf.rejoin_command[0] != '\0';
+    const struct node_repair *r = &c->nodes[i]->repair;
+    if ((c->repairing & BIT(i)) || now < c->rejoin_at[i] || node_repair_running(r) ||
+        node_repair_rebuilding(r) || (c->failover_conf.node_command[0] && !command))
         return;
     if (!asked && !c->rejoin_at[i]) { /* the next probe of the writer brings its history */
         c->rejoin_at[i] = now + REJOIN_LOOK;
         return;
     }
     c->rejoin_at[i] = now + REJOIN_AGAIN;
-    const bool command = c->failover_conf.rejoin_command[0] != '\0';
     char from_text[24], to_text[24], bytes[24] = "0";
     lsn_t from = 0, upto = 0;
     const bool own = rejoin_own_wal(&c->view, i, &from, &upto);
@@ -374,12 +390,14 @@ void cluster_repair(struct cluster *c)
         decide_strays(&c->view, &c->topo, w) | left_stopped(c) | c->quorum_step.unnamed;
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
+        /* node_command tells two primaries of one timeline apart by the fence. */
+        const bool twin = c->failover_conf.node_command[0] && n->timeline == c->topo.timeline;
         const bool returned = (c->decision.fenced & BIT(i)) && i != w &&
                               n->obs.role == ROLE_PRIMARY && !n->obs.read_only &&
-                              n->timeline < c->topo.timeline;
+                              (n->timeline < c->topo.timeline || twin);
         if (returned && may_repair(c, i))
             repair(c, FX_FENCE, i, -1);
-        else if (outcast(c, i) || diverged(c, i))
+        else if (awaits_hook(c, i) || outcast(c, i) || diverged(c, i))
             rejoin(c, i, w);
         else if (((strays | lost) & BIT(i)) && may_repair(c, i)) {
             repair(c, FX_CREATE_SLOT, i, w);

@@ -7,6 +7,7 @@
 #include "cluster_failover.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
+#include "cluster_rebuild.h"
 #include "cluster_slots.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -212,6 +213,10 @@ static void cancel(struct cluster *c, manager_done_cb done, void *arg)
 {
     struct err e = {0};
     const bool planned = c->plan_at != 0;
+    if (!planned && !failover_running(&c->failover) && cluster_rebuild_cancel(c)) {
+        done(arg, &e, "the rebuild is cancelled\n");
+        return;
+    }
     if (planned)
         forget_plan(c);
     if (planned)
@@ -286,6 +291,10 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         return;
     case MANAGER_ADOPT:
         cluster_adopt(c, cmd, node, done, arg);
+        return;
+    case MANAGER_REBUILD:
+    case MANAGER_REBUILD_WAIT:
+        cluster_rebuild(c, cmd, done, arg);
         return;
     case MANAGER_DRAIN:
     case MANAGER_UNDRAIN:

@@ -19,6 +19,8 @@ static const struct {
              {"failover", MANAGER_FAILOVER},
              {"cancel", MANAGER_CANCEL},
              {"adopt", MANAGER_ADOPT},
+             {"rebuild", MANAGER_REBUILD},
+             {"rebuild-wait", MANAGER_REBUILD_WAIT},
              {"drain", MANAGER_DRAIN},
              {"undrain", MANAGER_UNDRAIN},
              {"maintenance-on", MANAGER_MAINTENANCE_ON},

@@ -6,6 +6,7 @@
 
 #include "cluster_action.h"
 #include "cluster_etcd.h"
+#include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
 #include "cluster_stop.h"
@@ -534,6 +535,8 @@ static int run_start(struct cluster *c, const struct failover_request *r, struct
 int cluster_run_command(struct cluster *c, const struct failover_request *r,
                         const struct cluster_command *command, struct err *e)
 {
+    if (cluster_node_repair_may_run(c, r->kind, e) != 0)
+        return e->code;
     /* The command is noted first: a run may end within its start. */
     const struct cluster_command was = c->command;
     c->command = *command;
@@ -546,6 +549,8 @@ int cluster_run_command(struct cluster *c, const struct failover_request *r,
 int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e)
 {
     const struct failover_input in = cluster_input(c);
+    if (cluster_node_repair_may_run(c, r->kind, e) != 0)
+        return e->code;
     if (!failover_running(&c->failover))
         c->failover.memory = c->memory;
     return failover_start(&c->failover, r, &in, NULL, e);

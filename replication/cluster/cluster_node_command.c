@@ -51,9 +51,8 @@ static struct node_command_place place_of(const struct cluster *c, int node)
     return (struct node_command_place){.name = n->name, .host = n->host, .port = n->port};
 }
 
-static int refuse(const struct cluster *c, int node, struct err *e)
+int cluster_node_command_allowed(const struct cluster *c, struct err *e)
 {
-    const struct cluster_node_run *other = run_on(c, node);
     if (!c->failover_conf.node_command[0])
         return err_set(e, ERR_REFUSED, "node_command is not set: set it in section [failover]");
     if (c->decide_policy.mode == FAILOVER_FOLLOW)
@@ -61,18 +60,19 @@ static int refuse(const struct cluster *c, int node, struct err *e)
                        "failover.mode is follow: another manager changes this cluster");
     if (c->closing || cluster_authority(c) != AUTHORITY_HELD)
         return err_set(e, ERR_REFUSED, "this tanist is not the leader of the cluster");
-    if (other)
-        return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
-                       node_report_action_name(other->action), other->node);
     return 0;
 }
 
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
 {
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
-    const int rc = refuse(c, r->node, e);
+    const struct cluster_node_run *other = run_on(c, r->node);
+    const int rc = cluster_node_command_allowed(c, e);
     if (rc != 0)
         return rc;
+    if (other)
+        return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
+                       node_report_action_name(other->action), other->node);
     int place = 0;
     while (place < TOPO_NODES_MAX && c->node_runs[place])
         place++;
@@ -90,7 +90,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .primary = place_of(c, r->primary),
         .epoch = c->topo.epoch,
         .system_identifier = c->memory.system_identifier,
-        .timeline = c->memory.timeline,
+        .timeline = r->timeline ? r->timeline : c->memory.timeline,
         .monitor = c->conf.monitor,
         .slot = (c->slotless >> r->node) & 1 ? NULL : slot,
         .replication_user = c->conf.replication_user,

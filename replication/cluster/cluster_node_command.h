@@ -13,8 +13,9 @@ typedef void (*cluster_node_cb)(struct cluster *c, int node, const struct node_r
 struct cluster_node_request {
     enum node_action action;
     int node;
-    int primary;    /* the node to stream from; -1: none */
-    usec_t timeout; /* of a rewind and a clone: since their last line of output */
+    int primary;       /* the node to stream from; -1: none */
+    uint32_t timeline; /* the newest one that the node may be on; 0: the primary's */
+    usec_t timeout;    /* of a rewind and a clone: since their last line of output */
     cluster_node_cb done;
 };
 
@@ -23,6 +24,8 @@ struct cluster_node_request {
  * is not set, the mode is follow, or another member leads. */
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
     MUST_CHECK;
+/* Returns 0, or that ERR_REFUSED. */
+int cluster_node_command_allowed(const struct cluster *c, struct err *e) MUST_CHECK;
 /* Returns the action that runs on the node, or NODE_ACTION_NONE. */
 enum node_action cluster_node_command_running(const struct cluster *c, int node);
 /* Returns what that action has said so far (borrowed), or NULL. */

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/statefile.h"
@@ -11,6 +12,8 @@ int cluster_retire(struct cluster *c, struct err *e)
     if (failover_running(&c->failover) || c->command.active || c->preparing.command.active)
         return err_set(e, ERR_STATE, "a failover of cluster %s is under way: take over later",
                        c->conf.name);
+    if (cluster_node_repair_may_retire(c, e) != 0)
+        return e->code;
     if (c->repairing)
         return err_set(e, ERR_AGAIN, "a node of cluster %s is being changed", c->conf.name);
     c->retired = true;

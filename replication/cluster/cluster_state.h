@@ -66,6 +66,15 @@ struct cluster_wait {
     usec_t until;
 };
 
+/* REBUILD ... WAIT (cluster_rebuild.c). */
+struct cluster_rebuild_wait {
+    manager_done_cb done; /* NULL: none */
+    void *arg;
+    char node[TOPO_NAME_MAX];
+    int progress;
+    usec_t until;
+};
+
 /* Runs that ended, and how long they held writes; by planned and by success. */
 struct cluster_runs {
     uint64_t n;
@@ -215,6 +224,7 @@ struct cluster {
     usec_t plan_at;          /* 0: none */
     usec_t plan_wall;        /* the same by the wall clock, for the journal */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
+    struct cluster_rebuild_wait rebuild_waits[CLUSTER_WAITS_MAX];
     usec_t began; /* nodes that are first seen soon after have not been away */
 
     /* Repairs outside of runs: bit i while an action on node i is under way, and when the next one may start. */

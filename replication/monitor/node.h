@@ -10,6 +10,7 @@
 #include "await.h"
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "replication/core/decide/node_repair.h"
 #include "replication/core/observe/health.h"
 #include "node_address.h"
 #include "replication/action/office.h"
@@ -48,6 +49,8 @@ struct node {
     int excused; /* probes in a row that do not count (cluster_observe.c) */
     struct observe_slots
         slots; /* as the last answer said; of a replica only if some of ours are idle */
+    struct node_repair repair; /* cluster_node_repair.c */
+    bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

@@ -300,6 +300,14 @@ static void quorum_cells(struct table *t, const struct cluster *c)
     table_cell_u64(t, cluster_quorum_weak(c));
 }
 
+static bool starts_primary(const struct cluster *c)
+{
+    const int w = cluster_last_primary(c);
+    const enum node_repair_state s = w < 0 ? NODE_REPAIR_NONE : c->nodes[w]->repair.state;
+    return (s == NODE_REPAIR_STARTING || s == NODE_REPAIR_RETRYING) &&
+           c->view.nodes[w].health.reason != HEALTH_SILENT;
+}
+
 /* What is wrong, and what to do. While a run is under way it is being mended. */
 static void advice_cells(struct table *t, const struct cluster *c, const char *hint)
 {
@@ -308,7 +316,8 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
                                        .memory = &c->memory,
                                        .decision = &c->decision,
                                        .mode = c->decide_policy.mode,
-                                       .planned = c->planned.state};
+                                       .planned = c->planned.state,
+                                       .starts_primary = starts_primary(c)};
     const bool running = failover_running(&c->failover);
     if (!running) {
         const struct advice a = advise(&facts);

@@ -14,6 +14,8 @@ struct manager;
 struct table *status_nodes(struct manager *m);
 /* cluster, node, share, ejected_ms, returns_ms, drained, max_in_flight, patroni: the end of SHOW NODES */
 struct table *status_spread(struct manager *m);
+/* cluster, node, repair, repair_percent, repair_note, repair_error: they follow in SHOW NODES */
+struct table *status_repairs(struct manager *m);
 
 /* cluster, node, eligible, reason, lag_ms, lag_bytes, max_lag_ms, max_lag_bytes, resume_ms, resume_bytes, received_lsn,
  * replay_lsn, writer_lsn, streaming, paused, zone, weight, share, ejected_ms, returns_ms, drained */

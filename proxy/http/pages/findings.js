@@ -20,6 +20,7 @@ const VERDICTS = {
   'down-no-candidate': 'the primary is down, and no replica can take over',
   'down-quorum': 'the primary is down, and a failover could lose acknowledged writes',
   'down-too-soon': 'the primary is down again so soon after the last failover that tanist waits before the next one',
+  'down-starting': 'the primary is down and is being started',
   demoted: 'the primary became a replica, and no other node was promoted',
   refilling: 'the primary was restarted, and writes wait for its replicas',
   none: 'no primary was found',
@@ -42,7 +43,7 @@ const isOldPrimary = (n, c) => !!c?.writer && n.role === 'primary' && (n.timelin
 function ofPromotion(s, events, c) {
   const own = events.filter((e) => e.cluster === c.cluster);
   const change = own.findLast((e) => /^(failover|switchover)\.done$/.test(e.event));
-  const old = s.nodes.filter((n) => n.cluster === c.cluster && isOldPrimary(n, c));
+  const old = s.nodes.filter((n) => n.cluster === c.cluster && isOldPrimary(n, c) && !n.repair);
   old.sort((a, b) => (b.timeline ?? 0) - (a.timeline ?? 0));
   const to = s.nodes.find((n) => n.cluster === c.cluster && n.node === c.writer);
   const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
@@ -144,6 +145,13 @@ function ofNode(s, n) {
   const busy = s.failover.some((f) => f.cluster === n.cluster && f.state !== 'steady');
   const name = s.clusters.length > 1 ? `${n.cluster}: ${n.node}` : n.node;
   const key = `node ${n.cluster} ${n.node}`;
+  if (n.repair && !(n.drained && n.repair === 'left-alone'))
+    return {
+      level: 'warn',
+      key,
+      text: `${name} ${n.repair_note}.`,
+      advice: n.repair_error && `Last error: ${n.repair_error}`,
+    };
   if (n.drained)
     return {
       level: 'info',

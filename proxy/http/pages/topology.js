@@ -25,6 +25,11 @@ function judge(n, c) {
   if (n.node === c.writer && !c.can_write) return { level: 'bad', text: `takes no writes: ${c.write_because}` };
   if (n.node === c.writer)
     return { level: 'ok', text: n.state === 'ok' ? 'takes writes' : `takes writes, but is ${n.state}` };
+  if (n.repair && !/^(leader|left-alone)$/.test(n.repair))
+    return {
+      level: n.repair === 'needs-rebuild' ? 'bad' : 'warn',
+      text: `${n.repair.replace('-', ' ')}${n.repair_percent === null ? '' : ` ${n.repair_percent} %`}`,
+    };
   if (n.state === 'down') return { level: 'bad', text: `down: ${n.reason}` };
   if (n.drained) return { level: 'info', text: 'drained: no new reads' };
   if (!n.readable) return { level: 'warn', text: `no reads: ${n.reason}` };

@@ -138,6 +138,8 @@ static struct advice down(const struct advice_facts *f, int w)
         return about(ADVICE_ANEW, w, -1);
     if (n->health.reason == HEALTH_STALLED)
         return about(ADVICE_STALLED, w, -1);
+    if (f->starts_primary)
+        return about(ADVICE_NODE_COMMAND, w, -1);
     if (verdict == DECIDE_DOWN_PLANNED)
         return about(f->planned == PLANNED_OVER ? ADVICE_RESUMED : ADVICE_PAUSED, w, -1);
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
@@ -167,6 +169,7 @@ struct advice advise(const struct advice_facts *f)
     case DECIDE_DOWN_MANUAL:
     case DECIDE_DOWN_PLANNED:
     case DECIDE_DOWN_QUORUM:
+    case DECIDE_DOWN_STARTING:
     case DECIDE_DOWN_NO_CANDIDATE:
         return down(f, w);
     case DECIDE_DEMOTED:
@@ -261,6 +264,9 @@ static const struct {
     [ADVICE_UNPROTECTED] = {"unprotected",
                             "$1 is down and may have commits that no replica has: start it"},
     [ADVICE_NO_CANDIDATE] = {"no-candidate", "$1 is down and no replica can take over: start it"},
+    [ADVICE_NODE_COMMAND] =
+        {"node-command",
+         "$1 is down and node_command starts it: wait, unless its error says otherwise"},
     [ADVICE_DEMOTED] =
         {"demoted",
          "$1 was the primary and is a replica now: check that the present primary is in the "

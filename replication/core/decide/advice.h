@@ -37,6 +37,7 @@ enum advice_id {
     ADVICE_QUORUM,
     ADVICE_UNPROTECTED,
     ADVICE_NO_CANDIDATE,
+    ADVICE_NODE_COMMAND, /* down, and node_command starts it */
     ADVICE_DEMOTED,
     ADVICE_NOT_LEADER,
     ADVICE_REFILLING,
@@ -52,6 +53,7 @@ struct advice_facts {
     const struct decision *decision;
     enum failover_mode mode;
     enum planned_state planned;
+    bool starts_primary; /* node_command is starting the primary, or will try again */
 };
 
 struct advice {

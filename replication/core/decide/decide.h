@@ -58,6 +58,7 @@ enum decide_verdict {
     DECIDE_DOWN_PLANNED, /* down during planned work: no failover by itself */
     DECIDE_DOWN_QUORUM,  /* down, and too few members can be revoked: promoting could lose writes */
     DECIDE_DOWN_TOO_SOON, /* down, but the last failover ended only just (the shell's anti-flap) */
+    DECIDE_DOWN_STARTING, /* down, but node_command is starting it (node_repair.h; the shell's) */
     DECIDE_REFILLING,     /* the writer restarted: clients wait until its quorum has its position */
     DECIDE_DOWN_NO_CANDIDATE, /* down, nobody is eligible (see candidates) */
     DECIDE_DEMOTED,           /* the announced writer is a replica now and nobody succeeded it */

@@ -1,0 +1,47 @@
+#include "status.h"
+
+#include "replication/base/attrs.h"
+#include "replication/cluster/cluster_node_repair.h"
+#include "replication/manager_private.h"
+
+/* Only the leader knows what node_command does. */
+static bool is_for_leader(const struct cluster *c, int i)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    const bool serves = n->obs.streaming || i == cluster_last_primary(c);
+    return c->failover_conf.node_command[0] && c->decide_policy.mode != FAILOVER_FOLLOW &&
+           cluster_authority(c) != AUTHORITY_HELD && !n->found &&
+           (n->health.verdict == HEALTH_DOWN || (n->health.verdict == HEALTH_OK && !serves));
+}
+
+static void repair_row(struct table *t, const struct cluster *c, int i)
+{
+    const struct node_repair *r = &c->nodes[i]->repair;
+    const int percent = cluster_node_repair_percent(c, i);
+    const bool elsewhere = is_for_leader(c, i);
+    table_cell(t, c->conf.name);
+    table_cell(t, cluster_node_name(c, i));
+    table_cell(t, elsewhere ? "leader" : node_repair_name(r->state));
+    if (percent >= 0)
+        table_cell_i64(t, percent);
+    else
+        table_cell(t, NULL);
+    if (elsewhere)
+        table_cellf(t, "is left to the leader (%s): see tanist status there", cluster_decider(c));
+    else if (percent >= 0)
+        table_cellf(t, "%s: %d %%", node_repair_text(r->state), percent);
+    else
+        table_cell(t, node_repair_text(r->state));
+    table_cell(t, r->error[0] && r->state != NODE_REPAIR_NONE ? r->error : NULL);
+}
+
+struct table *status_repairs(struct manager *m)
+{
+    static const char *const columns[] = {"cluster",        "node",        "repair",
+                                          "repair_percent", "repair_note", "repair_error"};
+    struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
+    for (int i = 0; t && i < m->n_clusters; i++)
+        for (int j = 0; j < m->clusters[i]->n_nodes; j++)
+            repair_row(t, m->clusters[i], j);
+    return t;
+}

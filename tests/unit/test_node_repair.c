@@ -1,0 +1,329 @@
+/* What node_command is asked to do with a node, and when it is asked nothing. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include <string.h>
+
+#include "replication/base/str.h"
+#include "replication/core/decide/node_repair.h"
+
+enum { PRIMARY, REPLICA, NODE };
+
+/* pg0 is the primary of timeline 2, which began at 1000. The two others stream from it. */
+static struct view v;
+static struct decide_memory m;
+static struct decision d;
+static struct node_repair_facts f;
+static struct node_repair r;
+
+static void serve(int i, enum topo_role role, uint32_t timeline, lsn_t lsn)
+{
+    struct view_node *n = &v.nodes[i];
+    n->seen = true;
+    n->timeline = timeline;
+    n->health = (struct health){.verdict = HEALTH_OK, .reason = HEALTH_ANSWERS};
+    n->obs = (struct observation){.role = role,
+                                  .system_identifier = 7,
+                                  .flush_lsn = lsn,
+                                  .replay_lsn = lsn,
+                                  .streaming = role == ROLE_REPLICA,
+                                  .sender_host = "pg0",
+                                  .sender_port = 5432,
+                                  .primary_conninfo_host = "pg0",
+                                  .primary_conninfo_port = 5432};
+}
+
+static void stop(int i, enum health_reason reason)
+{
+    v.nodes[i].health = (struct health){.verdict = HEALTH_DOWN, .reason = reason, .since = f.now};
+}
+
+static void lose_primary(enum decide_verdict verdict)
+{
+    stop(PRIMARY, HEALTH_REFUSED);
+    d = (struct decision){.verdict = verdict, .kept = -1};
+}
+
+static int set_up(void **state)
+{
+    static const char *const names[] = {"pg0", "pg1", "pg2"};
+    (void)state;
+    view_init(&v, "main");
+    for (int i = 0; i < 3; i++) {
+        (void)str_copy(v.nodes[view_add_node(&v, names[i])].host, TOPO_HOST_MAX, names[i]);
+        serve(i, i == PRIMARY ? ROLE_PRIMARY : ROLE_REPLICA, 2, 2000);
+    }
+    v.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 1000}}};
+    m = (struct decide_memory){.system_identifier = 7, .timeline = 2, .writer = "pg0"};
+    d = (struct decision){.verdict = DECIDE_STEADY, .kept = PRIMARY};
+    f = (struct node_repair_facts){.view = &v, .memory = &m, .decision = &d, .now = USEC_PER_SEC};
+    r = (struct node_repair){0};
+    (void)node_repair_next(&r, &f, NODE);
+    return 0;
+}
+
+/* Returns the first step within so many seconds. */
+static struct node_repair_step step_within(int node, int seconds)
+{
+    struct node_repair_step step = {0};
+    for (int i = 0; i < seconds * 10 && !step.action && !step.cancel; i++) {
+        f.now += 100 * USEC_PER_MS;
+        v.nodes[node].watched_to = f.now;
+        step = node_repair_next(&r, &f, node);
+    }
+    return step;
+}
+
+#define ASKS(node, seconds, what) \
+    assert_int_equal(step_within(node, seconds).action, NODE_ACTION_##what)
+#define ENDS(result)                            \
+    node_repair_ended(&r, NODE_RESULT_##result, \
+                      NODE_RESULT_##result == NODE_RESULT_DONE ? "" : "why", f.now)
+
+static void a_stopped_replica_is_started_and_then_rewound(void **state)
+{
+    (void)state;
+    ASKS(NODE, 100, NONE);
+    stop(NODE, HEALTH_SILENT);
+    for (int i = 0; i < 20; i++) {
+        ASKS(NODE, 9, START_REPLICA);
+        ENDS(AGAIN);
+        assert_string_equal(r.error, "why");
+    }
+    ASKS(NODE, 9, START_REPLICA);
+    ENDS(FAILED);
+    ASKS(NODE, 9, REWIND);
+    ENDS(DONE);
+    assert_int_equal(r.state, NODE_REPAIR_CATCHING_UP);
+    serve(NODE, ROLE_REPLICA, 2, 2000);
+    ASKS(NODE, 100, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_NONE);
+    assert_string_equal(r.error, "");
+}
+
+static void an_old_primary_is_never_started_as_it_is(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_PRIMARY, 1, 1100);
+    d.fenced = 1 << NODE;
+    ASKS(NODE, 1, REWIND);
+    ENDS(FAILED);
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 2, REWIND);
+    ENDS(AGAIN);
+    lose_primary(DECIDE_DOWN_NO_CANDIDATE);
+    ASKS(NODE, 100, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_WAITING);
+}
+
+/* decide() does not count a second name of the primary as fenced. */
+static void another_name_of_the_primary_is_not_rewound(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_PRIMARY, 2, 2000);
+    ASKS(NODE, 100, NONE);
+}
+
+static void a_diverged_replica_is_rewound(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_REPLICA, 1, 1100);
+    ASKS(NODE, 2, NONE);
+    ASKS(NODE, 2, REWIND);
+}
+
+static void rejoin_command_wins(void **state)
+{
+    (void)state;
+    f.has_rejoin_command = true;
+    serve(NODE, ROLE_PRIMARY, 1, 1100);
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 100, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_HOOK);
+}
+
+static void only_automatic_copies_a_replica_whose_wal_is_gone(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_REPLICA, 2, 1500);
+    for (int i = 0; i < 11; i++) {
+        v.nodes[NODE].obs.streaming = i == 5;
+        ASKS(NODE, 1, NONE);
+    }
+    ASKS(NODE, 2, REWIND);
+    ENDS(NEEDS_COPY);
+    ASKS(NODE, 1000, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_NEEDS_REBUILD);
+    f.automatic_rebuild = f.hands_off = true;
+    ASKS(NODE, 100, NONE);
+    f.hands_off = false;
+    ASKS(NODE, 1, STOP);
+    ENDS(DONE);
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 1, CLONE);
+    ENDS(DONE);
+    v.nodes[NODE].health.reason = HEALTH_STARTING_LONG;
+    ASKS(NODE, 10, NONE);
+    serve(NODE, ROLE_REPLICA, 2, 2000);
+    ASKS(NODE, 1, DISCARD);
+    ENDS(AGAIN);
+    ASKS(NODE, 2, DISCARD);
+    ENDS(DONE);
+    ASKS(NODE, 100, NONE);
+}
+
+static void a_delayed_or_paused_replica_is_not_stuck(void **state)
+{
+    (void)state;
+    struct observation *o = &v.nodes[NODE].obs;
+    o->streaming = false;
+    o->delayed = true;
+    ASKS(NODE, 100, NONE);
+    o->delayed = false;
+    o->replay_paused = true;
+    ASKS(NODE, 100, NONE);
+}
+
+static void hands_off(void **state)
+{
+    (void)state;
+    bool *const reasons[] = {&v.nodes[NODE].drained, &f.hands_off, &v.nodes[NODE].found, &v.tilt};
+    stop(NODE, HEALTH_REFUSED);
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        *reasons[i] = true;
+        ASKS(NODE, 100, NONE);
+        *reasons[i] = false;
+    }
+    assert_int_equal(r.state, NODE_REPAIR_LEFT_ALONE);
+    f.run = NODE_REPAIR_RUN_WORKS;
+    ASKS(NODE, 100, NONE);
+    f.run = NODE_REPAIR_NO_RUN;
+    m.writer[0] = '\0';
+    ASKS(NODE, 100, NONE);
+    m.writer[0] = 'p';
+    f.busy = 1 << NODE;
+    ASKS(NODE, 100, NONE);
+    f.busy = 0;
+    ASKS(NODE, 1, NONE);
+    ASKS(NODE, 2, START_REPLICA);
+}
+
+static void the_primary_is_started_only_if_nothing_replaces_it(void **state)
+{
+    (void)state;
+    lose_primary(DECIDE_DOWN_TOO_SOON);
+    ASKS(PRIMARY, 100, NONE);
+    d.verdict = DECIDE_DOWN_QUORUM;
+    f.run = NODE_REPAIR_RUN_WAITS;
+    ASKS(PRIMARY, 100, NONE);
+    f.run = NODE_REPAIR_NO_RUN;
+    m.target[0] = 'x';
+    ASKS(PRIMARY, 100, NONE);
+    m.target[0] = '\0';
+    v.nodes[REPLICA].timeline = 3;
+    ASKS(PRIMARY, 100, NONE);
+    v.nodes[REPLICA].timeline = 2;
+    stop(PRIMARY, HEALTH_SILENT);
+    ASKS(PRIMARY, 100, NONE);
+    stop(PRIMARY, HEALTH_REFUSED);
+    ASKS(PRIMARY, 2, START_PRIMARY);
+    assert_true(node_repair_starts_primary(&r, f.now + 29 * USEC_PER_SEC));
+    assert_false(node_repair_starts_primary(&r, f.now + 30 * USEC_PER_SEC));
+    f.automatic_rebuild = true;
+    ENDS(NEEDS_COPY);
+    assert_false(node_repair_starts_primary(&r, f.now));
+    ASKS(PRIMARY, 2, START_PRIMARY);
+    ENDS(DONE);
+    assert_true(node_repair_starts_primary(&r, f.now));
+}
+
+static void a_node_that_was_promoted_unseen_is_started_as_the_primary(void **state)
+{
+    (void)state;
+    lose_primary(DECIDE_DOWN_QUORUM);
+    (void)str_copy(m.target, sizeof(m.target), "pg2");
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 2, START_REPLICA);
+    ENDS(REFUSED);
+    const struct node_repair_step step = step_within(NODE, 2);
+    assert_int_equal(step.action, NODE_ACTION_START_PRIMARY);
+    assert_int_equal(step.timeline, 3);
+}
+
+static void a_rebuild_is_refused_or_ends_with_its_primary(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    assert_int_equal(node_repair_rebuild(&r, &f, PRIMARY, &e), ERR_REFUSED);
+    m.quorum = (struct quorum_record){.n = 1, .c = {{.k = 2}}};
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
+    assert_non_null(strstr(e.text, "tanist drain pg2"));
+    v.nodes[NODE].drained = true;
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), 0);
+    ASKS(NODE, 1, STOP);
+    ENDS(DONE);
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 1, CLONE);
+    assert_null(step_within(NODE, 1000).cancel);
+    m.timeline++;
+    assert_non_null(step_within(NODE, 1).cancel);
+    ENDS(FAILED);
+    assert_false(node_repair_rebuilding(&r));
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
+}
+
+static void a_new_leader_discards_what_the_last_one_may_have_left(void **state)
+{
+    (void)state;
+    r = (struct node_repair){0};
+    v.nodes[NODE].obs.streaming = false;
+    ASKS(NODE, 5, NONE);
+    v.nodes[NODE].obs.streaming = true;
+    ASKS(NODE, 1, DISCARD);
+}
+
+static void output_is_parsed(void **state)
+{
+    (void)state;
+    static struct node_report report;
+    assert_false(node_report_take(&report, "pg_rewind: a=b"));
+    assert_false(node_report_take(&report, "tanist: no fact"));
+    assert_true(node_report_take(&report, "tanist: later=1"));
+    assert_true(node_report_take(&report, "tanist: progress=1/0"));
+    assert_int_equal(node_report_percent(&report), -1);
+    assert_true(node_report_take(&report, "tanist: progress=30/20"));
+    assert_true(node_report_take(&report, "tanist: progress=1/18446744073709551615"));
+    assert_int_equal(node_report_percent(&report), 100);
+    assert_true(node_report_take(&report, "tanist: error=set a=b"));
+    assert_string_equal(report.error, "set a=b");
+    assert_true(node_report_take(&report, "tanist: checkpoint=1/A"));
+    assert_int_equal(report.checkpoint, 0x10000000A);
+    for (int i = 0; i < 2 * NODE_REPORT_WARNINGS_MAX; i++)
+        assert_true(node_report_take(&report, "tanist: warning=w"));
+    assert_int_equal(report.n_warnings, NODE_REPORT_WARNINGS_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup(name, set_up)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_stopped_replica_is_started_and_then_rewound),
+        TEST(an_old_primary_is_never_started_as_it_is),
+        TEST(another_name_of_the_primary_is_not_rewound),
+        TEST(a_diverged_replica_is_rewound),
+        TEST(rejoin_command_wins),
+        TEST(only_automatic_copies_a_replica_whose_wal_is_gone),
+        TEST(a_delayed_or_paused_replica_is_not_stuck),
+        TEST(hands_off),
+        TEST(the_primary_is_started_only_if_nothing_replaces_it),
+        TEST(a_node_that_was_promoted_unseen_is_started_as_the_primary),
+        TEST(a_rebuild_is_refused_or_ends_with_its_primary),
+        TEST(a_new_leader_discards_what_the_last_one_may_have_left),
+        TEST(output_is_parsed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
