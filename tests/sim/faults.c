@@ -282,6 +282,8 @@ void sim_faults_operator(struct sim *s)
 /* The old writer goes on for those who reach it, while its successor is looked for. */
 void sim_faults_run(struct sim *s)
 {
+    if (s->layout.zones_only)
+        return;
     sim_trouble_run(s);
     const int writer = s->check.newest_writer;
     if (writer < 0 || !aims(s, 50))

@@ -58,12 +58,18 @@ kill 'CONT', @receivers;
 waitpid $insert, 0;
 poll_until(sub { settled('pg3, pg4') });
 
+# ---- a switchover within the zone ----
+$t->wait_ready(writer => 'pg1');
+is(($t->cli('switchover', '--to', 'pg2', '--yes'))[0], 0, 'the neighbour, which is no member, takes over');
+$t->safe_psql('app', 'INSERT INTO t VALUES (0)');
+eventually_ok(sub { settled('pg3, pg4') }, 'its quorum lies in the other zone') or diag(explain(cluster()));
+
 # ---- the primary's zone is lost ----
 my $mark = $t->log_offset;
-$c->kill9($_) for qw(pg2 pg1);
+$c->kill9($_) for qw(pg1 pg2);
 my $new = $t->wait_for_event('failover.announced', $mark)->{node};
 is($zone{$new}, 'west', 'a failover follows');
-is($c->sql($new, 'SELECT count(*) FROM t', 'app'), 101, 'no acknowledged commit is lost');
+is($c->sql($new, 'SELECT count(*) FROM t', 'app'), 102, 'no acknowledged commit is lost');
 eventually_ok(sub { cluster()->{write_reason} eq 'no-quorum' }, 'commits wait');
 like(cluster()->{quorum}, qr/^any 1 of pg[12]$/, "for the other zone, not for the new primary's neighbour");
 is(cluster()->{losable_zones}, 'east', 'the remaining zone must not be lost');

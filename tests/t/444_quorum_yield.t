@@ -3,6 +3,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Readiness;
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
@@ -10,7 +11,7 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => 'wal_retrieve_retry_interval = 200ms');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
-my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', quorum_yield => '1s' } });
+my $t = Readiness::daemon(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', quorum_yield => '2s' } });
 $t->start;
 
 sub cluster { return ($t->console('SHOW CLUSTERS'))[0] }
@@ -31,6 +32,7 @@ $c->freeze('pg2');
 insert('a commit does not wait for a replica that hangs');
 ok($t->wait_for_event('quorum.yielded', $mark), 'an event says so');
 is_deeply([ @{ cluster() }{qw(quorum quorum_yielded failover_safe failover_reason can_write)} ], [ undef, 't', 'f', 'unprotected', 't' ], 'and status');
+is(Readiness::metric($t, 'tanist_cluster_quorum_yielded'), 1, 'and a metric');
 $c->thaw('pg2');
 ok($t->wait_for_event('quorum.restored', $mark), 'the replica catches up');
 like(names('pg1'), qr/^ANY 1/, 'commits wait for it again');

@@ -18,7 +18,7 @@ my @t = map {
     Tanist->new(
         cluster  => $c,
         settings => {
-            failover     => { mode => 'automatic', synchronous => 'quorum', quorum_zone => 'other', quorum_yield => '1s' },
+            failover     => { mode => 'automatic', synchronous => 'quorum', quorum_zone => 'other', quorum_yield => '2s' },
             'node pg1'   => { zone => 'east' },
             'node pg2'   => { zone => 'west' },
             coordination => { etcd => $etcd->urls, name => "t$_", address => "t$_" } })
@@ -38,7 +38,7 @@ eventually_ok(sub { all_say(losable_zones => 'east, west') }, 'every member know
 
 # ---- shared settings ----
 my ($other) = grep { !$_->decides } @t;
-for my $change ([ failover => quorum_yield => 'off', '1s' ], [ failover => quorum_zone => 'any', 'other' ], [ 'node pg2' => zone => 'north', 'west' ]) {
+for my $change ([ failover => quorum_yield => 'off', '2s' ], [ failover => quorum_zone => 'any', 'other' ], [ 'node pg2' => zone => 'north', 'west' ]) {
     my ($section, $key, $wrong, $right) = @$change;
     my $mark = $other->log_offset;
     $other->set($section, $key => $wrong)->reload;
@@ -69,6 +69,11 @@ $other->wait_for_event('node.up', $mark, node => 'pg2');
 eventually_ok(sub { cluster($other)->{verdict} eq 'down-quorum' }, 'the next leader promotes nothing');
 $c->start('pg1');
 ok($other->wait_for_event('quorum.restored', $mark), 'it restores the quorum when the primary is back');
-is($c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 2, 'no acknowledged commit is lost');
+
+# ---- after a switchover the old primary is the missing replica ----
+$other->wait_ready(writer => 'pg1');
+is(($other->cli('switchover', '--yes'))[0], 0, 'a switchover');
+is($other->wire->query('INSERT INTO t VALUES (1)', 60 * $TestEnv::slow)->{error}, undef, 'commits do not wait for the old primary');
+is($c->sql('pg2', 'SELECT count(*) FROM t', 'app'), 3, 'no acknowledged commit is lost');
 
 done_testing;
