@@ -50,6 +50,15 @@ groups:
           action: Check etcd, then run `tanist status` on each tanist.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnobodydecides
 
+      - alert: TanistEtcdQuota
+        expr: tanist_etcd_size_bytes >= tanist_etcd_quota_bytes / 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The etcd of cluster {{ $labels.cluster }} has used half of its quota
+          action: Start etcd with `--auto-compaction-retention=1h`, then run `etcdctl defrag`.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistetcdquota
+
       - alert: TanistTwoPrimaries
         expr: sum by (instance, job, cluster) (tanist_node_primary) > 1
         for: 1m

@@ -111,14 +111,15 @@ static struct table *metrics_pools(const struct table *all)
 /* Each tanist tells of itself. */
 static struct table *metrics_members(const struct proxy *p)
 {
-    static const char *const columns[] = {"cluster", "decides", "may_write"};
-    struct table *all = status_members(p->manager), *t = table_new(columns, 3);
+    static const char *const columns[] = {"cluster",  "decides",    "may_write",
+                                          "failsafe", "etcd_bytes", "etcd_quota_bytes"};
+    struct table *all = status_members(p->manager),
+                 *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int row = 0; all && t && row < table_n_rows(all); row++) {
         if (strcmp(table_value(all, row, "here"), "t") != 0)
             continue;
-        table_copy(t, all, row, table_find(all, "cluster"));
-        table_copy(t, all, row, table_find(all, "decides"));
-        table_copy(t, all, row, table_find(all, "may_write"));
+        for (size_t i = 0; i < ARRAY_LEN(columns); i++)
+            table_copy(t, all, row, table_find(all, columns[i]));
     }
     table_free(all);
     return t;

@@ -86,6 +86,12 @@ const struct metric metrics[] = {
           .help = "1 if this tanist is the leader of the cluster. Only with [coordination]."),
     GAUGE("tanist_cluster_write_permit", MEMBERS, "cluster", .column = "may_write",
           .help = "1 if this tanist may send writes to the primary. Only with [coordination]."),
+    GAUGE("tanist_cluster_failsafe_active", MEMBERS, "cluster", .column = "failsafe",
+          .is = "active", .help = "1 while the members renew the write lease without etcd."),
+    GAUGE("tanist_etcd_size_bytes", MEMBERS, "cluster", .column = "etcd_bytes",
+          .help = "Size of etcd's database."),
+    GAUGE("tanist_etcd_quota_bytes", MEMBERS, "cluster", .column = "etcd_quota_bytes",
+          .help = "The size at which etcd refuses writes."),
 
     /* Nodes */
     GAUGE("tanist_node_up", NODES, "cluster,node", .column = "state", .is = "ok",

@@ -91,3 +91,51 @@ int statefile_lock(const char *dir, const char *name, int *held, struct err *e)
                    "another state_dir",
                    name, dir);
 }
+
+static int write_whole(int fd, const char *p, size_t n)
+{
+    while (n > 0) {
+        const ssize_t put = write(fd, p, n);
+        if (put < 0 && errno == EINTR)
+            continue;
+        if (put < 0)
+            return -1;
+        p += put;
+        n -= (size_t)put;
+    }
+    return fsync(fd);
+}
+
+/* The rename is durable only when the directory is. */
+static int sync_dir(const char *dir, struct err *e)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "%s", dir);
+    int rc = 0;
+    if (fsync(fd) != 0)
+        rc = err_errno(e, errno, "%s: fsync", dir);
+    close(fd);
+    return rc;
+}
+
+int statefile_replace(const char *dir, const char *path, struct slice text, struct err *e)
+{
+    char temp[1024];
+    if ((size_t)snprintf(temp, sizeof(temp), "%s.new", path) >= sizeof(temp))
+        return err_set(e, ERR_LIMIT, "state_dir is too long a path");
+    const int fd = statefile_create(dir, temp, e);
+    if (fd < 0)
+        return fd;
+    int rc = 0;
+    if (write_whole(fd, text.p, text.n) != 0)
+        rc = err_errno(e, errno, "%s: write", temp);
+    close(fd);
+    if (rc == 0 && rename(temp, path) != 0)
+        rc = err_errno(e, errno, "%s: rename", temp);
+    if (rc != 0) {
+        unlink(temp);
+        return rc;
+    }
+    return sync_dir(dir, e);
+}

@@ -8,6 +8,7 @@
 #include "cluster_errand.h"
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
+#include "cluster_failsafe.h"
 #include "cluster_observe.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
@@ -82,8 +83,9 @@ static void take_state(struct cluster *c)
     if (anew && k->state.writer[0] && !decides)
         take_fork(c);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
-    /* Any journal may have to found the store anew. Held clients do not wait for that. */
-    if (k->state.writer[0] && council_mark_before(c->seat.journaled, k->newest))
+    /* Any journal may have to found the store anew. Held clients do not wait for that. A new reign must be on disk before a
+     * promotion, or a restart in failsafe mode would confirm the old one. */
+    if ((k->state.writer[0] || anew) && council_mark_before(c->seat.journaled, k->newest))
         cluster_journal_now(c);
     if (anew) {
         c->seat.reign = k->state.reign;
@@ -160,6 +162,22 @@ static void log_etcd(struct cluster *c)
     }
 }
 
+/* One line an hour while etcd's database is large. */
+static void watch_quota(struct cluster *c)
+{
+    static const usec_t AGAIN = 3600 * USEC_PER_SEC;
+    const usec_t now = clock_now(c->clock);
+    const struct store_usage u = store_usage(c->store);
+    char text[256];
+    struct strbuf b;
+    store_measure(c->store);
+    strbuf_init(&b, text, sizeof(text));
+    if (now < c->seat.quota_log_at || !council_quota_low(u.size, u.quota, &b))
+        return;
+    log_event(LOG_WARNING, "etcd.quota", LOG_KV({"cluster", c->conf.name}), 1, "%s", text);
+    c->seat.quota_log_at = now + AGAIN;
+}
+
 /* ---- questions and answers ---- */
 
 static void on_answer(void *arg, const struct register_answer *a)
@@ -175,6 +193,8 @@ static void on_answer(void *arg, const struct register_answer *a)
     }
     log_trouble(c);
     log_etcd(c);
+    if (k->store)
+        watch_quota(c);
     look_at_office(c);
     if (!k->trouble && k->store)
         take_state(c);
@@ -259,6 +279,7 @@ void cluster_council_tick(struct cluster *c)
     if (c->seat.revision == k->state_revision && (drained || council_counted(k)))
         council_follow(k);
     publish_permit(c->publish, c->index, council_permit(k));
+    cluster_failsafe_tick(c);
     cluster_etcd_send(c);
 }
 
@@ -276,11 +297,14 @@ static void name_self(struct council_self *self, const struct coordination_conf 
 static void set_policy(struct cluster *c, const struct repl_conf *conf)
 {
     struct council_policy *p = &c->council->policy;
+    c->seat.failsafe.wanted = conf->coordination.failsafe;
+    const bool failsafe = cluster_failsafe_enabled(c);
     council_policy_default(p);
     c->seat.may_decide = conf->coordination.decide;
     p->decides = may_decide(c);
     p->counted = c->quorum_policy.k > 0;
     p->patience = conf->coordination.patience;
+    p->failsafe = failsafe;
     if (!p->counted) /* a silent member is waited for until its permit has run out */
         c->failover_policy.hold_timeout = p->patience + 2 * USEC_PER_SEC;
 }
@@ -297,6 +321,7 @@ void cluster_council_configure(struct cluster *c, const struct repl_conf *conf)
         name_self(&self, &conf->coordination, conf->version);
         council_init(c->council, &self, &none);
         c->council->newest = c->seat.journaled;
+        cluster_failsafe_load(c);
         c->seat.on_answer = on_answer;
         c->errands = cluster_errands_new();
         store_bell(c->store, c->conf.name, on_bell, c);
@@ -320,10 +345,12 @@ bool cluster_council_part(struct cluster *c)
         return true;
     if (!c->council->leaving) {
         council_leave(c->council);
+        cluster_failsafe_close(c);
         c->seat.part_until = now + PART_MAX;
     }
     if (now >= c->seat.part_until)
         return true;
+    cluster_failsafe_save(c);
     cluster_etcd_send(c);
     return false;
 }

@@ -2,6 +2,8 @@
 
 #include "cluster_state.h"
 #include "replication/base/bug.h"
+#include "replication/core/coordination/seats.h"
+#include "replication/etcd/store.h"
 
 /* After a promotion, replicas reconnect and members renew their permits within this time. */
 static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
@@ -28,6 +30,9 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     const struct council *k = c->council;
     if (!k)
         return ETCD_UNUSED;
+    /* A state without an answer of etcd comes from failsafe mode. */
+    if (failsafe_state_of(k, now) == FAILSAFE_ACTIVE || (!k->store && k->state.reign))
+        return ETCD_LOST;
     const bool young = now - c->began < council_patience(k) && !k->trouble;
     if (!k->store || (!k->state.reign && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
@@ -103,6 +108,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     struct cluster_readiness *s = &c->readiness;
     const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
     const int primary = cluster_rank(c, &unplanned, &s->candidates);
+    const struct store_usage etcd = c->store ? store_usage(c->store) : (struct store_usage){0};
     return (struct readiness_facts){
         .check_fails = s->check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,
@@ -113,6 +119,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .unwritable_for = s->unwritable_since ? now - s->unwritable_since : 0,
         .client_hold = c->failover_conf.client_hold,
         .etcd = etcd_state(c, now),
+        .quota_low = council_quota_low(etcd.size, etcd.quota, NULL),
+        .excluded = c->council && failsafe_state_of(c->council, now) == FAILSAFE_EXCLUDED,
         .has_leader = has_leader(c, now),
         .has_permit = now < publish_permitted_until(c->publish, c->index),
         .others_reach_primary = others_reach_primary(c, primary, now),

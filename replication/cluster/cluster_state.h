@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "cluster_agree.h"
+#include "cluster_failsafe.h"
 #include "cluster_readiness.h"
 #include "journal.h"
 #include "replication/action/actions.h"
@@ -132,9 +133,12 @@ struct cluster_seat {
     usec_t part_until;
     struct council_mark journaled;
     struct cluster_agree agree;
+    struct cluster_failsafe failsafe;
     /* When a failure of etcd is logged next (0: there is none), and whether it was. */
     usec_t etcd_log_at;
     bool etcd_logged;
+    /* When a low quota may be logged again. */
+    usec_t quota_log_at;
     /* Receives etcd's answers to the council's requests. */
     void (*on_answer)(void *arg, const struct register_answer *a);
 };

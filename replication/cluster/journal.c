@@ -210,10 +210,9 @@ int journal_decode(const char *text, size_t n, struct journal_record *out, struc
     }
 }
 
-static int path_of(const char *dir, const char *cluster, const char *suffix,
-                   char out[JOURNAL_PATH_MAX], struct err *e)
+static int path_of(const char *dir, const char *cluster, char out[JOURNAL_PATH_MAX], struct err *e)
 {
-    const int n = snprintf(out, JOURNAL_PATH_MAX, "%s/%s.journal%s", dir, cluster, suffix);
+    const int n = snprintf(out, JOURNAL_PATH_MAX, "%s/%s.journal", dir, cluster);
     if (n < 0 || n >= JOURNAL_PATH_MAX)
         return err_set(e, ERR_LIMIT, "state_dir is too long a path");
     return 0;
@@ -222,7 +221,7 @@ static int path_of(const char *dir, const char *cluster, const char *suffix,
 int journal_load(const char *dir, const char *cluster, struct journal_record *out, struct err *e)
 {
     char path[JOURNAL_PATH_MAX], text[JOURNAL_TEXT_MAX];
-    int rc = path_of(dir, cluster, "", path, e);
+    int rc = path_of(dir, cluster, path, e);
     if (rc < 0)
         return rc;
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -250,53 +249,10 @@ int journal_load(const char *dir, const char *cluster, struct journal_record *ou
     return 0;
 }
 
-static int write_whole(int fd, const char *p, size_t n)
-{
-    while (n > 0) {
-        const ssize_t put = write(fd, p, n);
-        if (put < 0 && errno == EINTR)
-            continue;
-        if (put < 0)
-            return -1;
-        p += put;
-        n -= (size_t)put;
-    }
-    return fsync(fd);
-}
-
-/* The rename is durable only when the directory is. */
-static int sync_dir(const char *dir, struct err *e)
-{
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return err_errno(e, errno, "%s", dir);
-    int rc = 0;
-    if (fsync(fd) != 0)
-        rc = err_errno(e, errno, "%s: fsync", dir);
-    close(fd);
-    return rc;
-}
-
 int journal_store(const char *dir, const struct journal_record *r, struct err *e)
 {
-    char path[JOURNAL_PATH_MAX], temp[JOURNAL_PATH_MAX], text[JOURNAL_TEXT_MAX];
-    int rc = path_of(dir, r->cluster, "", path, e);
-    if (rc == 0)
-        rc = path_of(dir, r->cluster, ".new", temp, e);
+    char path[JOURNAL_PATH_MAX], text[JOURNAL_TEXT_MAX];
+    const int rc = path_of(dir, r->cluster, path, e);
     const int n = rc == 0 ? journal_encode(r, text, sizeof(text), e) : rc;
-    if (n < 0)
-        return n;
-    const int fd = statefile_create(dir, temp, e);
-    if (fd < 0)
-        return fd;
-    if (write_whole(fd, text, (size_t)n) != 0)
-        rc = err_errno(e, errno, "%s: write", temp);
-    close(fd);
-    if (rc == 0 && rename(temp, path) != 0)
-        rc = err_errno(e, errno, "%s: rename", temp);
-    if (rc != 0) {
-        unlink(temp);
-        return rc;
-    }
-    return sync_dir(dir, e);
+    return n < 0 ? n : statefile_replace(dir, path, (struct slice){text, (size_t)n}, e);
 }

@@ -48,8 +48,12 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
      .max = 600 * USEC_PER_SEC,
      .doc =
          "TTL of the write lease. With asynchronous replication: how long clients can write while "
-         "etcd cannot be reached. A failover waits as long for a tanist that does not answer. The "
+         "neither etcd nor failsafe mode renews it. A failover waits as long for a tanist that "
+         "does not answer. The "
          "same for all tanists of a cluster. In quorum mode writes go on without limit."},
+    {ROW(failsafe), .type = CONF_BOOL, .def = "on",
+     .doc = "Whether writes go on without etcd while all tanists confirm the primary to each "
+            "other. It takes effect if it is on in all of them, and not in follow mode."},
 };
 
 static int check_url(const char *url, struct err *e)

@@ -39,6 +39,10 @@ struct store {
     uint64_t store, term;
     int64_t revision;
 
+    struct store_usage usage;
+    /* When it is asked for next, in ms of the loop. */
+    uint64_t measure_at;
+
     char trouble[REGISTER_WHY_MAX];
     /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
     bool writes_fail;
@@ -354,6 +358,38 @@ void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), v
     b->arg = arg;
     list_push_back(&s->bells, &b->node);
     bell_close(b, 0);
+}
+
+/* ---- The quota ----------------------------------------------------------------------------------------------------- */
+
+/* A failed request leaves the last figures. */
+static void on_metrics_end(void *arg, const struct store_http_end *end)
+{
+    struct store_usage *u = &((struct store *)arg)->usage;
+    u->asked = false;
+    if (!end->whole)
+        return;
+    u->size = store_text_metric(end->text, end->n, "etcd_mvcc_db_total_size_in_bytes");
+    u->quota = store_text_metric(end->text, end->n, "etcd_server_quota_backend_bytes");
+}
+
+/* The metrics need no login, and before etcd 3.6 nothing else tells the quota. */
+void store_measure(struct store *s)
+{
+    enum { EVERY_MS = 60000, PATIENCE_MS = 5000 };
+    const uint64_t now = uv_now(s->reopen.loop);
+    struct store_post p = {.patience_ms = PATIENCE_MS, .on_end = on_metrics_end, .arg = s};
+    struct store_call *call;
+    if (s->closing || s->usage.asked || now < s->measure_at)
+        return;
+    s->usage.asked = true;
+    s->measure_at = now + EVERY_MS;
+    post(s, "/metrics", &p, &call);
+}
+
+struct store_usage store_usage(const struct store *s)
+{
+    return s->usage;
 }
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */

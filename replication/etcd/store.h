@@ -33,6 +33,16 @@ void store_txn(struct store *s, const char *cluster, const struct register_txn *
  * or not at all while the store is away: nothing may depend on it but speed. One bell for each cluster. */
 void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), void *arg);
 
+/* The size of etcd's database and its quota in bytes; 0: not known. */
+struct store_usage {
+    uint64_t size, quota;
+    /* A request for them is under way. */
+    bool asked;
+};
+/* Reads them from /metrics of one endpoint, unless that was tried in the last minute. The result comes later. */
+void store_measure(struct store *s);
+struct store_usage store_usage(const struct store *s);
+
 /* For people: the endpoint that answered last, and why requests fail (empty: they do not). */
 const char *store_endpoint(const struct store *s);
 const char *store_trouble(const struct store *s);

@@ -311,6 +311,21 @@ bool store_text_watched(const char *line, size_t n, struct store_failure *f)
     return goes_on;
 }
 
+uint64_t store_text_metric(const char *text, size_t n, const char *name)
+{
+    char start[128], number[32];
+    const size_t length = (size_t)snprintf(start, sizeof(start), "\n%s ", name);
+    BUG_ON(length >= sizeof(start));
+    const char *at = n ? memmem(text, n, start, length) : NULL;
+    if (!at)
+        return 0;
+    const size_t left = n - (size_t)(at - text) - length;
+    snprintf(number, sizeof(number), "%.*s", (int)(left < sizeof(number) ? left : sizeof(number)),
+             at + length);
+    const double value = strtod(number, NULL);
+    return value > 0 && value < 0x1p63 ? (uint64_t)value : 0;
+}
+
 bool store_text_wants_login(const struct store_failure *f)
 {
     return f->code == STORE_CODE_TOKEN ||

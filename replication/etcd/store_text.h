@@ -33,6 +33,8 @@ bool store_text_answer(const char *text, size_t n, const char *prefix, const cha
 char *store_text_token(const char *text, size_t n, struct store_failure *f);
 /* One line of a watch: false with f set if the watch is over, though its connection may stay open. */
 bool store_text_watched(const char *line, size_t n, struct store_failure *f);
+/* The value of a metric without labels in the text of /metrics; 0 if it is missing or not positive. */
+uint64_t store_text_metric(const char *text, size_t n, const char *name);
 /* The error says that the token is missing, too old or unknown: nothing was done, and another login helps. */
 bool store_text_wants_login(const struct store_failure *f);
 

@@ -14,20 +14,48 @@ static void cell_age(struct table *t, usec_t age)
         table_cell_i64(t, age / USEC_PER_MS);
 }
 
-/* Why the member differs, or why this one cannot use etcd. Returns borrowed text, perhaps b's, or NULL. */
+/* Appends what keeps this member from using etcd as it should. */
+static void add_own_reason(const struct cluster *c, const struct seat *s, struct strbuf *b)
+{
+    const struct store_usage u = store_usage(c->store);
+    const bool failsafe = !council_counted(c->council) && cluster_failsafe_describe(c, b);
+    const char *trouble = cluster_claim_trouble(c);
+    if (s->state == SEAT_SILENT || s->failsafe)
+        trouble = c->council->trouble ? council_trouble_text(c->council->trouble)
+                                      : store_trouble(c->store);
+    else if (failsafe || cluster_describe_difference(c, b))
+        return;
+    if (trouble)
+        strbuf_addf(b, "%s%s", failsafe && trouble[0] ? ". " : "", trouble);
+    else
+        (void)council_quota_low(u.size, u.quota, b);
+}
+
+/* Why the member differs, or what is wrong between this one and etcd. Returns b's text, or NULL. */
 static const char *reason(const struct cluster *c, const struct seat *s, struct strbuf *b)
 {
-    if (s->here && s->state == SEAT_SILENT)
-        return c->council->trouble ? council_trouble_text(c->council->trouble)
-                                   : store_trouble(c->store);
-    if (s->here && cluster_describe_difference(c, b))
-        return b->p;
     if (s->here)
-        return cluster_claim_trouble(c);
-    if (s->state != SEAT_DIFFERS)
-        return NULL;
-    strbuf_addf(b, "its configuration differs: %s", s->difference);
-    return b->p;
+        add_own_reason(c, s, b);
+    else if (s->state == SEAT_DIFFERS)
+        strbuf_addf(b, "its configuration differs: %s", s->difference);
+    return b->n ? b->p : NULL;
+}
+
+/* Each member knows these of itself. */
+static void own_cells(struct table *t, const struct cluster *c, const struct seat *s, usec_t now)
+{
+    const struct store_usage u = store_usage(c->store);
+    const uint64_t bytes[] = {u.size, u.quota};
+    if (s->here)
+        table_cell(t, failsafe_state_name(failsafe_state_of(c->council, now)));
+    else
+        table_cell(t, s->failsafe ? failsafe_state_name(FAILSAFE_ACTIVE) : NULL);
+    for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
+        if (s->here && bytes[i])
+            table_cell_u64(t, bytes[i]);
+        else
+            table_cell(t, NULL);
+    }
 }
 
 static void member_row(struct table *t, const struct cluster *c, int i)
@@ -56,13 +84,15 @@ static void member_row(struct table *t, const struct cluster *c, int i)
     table_cell(t, s.version);
     table_cell(t, reason(c, &s, &b));
     table_cell_bool(t, s.may_write);
+    own_cells(t, c, &s, now);
 }
 
 struct table *status_members(struct manager *m)
 {
     static const char *const columns[] = {
-        "cluster", "member", "address",   "here",    "decides", "since",  "since_ms", "may_decide",
-        "state",   "writer", "permit_ms", "if_lost", "version", "reason", "may_write"};
+        "cluster",  "member",     "address",   "here",     "decides",    "since",
+        "since_ms", "may_decide", "state",     "writer",   "permit_ms",  "if_lost",
+        "version",  "reason",     "may_write", "failsafe", "etcd_bytes", "etcd_quota_bytes"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++) {
         const struct cluster *c = m->clusters[i];

@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster_agree.h"
 #include "replication/conf/repl_conf_coordination.h"
+#include "replication/core/coordination/seats.h"
 #include "replication/etcd/store.h"
 
 enum { RETRY_MS = 100 };
@@ -41,6 +42,7 @@ static void on_check_answer(void *arg, const struct register_answer *a)
     for (int i = 0; i < a->n_rows; i++)
         if (strcmp(a->rows[i].key, "settings") == 0)
             (void)str_copy(r->settings, sizeof(r->settings), a->rows[i].value);
+    (void)council_settings_cut_guard(r->settings);
 }
 
 /* Sends a write whose condition never holds, since no key has revision 1. etcd checks the permission and its quota all the same.
@@ -80,6 +82,18 @@ static void warn_of_difference(const struct check *k, const char *cluster)
     free(own);
 }
 
+static void warn_of_quota(struct check *k, struct store *s, const char *url)
+{
+    char text[256];
+    struct strbuf b;
+    store_measure(s);
+    while (store_usage(s).asked)
+        (void)uv_run(&k->loop, UV_RUN_ONCE);
+    strbuf_init(&b, text, sizeof(text));
+    if (council_quota_low(store_usage(s).size, store_usage(s).quota, &b))
+        fprintf(k->out, "warning: etcd %s: %s\n", url, text);
+}
+
 /* Returns false if the endpoint is of no use. */
 static bool ask_endpoint(struct check *k, struct store *s, const char *url)
 {
@@ -101,6 +115,7 @@ static bool ask_endpoint(struct check *k, struct store *s, const char *url)
     }
     k->first_store = k->result.store;
     fprintf(k->out, "etcd %s: ok\n", url);
+    warn_of_quota(k, s, url);
     return true;
 }
 

@@ -45,12 +45,34 @@ void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum council_ask aske
         k->agreement.differs = false;
     if (s->bug == SIM_BUG_OWN_LEASE)
         k->agreement.lease = (struct council_lease_rules){k->policy.counted, k->policy.patience};
+    if (s->bug == SIM_BUG_NEWCOMER_LEADS &&
+        k->failsafe.roster.mark != k->failsafe.record.roster.mark)
+        k->failsafe.released = k->failsafe.roster.mark;
     int n = 0;
     for (int i = 0; s->bug == SIM_BUG_GONE_IS_DRAINED && i < k->n_members; i++)
         if (!k->members[i].vanished)
             k->members[n++] = k->members[i];
     if (s->bug == SIM_BUG_GONE_IS_DRAINED)
         k->n_members = n;
+}
+
+void sim_bugs_promised(struct sim *s, struct sim_daemon *d)
+{
+    if (s->bug == SIM_BUG_BROKEN_PROMISE)
+        d->m.seat.k.failsafe.promised_at = 0;
+}
+
+void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d)
+{
+    struct failsafe *f = &d->m.seat.k.failsafe;
+    int confirming = 1;
+    for (int i = 0; i < f->n_sessions; i++)
+        confirming += f->sessions[i].confirms;
+    if ((s->bug == SIM_BUG_STALE_POST && confirming == f->record.roster.n) ||
+        (s->bug == SIM_BUG_MAJORITY_CONFIRMS && 2 * (1 + f->n_sessions) > f->record.roster.n))
+        f->confirmed_at = f->posted_at;
+    if (s->bug == SIM_BUG_NO_FAILSAFE)
+        f->confirmed_at = 0;
 }
 
 void sim_bugs_bell(struct sim *s, struct sim_daemon *d, bool of_state)

@@ -106,6 +106,7 @@ static bool serves(const struct sim *s, const struct sim_daemon *d, int writer)
 /* I6. Who has served once knows the writer, and it lives. In the first second workers hear of it one after the other. */
 void sim_check_refused(struct sim *s, struct sim_daemon *d)
 {
+    sim_failsafe_check_refused(s, d);
     if (s->store_only && s->quorum.k && d->seen.acked_at && s->now > SIM_SEC)
         sim_check_fail(s, "I6: in quorum mode a lost store refuses no write",
                        "t%d has writer %d, the store has %d", d->index, d->m.topology.writer,

@@ -39,9 +39,11 @@ enum sim_event_kind {
     SIM_EV_STORE_AT,   /* a transaction reaches the store: a = request, id */
     SIM_EV_STORE_BACK, /* its answer reaches the daemon */
     SIM_EV_STORE_LATE, /* nobody waits for it any more */
-    SIM_EV_TROUBLE,    /* a fault of several daemons begins or ends */
-    SIM_EV_BELL,       /* something changed in the store */
-    SIM_EV_RESTORE,    /* the next step of restore.c */
+    SIM_EV_POST_AT,    /* a post of failsafe mode reaches its node: id */
+    SIM_EV_POST_BACK,
+    SIM_EV_TROUBLE, /* a fault of several daemons begins or ends */
+    SIM_EV_BELL,    /* something changed in the store */
+    SIM_EV_RESTORE, /* the next step of restore.c */
     SIM_EV_NR
 };
 

@@ -15,13 +15,18 @@ enum trouble {
     TROUBLE_SILENT,    /* bells do not ring */
     TROUBLE_BEHIND,    /* a member answers readings with what was */
     TROUBLE_DELETE,    /* somebody deletes the register of a member */
-    TROUBLE_NR
+    TROUBLE_NR,
+    /* Only an outage plans these. */
+    TROUBLE_CRASH = TROUBLE_NR,
+    TROUBLE_SWITCHOVER
 };
 
 static usec_t some_ms(struct sim *s, uint32_t n)
 {
     return (usec_t)sim_below(s, n) * SIM_MS;
 }
+
+static void plan_outage(struct sim *s);
 
 void sim_trouble_init(struct sim *s)
 {
@@ -39,6 +44,7 @@ void sim_trouble_init(struct sim *s)
         s->trouble_kinds &= ~(1u << TROUBLE_STOP | 1u << TROUBLE_PAUSE);
     }
     sim_restore_init(s);
+    plan_outage(s);
     sim_push(s, 2 * SIM_SEC + some_ms(s, 3000), (struct sim_event){.kind = SIM_EV_TROUBLE});
 }
 
@@ -94,6 +100,14 @@ static void apply(struct sim *s, int trouble, int daemon, int how, bool on)
         if (on)
             sim_store_delete(s, daemon);
         break;
+    case TROUBLE_CRASH:
+        if (on && !s->store_only)
+            sim_faults_crash(s, &s->daemons[daemon]);
+        break;
+    case TROUBLE_SWITCHOVER:
+        if (on && !s->store_only)
+            sim_decider(s)->m.switchover_wanted = true;
+        break;
     default:
         BUG("no trouble");
     }
@@ -128,6 +142,36 @@ static void plan(struct sim *s, int trouble, int daemon, usec_t delay, usec_t ti
                                 .b = daemon,
                                 .c = how,
                                 .id = (uint64_t)time});
+}
+
+static void plan_cut(struct sim *s, int daemon, usec_t delay, usec_t time)
+{
+    sim_push(s, delay,
+             (struct sim_event){.kind = SIM_EV_TROUBLE,
+                                .a = -1 - TROUBLE_CUT,
+                                .b = daemon,
+                                .c = 3,
+                                .id = (uint64_t)time});
+}
+
+/* Daemons write in failsafe mode, one of them may restart, and one that reaches the store may want another primary. */
+static void plan_outage(struct sim *s)
+{
+    const struct sim_store *t = &s->store;
+    const usec_t time = 20 * SIM_SEC;
+    if (t->outage == OUTAGE_NONE)
+        return;
+    if (t->outage == OUTAGE_ALL)
+        plan(s, TROUBLE_LOST, 0, t->outage_at, time);
+    for (int i = 0; t->outage != OUTAGE_ALL && i < s->n_daemons; i++)
+        if (i != t->spared)
+            plan_cut(s, i, t->outage_at, time);
+    if (t->outage == OUTAGE_NEWCOMER)
+        begin(s, TROUBLE_CUT, t->spared, 3, t->outage_at + SIM_SEC);
+    const int crashed = (int)sim_below(s, (uint32_t)s->n_daemons * 2);
+    if (crashed < s->n_daemons)
+        plan(s, TROUBLE_CRASH, crashed, t->outage_at + some_ms(s, 12000), SIM_MS);
+    plan(s, TROUBLE_SWITCHOVER, 0, t->outage_at + 6 * SIM_SEC + some_ms(s, 4000), SIM_MS);
 }
 
 /* A run begins, and somebody who may write to the old primary does not hear of it; or the one that leads it is gone for a while,

@@ -104,7 +104,10 @@ void sim_files_tick(struct sim *s, struct sim_daemon *d)
 void sim_files_check_recorded(struct sim *s, const char *text)
 {
     char common[FILE_TEXT_MAX], changed[FILE_TEXT_MAX];
-    s->store.files.recorded = text;
+    static char plain[FILE_TEXT_MAX];
+    BUG_ON(!str_copy(plain, sizeof(plain), text));
+    (void)council_settings_cut_guard(plain);
+    s->store.files.recorded = text = plain;
     sim_trace(s, "settings are recorded");
     if (strcmp(text, text_of(s, FILE_COMMON, common)) != 0 &&
         strcmp(text, text_of(s, FILE_CHANGED, changed)) != 0)

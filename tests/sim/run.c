@@ -61,7 +61,7 @@ static bool is_inside(enum sim_event_kind kind)
         [SIM_EV_WRITE_BACK] = true,  [SIM_EV_TX_NEXT] = true,     [SIM_EV_TX_XID] = true,
         [SIM_EV_TX_BACK] = true,     [SIM_EV_ASK_BACK] = true,    [SIM_EV_ADOPT] = true,
         [SIM_EV_GRACE] = true,       [SIM_EV_STORE_BACK] = true,  [SIM_EV_STORE_LATE] = true,
-        [SIM_EV_BELL] = true,
+        [SIM_EV_BELL] = true,        [SIM_EV_POST_BACK] = true,
     };
     return inside[kind];
 }
@@ -117,6 +117,8 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STORE_AT:
     case SIM_EV_STORE_BACK:
     case SIM_EV_STORE_LATE:
+    case SIM_EV_POST_AT:
+    case SIM_EV_POST_BACK:
     case SIM_EV_BELL:
         sim_store_event(s, ev);
         break;

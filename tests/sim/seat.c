@@ -32,6 +32,7 @@ void sim_seat_start(struct sim *s, struct sim_daemon *d)
     council_policy_default(&p);
     council_init(&a->k, &self, &p);
     sim_files_load(s, d);
+    sim_failsafe_start(s, d);
     if (s->bug != SIM_BUG_TRUSTS_BACKUP || s->store.restore != RESTORE_DONE)
         a->k.newest = d->durable_mark;
 }
@@ -210,7 +211,7 @@ static void take_state(struct sim *s, struct sim_daemon *d)
     if (k->state.reign && (!decides || (anew && k->state.writer[0])))
         take_record(s, d, decides);
     (void)sim_manager_publish(s, d, TOPO_NO_WRITER, true, 0, 0);
-    if (k->state.writer[0]) {
+    if (k->state.writer[0] || anew) {
         d->durable = d->m.memory;
         d->durable_mark = k->newest;
     }
@@ -324,6 +325,7 @@ void sim_seat_tick(struct sim *s, struct sim_daemon *d)
     if (a->revision == a->k.state_revision && (drained || council_counted(&a->k)))
         council_follow(&a->k);
     a->permit = council_permit(&a->k);
+    sim_failsafe_tick(s, d);
     pump(s, d);
     sim_manager_drained(s, d);
 }

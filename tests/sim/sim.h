@@ -134,20 +134,25 @@ enum sim_bug {
     SIM_BUG_NO_FETCH,         /* the preferred node is promoted without what it lacks */
     SIM_BUG_NO_PRIORITY,      /* priorities are not looked at */
     /* of several daemons */
-    SIM_BUG_LATE_PERMIT,     /* a permit is counted from the answer */
-    SIM_BUG_BELL_PERMIT,     /* a bell is taken for a permit */
-    SIM_BUG_OLD_OFFICE,      /* authority is looked at only when a run begins */
-    SIM_BUG_BLIND_OFFICE,    /* the office is taken without comparing */
-    SIM_BUG_EARLY_LIST,      /* who must let go is listed before the hold, not with it */
-    SIM_BUG_GONE_IS_DRAINED, /* a member whose register vanished counts as drained */
-    SIM_BUG_TIMEOUT_IS_NO,   /* what got no answer is taken for not written */
-    SIM_BUG_DEAF_WATCH,      /* the state is looked at only when a bell says that it changed */
-    SIM_BUG_BUSY_FOLLOWER,   /* who does not decide repairs all the same */
-    SIM_BUG_NO_SECOND_LOOK,  /* clients hear of commits though the permit has run out */
-    SIM_BUG_OLD_SESSION,     /* a node goes on to obey the decider before */
-    SIM_BUG_UNEQUAL_LEADER,  /* a daemon whose file differs decides all the same */
-    SIM_BUG_OWN_LEASE,       /* its permit follows its own file, not the recorded settings */
-    SIM_BUG_TRUSTS_BACKUP,   /* a daemon that starts believes whatever the store shows */
+    SIM_BUG_LATE_PERMIT,       /* a permit is counted from the answer */
+    SIM_BUG_BELL_PERMIT,       /* a bell is taken for a permit */
+    SIM_BUG_OLD_OFFICE,        /* authority is looked at only when a run begins */
+    SIM_BUG_BLIND_OFFICE,      /* the office is taken without comparing */
+    SIM_BUG_EARLY_LIST,        /* who must let go is listed before the hold, not with it */
+    SIM_BUG_GONE_IS_DRAINED,   /* a member whose register vanished counts as drained */
+    SIM_BUG_TIMEOUT_IS_NO,     /* what got no answer is taken for not written */
+    SIM_BUG_DEAF_WATCH,        /* the state is looked at only when a bell says that it changed */
+    SIM_BUG_BUSY_FOLLOWER,     /* who does not decide repairs all the same */
+    SIM_BUG_NO_SECOND_LOOK,    /* clients hear of commits though the permit has run out */
+    SIM_BUG_OLD_SESSION,       /* a node goes on to obey the decider before */
+    SIM_BUG_BROKEN_PROMISE,    /* a leader does not wait for leases that it has confirmed */
+    SIM_BUG_NEWCOMER_LEADS,    /* a daemon outside of the roster takes the office */
+    SIM_BUG_STALE_POST,        /* a post whose counter stands still confirms */
+    SIM_BUG_MAJORITY_CONFIRMS, /* more than half of the roster renew a lease */
+    SIM_BUG_NO_FAILSAFE,       /* confirmations renew no lease */
+    SIM_BUG_UNEQUAL_LEADER,    /* a daemon whose file differs decides all the same */
+    SIM_BUG_OWN_LEASE,         /* its permit follows its own file, not the recorded settings */
+    SIM_BUG_TRUSTS_BACKUP,     /* a daemon that starts believes whatever the store shows */
     SIM_BUG_NR
 };
 

@@ -34,6 +34,7 @@ void sim_store_init(struct sim *s)
     s->store.now.revision = 1;
     s->store.then = s->store.now;
     sim_files_init(s);
+    sim_failsafe_init(s);
 }
 
 /* ---- the registers ---- */
@@ -214,6 +215,10 @@ void sim_store_event(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STORE_LATE:
         answered(s, ev, true);
         break;
+    case SIM_EV_POST_AT:
+    case SIM_EV_POST_BACK:
+        sim_failsafe_event(s, ev);
+        break;
     case SIM_EV_BELL:
         if (d->m.alive)
             sim_seat_bell(s, d, ev->c);
@@ -270,5 +275,7 @@ void sim_store_clear(struct sim *s)
     s->store.now.revision++;
     s->store.then = s->store.now;
     s->store.state.reign = 0;
+    for (int i = 0; i < s->n_daemons; i++)
+        s->store.failsafe[i].file = (struct failsafe_record){0};
     s->store.served_from = sim_id(s);
 }

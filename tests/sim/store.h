@@ -54,6 +54,35 @@ struct sim_files {
     const char *recorded;
 };
 
+/* A session's application_name on a node. */
+struct sim_post {
+    int node, pid;
+    uint64_t inc;
+    char text[FAILSAFE_POST_MAX];
+};
+
+/* One daemon's part in failsafe mode (failsafe_council.c). */
+struct sim_failsafe {
+    bool on;
+    struct failsafe_record file;
+    /* Its session and its post that has no answer yet; 0: none. */
+    uint64_t session, request;
+    int node;
+    char post[FAILSAFE_POST_MAX];
+    struct sim_post shown;
+    struct failsafe_answer answer;
+};
+
+/* A long outage, during which the operator asks for a switchover. */
+enum sim_outage {
+    OUTAGE_NONE = 0,
+    OUTAGE_ALL,
+    /* One daemon is spared. */
+    OUTAGE_OTHERS,
+    /* The same, and that one has never reached the store before. */
+    OUTAGE_NEWCOMER
+};
+
 struct sim_store {
     bool on;     /* false: one daemon that needs none */
     bool lost;   /* no quorum: nobody gets an answer that counts */
@@ -65,6 +94,12 @@ struct sim_store {
     usec_t lost_at;
     struct sim_picture now, then, backup;
     struct sim_files files;
+    struct sim_failsafe failsafe[SIM_DAEMONS_MAX];
+    enum sim_outage outage;
+    usec_t outage_at;
+    int spared;
+    /* When failsafe mode last promised nothing to some daemon. */
+    usec_t unready_at;
     enum sim_restore restore;
     uint64_t served_from; /* older requests are over */
     int founder;          /* the daemon that starts first after it */
@@ -95,6 +130,17 @@ void sim_files_correct(struct sim *s);
 /* Invariants: the key `settings` is written; a daemon has authority. */
 void sim_files_check_recorded(struct sim *s, const char *text);
 void sim_files_check_leader(struct sim *s, const struct sim_daemon *d);
+
+/* failsafe_council.c */
+void sim_failsafe_init(struct sim *s);
+void sim_failsafe_start(struct sim *s, struct sim_daemon *d);
+void sim_failsafe_save(struct sim *s, struct sim_daemon *d);
+void sim_failsafe_tick(struct sim *s, struct sim_daemon *d);
+void sim_failsafe_event(struct sim *s, const struct sim_event *ev);
+void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d);
+/* bugs_council.c: a post was made; its answer was taken. */
+void sim_bugs_promised(struct sim *s, struct sim_daemon *d);
+void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d);
 
 /* restore.c */
 void sim_restore_init(struct sim *s);

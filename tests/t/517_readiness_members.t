@@ -53,6 +53,7 @@ subtest 'one member cannot reach the primary' => sub {
 };
 
 subtest 'etcd is away' => sub {
+    eventually_ok(sub { 2 == grep { ($_->console('SHOW MEMBERS'))[0]{failsafe} eq 'ready' } $leader, $other }, 'both are in the roster');
     $etcd->kill9('m1');
     eventually_ok(sub { Readiness::cluster($leader)->{failover_reason} eq 'no-etcd' }, 'a failover would not work');
     is(Readiness::metric($leader, 'tanist_cluster_failover_possible'), 0, 'says the metric, too');
@@ -62,7 +63,11 @@ subtest 'etcd is away' => sub {
 subtest 'a member starts while etcd is away' => sub {
     $other->stop;
     $other->start(topology => 0);
-    Readiness::says($other, refuses('no-etcd'), 'it refuses logins');
+    Readiness::says($other, $Readiness::WELL, 'the leader confirms its journal');
+    $other->stop;
+    unlink $other->dir . '/prod.journal' or die "unlink: $!\n";
+    $other->start(topology => 0);
+    Readiness::says($other, refuses('no-etcd'), 'without a journal it refuses logins');
 };
 
 subtest 'the primary dies while etcd is away' => sub {

@@ -23,7 +23,9 @@ my ($leader, $other) = map {
 $_->start for $leader, $other;
 Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well") for $leader, $other;
 
-subtest 'etcd is away' => sub {
+subtest 'etcd is away, and one member has no failsafe mode' => sub {
+    $other->set(coordination => failsafe => 'off')->write_conf;
+    $other->reload;
     $etcd->kill9('m1');
     Readiness::says($_, 'no-permit: status 6, readyz 503, login 57P03, metric 0', "$_->{name} refuses logins") for $leader, $other;
     is(Readiness::login($other, port => $other->{reads}), 'ok', 'but not on the port for reads');

@@ -4,6 +4,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
+use Readiness;
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
@@ -117,12 +118,33 @@ subtest 'the gateway is off' => sub {
     $etcd->stop('m1');
 };
 
+subtest 'the quota is half full' => sub {
+    my $small = EtcdCluster->new(members => 1, args => [ '--quota-backend-bytes', 8 << 20 ]);
+    my $t     = Readiness::daemon(cluster => $c, settings => { coordination => { name => 't', etcd => $small->urls } });
+    my $says  = qr/etcd has used \d of its 8 MB.*--auto-compaction-retention/;
+    unlike(($t->cli('check', '--live'))[2], $says, 'an empty etcd gets no warning');
+    poll_until(sub { $small->put('/x', 'x' x 200_000) && $small->ask('m1', '/v3/maintenance/status', {})->{dbSize} >= 4 << 20 });
+    my ($rc, undef, $err) = $t->cli('check', '--live');
+    is($rc, 0, 'check --live passes');
+    like($err, qr/^warning: .*$says/m, 'and warns');
+    $t->start;
+    like($t->wait_for_event('etcd.quota', 0)->{msg}, $says, 'so does the log');
+    eventually_ok(sub { (own($t)->{reason} // '') =~ $says }, 'and the status');
+    like(Readiness::cluster($t)->{advice}, qr/half of its quota/, 'and its advice');
+    is(Readiness::metric($t, 'tanist_etcd_quota_bytes'), 8 << 20, 'a metric has the quota');
+    cmp_ok(Readiness::metric($t, 'tanist_etcd_size_bytes'), '>=', 4 << 20, 'and one the size');
+    $t->stop;
+};
+
 subtest 'the quota is full' => sub {
     my $small = EtcdCluster->new(members => 1, args => [ '--quota-backend-bytes', 1 << 20 ]);
     my $t     = tanist(etcd => $small->urls);
     $t->start;
+    poll_until(sub { own($t)->{failsafe} eq 'ready' });
     poll_until(sub { !$small->ask('m1', '/v3/kv/put', { key => 'eA==', value => 'AAAA' x 100_000 }) && $small->{error} =~ /space exceeded/ });
     explained_ok($t, qr/quota is full: run etcdctl compact/);
+    ok($t->wait_for_event('failsafe.active', 0), 'failsafe mode begins');
+    is($t->safe_psql('app', 'SELECT txid_current() > 0'), 't', 'and writes go on');
     $t->stop;
 };
 done_testing();

@@ -1,4 +1,4 @@
-# The store is away. Quorum mode: writes go on, for nobody could promote without revoking. Asynchronous mode: they go on for
+# The store is away, and failsafe mode is off. Quorum mode: writes go on, for nobody could promote without revoking. Asynchronous mode: they go on for
 # coordination.patience, and wait then. When it is back all is as before, and no client saw an error.
 use strict;
 use warnings;
@@ -20,7 +20,7 @@ $c->wait_catchup;
 sub members
 {
     my (%failover) = @_;
-    my @t = map { Tanist->new(cluster => $c, settings => { failover => \%failover, coordination => { etcd => $etcd->urls, name => "t$_", patience => '4s' } }) } 1 .. 2;
+    my @t = map { Tanist->new(cluster => $c, settings => { failover => \%failover, coordination => { etcd => $etcd->urls, name => "t$_", patience => '4s', failsafe => 'off' } }) } 1 .. 2;
     $_->start(wait => 0) for @t;
     ok($_->wait_topology(0), "$_->{name} serves") for @t;
     eventually_ok(sub { grep { $_->decides } @t }, 'one decides');

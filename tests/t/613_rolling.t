@@ -136,9 +136,10 @@ $moved = while_clients_write(11, sub {
 });
 is($moved, 0, 'no client had to move');
 
-# Without etcd a new process would know no primary.
+# Without etcd, and without a member to confirm its journal, a new process would know no primary.
 my $idle = $t[0]->wire;
 $etcd->kill9('m1');
+pop(@t)->stop;
 is($t[0]->takeover(fail_ok => 1, topology => 0), 0, 'nobody takes over while etcd is away');
 is($idle->value('SELECT 1'), 1, 'the old process has its clients');
 is($t[0]->safe_psql('app', 'SELECT 2'), 2, 'and takes new ones');

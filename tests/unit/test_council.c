@@ -14,7 +14,7 @@
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS
 
-enum { ROWS = 8, MEMBERS = 3 };
+enum { ROWS = 12, MEMBERS = 3 };
 
 struct world {
     usec_t now;
@@ -26,6 +26,8 @@ struct world {
     } rows[ROWS];
     int n_rows;
     struct council c[MEMBERS];
+    /* The application_name of each member's session on the primary. */
+    char posts[MEMBERS][FAILSAFE_POST_MAX];
 };
 
 static int find(const struct world *w, const char *key)
@@ -79,13 +81,15 @@ static struct register_answer *answer(struct world *w, enum register_outcome out
 static bool ask(struct world *w, int i)
 {
     struct register_txn t;
-    if (!council_next(&w->c[i], w->now, 12345, &t))
+    if (!council_next(&w->c[i], w->now, 12345 + 2 * (uint64_t)w->revision, &t))
         return false;
     const bool good = holds(w, &t);
     if (good && t.n_changes)
         apply(w, &t);
     council_learn(&w->c[i], answer(w, good ? REGISTER_DONE : REGISTER_REFUSED), w->now);
     council_follow(&w->c[i]);
+    if (w->c[i].failsafe.unsaved)
+        failsafe_saved(&w->c[i]);
     return true;
 }
 
@@ -662,6 +666,209 @@ static void test_compare(void **state)
                          council_settings_digest("a.x 2\na.y 1\n"));
 }
 
+/* ---- failsafe mode ---- */
+
+static const char SETTINGS[] = "node.pg1 on\nnode.pg2 on\n";
+
+static void enable(struct world *w, int i, const struct failsafe_record *file)
+{
+    w->c[i].policy.failsafe = true;
+    council_set_settings(&w->c[i], SETTINGS);
+    failsafe_recall(&w->c[i], file, true, w->now);
+}
+
+/* Member 0 leads, and `members` are in the roster. */
+static struct world *make_failsafe(unsigned members)
+{
+    struct world *w = make(false);
+    for (int i = 0; i < MEMBERS; i++)
+        enable(w, i, &(struct failsafe_record){.id = 100 + (uint64_t)i});
+    settle(w, 0);
+    record(w, 0, "pg1");
+    pass(w, 10 * SEC, members);
+    assert_int_equal(failsafe_state_of(&w->c[0], w->now), FAILSAFE_READY);
+    return w;
+}
+
+static void post(struct world *w, int i)
+{
+    static struct failsafe_answer a;
+    static const struct decide_memory m = {.system_identifier = 7, .timeline = 1};
+    if (!failsafe_post(&w->c[i], w->now, w->posts[i]))
+        return;
+    a = (struct failsafe_answer){.lsn = (lsn_t)w->now};
+    for (int k = 0; k < MEMBERS; k++) {
+        a.rows[a.n_rows].pid = 1 + k;
+        str_copy(a.rows[a.n_rows++].post, FAILSAFE_POST_MAX, k == i ? "" : w->posts[k]);
+    }
+    failsafe_learn(&w->c[i], &a, &m, w->now);
+}
+
+/* Time in which `on_primary` post, and `at_store` reach the store. */
+static void outage(struct world *w, usec_t time, unsigned on_primary, unsigned at_store)
+{
+    for (const usec_t end = w->now + time; w->now < end; pass(w, 100 * MS, at_store))
+        for (int i = 0; i < MEMBERS; i++)
+            if (on_primary >> i & 1)
+                post(w, i);
+}
+
+static bool may_write(const struct world *w, int i)
+{
+    return w->now < council_permit(&w->c[i]);
+}
+
+/* The file goes through its text. */
+static void restart(struct world *w, int i, uint64_t journaled_reign)
+{
+    struct council *c = &w->c[i];
+    struct council_self self = c->self;
+    const struct council_policy p = c->policy;
+    struct failsafe_record file;
+    char text[FAILSAFE_TEXT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    council_write_failsafe(&c->failsafe.record, &b);
+    assert_true(council_read_failsafe(text, &file));
+    self.boot += 10;
+    council_init(c, &self, &p);
+    c->newest.reign = journaled_reign;
+    enable(w, i, &file);
+    text[FAILSAFE_ID_BYTES] = '\0';
+    assert_true(council_read_failsafe(text, &file));
+    assert_true(file.id == c->failsafe.id && !file.reign);
+}
+
+static void test_failsafe_needs_all(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    outage(w, 60 * SEC, 7, 0);
+    for (int i = 0; i < MEMBERS; i++) {
+        assert_int_equal(failsafe_state_of(&w->c[i], w->now), FAILSAFE_ACTIVE);
+        assert_int_equal(council_authority(&w->c[i], w->now), AUTHORITY_LOST);
+    }
+    /* Near failover_max_lag only the last half second counts, and the others know the position. */
+    w->c[1].risk = LOSS_RISK_HIGH;
+    assert_true(may_write(w, 1) && council_permit(&w->c[1]) < w->now + 500 * MS);
+    const struct decide_memory m = {.system_identifier = 7, .timeline = 1};
+    assert_true(council_reported_lsn(&w->c[0], &m) >= w->c[1].position_said.lsn);
+
+    /* The last post of the silent member stays on the primary. */
+    outage(w, 5 * SEC, 3, 0);
+    assert_false(may_write(w, 0));
+    assert_int_equal(failsafe_state_of(&w->c[0], w->now), FAILSAFE_WAITING);
+    assert_string_equal(failsafe_missing(&w->c[0], w->now), "t3");
+}
+
+static void test_failsafe_restart(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    outage(w, 10 * SEC, 7, 0);
+    restart(w, 2, 1);
+    assert_false(may_write(w, 2));
+    outage(w, SEC, 7, 0);
+    assert_true(may_write(w, 2));
+    assert_string_equal(w->c[2].state.writer, "pg1");
+
+    /* Its journal has seen a failover begin. */
+    restart(w, 2, 2);
+    outage(w, 5 * SEC, 7, 0);
+    assert_false(may_write(w, 0) || may_write(w, 2));
+
+    restart(w, 2, 1);
+    council_set_settings(&w->c[2], "node.pg1 on\n");
+    outage(w, 5 * SEC, 7, 0);
+    assert_false(may_write(w, 0) || may_write(w, 2));
+}
+
+static void test_failsafe_barrier(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    outage(w, 100 * SEC, 7, 1);
+    assert_int_equal(w->c[0].n_members, 2);
+    record(w, 0, "");
+    assert_true(may_write(w, 1));
+    const usec_t began = w->now;
+    while (!council_barrier(&w->c[0], 2, w->now, NULL))
+        outage(w, 100 * MS, 7, 1);
+    assert_false(may_write(w, 1) || may_write(w, 2));
+    assert_true(w->now - began < 5500 * MS);
+}
+
+static void test_failsafe_newcomer(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(3);
+    outage(w, 100 * SEC, 3, 4);
+    assert_int_equal(failsafe_state_of(&w->c[2], w->now), FAILSAFE_EXCLUDED);
+    assert_int_equal(council_authority(&w->c[2], w->now), AUTHORITY_LOST);
+    assert_true(may_write(w, 0));
+
+    /* A member that sees it withdraws, which ends the lease of the one that does not. */
+    w->c[1].policy.decides = false;
+    while (council_authority(&w->c[2], w->now) != AUTHORITY_HELD)
+        outage(w, 100 * MS, 3, 6);
+    record(w, 2, "");
+    council_drained(&w->c[1], 2);
+    assert_true(may_write(w, 0));
+    while (!council_barrier(&w->c[2], 2, w->now, NULL))
+        outage(w, 100 * MS, 3, 6);
+    assert_false(may_write(w, 0));
+}
+
+static void test_failsafe_leave(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(3);
+    restart(w, 1, 1);
+    pass(w, SEC, 3);
+    council_leave(&w->c[1]);
+    pass(w, 3 * SEC, 3);
+    assert_int_equal(w->c[0].failsafe.roster.n, 1);
+
+    /* After the last member has left, anybody may lead, and that member confirms nothing. */
+    council_leave(&w->c[0]);
+    settle(w, 0);
+    assert_true(w->c[0].left);
+    restart(w, 0, 1);
+    outage(w, SEC, 1, 4);
+    assert_false(may_write(w, 0));
+    assert_int_equal(council_authority(&w->c[2], w->now), AUTHORITY_HELD);
+}
+
+static void test_failsafe_old_version(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(3);
+    char why[COUNCIL_DIFFERENCE_MAX];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof(why));
+    const struct council_settings_pair uncut = {SETTINGS, w->rows[find(w, "settings")].value};
+    assert_int_equal(council_settings_compare(uncut, &b), COUNCIL_DIFFERS);
+    w->c[2].policy.failsafe = false;
+    pass(w, 5 * SEC, 7);
+    assert_int_equal(w->c[0].failsafe.roster.n, 0);
+    assert_string_equal(w->rows[find(w, "settings")].value, SETTINGS);
+    outage(w, 5 * SEC, 7, 0);
+    assert_false(may_write(w, 0));
+}
+
+static void test_idle_members_write_less(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    int64_t before = w->revision;
+    pass(w, 60 * SEC, 7);
+    assert_in_range(w->revision - before, 175, 185);
+    council_doubts(&w->c[2], true);
+    before = w->revision;
+    pass(w, 60 * SEC, 7);
+    assert_in_range(w->revision - before, 235, 245);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -687,6 +894,13 @@ int main(void)
         cmocka_unit_test(test_claim),
         cmocka_unit_test(test_keys_without_settings),
         cmocka_unit_test(test_compare),
+        cmocka_unit_test(test_failsafe_needs_all),
+        cmocka_unit_test(test_failsafe_restart),
+        cmocka_unit_test(test_failsafe_barrier),
+        cmocka_unit_test(test_failsafe_newcomer),
+        cmocka_unit_test(test_failsafe_leave),
+        cmocka_unit_test(test_failsafe_old_version),
+        cmocka_unit_test(test_idle_members_write_less),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -176,12 +176,30 @@ static void quotes_only_the_answer(void **state)
     assert_string_equal(f.why, "the answer is not etcd's JSON: a");
 }
 
+static void metrics(void **state)
+{
+    static const char text[] = "# HELP quota Bytes.\nquota_old 5\nquota 2.147483648e+09\noff -1\n"
+                               "odd NaN\nsize 20480";
+    (void)state;
+    assert_int_equal(store_text_metric(text, strlen(text), "quota"), 2147483648);
+    assert_int_equal(store_text_metric(text, strlen(text), "size"), 20480);
+    assert_int_equal(store_text_metric(text, strlen(text) - 2, "size"), 204);
+    assert_int_equal(store_text_metric(text, strlen(text), "off"), 0);
+    assert_int_equal(store_text_metric(text, strlen(text), "odd"), 0);
+    assert_int_equal(store_text_metric(text, strlen(text), "missing"), 0);
+    assert_int_equal(store_text_metric(NULL, 0, "size"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(requests),           cmocka_unit_test(answers),
-        cmocka_unit_test(no_answers),         cmocka_unit_test(too_many_registers),
-        cmocka_unit_test(watches_and_logins), cmocka_unit_test(quotes_only_the_answer),
+        cmocka_unit_test(requests),
+        cmocka_unit_test(answers),
+        cmocka_unit_test(no_answers),
+        cmocka_unit_test(too_many_registers),
+        cmocka_unit_test(watches_and_logins),
+        cmocka_unit_test(quotes_only_the_answer),
+        cmocka_unit_test(metrics),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

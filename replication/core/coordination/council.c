@@ -48,11 +48,15 @@ usec_t council_permit(const struct council *c)
         return 0;
     if (council_counted(c))
         return USEC_NEVER;
+    const usec_t confirmed = c->failsafe.confirmed_at;
+    const bool failsafe = confirmed > c->renewed_at;
+    const usec_t whole = failsafe ? confirmed + council_patience(c) : c->permit_until;
     if (c->risk != LOSS_RISK_HIGH)
-        return c->permit_until;
-    const usec_t renewed = c->renewed_at + RISK_PERMIT, grace = c->risk_since + RISK_GRACE;
+        return whole;
+    const usec_t renewed = (failsafe ? confirmed : c->renewed_at) + RISK_PERMIT;
+    const usec_t grace = c->risk_since + RISK_GRACE;
     const usec_t until = renewed > grace ? renewed : grace;
-    return until < c->permit_until ? until : c->permit_until;
+    return until < whole ? until : whole;
 }
 
 /* ---- the bound of a failover's loss ---- */
@@ -85,7 +89,7 @@ void council_watch_lag(struct council *c, const struct view *v, int primary, uin
 
 lsn_t council_reported_lsn(const struct council *c, const struct decide_memory *m)
 {
-    lsn_t highest = 0;
+    lsn_t highest = lsn_on(c->failsafe.position, m->system_identifier, m->timeline);
     for (int i = 0; i < c->n_members; i++) {
         const lsn_t lsn = lsn_on(c->members[i].position, m->system_identifier, m->timeline);
         highest = lsn > highest ? lsn : highest;
@@ -95,7 +99,9 @@ lsn_t council_reported_lsn(const struct council *c, const struct decide_memory *
 
 usec_t council_silent_until(const struct council *c)
 {
-    usec_t until = 0;
+    const usec_t promised = c->failsafe.promised_at;
+    usec_t until =
+        promised && roster_undrained(c, c->state.reign) ? promised + c->policy.patience : 0;
     for (int i = 0; i < c->n_members; i++) {
         const struct council_member *m = &c->members[i];
         if (m->drained < c->state.reign && m->changed_at + c->policy.patience > until)
@@ -160,20 +166,28 @@ bool council_others_doubt(const struct council *c, usec_t now)
     return false;
 }
 
+/* Quorum mode: a member that died or is cut off can do no harm, and a living one is not silent for long. One that has been idle gets a
+ * moment to notice the new reign. */
+static bool is_given_up(const struct council *c, const struct council_member *m, usec_t now)
+{
+    const usec_t silence = now - m->changed_at, late = c->policy.renew / 2;
+    if (!c->policy.counted)
+        return silence >= c->policy.patience + MARGIN;
+    return silence >= c->policy.renew + late &&
+           (!m->id || silence >= IDLE_RENEW + late || now - c->reign_seen_at >= late);
+}
+
 bool council_barrier(const struct council *c, uint64_t reign, usec_t now, const char **who)
 {
-    /* Quorum mode: a member that died or is cut off can do no harm, and a living one is not silent for long. */
-    const usec_t wait =
-        c->policy.counted ? c->policy.renew + c->policy.renew / 2 : c->policy.patience + MARGIN;
-    for (int i = 0; i < c->n_members; i++) {
-        const struct council_member *m = &c->members[i];
-        if (m->drained >= reign || now - m->changed_at >= wait)
-            continue;
-        if (who)
-            *who = m->name;
-        return false;
-    }
-    return c->state.reign >= reign;
+    const char *awaited = NULL;
+    for (int i = 0; i < c->n_members && !awaited; i++)
+        if (c->members[i].drained < reign && !is_given_up(c, &c->members[i], now))
+            awaited = c->members[i].name;
+    if (!awaited && !c->policy.counted && roster_promised(c, now))
+        awaited = roster_undrained(c, reign);
+    if (awaited && who)
+        *who = awaited;
+    return !awaited && c->state.reign >= reign;
 }
 
 usec_t council_heard_at(const struct council *c)
@@ -188,5 +202,5 @@ usec_t council_heard_at(const struct council *c)
 void council_leave(struct council *c)
 {
     c->leaving = true;
-    c->permit_until = 0;
+    c->permit_until = c->failsafe.confirmed_at = 0;
 }

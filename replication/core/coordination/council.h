@@ -3,9 +3,11 @@
  *
  * Registers:  state          what all publish: the writer, and the decider's record. Written by the decider only.
  *             decider        who decides; rewritten by its owner before `office` runs out.
- *             member/NAME.B  one of each process (B: its boot), rewritten every second: its permit to write.
+ *             member/NAME.B  one of each process (B: its boot), rewritten every second or two: its permit to write.
  *             settings       what must be equal in all members' files (council_settings.h). Written by the decider, or together
  *                            with the office by a member whose new values every other member has announced, too.
+ *             failsafe       the members that confirm each other's permits without the store (council_failsafe.h). Written by the
+ *                            decider.
  *
  * One rule for both kinds of right: the owner counts its time from the moment before it sent the write, the others from the
  * moment when they saw the register change, each by its own clock. Only a write that was done proves anything; a reading, a bell
@@ -16,6 +18,7 @@
 #ifndef TANIST_CORE_COUNCIL_H
 #define TANIST_CORE_COUNCIL_H
 
+#include "council_failsafe.h"
 #include "council_settings.h"
 #include "replication/core/decide/decide.h"
 #include "replication/core/decide/loss_bound.h"
@@ -34,6 +37,7 @@ enum {
 struct council_policy {
     bool decides;    /* may take the office */
     bool counted;    /* quorum mode: who is silent cannot do harm, and needs no permit */
+    bool failsafe;   /* takes part in failsafe mode */
     usec_t patience; /* how long a permit is good for */
     usec_t renew;    /* between two writes of a member; the decider writes twice as often */
     usec_t office;   /* how long the office is good for */
@@ -62,12 +66,6 @@ struct council_mark {
 };
 bool council_mark_before(struct council_mark a, struct council_mark b);
 
-/* How far a member has seen the primary write. */
-struct council_position {
-    uint64_t system_identifier, timeline;
-    lsn_t lsn;
-};
-
 struct council_member {
     char name[TOPO_NAME_MAX];
     uint64_t boot;
@@ -84,6 +82,12 @@ struct council_member {
     /* Its council_difference(), or empty, and its council_writes_barred(). */
     char difference[COUNCIL_DIFFERENCE_MAX];
     bool writes_barred;
+    /* Its id, 0 without failsafe mode; the mark of a roster that it has withdrawn from; another process has the id now. */
+    uint64_t id, withdrawn_from;
+    bool retired;
+    /* A later process with its id has left. */
+    bool outlived;
+    /* How far it has seen the primary write. */
     struct council_position position;
     int64_t revision;
     usec_t changed_at; /* when that revision was seen first */
@@ -103,7 +107,7 @@ enum council_ask {
     COUNCIL_TAKE,   /* the office */
     COUNCIL_RECORD, /* the state */
     COUNCIL_LEAVE,
-    COUNCIL_EXTEND, /* the office alone, while our workers drain and no permit is to be had */
+    COUNCIL_EXTEND, /* the office alone: our workers drain, or our permit is fresh */
     COUNCIL_ASK_NR
 };
 
@@ -132,6 +136,8 @@ struct council_agreement {
     uint64_t digest;
     /* Of `recorded`; 0: etcd has no settings. */
     int64_t revision;
+    /* The key ends with COUNCIL_SETTINGS_GUARD, which `recorded` leaves out. */
+    bool guarded;
     enum council_claim claim;
     char claimed_by[TOPO_NAME_MAX];
 
@@ -148,6 +154,7 @@ struct council {
     struct council_policy policy;
     struct council_self self;
     struct council_agreement agreement;
+    struct failsafe failsafe;
     enum council_trouble trouble;
     struct council_mark
         newest; /* ever seen; after council_init the shell puts the journal's here */
@@ -156,7 +163,8 @@ struct council {
     uint64_t store;
     int64_t revision;
     int64_t state_revision, decider_revision, member_revision; /* 0: not there */
-    struct council_state state;
+    struct council_state state; /* before the first answer it may be from failsafe_learn() */
+    usec_t reign_seen_at;
     char decider[TOPO_NAME_MAX]; /* empty: the office is free */
     uint64_t decider_boot, term;
     enum quorum_reason safe; /* what the decider says of a failover; set by its shell */
@@ -186,6 +194,8 @@ struct council {
     /* What is under way, and what comes next. */
     enum council_ask asked;
     usec_t sent_at, renew_at, retry_at, race_for;
+    /* When the oldest request without a later answer was sent; 0: there is none. */
+    usec_t unanswered_since;
     bool rung, leaving, left;
     bool wished; /* `wish` waits to be recorded */
     struct council_state wish;
@@ -233,7 +243,7 @@ usec_t council_permit(const struct council *c);
  * `primary` is the node that gets our clients' writes, or TOPO_NO_WRITER. */
 void council_watch_lag(struct council *c, const struct view *v, int primary, uint64_t max_lag,
                        usec_t now);
-/* Returns the highest position on the timeline of m that another member has reported, or 0. */
+/* Returns the highest position on the timeline of m that another member has reported or failsafe mode has read, or 0. */
 lsn_t council_reported_lsn(const struct council *c, const struct decide_memory *m);
 /* Returns until when members that have not confirmed the present reign may have acknowledged commits; 0: all have confirmed it. */
 usec_t council_silent_until(const struct council *c);

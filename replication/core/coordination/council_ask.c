@@ -61,6 +61,9 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
                                .decides = c->policy.decides,
                                .doubts = c->doubts,
                                .position = c->position,
+                               .id = c->policy.failsafe ? c->failsafe.id : 0,
+                               .withdrawn_from = roster_withdrawal(c),
+                               .retired = c->failsafe.retired,
                                .settings = c->agreement.digest,
                                .writes_barred = council_writes_barred(c)};
     (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);
@@ -69,6 +72,7 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
     (void)str_copy(m.address, sizeof(m.address), c->self.address);
     (void)str_copy(m.version, sizeof(m.version), c->self.version);
     c->position_sent = m.position;
+    c->failsafe.sent = m.withdrawn_from;
     c->sent = m.drained;
     c->said_doubts = m.doubts;
     own_key(c, key);
@@ -79,11 +83,14 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
 }
 
 /* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
- * shown as long, unless many restarts in a row would fill the council with them. */
+ * shown as long, unless many restarts in a row would fill the council with them. Under a promise a member may be silent and
+ * well. */
 static void forget_one(const struct council *c, struct register_txn *t, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++) {
         const struct council_member *m = &c->members[i];
+        if (m->id && m->drained != COUNCIL_GONE && roster_promised(c, now))
+            continue;
         const bool crowds = m->drained == COUNCIL_GONE && c->n_members > COUNCIL_MEMBERS_MAX / 4;
         if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.patience))
             continue;
@@ -95,15 +102,45 @@ static void forget_one(const struct council *c, struct register_txn *t, usec_t n
     }
 }
 
+/* The guard is written before the first roster, and removed after the last one. */
+static bool needs_guard(const struct council *c)
+{
+    return c->failsafe.roster.n > 0 || roster_wanted(c);
+}
+
+static bool guard_is_outdated(const struct council *c)
+{
+    return c->agreement.own[0] && c->agreement.guarded != needs_guard(c);
+}
+
 /* Returns false if etcd has our settings already. */
 static bool put_settings(struct council *c, struct register_txn *t)
 {
     const struct council_agreement *a = &c->agreement;
-    if (!a->own[0] || (a->revision && strcmp(a->own, a->recorded) == 0))
+    struct strbuf b;
+    if (!a->own[0] || (a->revision && strcmp(a->own, a->recorded) == 0 && !guard_is_outdated(c)))
         return false;
-    BUG_ON(!str_copy(c->text[2], sizeof(c->text[2]), a->own));
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    strbuf_addf(&b, "%s%s", a->own, needs_guard(c) ? COUNCIL_SETTINGS_GUARD : "");
+    BUG_ON(b.truncated);
     compare(t, "settings", a->revision);
     change(t, "settings", c->text[2]);
+    return true;
+}
+
+/* Returns false if the roster stays as it is. */
+static bool put_roster(struct council *c, struct register_txn *t, usec_t now, uint64_t random)
+{
+    struct roster r;
+    struct strbuf b;
+    if (!roster_next(c, now, &r))
+        return false;
+    r.mark = random | 1;
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    council_write_roster(&r, &b);
+    BUG_ON(b.truncated);
+    compare(t, "failsafe", c->failsafe.revision);
+    change(t, "failsafe", c->text[2]);
     return true;
 }
 
@@ -112,7 +149,7 @@ static bool gives_up_office(const struct council *c)
     return c->leaving || !c->policy.decides || c->agreement.differs;
 }
 
-static void fill_renew(struct council *c, struct register_txn *t, usec_t now)
+static void fill_renew(struct council *c, struct register_txn *t, usec_t now, uint64_t random)
 {
     if (!c->leaving)
         compare(t, "state", c->followed);
@@ -124,7 +161,7 @@ static void fill_renew(struct council *c, struct register_txn *t, usec_t now)
         o.name[0] = '\0';
     put_office(c, t, &o);
     /* The decider's settings are recorded anew if a node has moved, or the key was deleted. */
-    if (!gives_up_office(c) && !put_settings(c, t))
+    if (!gives_up_office(c) && !put_settings(c, t) && !put_roster(c, t, now, random))
         forget_one(c, t, now);
 }
 
@@ -163,6 +200,23 @@ usec_t council_look_at(const struct council *c)
     return c->rung && !c->asked ? c->sent_at + LOOK_GAP * c->n_members : USEC_NEVER;
 }
 
+static bool has_news(const struct council *c, usec_t now)
+{
+    struct roster next;
+    if (c->said != c->drained || c->said_doubts != c->doubts ||
+        c->agreement.said != council_announcement(c) || roster_has_news(c, now))
+        return true;
+    return holds_office(c, now) &&
+           (gives_up_office(c) || guard_is_outdated(c) || roster_next(c, now, &next));
+}
+
+/* Nobody needs to know soon what this member has heard of the primary, and failsafe mode covers a late renewal. */
+static bool is_idle(const struct council *c, usec_t now)
+{
+    return roster_armed(c) && !c->risk && !c->doubts && !council_others_doubt(c, now) &&
+           c->decider[0] && now - c->decider_changed_at < c->policy.renew;
+}
+
 static enum council_ask choose(const struct council *c, usec_t now)
 {
     if (c->left || now < c->retry_at)
@@ -177,15 +231,17 @@ static enum council_ask choose(const struct council *c, usec_t now)
         return COUNCIL_RECORD;
     if (may_take(c, now))
         return COUNCIL_TAKE;
-    const bool news = c->said != c->drained || c->said_doubts != c->doubts ||
-                      c->agreement.said != council_announcement(c) ||
-                      (holds_office(c, now) && gives_up_office(c));
-    const bool due = now >= c->renew_at || (c->risk && now >= c->renewed_at + RISK_RENEW);
-    if ((due || news) && c->followed == c->state_revision)
+    const bool idle = is_idle(c, now) && council_idle_renew(c) > c->policy.renew;
+    const bool due = now >= (idle ? c->renewed_at + council_idle_renew(c) : c->renew_at) ||
+                     (c->risk && now >= c->renewed_at + RISK_RENEW);
+    if (c->followed == c->state_revision && (due || has_news(c, now)))
         return COUNCIL_RENEW;
-    if (c->followed != c->state_revision && holds_office(c, now) && !gives_up_office(c) &&
+    if ((idle || c->followed != c->state_revision) && holds_office(c, now) && !gives_up_office(c) &&
         now >= c->office_until - c->policy.office + c->policy.renew / 2)
         return COUNCIL_EXTEND;
+    /* The decider's writes ring twice a second. Without them an outage has begun, or the bell is broken. */
+    if (now - c->sent_at >= IDLE_LOOK && roster_armed(c))
+        return COUNCIL_READ;
     return now >= council_look_at(c) ? COUNCIL_READ : COUNCIL_NOTHING;
 }
 
@@ -202,7 +258,7 @@ bool council_next(struct council *c, usec_t now, uint64_t random, struct registe
         break;
     case COUNCIL_RENEW:
     case COUNCIL_LEAVE:
-        fill_renew(c, t, now);
+        fill_renew(c, t, now, random);
         break;
     case COUNCIL_TAKE: {
         const uint64_t last = c->term > c->state.term ? c->term : c->state.term;
@@ -225,6 +281,8 @@ bool council_next(struct council *c, usec_t now, uint64_t random, struct registe
     }
     c->rung = false;
     c->sent_at = now;
+    if (!c->unanswered_since)
+        c->unanswered_since = now;
     c->race_for = (usec_t)(random >> 16) % RACE;
     return true;
 }

@@ -61,7 +61,7 @@ static enum council_trouble learn_member(struct council *c, const struct registe
     return COUNCIL_FINE;
 }
 
-static enum council_trouble learn_state(struct council *c, const struct register_row *r)
+static enum council_trouble learn_state(struct council *c, const struct register_row *r, usec_t now)
 {
     struct council_state s;
     if (r->revision == c->state_revision)
@@ -71,6 +71,8 @@ static enum council_trouble learn_state(struct council *c, const struct register
     const struct council_mark mark = {s.reign, r->revision};
     if (council_mark_before(mark, c->newest))
         return COUNCIL_BEHIND;
+    if (s.reign != c->state.reign)
+        c->reign_seen_at = now;
     c->newest = mark;
     c->state = s;
     c->state_revision = r->revision;
@@ -85,6 +87,7 @@ static enum council_trouble learn_settings(struct council *c, const struct regis
     if (strlen(r->value) >= sizeof(a->recorded))
         return COUNCIL_UNREADABLE;
     (void)str_copy(a->recorded, sizeof(a->recorded), r->value);
+    a->guarded = council_settings_cut_guard(a->recorded);
     a->revision = r->revision;
     return COUNCIL_FINE;
 }
@@ -92,7 +95,7 @@ static enum council_trouble learn_settings(struct council *c, const struct regis
 static enum council_trouble learn_row(struct council *c, const struct register_row *r, usec_t now)
 {
     if (strcmp(r->key, "state") == 0)
-        return learn_state(c, r);
+        return learn_state(c, r, now);
     if (strcmp(r->key, "settings") == 0)
         return learn_settings(c, r);
     if (strcmp(r->key, "decider") == 0)
@@ -125,12 +128,31 @@ static void drop_expired(struct council *c, usec_t now)
     c->n_members = n;
 }
 
-static bool has_row(const struct register_answer *a, const char *key)
+static const struct register_row *find_row(const struct register_answer *a, const char *key)
 {
     for (int i = 0; i < a->n_rows; i++)
         if (strcmp(a->rows[i].key, key) == 0)
-            return true;
-    return false;
+            return &a->rows[i];
+    return NULL;
+}
+
+static enum council_trouble learn_roster(struct council *c, const struct register_row *row,
+                                         usec_t now)
+{
+    struct roster r;
+    const int64_t revision = row ? row->revision : 0;
+    if (revision != c->failsafe.revision && !council_read_roster(row ? row->value : "", &r))
+        return COUNCIL_UNREADABLE;
+    roster_learn(c, &r, revision, now);
+    return COUNCIL_FINE;
+}
+
+/* What failsafe mode has recalled gives way to what the store shows. */
+static void forget_recalled(struct council *c)
+{
+    c->state.reign = 0;
+    c->state.writer[0] = '\0';
+    c->n_members = 0;
 }
 
 static enum council_trouble learn_rows(struct council *c, const struct register_answer *a,
@@ -138,9 +160,11 @@ static enum council_trouble learn_rows(struct council *c, const struct register_
 {
     /* Nobody of us deletes these two. */
     if ((c->store && a->store != c->store) || a->revision < c->revision ||
-        (c->state_revision && !has_row(a, "state")) ||
-        (c->decider_revision && !has_row(a, "decider")))
+        (c->state_revision && !find_row(a, "state")) ||
+        (c->decider_revision && !find_row(a, "decider")))
         return COUNCIL_OTHER_STORE;
+    if (!c->store)
+        forget_recalled(c);
     c->store = a->store;
     c->revision = a->revision;
     c->member_revision = 0;
@@ -151,8 +175,10 @@ static enum council_trouble learn_rows(struct council *c, const struct register_
         c->members[i].vanished = true;
     }
     const int64_t state_was = c->state_revision, settings_was = c->agreement.revision;
-    if (!has_row(a, "settings"))
+    if (!find_row(a, "settings")) {
         c->agreement.revision = 0;
+        c->agreement.guarded = false;
+    }
     enum council_trouble trouble = COUNCIL_FINE;
     for (int i = 0; i < a->n_rows && !trouble; i++)
         trouble = learn_row(c, &a->rows[i], now);
@@ -160,7 +186,7 @@ static enum council_trouble learn_rows(struct council *c, const struct register_
         council_compare(c);
     look_for_vanished(c, before, n, now);
     drop_expired(c, now);
-    return trouble;
+    return trouble ? trouble : learn_roster(c, find_row(a, "failsafe"), now);
 }
 
 /* ---- our rights ---- */
@@ -181,6 +207,7 @@ static void learn_rights(struct council *c, enum council_ask asked, bool done)
     }
     if (asked == COUNCIL_RENEW) {
         c->said = c->sent;
+        c->failsafe.said = c->failsafe.sent;
         c->agreement.said = c->agreement.sent;
         c->position_said = c->position_sent;
         c->renewed_at = c->sent_at;
@@ -200,17 +227,22 @@ void council_learn(struct council *c, const struct register_answer *a, usec_t no
         c->retry_at = now + RETRY;
         return;
     }
+    c->unanswered_since = 0;
     if (c->trouble != COUNCIL_OTHER_STORE)
         c->trouble = learn_rows(c, a, now);
     if (c->trouble) {
-        c->office_until = c->permit_until = 0;
+        c->office_until = c->permit_until = c->failsafe.confirmed_at = 0;
         c->renew_at = now + c->policy.renew;
         return;
     }
     learn_rights(c, asked, a->outcome == REGISTER_DONE);
+    const bool written =
+        (asked == COUNCIL_RENEW || asked == COUNCIL_LEAVE) && a->outcome == REGISTER_DONE;
+    const bool withdraws = written && roster_adopt(c, now);
     if (c->wished &&
         ((c->wish.mark && c->state.mark == c->wish.mark) || c->state.reign != c->wished_on))
         c->wished = false;
-    if (asked == COUNCIL_LEAVE && a->outcome == REGISTER_DONE)
+    /* A second write announces the withdrawal. A member that stops during an outage makes none, and so can start again. */
+    if (asked == COUNCIL_LEAVE && written && !withdraws)
         c->left = true;
 }

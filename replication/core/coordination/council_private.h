@@ -14,6 +14,20 @@ enum {
     RISK_GRACE = 250 * USEC_PER_MS
 };
 enum { FORGET_AFTER = 12 /* times the patience: nobody's register is kept for ever */ };
+/* While nothing changes: the longest time between two renewals, and without any request. */
+enum { IDLE_RENEW = 2 * USEC_PER_SEC, IDLE_LOOK = 600 * USEC_PER_MS };
+
+/* Fewer renewals leave less time for an election in etcd, so they need a roster, and three fifths of the patience remain. */
+static inline usec_t council_idle_renew(const struct council *c)
+{
+    const bool idles = c->failsafe.record.roster.n && 2 * c->policy.patience >= 5 * IDLE_RENEW;
+    return idles ? IDLE_RENEW : c->policy.renew;
+}
+
+static inline bool council_member_present(const struct council_member *m)
+{
+    return !m->vanished && !m->outlived && m->drained != COUNCIL_GONE;
+}
 
 static inline bool holds_office(const struct council *c, usec_t now)
 {
@@ -24,6 +38,26 @@ static inline bool holds_office(const struct council *c, usec_t now)
 void council_compare(struct council *c);
 /* Returns true if the configuration lets this member take the office. */
 bool council_may_lead(const struct council *c, usec_t now);
+
+/* Returns true if this member may confirm the roster and the primary of its record. */
+bool roster_armed(const struct council *c);
+/* Returns true while a lease may rest on a promise of this member. */
+bool roster_promised(const struct council *c, usec_t now);
+/* Returns the name of a member that may hold such a lease and has not drained the writers before `reign`, or NULL. */
+const char *roster_undrained(const struct council *c, uint64_t reign);
+bool roster_may_lead(const struct council *c);
+/* Returns true if every member that has not left takes part in failsafe mode. */
+bool roster_wanted(const struct council *c);
+/* Returns the mark of the present roster if our withdrawal from it is on disk, else 0. */
+uint64_t roster_withdrawal(const struct council *c);
+/* Takes the roster of each answer, after the members. `r` is read only if the revision is another one. */
+void roster_learn(struct council *c, const struct roster *r, int64_t revision, usec_t now);
+/* Updates the record, and returns true if that is a withdrawal. Requires the answer to a write: a read may be stale. */
+bool roster_adopt(struct council *c, usec_t now);
+/* Returns true and fills in all of `out` but the mark, if the leader has to replace the roster and may. */
+bool roster_next(const struct council *c, usec_t now, struct roster *out);
+/* Returns true if a renewal would change the record or announce a withdrawal. */
+bool roster_has_news(const struct council *c, usec_t now);
 
 /* Changes whenever the member key would say something else about the configuration. */
 static inline uint64_t council_announcement(const struct council *c)

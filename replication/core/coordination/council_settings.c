@@ -75,7 +75,22 @@ bool council_settings_has_node(const char *text, const char *name)
     struct line l;
     char key[LINES_MAX];
     snprintf(key, sizeof(key), "%s%s", NODE, name);
-    return find_key(text, key, &l);
+    if (find_key(text, key, &l))
+        return true;
+    /* A found node is named SECTION@ADDRESS, and only its section is a setting. */
+    char *at = strrchr(key, '@');
+    if (at)
+        *at = '\0';
+    return at && find_key(text, key, &l) && strcmp(l.value, "discover=on") == 0;
+}
+
+bool council_settings_cut_guard(char *text)
+{
+    const size_t n = strlen(text), guard = strlen(COUNCIL_SETTINGS_GUARD);
+    if (n < guard || strcmp(text + n - guard, COUNCIL_SETTINGS_GUARD) != 0)
+        return false;
+    text[n - guard] = '\0';
+    return true;
 }
 
 uint64_t council_settings_digest(const char *text)

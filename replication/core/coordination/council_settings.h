@@ -13,6 +13,10 @@
 /* 64 nodes with the longest names fit. */
 enum { COUNCIL_SETTINGS_MAX = 16384 };
 
+/* The last line of the key while there is a roster (council_failsafe.h). A version without failsafe mode misses this node, and so does
+ * not lead. */
+#define COUNCIL_SETTINGS_GUARD "node.(failsafe) on\n"
+
 /* What a lease on writes depends on. */
 struct council_lease_rules {
     bool quorum_mode;
@@ -27,6 +31,9 @@ void council_settings_add_node(struct strbuf *b, const char *name, const char *v
 /* Returns the rules in text; a missing or malformed line leaves the value of `fallback`. */
 struct council_lease_rules council_settings_lease(const char *text,
                                                   struct council_lease_rules fallback);
+
+/* Removes COUNCIL_SETTINGS_GUARD from the end of text. Returns true if it was there. */
+bool council_settings_cut_guard(char *text);
 
 /* Returns true if text has a node of this name. */
 bool council_settings_has_node(const char *text, const char *name);

@@ -96,6 +96,12 @@ void council_write_member(const struct council_member *m, usec_t now, struct str
                     (unsigned long long)m->position.timeline, (unsigned long long)m->position.lsn);
     if (m->settings)
         strbuf_addf(b, "note.settings %llu\n", (unsigned long long)m->settings);
+    if (m->id)
+        strbuf_addf(b, "note.id %llu\n", (unsigned long long)m->id);
+    if (m->withdrawn_from)
+        strbuf_addf(b, "note.withdrawn %llu\n", (unsigned long long)m->withdrawn_from);
+    if (m->retired)
+        strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
         strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_barred);
     if (m->heard_at && m->heard_at <= now)
@@ -108,7 +114,9 @@ static bool read_member_note(const struct line *l, struct council_member *out)
            line_u64(l, "note.system", &out->position.system_identifier) ||
            line_u64(l, "note.timeline", &out->position.timeline) ||
            line_u64(l, "note.lsn", &out->position.lsn) ||
-           line_u64(l, "note.settings", &out->settings) ||
+           line_u64(l, "note.settings", &out->settings) || line_u64(l, "note.id", &out->id) ||
+           line_u64(l, "note.withdrawn", &out->withdrawn_from) ||
+           flag(l, "note.retired", &out->retired) ||
            line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
            flag(l, "note.barred", &out->writes_barred) || line_is_note(l);
 }
@@ -130,4 +138,61 @@ bool council_read_member(const char *text, usec_t now, struct council_member *ou
             return false;
     }
     return rest.n == 0 && out->name[0] && out->boot;
+}
+
+/* ---- failsafe mode ---- */
+
+void council_write_roster(const struct roster *r, struct strbuf *b)
+{
+    strbuf_addf(b, "mark %llu\nreplaces %llu\n", (unsigned long long)r->mark,
+                (unsigned long long)r->replaces);
+    for (int i = 0; i < r->n; i++)
+        strbuf_addf(b, "member %s\nmember_id %llu\n", r->members[i].name,
+                    (unsigned long long)r->members[i].id);
+}
+
+static bool read_roster_line(const struct line *l, struct roster *r)
+{
+    struct roster_member *m = r->n < ROSTER_MAX ? &r->members[r->n] : NULL;
+    if (m && line_u64(l, "member_id", &m->id)) {
+        r->n++;
+        return m->id != 0;
+    }
+    return (m && line_text(l, "member", m->name, sizeof(m->name))) ||
+           line_u64(l, "mark", &r->mark) || line_u64(l, "replaces", &r->replaces) ||
+           line_is_note(l);
+}
+
+bool council_read_roster(const char *text, struct roster *out)
+{
+    struct slice rest = slice_of(text);
+    struct line l;
+    memset(out, 0, sizeof(*out));
+    while (line_next(&rest, &l))
+        if (!read_roster_line(&l, out))
+            return false;
+    return rest.n == 0 && (out->mark || !out->n);
+}
+
+/* The reign comes last: a text that lacks its end confirms nothing. */
+void council_write_failsafe(const struct failsafe_record *r, struct strbuf *b)
+{
+    strbuf_addf(b, "id %020llu\nwithdrawn %d\n", (unsigned long long)r->id, r->withdrawn);
+    council_write_roster(&r->roster, b);
+    strbuf_addf(b, "settings %llu\nwriter %s\nreign %llu\n", (unsigned long long)r->settings,
+                r->writer, (unsigned long long)r->reign);
+}
+
+bool council_read_failsafe(const char *text, struct failsafe_record *out)
+{
+    struct slice rest = slice_of(text);
+    struct line l;
+    memset(out, 0, sizeof(*out));
+    while (line_next(&rest, &l))
+        if (!line_u64(&l, "id", &out->id) && !flag(&l, "withdrawn", &out->withdrawn) &&
+            !line_u64(&l, "settings", &out->settings) && !line_u64(&l, "reign", &out->reign) &&
+            !line_text(&l, "writer", out->writer, sizeof(out->writer)) &&
+            !read_roster_line(&l, &out->roster))
+            return false;
+    return rest.n == 0 && out->id;
 }

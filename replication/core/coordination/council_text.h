@@ -23,4 +23,13 @@ bool council_read_office(const char *text, struct council_office *out) MUST_CHEC
 void council_write_member(const struct council_member *m, usec_t now, struct strbuf *b);
 bool council_read_member(const char *text, usec_t now, struct council_member *out) MUST_CHECK;
 
+/* An empty text is no roster. */
+void council_write_roster(const struct roster *r, struct strbuf *b);
+bool council_read_roster(const char *text, struct roster *out) MUST_CHECK;
+
+/* The file in state_dir. Its first FAILSAFE_ID_BYTES are a record of nothing but the id. */
+enum { FAILSAFE_ID_BYTES = 24, FAILSAFE_TEXT_MAX = 8192 };
+void council_write_failsafe(const struct failsafe_record *r, struct strbuf *b);
+bool council_read_failsafe(const char *text, struct failsafe_record *out) MUST_CHECK;
+
 #endif

@@ -28,6 +28,18 @@ const char *council_trouble_text(enum council_trouble t)
     return t > 0 && t < COUNCIL_TROUBLE_NR ? texts[t] : "";
 }
 
+bool council_quota_low(uint64_t size, uint64_t quota, struct strbuf *b)
+{
+    if (!quota || size < quota / 2)
+        return false;
+    if (b)
+        strbuf_addf(b,
+                    "etcd has used %llu of its %llu MB, and takes no writes once that is full: "
+                    "start it with --auto-compaction-retention=1h, then run etcdctl defrag",
+                    (unsigned long long)(size >> 20), (unsigned long long)(quota >> 20));
+    return true;
+}
+
 /* The process before a restart: its register stays for a while. */
 static bool is_replaced(const struct council *c, const struct council_member *m)
 {
@@ -82,11 +94,24 @@ static struct seat own_seat(const struct council *c, usec_t now)
                      .decides = council_authority(c, now) == AUTHORITY_HELD};
     s.may_write = now < council_permit(c);
     s.permit_age = c->permit_until ? now - c->renewed_at : -1;
+    s.failsafe = failsafe_state_of(c, now) == FAILSAFE_ACTIVE;
+    if (s.failsafe)
+        s.permit_age = now - c->failsafe.confirmed_at;
     s.difference = council_difference(c);
     s.writes_barred = council_writes_barred(c);
     s.state = judge_seat(c, !permitted, c->followed == c->state_revision,
                          c->leaving ? COUNCIL_GONE : c->drained);
     return s;
+}
+
+/* A member that confirms sees all the others, and so gets its lease as we do. */
+static bool confirms(const struct council *c, const struct council_member *m, usec_t now)
+{
+    const struct failsafe *f = &c->failsafe;
+    for (int i = 0; i < f->n_sessions && now < f->confirmed_at + council_patience(c); i++)
+        if (f->sessions[i].id == m->id && f->sessions[i].confirms)
+            return f->confirmed_at > m->changed_at || !m->revision;
+    return false;
 }
 
 static struct seat other_seat(const struct council *c, const struct council_member *m, usec_t now)
@@ -100,17 +125,21 @@ static struct seat other_seat(const struct council *c, const struct council_memb
                 now - c->decider_changed_at < c->policy.vacancy;
     s.difference = m->difference[0] ? m->difference : NULL;
     s.writes_barred = m->writes_barred;
-    s.may_write = !m->writes_barred && (council_counted(c) || s.permit_age < council_patience(c));
+    s.failsafe = confirms(c, m, now);
+    s.may_write = !m->writes_barred && (council_counted(c) || s.failsafe ||
+                                        (m->revision && s.permit_age < council_patience(c)));
     /* Its register is written only by who follows the state of that moment. */
     s.state = judge_seat(c, m->vanished || s.permit_age >= c->policy.patience,
                          m->revision > c->state_revision, m->drained);
+    if (s.failsafe || !m->revision)
+        s.permit_age = now - c->failsafe.confirmed_at;
     return s;
 }
 
 static struct seat seat_of(const struct council *c, const struct council_member *m, usec_t now)
 {
     struct seat s = m ? other_seat(c, m, now) : own_seat(c, now);
-    const bool serves = s.state == SEAT_FOLLOWING || s.state == SEAT_DRAINING;
+    const bool serves = s.state == SEAT_FOLLOWING || s.state == SEAT_DRAINING || s.failsafe;
     s.writer = serves && !s.writes_barred && c->state.writer[0] ? c->state.writer : NULL;
     if (s.difference && s.state != SEAT_SILENT && s.state != SEAT_LEFT)
         s.state = SEAT_DIFFERS;
@@ -141,6 +170,11 @@ void seats_if_lost(const struct council *c, int i, usec_t now, char *out, size_t
     struct strbuf b;
     int others = 0, heirs = 0;
     strbuf_init(&b, out, cap);
+    if (lost.failsafe && !p->counted) {
+        strbuf_addf(&b, "all writes stop within %lld s, until it or etcd is back",
+                    seconds(p->patience));
+        return;
+    }
     if (!lives(&lost))
         return;
     for (int k = -1; k < c->n_members; k++) { /* -1: ourselves */

@@ -17,6 +17,10 @@ const char *seat_state_name(enum seat_state s);
 /* What is wrong, and what to do; empty: nothing. */
 const char *council_trouble_text(enum council_trouble t);
 
+/* Returns true if etcd's database has reached half of its quota (0: not known), and then appends what to do to b, unless that is NULL.
+ * Ten idle members need days for the other half. */
+bool council_quota_low(uint64_t size, uint64_t quota, struct strbuf *b);
+
 struct seat {
     const char *name, *address, *version; /* borrowed from the council */
     bool here;                            /* the one that is asked */
@@ -27,6 +31,8 @@ struct seat {
     /* How its configuration differs from the cluster's; NULL: it does not. */
     const char *difference;
     bool writes_barred;
+    /* The members renew its write lease without etcd. */
+    bool failsafe;
     const char *writer;   /* gets the writes of its clients; NULL: none, or not known */
     usec_t permit_age;    /* since its permit was renewed; -1: it has none */
     usec_t decides_since; /* -1: it does not decide */

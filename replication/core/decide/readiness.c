@@ -185,6 +185,14 @@ static const char *hint_for(const struct readiness_facts *f, enum write_reason r
         return writes[reason].hint;
     if (f->differs)
         return "the configuration of this member differs from the cluster's: see SHOW MEMBERS";
+    if (f->etcd == ETCD_LOST)
+        return "writes go on without etcd, but no failover can start: repair etcd, or the "
+               "connection to it";
+    if (f->excluded && !f->has_leader)
+        return "earlier members may be writing in failsafe mode, so this one cannot be the leader: "
+               "see SHOW MEMBERS";
+    if (f->quota_low)
+        return "etcd has used half of its quota: see SHOW MEMBERS";
     return f->check_fails ? "a background query fails: see SHOW FAILED_CHECKS" : NULL;
 }
 

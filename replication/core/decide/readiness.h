@@ -53,6 +53,10 @@ struct readiness_facts {
     usec_t client_hold;
 
     enum readiness_etcd etcd;
+    /* Its database is half full. */
+    bool quota_low;
+    /* This member may not lead, because it is not in the roster of failsafe mode. */
+    bool excluded;
     /* A member holds the leader lease. */
     bool has_leader;
     bool has_permit;

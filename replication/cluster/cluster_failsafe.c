@@ -1,0 +1,276 @@
+#include "cluster_failsafe.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cluster_state.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/statefile.h"
+#include "replication/base/str.h"
+#include "replication/core/coordination/council_text.h"
+
+static const usec_t TIMEOUT = 2 * USEC_PER_SEC, CONNECT_PAUSE = 200 * USEC_PER_MS;
+static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
+
+enum { FILE_PATH_MAX = 1024 };
+
+/* Any role may set an application_name, so only sessions of the monitoring role count. The position fails on a replica. */
+static const char POST_SQL[] =
+    "SELECT pg_catalog.pg_current_wal_flush_lsn(), a.pid, a.application_name "
+    "FROM pg_catalog.set_config('application_name', $1, false) "
+    "LEFT JOIN pg_catalog.pg_stat_activity a ON a.usename = SESSION_USER "
+    "AND a.pid <> pg_catalog.pg_backend_pid() "
+    "AND a.application_name LIKE '" FAILSAFE_POST_PREFIX "%'";
+
+/* ---- the file ---- */
+
+static void file_path(const struct cluster *c, char path[FILE_PATH_MAX])
+{
+    snprintf(path, FILE_PATH_MAX, "%s/%s.failsafe", c->state_dir, c->conf.name);
+}
+
+/* A file that cannot be read is as good as none: with a new id this member confirms nothing that it has confirmed before. */
+static void recall(struct cluster *c)
+{
+    char path[FILE_PATH_MAX], text[FAILSAFE_TEXT_MAX] = "";
+    struct failsafe_record r;
+    file_path(c, path);
+    FILE *f = fopen(path, "re");
+    if (f) {
+        text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
+        (void)fclose(f);
+    }
+    const bool found = council_read_failsafe(text, &r);
+    if (!found)
+        r = (struct failsafe_record){.id = cluster_random()};
+    failsafe_recall(c->council, &r, found, clock_now(c->clock));
+}
+
+void cluster_failsafe_load(struct cluster *c)
+{
+    if (!c->state_dir[0])
+        return;
+    recall(c);
+    cluster_failsafe_save(c);
+}
+
+void cluster_failsafe_save(struct cluster *c)
+{
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    const struct failsafe *f = &c->council->failsafe;
+    char path[FILE_PATH_MAX], text[FAILSAFE_TEXT_MAX];
+    struct strbuf b;
+    struct err e = {0};
+    if (!f->unsaved || c->retired || clock_now(c->clock) < s->save_at)
+        return;
+    file_path(c, path);
+    strbuf_init(&b, text, sizeof(text));
+    council_write_failsafe(&f->record, &b);
+    BUG_ON(b.truncated);
+    if (statefile_replace(c->state_dir, path, (struct slice){b.p, b.n}, &e) == 0) {
+        failsafe_saved(c->council);
+        s->save_at = 0;
+        return;
+    }
+    if (!s->save_at)
+        log_event(LOG_ERROR, "failsafe.unsaved", LOG_KV({"cluster", c->conf.name}), 1,
+                  "an outage of etcd may stop writes until this file can be written: %s", e.text);
+    s->save_at = clock_now(c->clock) + SAVE_PAUSE;
+}
+
+/* A journal that cannot be written no longer tells that the file's reign is over. A full disk still lets the file be cut. */
+static void void_stale_file(const struct cluster *c)
+{
+    const struct failsafe *f = &c->council->failsafe;
+    char path[FILE_PATH_MAX];
+    if (!c->journal_broken || c->retired || !f->id || f->withdrawn_from ||
+        (f->record.reign == c->council->newest.reign && !f->unsaved))
+        return;
+    file_path(c, path);
+    if (truncate(path, FAILSAFE_ID_BYTES) != 0)
+        LOG_AT(LOG_DEBUG, "failsafe.unsaved", LOG_KV({"cluster", c->conf.name}),
+               "%s cannot be truncated: error %d", path, errno);
+}
+
+/* ---- the session ---- */
+
+void cluster_failsafe_close(struct cluster *c)
+{
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    if (s->conn)
+        pgconn_close(s->conn, NULL, NULL);
+    s->conn = NULL;
+}
+
+/* A session whose post has failed is not used again: the counter must follow an answer. */
+static void on_failure(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    struct cluster *c = arg;
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    (void)fail;
+    (void)str_copy(s->trouble, sizeof(s->trouble), e->text);
+    s->connect_at = clock_now(c->clock) + CONNECT_PAUSE;
+    cluster_failsafe_close(c);
+}
+
+static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    if (fail != PGCONN_OK)
+        on_failure(arg, e, fail);
+    else
+        cluster_mark_dirty(arg);
+}
+
+static void on_posted(void *arg, const struct pgresult *r, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct cluster *c = arg;
+    struct failsafe_answer a = {0};
+    if (!r) {
+        on_failure(c, e, fail);
+        return;
+    }
+    c->seat.failsafe.trouble[0] = '\0';
+    for (int i = 0; i < pgresult_rows(r) && a.n_rows < FAILSAFE_SESSIONS_MAX; i++) {
+        const char *lsn = pgresult_text(r, i, 0), *pid = pgresult_text(r, i, 1);
+        const char *post = pgresult_text(r, i, 2);
+        int64_t number;
+        if (!lsn || !lsn_parse(lsn, &a.lsn) || !pid || !post || !str_to_i64(pid, &number))
+            continue;
+        a.rows[a.n_rows].pid = (int)number;
+        (void)str_copy(a.rows[a.n_rows++].post, FAILSAFE_POST_MAX, post);
+    }
+    failsafe_learn(c->council, &a, &c->memory, clock_now(c->clock));
+    cluster_mark_dirty(c);
+}
+
+static void open_session(struct cluster *c, const struct node *n)
+{
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct pgconn_target to;
+    if (clock_now(c->clock) < s->connect_at || !probe_place(&n->address.observed, &to))
+        return;
+    (void)str_copy(s->node, sizeof(s->node), n->conf.name);
+    s->conn = pgconn_new(&c->loop->uv, on_failure, c);
+    if (s->conn)
+        pgconn_connect(s->conn, &to, TIMEOUT, on_connected, c);
+}
+
+static void keep_session(struct cluster *c)
+{
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    const usec_t now = clock_now(c->clock);
+    const int i = failsafe_node(c->council, &c->view, &c->memory, now);
+    char post[FAILSAFE_POST_MAX];
+    const char *params[] = {post};
+    const struct pgconn_query q = {
+        .sql = POST_SQL, .params = params, .n_params = 1, .timeout = TIMEOUT};
+    if (s->conn && (i < 0 || !node_owns(c->nodes[i], s->node, s->conn)))
+        cluster_failsafe_close(c);
+    if (i < 0)
+        s->trouble[0] = '\0';
+    else if (!s->conn)
+        open_session(c, c->nodes[i]);
+    else if (pgconn_usable(s->conn) && failsafe_post(c->council, now, post))
+        pgconn_query(s->conn, &q, on_posted, c);
+}
+
+/* ---- reports ---- */
+
+static void describe_waiting(const struct cluster *c, struct strbuf *b)
+{
+    const struct cluster_failsafe *s = &c->seat.failsafe;
+    const char *missing = failsafe_missing(c->council, clock_now(c->clock));
+    strbuf_adds(b, "failsafe mode cannot renew the write lease: ");
+    if (s->trouble[0])
+        strbuf_addf(b, "the primary does not take its session (%s)", s->trouble);
+    else if (!s->conn)
+        strbuf_addf(b, "%s is not seen as the newest primary", c->council->failsafe.record.writer);
+    else if (missing)
+        strbuf_addf(b, "member %s does not confirm the primary; start it, or etcd", missing);
+    else
+        strbuf_adds(b, "the members have not all confirmed the primary yet");
+}
+
+static void describe_excluded(const struct cluster *c, struct strbuf *b)
+{
+    const struct roster *r = &c->council->failsafe.roster;
+    strbuf_addf(b,
+                "this tanist cannot be the leader: earlier members may be writing in failsafe "
+                "mode. Let one of them reach etcd; if all are gone for good, delete the key "
+                "%s/%s/failsafe. They are",
+                c->seat.agree.prefix, c->conf.name);
+    for (int i = 0; i < r->n; i++)
+        strbuf_addf(b, "%s %s", i ? "," : "", r->members[i].name);
+}
+
+bool cluster_failsafe_describe(const struct cluster *c, struct strbuf *b)
+{
+    const enum failsafe_state state = failsafe_state_of(c->council, clock_now(c->clock));
+    if (state == FAILSAFE_ACTIVE)
+        strbuf_adds(b, "failsafe mode: writes go on without etcd, because all members confirm the "
+                       "primary; no failover can start");
+    else if (state == FAILSAFE_WAITING)
+        describe_waiting(c, b);
+    else if (state == FAILSAFE_EXCLUDED)
+        describe_excluded(c, b);
+    else
+        return false;
+    return true;
+}
+
+/* A member that starts or joins is waiting or excluded for a moment, which is no news. */
+static void log_state(struct cluster *c)
+{
+    static const struct {
+        const char *event;
+        enum log_level level;
+        usec_t after;
+    } states[FAILSAFE_STATE_NR] = {
+        [FAILSAFE_ACTIVE] = {"failsafe.active" /* event */, LOG_WARNING, 0},
+        [FAILSAFE_WAITING] = {"failsafe.waiting" /* event */, LOG_ERROR, 2 * USEC_PER_SEC},
+        [FAILSAFE_EXCLUDED] = {"failsafe.excluded" /* event */, LOG_ERROR, 3 * USEC_PER_SEC},
+    };
+    struct cluster_failsafe *s = &c->seat.failsafe;
+    const usec_t now = clock_now(c->clock);
+    const enum failsafe_state state = failsafe_state_of(c->council, now);
+    char text[1024];
+    struct strbuf b;
+    if (state != s->state)
+        s->since = now;
+    s->state = state;
+    if (state == s->logged || now - s->since < states[state].after || council_counted(c->council))
+        return;
+    s->logged = state;
+    strbuf_init(&b, text, sizeof(text));
+    if (cluster_failsafe_describe(c, &b))
+        log_event(states[state].level, states[state].event, LOG_KV({"cluster", c->conf.name}), 1,
+                  "%s", text);
+}
+
+/* Another manager promotes without asking the members. A retired process is in follow mode only by name. */
+bool cluster_failsafe_enabled(const struct cluster *c)
+{
+    if (c->retired)
+        return c->council->policy.failsafe;
+    return c->seat.failsafe.wanted && c->state_dir[0] && c->decide_policy.mode != FAILOVER_FOLLOW;
+}
+
+void cluster_failsafe_tick(struct cluster *c)
+{
+    struct council *k = c->council;
+    if (c->closing || c->seat.parting)
+        return;
+    /* The process that has failed to take over may have promised, and changed the file. */
+    if (k->failsafe.retired && !c->retired && c->state_dir[0])
+        recall(c);
+    k->failsafe.retired = c->retired;
+    k->policy.failsafe = cluster_failsafe_enabled(c);
+    cluster_failsafe_save(c);
+    void_stale_file(c);
+    keep_session(c);
+    log_state(c);
+}

@@ -1,0 +1,41 @@
+/* The shell of failsafe mode (core/coordination/council_failsafe.h): the session on the primary, the file CLUSTER.failsafe in
+ * state_dir, and the events. Every function requires a council. Manager's loop only. */
+#ifndef TANIST_CLUSTER_FAILSAFE_H
+#define TANIST_CLUSTER_FAILSAFE_H
+
+#include "replication/base/err.h"
+#include "replication/core/coordination/council.h"
+
+struct cluster;
+struct pgconn;
+
+/* Part of struct cluster. */
+struct cluster_failsafe {
+    /* The setting. */
+    bool wanted;
+    /* Owned; NULL: there is no session. `node` is the name of the node that it leads to. */
+    struct pgconn *conn;
+    char node[TOPO_NAME_MAX];
+    /* After a failure: when to connect, and when to write the file, again. */
+    usec_t connect_at, save_at;
+    /* Why the last session failed; empty: it did not. */
+    char trouble[ERR_TEXT_MAX];
+    /* The present state, since when it lasts, and the last one that the log knows. */
+    enum failsafe_state state, logged;
+    usec_t since;
+};
+
+/* Reads the file, or makes one with a new id. Call it once, before the first request to etcd. */
+void cluster_failsafe_load(struct cluster *c);
+/* Writes the file if the record has changed. A failure is logged, and tried again later. */
+void cluster_failsafe_save(struct cluster *c);
+/* Returns true if the configuration and the mode let this member take part. */
+bool cluster_failsafe_enabled(const struct cluster *c);
+/* Opens or closes the session, sends the post that is due, and logs changes. */
+void cluster_failsafe_tick(struct cluster *c);
+/* Closes the session. */
+void cluster_failsafe_close(struct cluster *c);
+/* Appends what the state means and what to do, and returns true; false if there is nothing to say. */
+bool cluster_failsafe_describe(const struct cluster *c, struct strbuf *b);
+
+#endif

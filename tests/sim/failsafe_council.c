@@ -1,0 +1,121 @@
+/* Failsafe mode: the daemons' sessions on the primary, their files, and outages of the store that aim at it. Follows
+ * replication/cluster/cluster_failsafe.c. A session that its daemon has left stays on the node, as after the loss of a host. */
+#include <string.h>
+
+#include "replication/base/str.h"
+#include "manager.h"
+
+#define TIMEOUT (2 * SIM_SEC)
+/* From the loss of the store, or a change of the roster, until every daemon has its lease. */
+#define SETTLE (3 * SIM_SEC)
+
+/* By a generator of its own. Some runs are without the mode, and in some one daemon refuses it. */
+void sim_failsafe_init(struct sim *s)
+{
+    struct prng prng;
+    prng_init(&prng, s->seed ^ UINT64_C(0x6661696c73616665));
+    const uint32_t kind = prng_below(&prng, 100);
+    for (int i = 0; i < s->n_daemons; i++)
+        s->store.failsafe[i].on =
+            kind >= 25 && (kind >= 30 || i > 0) && s->decide.mode != FAILOVER_FOLLOW;
+    s->store.outage = kind < 45 ? OUTAGE_NONE : (enum sim_outage)(1 + prng_below(&prng, 3));
+    s->store.outage_at = (3000 + (usec_t)prng_below(&prng, 9000)) * SIM_MS;
+    s->store.spared = (int)prng_below(&prng, (uint32_t)s->n_daemons);
+}
+
+void sim_failsafe_save(struct sim *s, struct sim_daemon *d)
+{
+    struct council *k = &d->m.seat.k;
+    if (!k->failsafe.unsaved)
+        return;
+    s->store.failsafe[d->index].file = k->failsafe.record;
+    failsafe_saved(k);
+}
+
+void sim_failsafe_start(struct sim *s, struct sim_daemon *d)
+{
+    struct sim_failsafe *f = &s->store.failsafe[d->index];
+    struct council *k = &d->m.seat.k;
+    f->session = 0;
+    k->policy.failsafe = f->on;
+    if (!f->file.id)
+        f->file.id = sim_id(s);
+    failsafe_recall(k, &f->file, true, sim_manager_now(s, d));
+}
+
+void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
+{
+    struct sim_failsafe *f = &s->store.failsafe[d->index];
+    struct council *k = &d->m.seat.k;
+    const usec_t now = sim_manager_now(s, d);
+    const int node = failsafe_node(k, &d->m.view, &d->m.memory, now);
+    const enum failsafe_state state = failsafe_state_of(k, now);
+    usec_t delay;
+    sim_failsafe_save(s, d);
+    if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || k->risk || d->m.topology.writer < 0)
+        s->store.unready_at = s->now;
+    if (node != f->node || (f->request && now - k->failsafe.posted_at > TIMEOUT))
+        f->session = 0;
+    if (!f->session) {
+        f->request = 0;
+        f->node = node;
+        f->session = node < 0 ? 0 : sim_id(s);
+    }
+    if (node < 0 || f->request || !failsafe_post(k, now, f->post))
+        return;
+    sim_bugs_promised(s, d);
+    f->request = sim_id(s);
+    if (sim_send(s, sim_manager_end(d->index), node, &delay))
+        sim_push(s, delay,
+                 (struct sim_event){.kind = SIM_EV_POST_AT, .daemon = d->index, .id = f->request});
+}
+
+static void post_arrives(struct sim *s, const struct sim_event *ev)
+{
+    struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
+    const struct sim_node *n = &s->nodes[f->node];
+    struct sim_event back = *ev;
+    usec_t delay;
+    if (!n->up || n->frozen || n->dead_host || n->recovery)
+        return;
+    f->shown = (struct sim_post){.node = f->node, .inc = n->incarnation, .pid = (int)f->session};
+    (void)str_copy(f->shown.text, sizeof(f->shown.text), f->post);
+    f->answer.lsn = n->flush;
+    f->answer.n_rows = 0;
+    for (int i = 0; i < s->n_daemons; i++) {
+        const struct sim_post *p = &s->store.failsafe[i].shown;
+        if (i == ev->daemon || !p->pid || p->node != f->node || p->inc != n->incarnation)
+            continue;
+        f->answer.rows[f->answer.n_rows].pid = p->pid;
+        (void)str_copy(f->answer.rows[f->answer.n_rows++].post, FAILSAFE_POST_MAX, p->text);
+    }
+    back.kind = SIM_EV_POST_BACK;
+    if (sim_send(s, f->node, sim_manager_end(ev->daemon), &delay))
+        sim_push(s, delay, back);
+}
+
+void sim_failsafe_event(struct sim *s, const struct sim_event *ev)
+{
+    struct sim_daemon *d = &s->daemons[ev->daemon];
+    struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
+    if (!f->session || f->request != ev->id)
+        return;
+    if (ev->kind == SIM_EV_POST_AT) {
+        post_arrives(s, ev);
+    } else if (d->m.alive) {
+        f->request = 0;
+        failsafe_learn(&d->m.seat.k, &f->answer, &d->m.memory, sim_manager_now(s, d));
+        sim_bugs_confirmed(s, d);
+        sim_seat_tick(s, d);
+    }
+}
+
+/* I9. With nothing else wrong, all daemons reach the primary. */
+void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d)
+{
+    const struct sim_store *t = &s->store;
+    if (s->store_only && t->lost && s->now - t->lost_at > SETTLE &&
+        s->now - t->unready_at > SETTLE && !sim_proxy_permitted(s, d))
+        sim_check_fail(s, "I9: in failsafe mode a lost store refuses no write", "t%d has no permit",
+                       d->index);
+}
