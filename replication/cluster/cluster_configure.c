@@ -173,7 +173,6 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     c->preparing.wait.level = 0;
     c->watch = (struct quorum_watch){0};
     memset(c->rejoin_at, 0, sizeof(c->rejoin_at));
-    memset(c->idle, 0, sizeof(c->idle));
     memset(c->diverged_since, 0, sizeof(c->diverged_since));
     memset(c->witness_at, 0, sizeof(c->witness_at));
     c->decision.kept = -1;
