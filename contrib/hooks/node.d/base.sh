@@ -1,0 +1,141 @@
+# What all parts use: exit statuses, output, waiting, durable files and connection strings. A function with one result leaves it in REPLY.
+# shellcheck shell=bash
+
+set -euo pipefail
+shopt -s nullglob
+
+readonly NEEDS_COPY=65 AGAIN=75 REFUSED=77 KEPT_WAL_MAX=5
+readonly BARRED='# tanist has not finished a rewind'
+declare -A given=() option=() control=()
+data='' work='' bin='' config='' cluster='' pid='' watcher='' reported='' timeline=0
+server_options=()
+
+# ---- Output ----
+
+say() {
+    local value=${2//$'\n'/ }
+    printf 'tanist: %s=%s\n' "$1" "${value:0:450}"
+}
+
+# fail STATUS TEXT
+fail() {
+    say error "$2"
+    reported=yes
+    exit "$1"
+}
+
+on_exit() {
+    local status=$?
+    [[ ! $watcher ]] || kill "$watcher" 2>/dev/null || true
+    [[ $status == 0 || $reported ]] || say error "${given[ACTION]-} failed with status $status; the log has its messages"
+}
+trap on_exit EXIT
+
+# sshd leaves a command running when its client has gone. A call that arrives after that must do nothing.
+end_with_caller() {
+    if read -r -t 0; then fail "$AGAIN" "the caller has gone"; fi
+    { read -r || kill -TERM -- "-$$" || kill -TERM $$; } <&0 >/dev/null 2>&1 &
+    watcher=$!
+}
+
+# pause SECONDS, without a process.
+pause() {
+    [[ -v idle ]] || exec {idle}<> <(:)
+    read -r -t "$1" -u "$idle" || true
+}
+
+# long_step STEP COMMAND...: repeats the step while the command runs, because tanist ends an action that says nothing.
+long_step() {
+    local job next=0
+    "${@:2}" &
+    job=$!
+    while kill -0 "$job" 2>/dev/null; do
+        ((SECONDS < next)) || { say step "$1" && next=$((SECONDS + 5)); }
+        pause 0.02
+    done
+    wait "$job"
+}
+
+# logged FILE COMMAND...
+logged() { LC_ALL=C "${@:2}" >"$1" 2>&1; }
+
+# write_file FILE: the standard input, all of it or nothing, durably.
+write_file() {
+    cat >"$1.tmp"
+    sync "$1.tmp"
+    mv -f "$1.tmp" "$1"
+    sync "${1%/*}"
+}
+
+# ---- Connection strings ----
+
+unescape() {
+    local rest=$1
+    REPLY=
+    while [[ $rest =~ ^([^\\]*)\\(.)(.*)$ ]]; do
+        REPLY+=${BASH_REMATCH[1]}${BASH_REMATCH[2]} rest=${BASH_REMATCH[3]}
+    done
+    REPLY+=$rest
+}
+
+parse_uri() {
+    local pair pairs value
+    [[ $1 =~ ^[a-z]+://(([^:@/]*)(:([^@/]*))?@)?[^/?]*(/([^?]*))?(\?(.*))?$ ]] || return 0
+    IFS='&' read -r -a pairs <<<"${BASH_REMATCH[8]}"
+    for pair in "user=${BASH_REMATCH[2]}" "password=${BASH_REMATCH[4]}" "dbname=${BASH_REMATCH[6]}" "${pairs[@]}"; do
+        value=${pair#*=}
+        value=${value//\\/%5c}
+        printf -v value %b "${value//%/\\x}"
+        option[${pair%%=*}]=$value
+    done
+}
+
+# parse_conninfo TEXT: fills `option`.
+parse_conninfo() {
+    local rest=$1 key
+    local pair="^[[:space:]]*([a-z_]+)[[:space:]]*=[[:space:]]*('((\\\\.|[^'\\\\])*)'|((\\\\.|[^'[:space:]\\\\])(\\\\.|[^[:space:]\\\\])*))(.*)\$"
+    option=()
+    [[ ! $1 =~ ^postgres(ql)?:// ]] || parse_uri "$1"
+    while [[ $rest =~ $pair ]]; do
+        key=${BASH_REMATCH[1]} rest=${BASH_REMATCH[8]}
+        unescape "${BASH_REMATCH[3]}${BASH_REMATCH[5]}"
+        option[$key]=$REPLY
+    done
+}
+
+format_conninfo() {
+    local key value text=''
+    for key in "${!option[@]}"; do
+        value=${option[$key]//\\/\\\\}
+        [[ $value ]] || continue
+        [[ $value =~ ^[[:alnum:]/._:-]+$ ]] || value="'${value//\'/\\\'}'"
+        text+=" $key=$value"
+    done
+    REPLY=${text# }
+}
+
+# to_primary CONNINFO: fills `option` with that login, directed at the primary.
+to_primary() {
+    parse_conninfo "$1"
+    unset 'option[hostaddr]' 'option[replication]' 'option[target_session_attrs]'
+    option[host]=${given[NEW_HOST]} option[port]=${given[NEW_PORT]}
+    : "${option[dbname]:=postgres}"
+}
+
+# log_in CONNINFO [replication]: sets `login` for a command line, and `secret` for PGPASSWORD.
+log_in() {
+    to_primary "$1"
+    secret=${option[password]-}
+    option+=([password]='' [application_name]=tanist [connect_timeout]=5 [keepalives_idle]=5 [keepalives_interval]=2 [keepalives_count]=5)
+    [[ ! ${2-} ]] || option+=([replication]=true [dbname]=replication)
+    format_conninfo
+    login=$REPLY
+}
+
+# query SQL CONNINFO [replication]
+query() {
+    log_in "${@:2}"
+    PGPASSWORD=$secret LC_ALL=C "$bin/psql" -XAtqw -d "$login" -c "$1"
+}
+
+sql() { query "$1" "${given[SOURCE]-}"; }

@@ -1,0 +1,135 @@
+# The primary as the node sees it: how to stream from it, and whether it has really replaced the node.
+# shellcheck shell=bash
+
+# Sets `primary_system` and `primary_timeline`, from the primary itself: the caller may have lost the lead since it looked.
+read_primary() {
+    local row fenced
+    [[ ${given[NEW_HOST]} && ${given[NEW_PORT]} ]] || fail "$REFUSED" "${given[ACTION]} needs TANIST_NEW_HOST and TANIST_NEW_PORT"
+    primary=${given[NEW_HOST]}:${given[NEW_PORT]}
+    row=$(sql "SELECT system_identifier, CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
+        EXISTS (SELECT FROM pg_settings WHERE name = 'default_transaction_read_only' AND setting = 'on' AND sourcefile ~ 'auto[.]conf$')
+        FROM pg_control_system()" 2>&1) || fail "$AGAIN" "the node cannot log in to $primary. Check pg_hba.conf there, or set SOURCE: $row"
+    IFS='|' read -r primary_system primary_timeline fenced <<<"${row##*$'\n'}"
+    [[ ${given[SYSTEM_ID]:-$primary_system} == "$primary_system" ]] || fail "$REFUSED" "from the node, $primary is a server of another cluster"
+    [[ ${given[ACTION]} != check ]] || return 0
+    [[ $primary_timeline && $fenced == f ]] || fail "$AGAIN" "$primary is in recovery or fenced, so it is not the primary"
+    primary_timeline=$((16#$primary_timeline))
+}
+
+# Sets `streaming`, the connection string with which the node streams. Fails if no login works; `refusal` then says why.
+choose_streaming() {
+    local mine='' theirs each choices=("${given[REPLICATION]-}")
+    if [[ ! ${given[REPLICATION]-} ]]; then
+        if has_data; then mine=$(setting primary_conninfo) || true; fi
+        parse_conninfo ''
+        option+=([user]=${given[REPLICATION_USER]})
+        format_conninfo
+        each=$REPLY
+        theirs=$(sql 'SHOW primary_conninfo' 2>/dev/null) || true
+        choices=("$mine" "$theirs" "$each" "${given[SOURCE]:-user=postgres}")
+    fi
+    streaming=''
+    for each in "${choices[@]}"; do
+        [[ $each ]] || continue
+        : "${streaming:=$each}"
+        if refusal=$(query IDENTIFY_SYSTEM "$each" replication 2>&1); then
+            streaming=$each
+            return 0
+        fi
+        [[ $refusal != *'timeout expired'* ]] || break
+    done
+    return 1
+}
+
+need_streaming() {
+    choose_streaming || fail "$AGAIN" "the node cannot stream from $primary. Allow replication in pg_hba.conf there, or set REPLICATION: $refusal"
+}
+
+# The slot keeps the primary's WAL from now on. tanist may be making it at the same moment.
+reserve_wal() {
+    local slot="FROM pg_replication_slots WHERE slot_name = '${given[SLOT]}'"
+    [[ ${given[SLOT]} ]] || return 0
+    sql "SELECT pg_drop_replication_slot(slot_name) $slot AND NOT active AND restart_lsn IS NULL;
+        SELECT pg_create_physical_replication_slot('${given[SLOT]}', true) WHERE NOT EXISTS (SELECT $slot)" >/dev/null || true
+}
+
+# follow DIRECTORY: makes that data directory a standby of the primary. The fence and the settings of its time as a primary go.
+follow() {
+    local auto=$1/postgresql.auto.conf name rest='' line
+    to_primary "${given[REPLICATION]-}"
+    name=${option[application_name]:-${given[NODE]}}
+    to_primary "$streaming"
+    option[application_name]=$name
+    # PostgreSQL logs primary_conninfo when it changes, so tanist's own password goes into a file.
+    if [[ $streaming == "${given[SOURCE]-}" && ${option[password]-} ]]; then
+        line=${option[password]//\\/\\\\}
+        write_file "$work/pgpass" <<<"*:*:*:*:${line//:/\\:}"
+        option+=([password]='' [passfile]=$work/pgpass)
+    fi
+    format_conninfo
+    line=${REPLY//\\/\\\\}
+    : >"$1/standby.signal"
+    if [[ -f $auto ]]; then
+        rest=$(sed -E "/^(default_transaction_read_only|synchronous_standby_names|primary_conninfo|primary_slot_name) *=/d
+            /^restore_command = ''/d" "$auto")
+    fi
+    write_file "$auto" <<<"$rest
+primary_conninfo = '${line//\'/\'\'}'
+primary_slot_name = '${given[SLOT]}'"
+}
+
+# Leaves the node's primary_conninfo in `option`.
+follows_primary() {
+    parse_conninfo "$(setting primary_conninfo)"
+    [[ ${option[host]-} == "${given[NEW_HOST]}" && ${option[port]:-5432} == "${given[NEW_PORT]}" ]]
+}
+
+# A standby that accepts connections is redirected by tanist's SQL, which may be cutting it off for a failover at this moment.
+redirect() {
+    if ! runs; then
+        follow "$data"
+    elif ! follows_primary && [[ ${pid_file[7]-} != ready* || ! ${option[host]-} ]]; then
+        follow "$data"
+        kill -HUP "$pid"
+    fi
+}
+
+# ---- Guards ----
+
+# expect_cluster SYSTEM TIMELINE: the node belongs to that cluster, and to no later timeline. Each may be empty.
+expect_cluster() {
+    [[ ${1:-${control[Database system identifier]}} == "${control[Database system identifier]}" ]] ||
+        fail "$REFUSED" "$data belongs to another cluster. Check the node's address. Stop that server, and move its data away unless it was never used"
+    ((timeline <= ${2:-$timeline})) ||
+        fail "$REFUSED" "the node is on timeline $timeline, later than the primary's $2. If its data is not needed, stop it and move $data away"
+}
+
+# Two nodes that were promoted without knowing of each other have the same timeline. Then only the fence tells them apart.
+expect_replaced() {
+    read_control
+    expect_cluster "$primary_system" "$primary_timeline"
+    if ((timeline == primary_timeline)) && runs_as_primary && ! is_fenced; then
+        fail "$REFUSED" "the node runs as a primary on the timeline of $primary. Stop the one that must not lead"
+    fi
+}
+
+# A shutdown checkpoint would recycle the WAL that pg_rewind needs, and wait for replicas and the archive.
+retire() {
+    write_file "$work/replaced" <<<"${control[Database system identifier]} $timeline"
+    signal_standby
+    halt QUIT
+    expect_replaced
+}
+
+expect_may_lead() {
+    was_primary || fail "$REFUSED" "the node has run as a standby. Start it as a replica, and promote it"
+    if ((timeline != ${given[TIMELINE]:-$timeline})) || grep -qsx "${control[Database system identifier]} $timeline" "$work/replaced"; then
+        fail "$REFUSED" "another primary has replaced the node. Rewind it"
+    fi
+}
+
+expect_whole() {
+    has_data || fail "$NEEDS_COPY" "$data has no data. Make a copy with tanist rebuild"
+    ! is_broken || fail "$NEEDS_COPY" "pg_rewind was interrupted while it changed $data. Make a new copy with tanist rebuild"
+    [[ -f $config ]] || fail "$REFUSED" "there is no $config. Set CONFIG_${given[NODE]//[^A-Za-z0-9]/_}"
+}

@@ -1,0 +1,264 @@
+# The node's server: where its files are, whether it runs, and how it stops and starts.
+# shellcheck shell=bash
+
+# ---- Where things are ----
+
+# Sets `cluster` (15/main), and `data` unless it is known.
+find_debian_cluster() {
+    local file name postgres place
+    for file in "${given[PG_CLUSTER_CONF_ROOT]:-/etc/postgresql}"/*/*/postgresql.conf; do
+        [[ $file =~ ([^/]+/[^/]+)/postgresql.conf$ ]] && name=${BASH_REMATCH[1]}
+        postgres=("${given[BINDIR]:-/usr/lib/postgresql/${name%/*}/bin}/postgres" -D "${file%/*}")
+        place=$("${postgres[@]}" -C data_directory 2>/dev/null) || continue
+        if [[ $data ]]; then
+            [[ $place == "$data" || $place -ef $data ]] || continue
+        else
+            [[ $("${postgres[@]}" -C port) == "${given[PORT]}" ]] || continue
+        fi
+        [[ ! $cluster ]] || fail "$REFUSED" "the clusters $cluster and $name both fit this node. Set DATADIR"
+        cluster=$name config=$file bin=${postgres[0]%/*} REPLY=$place
+    done
+    [[ ! $cluster ]] || data=$REPLY
+}
+
+# The command line of the last start tells the programs, the configuration file and further options.
+read_last_start() {
+    local line words i
+    [[ -f $data/postmaster.opts ]] && IFS= read -r line <"$data/postmaster.opts" || return 0
+    [[ $bin || ! -x ${line%% \"*} ]] || { bin=${line%% \"*} && bin=${bin%/*}; }
+    [[ $line == *\" ]] || return 0
+    line=${line#* \"} && line=${line%\"}
+    mapfile -t words <<<"${line//\" \"/$'\n'}"
+    for ((i = 0; i < ${#words[@]}; i++)); do
+        case ${words[i]}${words[i + 1]-} in
+        -D*) [[ ${words[i]} != -D ]] || i=$((i + 1)) ;;
+        -cconfig[-_]file=* | --config[-_]file=*)
+            [[ ${words[i]} != -c ]] || i=$((i + 1))
+            : "${config:=${words[i]#*=}}"
+            ;;
+        *) server_options+=("${words[i]}") ;;
+        esac
+    done
+}
+
+find_programs() {
+    local version='*' found
+    bin=${given[BINDIR]:-$bin}
+    [[ ! $bin ]] || return 0
+    [[ ! -f $data/PG_VERSION ]] || read -r version <"$data/PG_VERSION"
+    # shellcheck disable=SC2206 # without data, the version is a pattern
+    found=(/usr/lib/postgresql/$version/bin/postgre[s] /usr/pgsql-$version/bin/postgre[s])
+    ((${#found[@]} == 1)) || found=("$(command -v postgres)") || fail "$REFUSED" "PostgreSQL's programs were not found. Set BINDIR"
+    bin=${found[0]%/*}
+}
+
+locate() {
+    data=${given[DATADIR]-}
+    [[ $data && ${given[ACTION]} == stop ]] || find_debian_cluster
+    [[ $data ]] || fail "$REFUSED" "no Debian cluster has a valid configuration with port ${given[PORT]}. Make one with pg_createcluster, or set DATADIR"
+    [[ $data == /?* && $data != *$'\n'* ]] || fail "$REFUSED" "DATADIR must be an absolute path"
+    if cd -P "$data" 2>/dev/null; then data=$PWD; else data=$(realpath -m "$data"); fi
+    cd /
+    [[ $EUID != 0 && (! -e $data || -O $data) ]] || fail "$REFUSED" "$(id -un) cannot run the server of $data. Set SSH to log in as its owner"
+    read_last_start
+    find_programs
+    [[ -x $bin/pg_controldata ]] || fail "$REFUSED" "$bin does not have PostgreSQL's programs. Set BINDIR"
+    config=${given[CONFIG]:-${config:-$data/postgresql.conf}}
+    [[ $config == /* ]] || fail "$REFUSED" "the path of $config is not absolute. Set CONFIG"
+    work=$data.tanist
+    [[ -d $work ]] || mkdir -p "$work" 2>/dev/null || { work=$HOME/.tanist/${data//\//_} && mkdir -p "$work"; }
+}
+
+has_data() { [[ -f $data/global/pg_control ]]; }
+setting() { "$bin/postgres" -D "$data" -c "config_file=$config" "${server_options[@]}" -C "$1" 2>/dev/null; }
+number_of() { REPLY=$((16#${1%/*} << 32 | 16#${1#*/})); }
+
+# Fills `control`, and sets `timeline`, and `checkpoint` and `replayed` as numbers. A promotion shows in the minimum recovery point first.
+read_control() {
+    local text key value
+    text=$(LC_ALL=C "$bin/pg_controldata" -D "$data") || fail 1 "pg_controldata cannot read $data"
+    while IFS=: read -r key value; do
+        [[ ! $key ]] || control[${key//\'/}]=${value#"${value%%[! ]*}"}
+    done <<<"$text"
+    timeline=${control[Latest checkpoints TimeLineID]} value=${control[Min recovery ending locs timeline]}
+    timeline=$((value > timeline ? value : timeline))
+    number_of "${control[Latest checkpoint location]}" && checkpoint=$REPLY
+    number_of "${control[Minimum recovery ending location]}" && replayed=$REPLY
+    segment_bytes=${control[Bytes per WAL segment]}
+}
+
+# ---- The server ----
+
+# is_server PID: a living process of this server. Where its directory cannot be seen, it is taken for one.
+is_server() {
+    local stat
+    { read -r stat <"/proc/$1/stat"; } 2>/dev/null || return 1
+    [[ $stat =~ ^[0-9]+\ \((postgres|postmaster)\)\ [^ZX] && (! -e /proc/$1/cwd || /proc/$1/cwd -ef $data) ]]
+}
+
+# Sets `pid`, and `pid_file` to the lines of postmaster.pid.
+runs() {
+    pid_file=()
+    { mapfile -t pid_file <"$data/postmaster.pid"; } 2>/dev/null || return 1
+    pid=${pid_file[0]-}
+    [[ $pid =~ ^[0-9]+$ ]] && is_server "$pid"
+}
+
+was_primary() { [[ ! -f $data/backup_label && ! ${control[Database cluster state]} =~ archive\ recovery|down\ in\ recovery ]]; }
+starts_as_primary() { [[ ! -f $data/standby.signal && ! -f $data/recovery.signal ]]; }
+runs_as_primary() { runs && { starts_as_primary || [[ ${control[Database cluster state]} == 'in production' && ${pid_file[7]-} == ready* ]]; }; }
+is_fenced() { grep -qs "^default_transaction_read_only = 'on'" "$data/postgresql.auto.conf"; }
+is_broken() { grep -qsF "$BARRED" "$data/recovery.conf"; }
+
+signal_standby() {
+    : >"$data/standby.signal"
+    sync "$data/standby.signal" "$data"
+}
+
+await_end() {
+    local end=$((SECONDS + 3600))
+    while is_server "$pid"; do
+        ((SECONDS < end)) || fail 1 "the server does not stop"
+        pause 0.004
+    done
+}
+
+# A wrong DATADIR, or a server in a container, would look like a server that has stopped.
+expect_silence() {
+    local status=0
+    "$bin/pg_isready" -q -t 2 -h "${given[HOST]}" -p "${given[PORT]}" -U postgres -d postgres || status=$?
+    ((status > 1)) || runs || fail "$REFUSED" "a server answers at port ${given[PORT]}, but none runs in $data. Check DATADIR"
+}
+
+# Backends of a killed postmaster can still write. PostgreSQL takes a zombie for a running server.
+clear_remains() {
+    local process left end=$((SECONDS + 10))
+    while ! runs; do
+        left=''
+        for process in /proc/[0-9]*; do
+            if [[ $process/cwd -ef $data ]] && is_server "${process#/proc/}"; then left+=" ${process#/proc/}"; fi
+        done
+        [[ $left ]] || break
+        ((SECONDS < end)) || fail "$AGAIN" "processes of the old server do not end:$left"
+        # shellcheck disable=SC2086 # a list of numbers
+        kill -QUIT $left 2>/dev/null || true
+        pause 0.05
+    done
+    ! runs || fail "$AGAIN" "another program has started the server"
+    if [[ ${pid_file[0]-} && -d /proc/${pid#-} ]]; then
+        rm -f "$data/postmaster.pid" "${pid_file[4]:-$data}/.s.PGSQL.${pid_file[3]-}.lock"
+    fi
+}
+
+# halt SIGNAL: INT is a fast shutdown, QUIT an immediate one.
+halt() {
+    if runs; then
+        say step stop
+        kill "-$1" "$pid" 2>/dev/null || true
+        await_end
+    fi
+    clear_remains
+}
+
+# A postmaster that has written its shutdown checkpoint may wait on for the archiver or a replica. Writers wait for a primary's start.
+finish_shutdown() {
+    local end=$((SECONDS + 20))
+    [[ ${given[ROLE]} != primary ]] || end=$((SECONDS + 2))
+    runs && [[ ${pid_file[7]-} == stopping* ]] || return 0
+    while is_server "$pid" && ((SECONDS < end)); do pause 0.004; done
+    halt QUIT
+}
+
+# Returns when the shutdown checkpoint is written, or the postmaster has gone.
+await_shutdown() {
+    local round=0 end=$((SECONDS + 3600))
+    while is_server "$pid"; do
+        ((SECONDS < end)) || fail 1 "the server does not stop"
+        pause 0.004
+        ((++round % 5 == 0)) || continue
+        read_control
+        [[ ${control[Database cluster state]} != 'shut down' ]] || return 0
+    done
+    read_control
+}
+
+remember_log() {
+    if runs && [[ -f /proc/$pid/fd/2 && ! /proc/$pid/fd/2 -ef $work/server.log ]]; then
+        ln -sfn "$(readlink "/proc/$pid/fd/2")" "$work/server.log"
+    fi
+}
+
+under_systemd() { [[ $cluster && -d /run/systemd/system && ! ${given[PG_CLUSTER_CONF_ROOT]-} ]]; }
+
+# Sets `manager`, the command `starter`, and `log`.
+choose_manager() {
+    local unit=postgresql@${cluster/\//-} word options=''
+    log=${given[LOG]:-$work/server.log}
+    [[ ! $cluster ]] || log=/var/log/postgresql/postgresql-${cluster/\//-}.log
+    if [[ ${given[START]-} ]]; then
+        manager=START starter=(sh -c "${given[START]}")
+    elif under_systemd && sudo -n -l systemctl start "$unit" >/dev/null 2>&1; then
+        manager=systemd starter=(sudo -n systemctl start "$unit")
+    elif [[ $cluster ]]; then
+        manager=pg_ctlcluster starter=(pg_ctlcluster "${cluster%/*}" "${cluster#*/}" start)
+        [[ ! ${given[PG_CLUSTER_CONF_ROOT]-} ]] || starter=(env "PG_CLUSTER_CONF_ROOT=${given[PG_CLUSTER_CONF_ROOT]}" "${starter[@]}")
+    else
+        for word in "${server_options[@]}" -c "config_file=$config"; do options+=" '${word//\'/\'\\\'\'}'"; done
+        manager=pg_ctl starter=("$bin/pg_ctl" start -s -D "$data" -l "$log" -o "$options")
+    fi
+}
+
+# systemd runs the unit's ExecStop when the postmaster has gone, which would stop a new one.
+await_unit() {
+    local end=$((SECONDS + 60))
+    while [[ $(systemctl is-active "postgresql@${cluster/\//-}") =~ ^(active|activating|deactivating)$ ]]; do
+        ((SECONDS < end)) || fail "$AGAIN" "systemd has not finished stopping postgresql@${cluster/\//-}"
+        pause 0.05
+    done
+}
+
+# Starts the server, which does not inherit the lock. Recovery of a standby can take hours, so it is awaited for 5 s only.
+launch() {
+    local job began=$SECONDS
+    say step start
+    clear_remains
+    if under_systemd; then await_unit; fi
+    choose_manager
+    chmod o-w "$data"
+    setsid -w "${starter[@]}" </dev/null >"$work/start.log" 2>&1 {lock}>&- &
+    job=$!
+    while ((SECONDS < began + 3600)); do
+        if runs; then
+            [[ ! ${pid_file[7]-} =~ ^(ready|standby) ]] || return 0
+            starts_as_primary || ((SECONDS <= began + 5)) || return 0
+        elif ! kill -0 "$job" 2>/dev/null && ! runs; then
+            break
+        fi
+        pause 0.01
+    done
+    tail -q -n 8 "$work/start.log" "$log" >&2 || true
+    fail 1 "the server does not start. Read $log"
+}
+
+# ---- The node's own files: pg_rewind and pg_basebackup bring those of the primary ----
+
+# Sets `own`: configuration, certificates and logs in the data directory.
+list_own_files() {
+    local path
+    own=()
+    for path in "$data"/*; do
+        case ${path##*/} in
+        base | global | PG_VERSION | backup_* | tablespace_map* | *.signal | recovery.conf | postmaster.pid | lost+found) ;;
+        pg_log | pg_*.*) own+=("$path") ;;
+        pg_*) ;;
+        *) own+=("$path") ;;
+        esac
+    done
+}
+
+# copy_over DIRECTORY PATH...
+copy_over() {
+    local path
+    for path in "${@:2}"; do rm -rf "${1:?}/${path##*/}"; done
+    (($# == 1)) || cp -a -t "$1" "${@:2}"
+}
