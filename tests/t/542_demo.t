@@ -13,7 +13,7 @@ use Test::More;
 
 my $dir = PostgreSQL::Test::Utils::tempdir_short();
 system_or_bail('mkdir', '-p', "$dir/contrib");
-system_or_bail('cp', '-r', "$top/contrib/demo", "$dir/contrib/");
+system_or_bail('cp', '-r', "$top/contrib/demo", "$top/contrib/hooks", "$dir/contrib/");
 
 sub demo
 {
@@ -34,10 +34,13 @@ my $r = $http->get($page, { headers => { Accept => 'text/html' } });
 like($r->{content}, qr{<title>.*tanist}, 'the dashboard is at the address that it prints') or diag("$r->{status} $r->{content}");
 sub writer { return decode_json($http->get("${page}api/v1/clusters")->{content})->[0]{writer} }
 is(writer(), 'pg1', 'and knows the primary');
-like(demo('kill'), qr/^pg1 is down now/m, 'make demo-kill kills it');
-like(writer(), qr/^pg[23]$/, 'and another one leads');
-is(`$line -XAtc "SELECT count(*) >= 1000 FROM orders"`, "t\n", 'the same psql line');
-like(demo('start'), qr/^demo\s+pg1\s.*\breplica\b/m, 'make demo makes the old one a replica');
+for my $round (1, 2) {
+    my $old = writer();
+    like(demo('kill'), qr/^demo\s+$old\s.*\breplica\b.*^$old is a replica now/ms, "make demo-kill kills $old, which returns as a replica");
+    isnt(writer(), $old, 'another node leads');
+    is(`$line -XAtc "SELECT count(*) >= 1000 FROM orders"`, "t\n", 'the same psql line');
+}
+is(scalar(() = demo('start') =~ /^demo\s+pg\d\s.*\breplica\b/mg), 2, 'make demo shows the running demo');
 demo('stop');
 ok(!-e "$dir/.demo", 'and nothing is left');
 done_testing();
