@@ -4,13 +4,14 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Sshd;
 use TanistCluster;
 use TestEnv qw($top $binary poll_until);
 use File::Basename qw(dirname);
 use IPC::Run ();
 use POSIX qw(strftime);
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils qw(slurp_file);
+use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
 
 my @pages = @ARGV ? @ARGV : qw(README.md doc/first-cluster.md doc/operations.md doc/failover.md doc/runbook.md);
@@ -31,7 +32,14 @@ write_file("$dir/pgpass", join '', map { "*:*:*:$_\n" } qw(postgres:postgres-sec
 chmod 0600, "$dir/pgpass";
 delete @ENV{ grep { /^PG(?:HOST|PORT|USER|DATABASE)$/ } keys %ENV };
 local %ENV = (%ENV, PATH => dirname($binary) . ":$ENV{PATH}", PGPASSFILE => "$dir/pgpass", TANIST_CONF => "$dir/tanist.conf");
-my $bin = $TestEnv::server_bindir;
+
+# The servers are no clusters of Debian, and belong to the user of tanist: without a file, node_command would neither find them nor use ssh.
+my $sshd = Sshd->new("$dir/tanist/.ssh/id_ed25519");
+note("node_command runs without ssh: $Sshd::missing") unless $sshd;
+local $ENV{PATH} = $sshd ? $sshd->bin . ":$ENV{PATH}" : $ENV{PATH};
+local $ENV{RUNTIME_DIRECTORY} = $dir;
+mkdir "$dir/tanist";
+write_file("$dir/node.conf", join '', $sshd ? qq{SSH="ssh postgres\@\$TANIST_HOST"\n} : (), map { "DATADIR_$_='" . $c->node($_)->data_dir . "'\n" } @nodes);
 
 sub write_file { my ($file, $text) = @_; open my $f, '>', $file or die "$file: $!\n"; print $f $text; return close $f }
 
@@ -39,6 +47,7 @@ sub write_file { my ($file, $text) = @_; open my $f, '>', $file or die "$file: $
 sub here
 {
     my ($text) = @_;
+    $text =~ s/^ssh-keyscan [\d. ]+/'ssh-keyscan -t ed25519 -p ' . $sshd->port . ' 127.0.0.1 '/e if $sshd;
     for my $i (0 .. 2) {
         my ($host, $p) = ('10.0.0.1' . ($i + 1), $c->node($nodes[$i])->port);
         $text =~ s/^host = \Q$host\E$/host = 127.0.0.1\nport = $p/mg;
@@ -51,8 +60,11 @@ sub here
     $text =~ s/\b6432\b/$port/g;
     $text =~ s/\b8432\b/$http/g;
     $text =~ s{/etc/tanist}{$dir}g;
-    $text =~ s{/usr/lib/postgresql/15/bin}{$bin}g;
-    $text =~ s{/var/lib/postgresql/15/main}{$c->node('pg1')->data_dir}ge;
+    $text =~ s{/var/lib/tanist/\.ssh/known_hosts}{$sshd->known_hosts}ge if $sshd;
+    $text =~ s{/var/lib/postgresql/\.ssh/authorized_keys}{$sshd->authorized_keys}ge if $sshd;
+    $text =~ s{/var/lib/(tanist|postgresql)/\.ssh}{$dir/$1/.ssh}g;
+    $text =~ s{<id_ed25519}{<$dir/tanist/.ssh/id_ed25519}g;
+    $text =~ s{= '?/usr/share/tanist/hooks/node\b.*}{= '$top/contrib/hooks/node $dir/node.conf'}g;
     return $text;
 }
 
@@ -69,12 +81,12 @@ sub run
 # ---- The daemon ----
 
 my $daemon;
-my $by_hand = 0;    # the page makes an old primary a replica itself
+my $repairs = 0;    # the page sets node_command
 sub serve
 {
     my ($line) = @_;
     finish();
-    $line .= ' --set failover.demote=sql' unless $by_hand;
+    $line .= ' --set failover.demote=sql' unless $repairs;
     write_file("$dir/log", '');
     $daemon = IPC::Run::start([ 'sh', '-c', "exec setpriv --pdeathsig KILL $line" ], '<', \undef, '>&', "$dir/log");
     return poll_until(sub { slurp_file("$dir/log") =~ /daemon\.ready/ }) && (all_well() || diag(slurp_file("$dir/log")));
@@ -85,7 +97,7 @@ sub all_well { return poll_until(sub { (run('tanist status'))[0] == 0 && (run('t
 sub could_switch { my @to = @_; return poll_until(sub { (run("tanist switchover --dry-run @to"))[0] == 0 }) }
 # The page may have had it taken over by another process.
 sub finish { return unless $daemon; run('tanist stop --yes'); $daemon->finish; undef $daemon; return }
-END { my $status = $?; finish(); $? = $status }
+END { my $status = $?; finish(); $_->_update_pid(-1) for $c ? $c->nodes : (); $sshd->hang_up($dir) if $sshd; $? = $status }
 
 # Settings of the page, over those that this test needs.
 sub configure
@@ -113,15 +125,29 @@ sub settings
     return;
 }
 
-# What the reader does on the machines of the servers.
-my $saved;
+sub runs { my ($rc, $out) = run(here($_[0]) =~ s/\bsudo -u \w+ //r); diag($out) if $rc; return $rc == 0 }
+
+# What the reader does outside of tanist. tests/package runs the lines about sudoers and systemd.
 my @elsewhere = (
     [ qr/^systemctl restart tanist$/, sub { serve('tanist serve') } ],
-    [ qr/^systemctl stop postgresql/, sub { $c->stop('pg1'); $saved = slurp_file($c->node('pg1')->data_dir . '/postgresql.conf') } ],
-    [ qr/^-u postgres \S+pg_rewind/, sub { my ($rc, $out) = run((here($_[0]) =~ s/^-u postgres //r) . ' --no-sync'); diag($out) if $rc; $rc == 0 } ],
-    # pg_rewind brings the other server's postgresql.conf; on Debian that is not in the data directory.
-    [ qr/^systemctl start postgresql/, sub { write_file($c->node('pg1')->data_dir . '/postgresql.conf', $saved); $c->start('pg1'); all_well() && could_switch('--to pg1') } ],
+    [ qr{/\.ssh\b}, sub { !$sshd || runs($_[0]) } ],
 );
+
+# The end of the first page: its cluster repairs itself.
+sub crash_primary
+{
+    my ($name) = @_;
+    ok(all_well() && could_switch('--to pg1'), 'the old primary of the switchover is a replica');
+    $c->sql($name, 'CREATE TABLE written AS SELECT g FROM generate_series(1, 300000) g');
+    $c->wait_catchup;
+    $c->node($name)->_update_pid(1);
+    $c->kill9($name);
+    poll_until(sub { slurp_file("$dir/log") =~ /failover\.detected/ });
+    ok(could_switch("--to $name") && all_well(), "$name is killed, and returns as a replica") or diag(slurp_file("$dir/log"));
+    $_->_update_pid(1) for $c->nodes;
+    cmp_ok($sshd->logins, '>', 0, 'by way of sshd') if $sshd;
+    return;
+}
 
 # ---- The pages ----
 
@@ -165,7 +191,7 @@ sub command
 
 for my $page (@pages) {
     my $text = slurp_file("$top/$page");
-    $by_hand = $text =~ /^sudo.*pg_rewind/m;
+    $repairs = $page =~ /first-cluster/;
     if ($text =~ /CREATE ROLE tanist LOGIN SUPERUSER/) {
         finish();
         $c->sql('pg1', 'DROP ROLE tanist');
@@ -181,7 +207,7 @@ for my $page (@pages) {
         }
         for my $line (grep { /\S/ && !/^#/ } split /\n/, $block) {
             $line =~ s/\s+# .*//;
-            $line =~ s/^sudo //;
+            $line =~ s/^sudo (?:-u \w+ )?//;
             if (my ($do) = grep { $line =~ $_->[0] } @elsewhere) {
                 ok($do->[1]->($line), "$page: $line");
             } elsif ($line =~ /^(?:tanist|psql|curl|openssl)\b/ && !$not{$line}) {
@@ -192,7 +218,8 @@ for my $page (@pages) {
     }
     cmp_ok($ran, '>', 4, "$page: has commands");
     like($says{'tanist status'}, qr/^prod +pg2 .* automatic +yes/m, 'at its end automatic failover is on') if $page =~ /first-cluster/;
-    $by_hand = 0;
+    crash_primary('pg2') if $repairs;
+    $repairs = 0;
     home() if $page ne $pages[-1];
 }
 is((run('tanist stop'))[0], 0, 'tanist stop');
