@@ -133,6 +133,9 @@ One PostgreSQL server\.
 *port* (number, 1 \.\. 65535; default 5432)
 	Port of the node\.
 
+*discover* (on or off; default off)
+	on: each address of host is a node, named SECTION@ADDRESS, with the settings of this section\. tanist never promotes or changes such a node\.
+
 *weight* (number, 0 \.\. 1000; default 1)
 	Share of the reads relative to other replicas\. 0: reads only when no other replica can serve them\.
 

@@ -12,6 +12,7 @@
 #include "replication/cluster/cluster_council.h"
 #include "replication/cluster/cluster_observe.h"
 #include "replication/cluster/cluster_retire.h"
+#include "replication/conf/repl_conf_discover.h"
 #include "manager_private.h"
 #include "replication/etcd/store.h"
 
@@ -232,9 +233,10 @@ static bool keeps(const struct repl_conf *conf, const char *cluster, const struc
 {
     for (int i = 0; i < conf->n_nodes; i++) {
         const struct node_conf *n = &conf->nodes[i];
+        const char *host = node->found_at[0] ? node->found_at : node->host;
         if (strcmp(n->cluster, cluster) == 0 &&
-            (strcmp(n->name, node->name) == 0 ||
-             (strcmp(n->host, node->host) == 0 && n->port == node->port)))
+            (i == repl_conf_section_of(conf, node->name) ||
+             (!n->discover && strcmp(n->host, host) == 0 && n->port == node->port)))
             return true;
     }
     return false;

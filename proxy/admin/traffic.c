@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/table.h"
+#include "replication/conf/repl_conf_discover.h"
 #include "replication/service/status.h"
 #include "control.h"
 #include "proxy/context/proxy.h"
@@ -206,9 +207,8 @@ static const struct node_conf *traffic_writer(const struct console_call *call, c
         const char *node = table_get(clusters, row, writer);
         if (strcmp(table_get(clusters, row, name), cluster) != 0 || !node)
             continue;
-        for (int i = 0; i < r->n_nodes; i++)
-            if (strcmp(r->nodes[i].name, node) == 0)
-                found = &r->nodes[i];
+        const int section = repl_conf_section_of(r, node);
+        found = section >= 0 ? &r->nodes[section] : NULL;
     }
     table_free(clusters);
     return found;

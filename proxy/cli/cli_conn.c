@@ -17,6 +17,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
+#include "replication/conf/repl_conf.h"
 #include "replication/base/table.h"
 #include "replication/base/login_error.h"
 
@@ -194,14 +195,15 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
     return rc == ERR_IO && !*e->sqlstate ? cli_conn_missing(dir, port, e) : rc;
 }
 
-int cli_conn_open_node(const char *conninfo, const char *host, int port, int timeout_s,
+int cli_conn_open_node(const char *conninfo, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e)
 {
     char port_text[16];
-    snprintf(port_text, sizeof port_text, "%d", port);
-    /* A connection string as dbname is expanded; keys behind it win. */
-    const char *const keys[] = {"dbname", "host", "port", "application_name", NULL};
-    const char *const values[] = {conninfo, host, port_text, "tanist check", NULL};
+    snprintf(port_text, sizeof port_text, "%d", (int)node->port);
+    /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
+    const char *const keys[] = {"dbname", "host", "hostaddr", "port", "application_name", NULL};
+    const char *const values[] = {conninfo,  node->host,     node->found_at,
+                                  port_text, "tanist check", NULL};
     return cli_conn_open(PQconnectStartParams(keys, values, 1), timeout_s, out, e);
 }
 

@@ -11,6 +11,8 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/conf/repl_conf_discover.h"
+#include "replication/pg/resolver.h"
 #include "replication/service/node_check.h"
 #include "replication/service/store_check.h"
 #include "cli_ask.h"
@@ -240,20 +242,25 @@ static const char lacks_sql[] =
 static const char lacks_sql_15[] = LACKS_15("");
 static const char lacks_sql_quorum[] = LACKS_15(", 'synchronous_standby_names', 'restore_command'");
 
+static bool may_change(const struct config *c, const struct node_conf *n)
+{
+    return c->repl.failover.mode != FAILOVER_FOLLOW && !n->discover;
+}
+
 /* Asks one node; *facts (owned) has its row, and e the reason if it does not do. */
 static int ask_node(const struct config *c, const struct node_conf *n, int timeout_s,
                     struct table **facts, struct err *e)
 {
     struct cli_conn *conn = NULL;
     struct table *lacks = NULL;
-    int rc = cli_conn_open_node(monitor_of(c, n), n->host, (int)n->port, timeout_s, &conn, e);
+    int rc = cli_conn_open_node(monitor_of(c, n), n, timeout_s, &conn, e);
     if (rc == 0)
         rc = cli_conn_query(conn, live_sql, timeout_s, facts, e);
     const char *sql = c->repl.failover.synchronous == REPL_QUORUM ? lacks_sql_quorum : lacks_sql_15;
     if (rc == 0)
         rc = cli_conn_query(conn, strcmp(table_get(*facts, 0, 3), "t") == 0 ? sql : lacks_sql,
                             timeout_s, &lacks, e);
-    if (rc == 0 && c->repl.failover.mode != FAILOVER_FOLLOW && *table_get(lacks, 0, 0))
+    if (rc == 0 && may_change(c, n) && *table_get(lacks, 0, 0))
         rc = err_set(e, ERR_AUTH, "the monitor's role lacks %s", table_get(lacks, 0, 0));
     table_free(lacks);
     cli_conn_close(conn);
@@ -271,8 +278,7 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
     for (int col = 0; col < 3; col++)
         table_cell(out, facts ? table_get(facts, 0, col) : NULL);
     table_cell(out, rc == 0 ? "ok" : e.text);
-    if (facts && c->repl.failover.mode != FAILOVER_FOLLOW &&
-        strcmp(table_get(facts, 0, 4), "t") == 0)
+    if (facts && may_change(c, n) && strcmp(table_get(facts, 0, 4), "t") == 0)
         fprintf(stderr,
                 "warning: node %s has a password in primary_conninfo, which PostgreSQL logs when a "
                 "failover changes the setting: put it into a passfile\n",
@@ -285,6 +291,22 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
                 n->name);
     table_free(facts);
     return rc != 0;
+}
+
+/* A name without an address gets the row of its section, with libpq's reason. */
+static int check_section(const struct config *c, const struct node_conf *section, int timeout_s,
+                         struct table *out)
+{
+    struct resolver_answer answer = {0};
+    int bad = 0;
+    if (section->discover)
+        resolver_lookup(section->host, &answer);
+    for (int i = 0; i < answer.n; i++) {
+        struct node_conf found;
+        repl_conf_found_node(section, answer.addrs[i], &found);
+        bad += check_node(c, &found, timeout_s, out);
+    }
+    return answer.n > 0 ? bad : check_node(c, section, timeout_s, out);
 }
 
 /* Nodes of one cluster are copies of one system. */
@@ -314,7 +336,7 @@ static int check_live(const struct cli *cli, const struct config *c)
         return 1;
     int bad = 0;
     for (int i = 0; i < c->repl.n_nodes; i++)
-        bad += check_node(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t);
+        bad += check_section(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t);
     bad += check_same_system(t);
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);

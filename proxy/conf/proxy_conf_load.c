@@ -14,6 +14,7 @@
 #include "replication/base/map.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
+#include "replication/conf/repl_conf_discover.h"
 #include "auth_file.h"
 #include "foreign.h"
 #include "routing_rules.h"
@@ -234,10 +235,7 @@ static void config_check_http(const struct config *c, struct conf_diags *diags)
 {
     const struct http_conf *h = &c->http;
     struct stat st;
-    bool known = !*h->node;
-    for (int i = 0; i < c->repl.n_nodes; i++)
-        known |= strcmp(c->repl.nodes[i].name, h->node) == 0;
-    if (!known)
+    if (*h->node && repl_conf_section_of(&c->repl, h->node) < 0)
         conf_diag_add(diags, false, "http", "node", "there is no [node %s]", h->node);
     if (!*h->address)
         conf_diag_add(diags, false, "http", "address", "is empty; write an address, or * for all");

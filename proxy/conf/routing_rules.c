@@ -7,6 +7,7 @@
 #include <sys/un.h>
 
 #include "replication/base/networks.h"
+#include "replication/conf/repl_conf_discover.h"
 
 enum { LABEL_MAX = RULE_NAME_MAX + 8, AUTO = 1 };
 
@@ -54,9 +55,9 @@ void routing_rules_group_nodes(const struct config *c, const struct topology *t,
     memset(out, 0, RULE_GROUPS_MAX * sizeof *out);
     if (c->n_groups == 1)
         out[RULE_GROUP_DEFAULT] = UINT64_MAX;
-    for (int i = 0; t && i < c->repl.n_nodes; i++) {
-        const int node = topology_find(t, c->repl.nodes[i].name);
-        for (int g = 0; node >= 0 && g < c->n_groups; g++)
+    for (int node = 0; t && node < t->n_nodes; node++) {
+        const int i = repl_conf_section_of(&c->repl, t->nodes[node].name);
+        for (int g = 0; i >= 0 && g < c->n_groups; g++)
             out[g] |= (uint64_t)(c->node_groups[i] >> g & 1) << node;
     }
 }

@@ -5,6 +5,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/conf.h"
 #include "replication/base/table.h"
+#include "replication/conf/repl_conf_discover.h"
 #include "replication/publish/publish.h"
 #include "replication/service/status.h"
 #include "proxy/context/proxy.h"
@@ -171,9 +172,9 @@ static uint64_t health_untagged(const struct exchange *x, const struct topology 
 {
     struct repl_conf *conf = &x->proxy->conf->repl;
     uint64_t untagged = 0;
-    for (int i = 0; t && i < conf->n_nodes; i++) {
-        const int node = topology_find(t, conf->nodes[i].name);
-        if (node >= 0 && !httpd_all_arguments(x->r, health_tag_fits, conf->nodes[i].tags))
+    for (int node = 0; t && node < t->n_nodes; node++) {
+        const int i = repl_conf_section_of(conf, t->nodes[node].name);
+        if (i >= 0 && !httpd_all_arguments(x->r, health_tag_fits, conf->nodes[i].tags))
             untagged |= UINT64_C(1) << node;
     }
     return untagged;

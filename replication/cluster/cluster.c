@@ -6,6 +6,7 @@
 #include "cluster_command.h"
 #include "cluster_configure.h"
 #include "cluster_council.h"
+#include "cluster_discover.h"
 #include "cluster_errand.h"
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
@@ -146,6 +147,7 @@ static void cluster_decide(struct cluster *c)
     if (c->closing || c->seat.parting)
         return;
     cluster_council_tick(c);
+    cluster_discover(c);
     cluster_outliers(c);
     cluster_judge_patroni(c);
     view_refresh(&c->view, c->topo.writer, &c->lag_policy, clock_now(c->clock));
@@ -294,6 +296,7 @@ void cluster_start(struct cluster *c)
 {
     c->began = clock_now(c->clock);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
+    cluster_discover(c);
     cluster_probe_all(c);
     tick_start(c);
 }
@@ -315,6 +318,7 @@ static void on_handle_closed(uv_handle_t *h)
 
 static void close_all(struct cluster *c)
 {
+    cluster_drop_names(c);
     c->closing = 3 + c->n_nodes + c->dropping;
     c->closing += cluster_node_command_close(c, cluster_closed_one);
     uv_close((uv_handle_t *)&c->tick, on_handle_closed);

@@ -390,6 +390,8 @@ void cluster_repair(struct cluster *c)
         decide_strays(&c->view, &c->topo, w) | left_stopped(c) | c->quorum_step.unnamed;
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
+        if (n->found)
+            continue;
         /* node_command tells two primaries of one timeline apart by the fence. */
         const bool twin = c->failover_conf.node_command[0] && n->timeline == c->topo.timeline;
         const bool returned = (c->decision.fenced & BIT(i)) && i != w &&

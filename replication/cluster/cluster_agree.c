@@ -65,6 +65,9 @@ static void add_node(struct strbuf *b, const struct node_conf *n, const struct f
     snprintf(values, sizeof(values), "promotable=%s priority=%lld%s%.48s",
              n->promotable ? "on" : "off", (long long)n->priority, zoned ? " zone=" : "",
              zoned ? n->zone : "");
+    /* The nodes that a name stands for differ between members, so only its section is compared. */
+    if (n->discover)
+        snprintf(values, sizeof(values), "discover=on");
     snprintf(address, sizeof(address), "%s:%lld", n->host, (long long)n->port);
     council_settings_add_node(b, n->name, values, address);
 }

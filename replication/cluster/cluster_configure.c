@@ -8,6 +8,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/monitor/name_watch.h"
 
 void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
 {
@@ -62,6 +63,8 @@ static void configure_view_node(struct view_node *v, const struct node_conf *n, 
     v->weight = (uint32_t)n->weight;
     v->priority = (int)n->priority;
     v->promotable = n->promotable;
+    v->found = n->found_at[0] != '\0';
+    v->leaving &= v->found;
 }
 
 static struct node *make_node(struct cluster *c, const struct node_conf *conf)
@@ -70,16 +73,15 @@ static struct node *make_node(struct cluster *c, const struct node_conf *conf)
     return node_new(&c->loop->uv, c->clock, conf, c->conf.monitor, &sink);
 }
 
-static int add_node(struct cluster *c, const struct node_conf *conf, struct err *e)
+int cluster_add_node(struct cluster *c, const struct node_conf *conf)
 {
     struct node *n = make_node(c, conf);
-    if (!n)
-        return err_set(e, ERR_NOMEM, "out of memory");
+    BUG_ON(!n);
     n->index = view_add_node(&c->view, conf->name);
     BUG_ON(n->index < 0 || n->index != c->n_nodes);
     c->nodes[c->n_nodes++] = n;
     configure_view_node(&c->view.nodes[n->index], conf, node_addr(n));
-    return 0;
+    return n->index;
 }
 
 static void dropped_one(void *arg)
@@ -90,13 +92,77 @@ static void dropped_one(void *arg)
         cluster_closed_one(c);
 }
 
-static int find_conf(const struct repl_conf *conf, const char *name)
+void cluster_drop_node(struct cluster *c, struct node *n)
 {
-    for (int i = 0; i < conf->n_nodes; i++) {
-        if (strcmp(conf->nodes[i].name, name) == 0)
-            return i;
+    c->dropping++;
+    node_close(n, dropped_one, c);
+}
+
+/* ---- sections with discover = on ---- */
+
+static void on_name_lookup(void *arg)
+{
+    cluster_mark_dirty(arg);
+}
+
+static void drop_name(struct cluster *c, int k)
+{
+    c->dropping++;
+    name_watch_close(c->names[k]);
+    c->names[k] = c->names[--c->n_names];
+}
+
+void cluster_drop_names(struct cluster *c)
+{
+    while (c->n_names > 0)
+        drop_name(c, 0);
+}
+
+static bool is_name_of(const struct cluster *c, const struct node_conf *section)
+{
+    return section->discover && strcmp(section->cluster, c->conf.name) == 0;
+}
+
+static void configure_names(struct cluster *c, const struct repl_conf *conf)
+{
+    const struct name_watch_events events = {
+        .on_lookup = on_name_lookup, .on_closed = dropped_one, .arg = c};
+    bool is_watched[TOPO_NODES_MAX] = {false};
+    for (int k = c->n_names - 1; k >= 0; k--) {
+        int i = 0;
+        while (i < conf->n_nodes && strcmp(conf->nodes[i].name, c->names[k]->conf.name) != 0)
+            i++;
+        if (i == conf->n_nodes || !is_name_of(c, &conf->nodes[i])) {
+            drop_name(c, k);
+            continue;
+        }
+        name_watch_configure(c->names[k], &conf->nodes[i]);
+        is_watched[i] = true;
     }
-    BUG("a node without its configuration");
+    for (int i = 0; i < conf->n_nodes; i++)
+        if (is_name_of(c, &conf->nodes[i]) && !is_watched[i])
+            c->names[c->n_names++] =
+                name_watch_new(&c->loop->uv, c->clock, &conf->nodes[i], &events);
+}
+
+/* ---- reload ---- */
+
+/* Fills `out` with the settings of the nodes that the cluster has from now on: the configured ones, then the found ones whose section
+ * remains. Returns their number. */
+static int list_nodes(const struct cluster *c, const struct repl_conf *conf,
+                      struct node_conf out[TOPO_NODES_MAX])
+{
+    int n = 0;
+    for (int i = 0; i < conf->n_nodes; i++)
+        if (!conf->nodes[i].discover && strcmp(conf->nodes[i].cluster, c->conf.name) == 0)
+            out[n++] = conf->nodes[i];
+    for (int i = 0; i < c->n_nodes; i++) {
+        const struct node_conf *was = &c->nodes[i]->conf;
+        const int places = TOPO_NODES_MAX - (strcmp(was->name, c->memory.writer) != 0);
+        for (int k = 0; k < c->n_names && n < places; k++)
+            n += name_watch_node_conf(c->names[k], was->name, &out[n]);
+    }
+    return n;
 }
 
 static struct node *take_node(struct cluster *c, const char *name)
@@ -130,20 +196,20 @@ static void keep_history(struct view *to, const struct view *from)
 void cluster_reload(struct cluster *c, const struct repl_conf *conf)
 {
     struct view *old = malloc(sizeof(*old));
+    struct node_conf *confs = calloc(TOPO_NODES_MAX, sizeof(*confs));
     struct node *nodes[TOPO_NODES_MAX];
-    int n_nodes = 0;
     uint64_t repairing = 0; /* an action goes on, and so may a command of the operator's */
-    BUG_ON(!old || failover_running(&c->failover));
+    BUG_ON(!old || !confs || failover_running(&c->failover));
     *old = c->view;
     c->conf = conf->clusters[c->index];
     cluster_set_policies(c, conf);
     cluster_council_configure(c, conf);
     view_init(&c->view, c->conf.name);
     c->view.tilt = old->tilt;
-    for (int i = 0; i < conf->n_nodes; i++) {
-        const struct node_conf *nc = &conf->nodes[i];
-        if (strcmp(nc->cluster, c->conf.name) != 0)
-            continue;
+    configure_names(c, conf);
+    const int n_nodes = list_nodes(c, conf, confs);
+    for (int i = 0; i < n_nodes; i++) {
+        const struct node_conf *nc = &confs[i];
         struct node *n = take_node(c, nc->name);
         const int was = view_find(old, nc->name);
         const bool is_new = n == NULL;
@@ -151,7 +217,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
             n = make_node(c, nc);
         BUG_ON(!n);
         n->index = view_add_node(&c->view, nc->name);
-        nodes[n_nodes++] = n;
+        nodes[i] = n;
         if (was >= 0) {
             c->view.nodes[n->index] = old->nodes[was];
             repairing |= (c->repairing >> was & 1) << n->index;
@@ -159,12 +225,11 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
         configure_view_node(&c->view.nodes[n->index], nc, node_addr(n));
         cluster_respect_manager(c, &c->view.nodes[n->index], nc);
     }
-    for (int i = 0; i < c->n_nodes; i++) {
-        if (!c->nodes[i])
-            continue;
-        c->dropping++;
-        node_close(c->nodes[i], dropped_one, c);
-    }
+    cluster_respect_found_primary(c);
+    c->view.follows = c->decide_policy.mode == FAILOVER_FOLLOW;
+    for (int i = 0; i < c->n_nodes; i++)
+        if (c->nodes[i])
+            cluster_drop_node(c, c->nodes[i]);
     for (int i = 0; i < n_nodes; i++)
         c->nodes[i] = nodes[i];
     c->n_nodes = n_nodes;
@@ -180,8 +245,8 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     const int writer =
         c->topo.writer >= 0 ? view_find(&c->view, c->topo.nodes[c->topo.writer].name) : -1;
     for (int i = 0; i < n_nodes; i++)
-        node_reconfigure(c->nodes[i], &conf->nodes[find_conf(conf, c->nodes[i]->conf.name)],
-                         c->conf.monitor);
+        node_reconfigure(c->nodes[i], &confs[i], c->conf.monitor);
+    free(confs);
     free(old);
     cluster_claim_nodes(c);
     cluster_publish(c, writer, writer < 0, 0);
@@ -191,9 +256,8 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
 
 void cluster_add_nodes(struct cluster *c, const struct repl_conf *conf)
 {
-    struct err e;
-    for (int i = 0; i < conf->n_nodes; i++) {
-        if (strcmp(conf->nodes[i].cluster, c->conf.name) == 0)
-            BUG_ON(add_node(c, &conf->nodes[i], &e) != 0); /* only without memory at start */
-    }
+    for (int i = 0; i < conf->n_nodes; i++)
+        if (!conf->nodes[i].discover && strcmp(conf->nodes[i].cluster, c->conf.name) == 0)
+            (void)cluster_add_node(c, &conf->nodes[i]);
+    configure_names(c, conf);
 }

@@ -15,6 +15,9 @@ void cluster_respect_manager(struct cluster *c, const struct view_node *n,
                              const struct node_conf *conf)
 {
     const char *manager = conf->patroni[0] ? "Patroni" : n->seen ? n->obs.manager : "";
+    /* A found node may belong to another cluster. */
+    if (n->found && n->obs.system_identifier != c->memory.system_identifier)
+        return;
     if (!manager[0] || c->failover_conf.ignore_manager || follows(c))
         return;
     c->decide_policy.mode = FAILOVER_FOLLOW;
@@ -25,6 +28,20 @@ void cluster_respect_manager(struct cluster *c, const struct view_node *n,
     /* A run probes its candidate before it promotes, so a sign there still stops it. */
     if (failover_running(&c->failover))
         (void)cluster_failover_cancel(c);
+}
+
+void cluster_respect_found_primary(struct cluster *c)
+{
+    const int w = view_find(&c->view, c->memory.writer);
+    if (w < 0 || !c->view.nodes[w].found || follows(c))
+        return;
+    c->decide_policy.mode = FAILOVER_FOLLOW;
+    log_event(LOG_WARNING, "cluster.managed",
+              LOG_KV({"cluster", c->conf.name}, {"node", c->memory.writer}, {"manager", "unknown"}),
+              3,
+              "the primary %s was found by a name, so tanist only follows; give it a [node] "
+              "section of that name and reload",
+              c->memory.writer);
 }
 
 static void log_verdict(const struct cluster *c, int i, enum patroni_verdict verdict)

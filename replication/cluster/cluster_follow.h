@@ -9,6 +9,8 @@
  * two nodes. That lasts until a reload at which no node shows one. */
 void cluster_respect_manager(struct cluster *c, const struct view_node *n,
                              const struct node_conf *conf);
+/* Changes to follow mode if the primary is a found node, which a failover could not fence. That lasts until a reload. */
+void cluster_respect_found_primary(struct cluster *c);
 /* Starts the requests to Patroni, and the lookups and checks of addresses, that are due. Call it at
  * every tick. */
 void cluster_follow_tick(struct cluster *c);

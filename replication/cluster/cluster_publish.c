@@ -9,6 +9,7 @@
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
+#include "replication/monitor/name_watch.h"
 
 enum { VERSIONS_RESERVED = 1000000 };
 
@@ -66,6 +67,8 @@ void cluster_take_drained(struct cluster *c, const struct journal_record *r)
         const int n = view_find(&c->view, r->drained[i]);
         if (n >= 0)
             c->view.nodes[n].drained = true;
+        for (int k = 0; n < 0 && k < c->n_names; k++)
+            name_watch_drained(c->names[k], r->drained[i]);
     }
 }
 

@@ -76,6 +76,8 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
     if (primary < 0) {
         if (c->council && c->council->state.writer[0])
             return PRIMARY_NOT_CONFIGURED;
+        if (c->view.looking)
+            return PRIMARY_NOT_PROBED;
         for (int i = 0; i < c->view.n_nodes; i++)
             if (c->view.nodes[i].health.verdict == HEALTH_UNKNOWN)
                 return PRIMARY_NOT_PROBED;

@@ -113,6 +113,7 @@ struct cluster_wishes {
 };
 
 struct cluster_node_run;
+struct name_watch;
 struct strbuf;
 struct store;
 
@@ -183,8 +184,12 @@ struct cluster {
     struct decide_policy decide_policy;
     struct failover_policy failover_policy;
 
+    /* Configured nodes come first, then found ones. */
     int n_nodes;
     struct node *nodes[TOPO_NODES_MAX];
+    /* The sections with discover = on. */
+    int n_names;
+    struct name_watch *names[TOPO_NODES_MAX];
     struct view view;
     struct tilt tilt;
     usec_t ticked_at, stalled_at; /* the last tick; the end of the last stall of our own loop */

@@ -7,6 +7,7 @@
 #include "replication/pg/passfile.h"
 #include "replication/pg/pgconn.h"
 #include "repl_conf_coordination.h"
+#include "repl_conf_discover.h"
 #include "repl_conf_quorum.h"
 
 #define ROW(type_, member) \
@@ -59,6 +60,9 @@ static const struct conf_setting node_rows[] = {
             "they are discovered."},
     {ROW(struct node_conf, port), .type = CONF_INT, .def = "5432", .min = 1, .max = 65535,
      .flags = CONF_RELOAD, .doc = "Port of the node."},
+    {ROW(struct node_conf, discover), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
+     .doc = "on: each address of host is a node, named SECTION@ADDRESS, with the settings of this "
+            "section. tanist never promotes or changes such a node."},
     {ROW(struct node_conf, weight), .type = CONF_INT, .def = "1", .min = 0, .max = 1000,
      .flags = CONF_RELOAD,
      .doc = "Share of the reads relative to other replicas. 0: reads only when no other replica "
@@ -535,6 +539,7 @@ void repl_conf_check(struct repl_conf *c, struct conf_diags *diags)
         check_node(c, i, diags);
     for (int i = 0; i < c->n_clusters; i++)
         check_cluster(c, &c->clusters[i], diags);
+    repl_conf_check_discover(c, diags);
     repl_conf_quorum_check(c, diags);
     check_coordination(c, diags);
 }

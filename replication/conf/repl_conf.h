@@ -38,6 +38,9 @@ struct node_conf {
     bool promotable;
     int64_t priority;                 /* preference for promotion; higher first */
     char patroni[TOPO_HOST_MAX + 32]; /* URL of its REST API; empty: none */
+    bool discover;
+    /* No setting: the address of a node that was found by such a section; else empty. */
+    char found_at[TOPO_NAME_MAX];
 };
 
 struct cluster_conf {

@@ -167,6 +167,9 @@ static const struct {
     [READ_PROMOTED] =
         {"promoted",
          "was promoted by another program or an operator, and is not accepted as the primary"},
+    [READ_UNCHECKED] = {"unchecked", "was found by a name, and no primary has shown yet which "
+                                     "system identifier is the cluster's"},
+    [READ_LEAVING] = {"leaving", "is leaving: its host name no longer has its address"},
     [READ_DRAINED] = {"drained", "was drained by the operator"},
     [READ_STARTING] = {"starting", "is starting up or shutting down"},
     [READ_EJECTED] = {"ejected", "was ejected: it does not answer as promptly as the others"},

@@ -49,6 +49,8 @@ enum topo_unreadable {
     READ_STARTING,      /* 57P03 */
     READ_EJECTED,       /* slower to answer than the others, or it fails: see outlier.h */
     READ_PROMOTED,      /* a primary on a newer timeline than the writer's */
+    READ_UNCHECKED,     /* a found node, while the cluster's system identifier is not known */
+    READ_LEAVING,       /* a found node whose address the name no longer has */
     READ_NR
 };
 

@@ -303,7 +303,8 @@ void node_await(struct node *n, lsn_t lsn)
 
 void node_claim(struct node *n, uint32_t term)
 {
-    office_claim(&n->office, term);
+    /* No action is ever sent to a found node. */
+    office_claim(&n->office, n->conf.found_at[0] ? 0 : term);
 }
 
 static void on_patroni(void *arg)
@@ -347,6 +348,7 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
 void node_reconfigure(struct node *n, const struct node_conf *conf, const char *monitor)
 {
     const bool moved = strcmp(n->conf.host, conf->host) != 0 || n->conf.port != conf->port ||
+                       strcmp(n->conf.found_at, conf->found_at) != 0 ||
                        strcmp(n->target.conninfo, monitor) != 0;
     const bool other_api = strcmp(n->conf.patroni, conf->patroni) != 0;
     n->conf = *conf;

@@ -23,7 +23,7 @@ static bool is_numeric(const char *host)
 
 static bool has_name(const struct node_address *a)
 {
-    return !a->observed.is_socket && !is_numeric(a->observed.host);
+    return !a->observed.is_socket && !is_numeric(a->observed.host) && !a->conf->found_at[0];
 }
 
 static const char *in_use(const struct node_address *a)
@@ -295,9 +295,13 @@ void node_address_configure(struct node_address *a, const struct node_conf *conf
     a->observed.server = server;
     a->chosen[0] = '\0';
     a->listed.n = 0;
-    if (is_numeric(conf->host)) {
-        str_copy(a->listed.addrs[a->listed.n++], RESOLVER_ADDR_LEN, conf->host);
-        use_address(a, conf->host);
+    /* A found node keeps the host name for TLS and the password file. */
+    const char *fixed = conf->found_at[0]        ? conf->found_at
+                        : is_numeric(conf->host) ? conf->host
+                                                 : NULL;
+    if (fixed) {
+        str_copy(a->listed.addrs[a->listed.n++], RESOLVER_ADDR_LEN, fixed);
+        use_address(a, fixed);
     }
     order_addresses(a);
 }

@@ -1,4 +1,4 @@
-/* The address and the server of one node. This is the only place that resolves a node's name. Manager's loop only.
+/* The address and the server of one node. This is the only place that resolves a configured node's name. Manager's loop only.
  *
  * Probes may connect to any address of the name. The server that a probe has observed is the node's server, and every other
  * connection is used only if it reaches that server. An established probe connection does not show that the name or the address leads

@@ -48,20 +48,24 @@ static void job_finish(struct resolver_job *job)
         job_free(job);
 }
 
+void resolver_lookup(const char *host, struct resolver_answer *out)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
+    struct addrinfo *list = NULL;
+    const int rc = getaddrinfo(host, NULL, &hints, &list);
+    out->n = 0;
+    if (rc == 0) {
+        for (const struct addrinfo *a = list; a && out->n < RESOLVER_ADDRS_MAX; a = a->ai_next)
+            answer_add(out, a->ai_addr);
+        freeaddrinfo(list);
+    }
+    out->error = out->n > 0 ? NULL : gai_strerror(rc != 0 ? rc : EAI_NONAME);
+}
+
 static void *job_run(void *arg)
 {
     struct resolver_job *job = arg;
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
-    struct addrinfo *list = NULL;
-    const int rc = getaddrinfo(job->host, NULL, &hints, &list);
-    if (rc == 0) {
-        for (const struct addrinfo *a = list; a && job->answer.n < RESOLVER_ADDRS_MAX;
-             a = a->ai_next)
-            answer_add(&job->answer, a->ai_addr);
-        freeaddrinfo(list);
-    }
-    if (job->answer.n == 0)
-        job->answer.error = gai_strerror(rc != 0 ? rc : EAI_NONAME);
+    resolver_lookup(job->host, &job->answer);
     job_finish(job);
     return NULL;
 }

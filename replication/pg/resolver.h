@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
-enum { RESOLVER_ADDRS_MAX = 32, RESOLVER_ADDR_LEN = 64 };
+enum { RESOLVER_ADDRS_MAX = 128, RESOLVER_ADDR_LEN = 64 };
 
 struct resolver_answer {
     /* The reason of a failure, a static text; NULL if there is at least one address. */
@@ -31,6 +31,9 @@ struct resolver {
     void (*on_closed)(void *arg);
     void *arg;
 };
+
+/* Looks a name up and waits for the answer. Any thread that runs no loop. */
+void resolver_lookup(const char *host, struct resolver_answer *out);
 
 void resolver_init(struct resolver *r, uv_loop_t *loop, resolver_cb on_answer, void *arg);
 /* Starts a lookup; none may be in progress. on_answer is called once, never from within this call. */

@@ -152,7 +152,9 @@ static int readable_node(const struct topology *t)
             return i;
     }
     for (int i = 0; i < t->n_nodes; i++) {
-        if (t->nodes[i].role == ROLE_REPLICA && t->nodes[i].unreadable != READ_DOWN)
+        const enum topo_unreadable why = t->nodes[i].unreadable;
+        if (t->nodes[i].role == ROLE_REPLICA && why != READ_DOWN && why != READ_FOREIGN &&
+            why != READ_UNCHECKED)
             return i;
     }
     return t->writer;

@@ -127,6 +127,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_SAME_ZONE_PLAN] = "same-zone-plan",
         [SIM_BUG_NO_FETCH] = "no-fetch",
         [SIM_BUG_NO_PRIORITY] = "no-priority",
+        [SIM_BUG_TRUSTS_FOUND] = "trusts-found",
         [SIM_BUG_LATE_PERMIT] = "late-permit",
         [SIM_BUG_BELL_PERMIT] = "bell-permit",
         [SIM_BUG_OLD_OFFICE] = "old-office",

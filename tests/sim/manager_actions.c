@@ -50,6 +50,7 @@ void sim_action_send(struct sim *s, struct sim_daemon *d, const struct failover_
 {
     usec_t delay;
     sim_check_order(s, d, fx);
+    sim_found_check_order(s, fx);
     if (fx->kind == FX_STOP_RECEIVER)
         call_off_older(d, fx->node);
     struct sim_action *a = sim_action_new(s, d, fx, of_run);

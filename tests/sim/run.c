@@ -92,6 +92,8 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
         sim_stop_event(s, ev);
         break;
     case SIM_EV_STREAM:
+        sim_found_follow(s);
+        sim_found_check_state(s);
         sim_pg_stream(s);
         sim_proxy_synced(s);
         sim_layout_tick(s);
@@ -197,6 +199,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     configure_daemons(s, o->daemons);
     configure(s);
     sim_pg_init(s);
+    sim_found_init(s);
     sim_layout_init(s);
     if (s->store.on)
         sim_store_init(s);

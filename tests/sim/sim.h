@@ -133,6 +133,7 @@ enum sim_bug {
     SIM_BUG_SAME_ZONE_PLAN,   /* ... or is planned for the quorum of the next primary */
     SIM_BUG_NO_FETCH,         /* the preferred node is promoted without what it lacks */
     SIM_BUG_NO_PRIORITY,      /* priorities are not looked at */
+    SIM_BUG_TRUSTS_FOUND,     /* a node that was found by a name counts as a configured one */
     /* of several daemons */
     SIM_BUG_LATE_PERMIT,       /* a permit is counted from the answer */
     SIM_BUG_BELL_PERMIT,       /* a bell is taken for a permit */
@@ -384,6 +385,7 @@ struct sim {
     struct sim_open open[SIM_OPEN_MAX];
     struct sim_told told[SIM_TOLD_MAX];
     int n_nodes;
+    int found; /* the node that was found by a name; -1: none */
     uint32_t branches;
     struct sim_node nodes[SIM_NODES_MAX];
     int cut[SIM_ENDS][SIM_ENDS]; /* > 0: messages from row to column are lost */
@@ -426,6 +428,12 @@ static inline int sim_worker_end(int daemon, int worker)
 {
     return sim_manager_end(daemon) + 1 + worker;
 }
+
+/* found.c: a node that was found by a name. */
+void sim_found_init(struct sim *s);
+void sim_found_follow(struct sim *s);
+void sim_found_check_order(struct sim *s, const struct failover_effect *fx);
+void sim_found_check_state(struct sim *s);
 
 /* world.c: time, events, chance, trace. */
 void sim_push(struct sim *s, usec_t delay, struct sim_event ev);

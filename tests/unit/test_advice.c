@@ -58,6 +58,20 @@ static void all_silent(void)
     }
 }
 
+static void no_address(void)
+{
+    m = (struct decide_memory){0};
+    v.n_nodes = 0;
+}
+
+static void found_primary(void)
+{
+    m = (struct decide_memory){0};
+    coreview_replica(&v, 0, -1, 1000, 1000);
+    coreview_primary(&v, 2, 1, 1000);
+    v.nodes[2].found = true;
+}
+
 static void all_wrong_password(void)
 {
     all_silent();
@@ -303,6 +317,8 @@ static const struct row {
     {missing, "none", "sender", "10.0.0.1:5432"},
     {missing_and_stopped, "none", "sender", "10.0.0.1:5432"},
     {replicas_that_hide_it, "none", "all-replicas", "add their primary"},
+    {no_address, "none", "no-address", "host name"},
+    {found_primary, "none", "found-primary", "pg3"},
     {headless, "none", "headless", "pg_promote() on pg2"},
     {two_primaries, "many", "several", "pg1 and pg2"},
     {two_clusters, "mixed", "mixed", "pg1 and pg2"},

@@ -87,12 +87,27 @@ static void test_promoted_again(void **unused)
     assert_int_equal(publish(false, true).writer, 1);
 }
 
+/* Found nodes change their indices, and their addresses may go to another cluster. */
+static void test_found_writer(void **unused)
+{
+    (void)unused;
+    start("pg2");
+    view.nodes[1].found = view.nodes[1].seen = true;
+    view.nodes[1].obs.system_identifier = memory.system_identifier = 5;
+    last.writer = 2;
+    str_copy(last.nodes[2].name, sizeof(last.nodes[2].name), "pg2");
+    assert_int_equal(publish(false, false).writer, 1);
+    view.nodes[1].obs.system_identifier = 6;
+    assert_int_equal(publish(false, true).writer, TOPO_NO_WRITER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_writer),
         cmocka_unit_test(test_by_none),
         cmocka_unit_test(test_promoted_again),
+        cmocka_unit_test(test_found_writer),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -547,6 +547,8 @@ static void unreadable_reasons(void **state)
         case READ_OK:
         case READ_NOT_REPLICA:
         case READ_LAG_TIME:
+        case READ_UNCHECKED:
+        case READ_LEAVING:
         case READ_NR:
             break;
         }

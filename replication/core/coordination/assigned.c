@@ -9,7 +9,10 @@ static int writer_of(const struct assigned *a)
     const int w = a->state->writer[0] ? view_find(a->view, a->state->writer) : TOPO_NO_WRITER;
     const uint32_t timeline = a->memory->timeline;
     const bool later = w >= 0 && !a->decides && timeline && a->view->nodes[w].timeline != timeline;
-    return later ? TOPO_NO_WRITER : w;
+    /* Another cluster may have been given the address of a found node. */
+    const bool foreign = w >= 0 && a->view->nodes[w].found &&
+                         !view_of_cluster(&a->view->nodes[w], a->memory->system_identifier);
+    return later || foreign ? TOPO_NO_WRITER : w;
 }
 
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
@@ -21,7 +24,9 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     what->holding = what->writer < 0 && (s->holding || !s->reign || s->writer[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
     /* Our own workers go from one writer to the next by none, too, though we may have missed that state. */
-    if (what->writer >= 0 && last->version && last->writer != what->writer &&
+    const int was =
+        last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;
+    if (what->writer >= 0 && last->version && was != what->writer &&
         (last->writer >= 0 || !a->drained)) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;

@@ -12,6 +12,9 @@ static int refuse(const struct view *v, int writer, int node, const struct decid
         return err_set(e, ERR_REFUSED, "%s belongs to this cluster already", n->name);
     if (n->obs.role != ROLE_PRIMARY)
         return err_set(e, ERR_REFUSED, "%s is a replica: name the primary of its cluster", n->name);
+    if (n->found && !v->follows)
+        return err_set(e, ERR_REFUSED,
+                       "%s was found by a name: give it a [node] section of its own", n->name);
     if (writer >= 0 && writer != node)
         return err_set(e, ERR_REFUSED,
                        "%s belongs to another cluster, and the primary of this one, "

@@ -92,7 +92,7 @@ static struct advice headless(const struct view *v, const struct decide_memory *
         if (outside(v, i, &a))
             return a;
         ours &= !o->receiver && o->primary_conninfo_host[0] && !o->delayed;
-        if (best < 0 || candidate_compare(v, i, best) < 0)
+        if (best < 0 || (!v->nodes[i].found && candidate_compare(v, i, best) < 0))
             best = i;
     }
     return about(ours && v->n_nodes > 1 ? ADVICE_HEADLESS : ADVICE_ALL_REPLICAS, best, -1);
@@ -100,7 +100,13 @@ static struct advice headless(const struct view *v, const struct decide_memory *
 
 static struct advice no_primary(const struct advice_facts *f)
 {
-    const struct advice a = first_trouble(f->view);
+    const struct view *v = f->view;
+    for (int i = 0; i < v->n_nodes && f->mode != FAILOVER_FOLLOW; i++)
+        if (v->nodes[i].found && v->nodes[i].health.verdict == HEALTH_OK &&
+            v->nodes[i].obs.role == ROLE_PRIMARY &&
+            v->nodes[i].obs.system_identifier == decide_common_identifier(v))
+            return about(ADVICE_FOUND_PRIMARY, i, -1);
+    const struct advice a = first_trouble(v);
     return a.id != ADVICE_NONE ? a : headless(f->view, f->memory);
 }
 
@@ -161,6 +167,8 @@ struct advice advise(const struct advice_facts *f)
 {
     const struct decision *d = f->decision;
     const int w = view_find(f->view, f->memory->writer);
+    if (f->view->n_nodes == 0)
+        return about(f->view->looking ? ADVICE_WAIT : ADVICE_NO_ADDRESS, -1, -1);
     switch (d->verdict) {
     case DECIDE_SUSPECT:
         return w < 0 ? about(ADVICE_NONE, -1, -1) : suspect(f->view, w);
@@ -239,6 +247,10 @@ static const struct {
                        "$1 is a replica of $@, which is not in the configuration: add that node"},
     [ADVICE_ALL_REPLICAS] = {"all-replicas",
                              "every node is a replica: add their primary to the configuration"},
+    [ADVICE_NO_ADDRESS] = {"no-address",
+                           "no node was found: check that the host name has addresses"},
+    [ADVICE_FOUND_PRIMARY] = {"found-primary", "$1 is a primary, but was found by a name: give it "
+                                               "a section of its own, or set mode = follow"},
     [ADVICE_HEADLESS] = {"headless",
                          "every node is a replica of another one here, and none is a primary: run "
                          "pg_promote() on $1, which has the most WAL"},

@@ -54,6 +54,8 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
     const struct view_node *n = &v->nodes[i];
     if (i == r->writer)
         return CANDIDATE_IS_WRITER;
+    if (n->found)
+        return CANDIDATE_FOUND;
     if (r->excluded & (UINT64_C(1) << i))
         return CANDIDATE_EXCLUDED;
     if (n->health.verdict == HEALTH_DOWN || n->health.verdict == HEALTH_SUSPECT)
@@ -211,6 +213,7 @@ static const struct {
     [CANDIDATE_LAG] = {"lag",
                        "lacks more than failover_max_lag of the primary's last known position"},
     [CANDIDATE_NOT_PROMOTABLE] = {"not-promotable", "has promotable = off"},
+    [CANDIDATE_FOUND] = {"found", "was found by a name (discover = on)"},
     [CANDIDATE_DELAYED] = {"delayed", "replays late on purpose (recovery_min_apply_delay)"},
     [CANDIDATE_DRAINED] = {"drained", "was drained by the operator"},
     [CANDIDATE_VERSION] = {"version", "runs a PostgreSQL older than 13"},

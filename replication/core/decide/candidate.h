@@ -30,6 +30,7 @@ enum candidate_reason {
     CANDIDATE_NO_PROMOTE,
     CANDIDATE_NOT_STREAMING, /* the primary runs, and the replica receives nothing of it */
     CANDIDATE_BEHIND,        /* switchover: its replay did not keep up */
+    CANDIDATE_FOUND,         /* one address of a name with discover = on */
     CANDIDATE_NR
 };
 

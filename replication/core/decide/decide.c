@@ -36,18 +36,38 @@ static bool answers(const struct view_node *n)
     return n->health.verdict == HEALTH_OK || n->health.verdict == HEALTH_SUSPECT;
 }
 
+/* Configured nodes come first. */
+static bool has_only_found(const struct view *v)
+{
+    return v->n_nodes > 0 && v->nodes[0].found;
+}
+
+/* The nodes whose system identifier may be the cluster's. */
+static uint64_t identifying(const struct view *v)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].seen && (!v->nodes[i].found || has_only_found(v)))
+            bits |= BIT(i);
+    return bits;
+}
+
 uint64_t decide_common_identifier(const struct view *v)
 {
+    const uint64_t voters = identifying(v);
     uint64_t best = 0;
     int best_votes = 0;
     bool tie = false;
     for (int i = 0; i < v->n_nodes; i++) {
-        if (!v->nodes[i].seen)
+        if (!(voters & BIT(i)))
             continue;
         uint64_t id = v->nodes[i].obs.system_identifier;
         int votes = 0;
         for (int j = 0; j < v->n_nodes; j++)
-            votes += v->nodes[j].seen && v->nodes[j].obs.system_identifier == id;
+            votes += (voters & BIT(j)) && v->nodes[j].obs.system_identifier == id;
+        /* A name can have any number of addresses of another cluster, so a majority of found nodes proves nothing. */
+        if (has_only_found(v) && best && id != best)
+            return 0;
         if (votes == best_votes && id != best)
             tie = true;
         if (votes > best_votes) {
@@ -59,21 +79,25 @@ uint64_t decide_common_identifier(const struct view *v)
     return tie ? 0 : best;
 }
 
-static struct scene gather(const struct view *v, const struct decide_memory *m)
+static struct scene gather(const struct view *v, const struct decide_memory *m,
+                           const struct decide_policy *p)
 {
-    struct scene s = {.v = v, .m = m, .all_asked = true};
+    /* A found primary cannot be fenced or given a quorum, so only another manager can make it the writer. */
+    const bool found_may_write = p->mode == FAILOVER_FOLLOW;
+    struct scene s = {.v = v, .m = m, .all_asked = !(v->looking && found_may_write)};
     s.system_identifier = m->system_identifier ? m->system_identifier : decide_common_identifier(v);
     s.announced = m->writer[0] ? view_find(v, m->writer) : -1;
     s.newest = m->timeline;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (n->health.verdict == HEALTH_UNKNOWN)
+        const bool may_write = !n->found || found_may_write;
+        if (n->health.verdict == HEALTH_UNKNOWN && may_write)
             s.all_asked = false;
         if (!view_of_cluster(n, s.system_identifier))
             continue;
         if (n->timeline > s.newest)
             s.newest = n->timeline;
-        if (answers(n) && n->obs.role == ROLE_PRIMARY)
+        if (answers(n) && n->obs.role == ROLE_PRIMARY && may_write)
             s.claims |= BIT(i);
     }
     s.claims = alias_unique(v, s.claims, s.announced);
@@ -114,6 +138,8 @@ static bool follows(const struct view *v, int writer, int i)
     const struct view_node *n = &v->nodes[i];
     const uint32_t timeline = v->nodes[writer].timeline;
     const int from = view_upstream(v, i);
+    if (n->found && from != writer)
+        return false;
     return i != writer && n->seen && n->health.verdict == HEALTH_OK && n->obs.streaming &&
            (timeline ? n->timeline == timeline && (from < 0 || from == writer) : from == writer);
 }
@@ -167,9 +193,7 @@ static void discover(const struct scene *s, struct decision *d)
 {
     d->fenced = s->claims;
     if (!s->system_identifier) {
-        bool seen = false;
-        for (int i = 0; i < s->v->n_nodes; i++)
-            seen |= s->v->nodes[i].seen;
+        const bool seen = identifying(s->v) != 0;
         answer(d, s->all_asked && seen ? DECIDE_MIXED : DECIDE_NONE, TOPO_NO_WRITER, !s->all_asked);
         return;
     }
@@ -327,6 +351,23 @@ static int followed_by(const struct scene *s, const struct decide_policy *p)
     return s->v->nodes[w].health.verdict == HEALTH_OK ? w : -1;
 }
 
+/* A found primary that is started again may get another address, and is then another node on the same timeline. A copy would lack
+ * WAL, or would have been seen beside it. Returns that node, or -1. */
+static int restarted_elsewhere(const struct scene *s)
+{
+    const struct view_node *a = &s->v->nodes[s->announced];
+    if (!a->found || !s->m->timeline || !(a->leaving || answers(a)))
+        return -1;
+    const int w = newest_claim(s, s->claims, s->m->timeline - 1);
+    if (w < 0)
+        return -1;
+    const struct view_node *n = &s->v->nodes[w];
+    const struct topo_sample last =
+        s->v->history_of == s->announced ? s->v->sample : (struct topo_sample){0};
+    const bool has_all = n->obs.flush_lsn >= s->m->writer_lsn && n->obs.flush_lsn >= last.flush_lsn;
+    return n->health.verdict == HEALTH_OK && has_all && n->primary_since > last.sent_at ? w : -1;
+}
+
 /* The announced writer does not serve (down, or a replica, or replaced by another cluster's node). */
 static void announced_gone(const struct scene *s, const struct decide_policy *p, usec_t now,
                            struct decision *d)
@@ -340,6 +381,8 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         if ((claims & BIT(i)) && (!titled(s, p, i) || forked_off(s, p, i)))
             claims &= ~BIT(i);
     int w = newest_claim(s, claims, s->m->timeline);
+    if (w == -1)
+        w = restarted_elsewhere(s);
     if (w == -2) {
         answer(d, DECIDE_MANY, TOPO_NO_WRITER, false);
         return;
@@ -460,7 +503,7 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
             enum authority a, const struct topology *prev, usec_t now, struct decision *out)
 {
     BUG_ON(prev->version && prev->writer >= (int)v->n_nodes);
-    struct scene s = gather(v, m);
+    struct scene s = gather(v, m, p);
     out->vetoed_by = out->kept = -1;
     out->fenced = 0;
     out->start = false;
@@ -483,6 +526,8 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     const int renamed = alias_successor(v, s.claims, s.announced, m->writer_start, m->timeline);
     if (target_not_asked(&s))
         answer(out, DECIDE_NONE, TOPO_NO_WRITER, true);
+    else if (w->found && p->mode != FAILOVER_FOLLOW)
+        answer(out, DECIDE_FENCED, TOPO_NO_WRITER, false);
     else if (renamed >= 0)
         answer(out, DECIDE_SUCCEEDED, renamed, false);
     else if (s.claims & BIT(s.announced))

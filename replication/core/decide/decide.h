@@ -107,7 +107,8 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
  * it, and do nothing else unless that worked. */
 bool decide_abandon(struct decide_memory *m, const struct view *v, const struct decision *d);
 
-/* Returns the system identifier that most nodes have; 0 if none was seen, or two have equal numbers. */
+/* Returns the system identifier that most configured nodes have; 0 if none was seen, or two have equal numbers. A cluster with only
+ * found nodes has the one that all of them agree on. */
 uint64_t decide_common_identifier(const struct view *v);
 
 /* The replica that still hears the writer, the writer itself if it still answers our clients, or -1. */

@@ -44,7 +44,7 @@ uint64_t decide_strays(const struct view *v, const struct topology *t, int write
         if (is_stray(v, i, writer))
             strays |= UINT64_C(1) << i;
     }
-    return strays;
+    return strays & ~view_found(v);
 }
 
 bool decide_unfence(const struct view *v, const struct decide_memory *m, const struct topology *t)

@@ -13,6 +13,7 @@ static bool has_rival(const struct view *v, int writer)
 {
     for (int i = 0; i < v->n_nodes; i++)
         if (i != writer && v->nodes[i].obs.role == ROLE_PRIMARY &&
+            v->nodes[i].obs.system_identifier == v->nodes[writer].obs.system_identifier &&
             v->nodes[i].timeline == v->nodes[writer].timeline)
             return true;
     return false;
@@ -49,6 +50,8 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_UNKNOWN;
     if (t->system_identifier && n->obs.system_identifier != t->system_identifier)
         return READ_FOREIGN;
+    if (n->found && !t->system_identifier)
+        return READ_UNCHECKED;
     if (i == t->writer)
         return READ_OK;
     if (n->obs.role == ROLE_PRIMARY)
@@ -59,6 +62,8 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_TIMELINE;
     if (n->drained)
         return READ_DRAINED;
+    if (n->leaving)
+        return READ_LEAVING;
     if (outlier_ejected(&n->outlier))
         return READ_EJECTED;
     /* While the writer is gone nobody can stream: then only the lag decides. */

@@ -115,7 +115,8 @@ bool failover_run_ours(const struct failover_ctx *c, int i)
 bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
-    return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA;
+    return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK &&
+           n->obs.role == ROLE_REPLICA && !n->found;
 }
 
 uint64_t failover_run_absent(const struct failover_ctx *c)

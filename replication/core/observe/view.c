@@ -27,6 +27,21 @@ int view_add_node(struct view *v, const char *name)
     return v->n_nodes++;
 }
 
+static int index_after_removal(int index, int removed, int last)
+{
+    return index == removed ? -1 : index == last ? removed : index;
+}
+
+void view_remove_node(struct view *v, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const int last = --v->n_nodes;
+    if (i != last)
+        v->nodes[i] = v->nodes[last];
+    v->history_of = index_after_removal(v->history_of, i, last);
+    v->peers_of = index_after_removal(v->peers_of, i, last);
+}
+
 bool view_of_cluster(const struct view_node *n, uint64_t system_identifier)
 {
     return n->seen && (!system_identifier || n->obs.system_identifier == system_identifier);
@@ -272,7 +287,10 @@ int view_at(const struct view *v, const char *host, uint16_t port, int but)
 {
     for (int j = 0; j < v->n_nodes && host[0]; j++) {
         const struct view_node *u = &v->nodes[j];
-        if (j != but && u->port == port && (!strcmp(u->host, host) || !strcmp(u->addr, host)))
+        /* A found node shares its host name with others, and before its first answer it may be another address of any node. */
+        const bool is_there = u->found ? v->follows && u->seen && !strcmp(u->addr, host)
+                                       : !strcmp(u->host, host) || !strcmp(u->addr, host);
+        if (j != but && u->port == port && is_there)
             return j;
     }
     return -1;
@@ -284,7 +302,11 @@ int view_upstream(const struct view *v, int i)
     const struct view_node *n = &v->nodes[i];
     if (!n->seen || n->obs.role != ROLE_REPLICA || !n->obs.streaming)
         return -1;
-    return view_at(v, n->obs.sender_host, n->obs.sender_port, i);
+    const int up = view_at(v, n->obs.sender_host, n->obs.sender_port, i);
+    /* A found node may belong to another cluster whose primary has the same host name there. */
+    const bool foreign =
+        n->found && up >= 0 && n->obs.system_identifier != v->nodes[up].obs.system_identifier;
+    return foreign ? -1 : up;
 }
 
 int view_followers(const struct view *v, int i)
@@ -313,7 +335,7 @@ uint64_t view_ready(const struct view *v, int but)
             !n->obs.no_alter_system)
             bits |= UINT64_C(1) << i;
     }
-    return bits;
+    return bits & ~view_found(v);
 }
 
 uint64_t view_absent(const struct view *v, int but)
@@ -323,5 +345,5 @@ uint64_t view_absent(const struct view *v, int but)
         if (i != but && v->nodes[i].health.verdict != HEALTH_OK &&
             v->nodes[i].obs.role != ROLE_PRIMARY)
             bits |= UINT64_C(1) << i;
-    return bits;
+    return bits & ~view_found(v);
 }

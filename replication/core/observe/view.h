@@ -31,6 +31,8 @@ struct view_node {
     bool drained; /* by the operator */
     /* The node is one address of a name (discover = on). It is never promoted, counted in a quorum or changed. */
     bool found;
+    /* A found node whose address the name no longer has (discovery.h). */
+    bool leaving;
 
     /* Known. */
     int64_t server; /* as in struct topo_node */
@@ -63,6 +65,8 @@ struct view {
     char cluster[TOPO_NAME_MAX];
     uint16_t n_nodes;
     bool tilt;
+    /* The first lookup of a name with discover = on has not ended: nodes may be missing. */
+    bool looking;
     bool follows; /* another manager promotes; set by the manager before decide */
     bool
         drained; /* set by the manager before decide: every worker has drained the newest published epoch */
@@ -83,6 +87,8 @@ struct view {
 void view_init(struct view *v, const char *cluster);
 /* Returns the new index, or -1 when full. The caller fills the configured fields but the name. */
 int view_add_node(struct view *v, const char *name);
+/* Removes node i. The last node takes its index. */
+void view_remove_node(struct view *v, int i);
 /* It answered once, with that identifier; 0: with any. */
 bool view_of_cluster(const struct view_node *n, uint64_t system_identifier);
 int view_find(const struct view *v, const char *name); /* index or -1 */
@@ -106,7 +112,7 @@ void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t
 
 /* Node that i's wal receiver streams from, matched by host or address and port; -1 unknown or none. */
 int view_upstream(const struct view *v, int i);
-/* Node at this address (host or numeric address, and port), other than `but`; -1 none. */
+/* Node at this address (host or numeric address, and port), other than `but`; -1 none. Found nodes count only in follow mode. */
 int view_at(const struct view *v, const char *host, uint16_t port, int but);
 /* i's last position in the WAL: primary flush, replica max(receive, replay). */
 lsn_t view_position(const struct view *v, int i);
@@ -114,9 +120,9 @@ lsn_t view_position(const struct view *v, int i);
 bool view_limits_below(const struct view *v, int i, int primary);
 /* Returns the nodes that were found by a name: bit i is node i. */
 uint64_t view_found(const struct view *v);
-/* Replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
+/* Configured replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
 uint64_t view_ready(const struct view *v, int but);
-/* Bit i: node i, other than `but`, does not answer and was not last seen as a primary. */
+/* Bit i: the configured node i, other than `but`, does not answer and was not last seen as a primary. */
 uint64_t view_absent(const struct view *v, int but);
 /* Replicas that stream from node i, by their own wal receivers. */
 int view_followers(const struct view *v, int i);
