@@ -22,6 +22,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *switchover*|*failover* [*--to* _node_] [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *roll* [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *drain*|*undrain* _node_ [*-c* _file_]
 
 *tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
@@ -67,13 +69,16 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Says where the statement would go now, and why. It is not run.
 
 *cancel*
-	Cancels a scheduled switchover, a rebuild, or an attempt that has not sent a promotion yet.
+	Cancels a scheduled switchover, a roll, a rebuild, or an attempt that has not sent a promotion yet.
 
 *switchover* [*--to* _node_] [*--at* _time_]
 	Planned change of the primary: transactions may end within _drain_timeout_, nothing is lost.
 
 *failover* [*--to* _node_] [*--accept-data-loss*]
 	Promotes a replica because the primary is down.
+
+*roll*
+	Restarts all nodes in turn by _node_command_. Ctrl-C cancels it.
 
 *adopt* _node_
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its

@@ -65,6 +65,7 @@ struct manager_cmd {
     enum manager_cmd_kind {
         MANAGER_SWITCHOVER = 1,
         MANAGER_FAILOVER,
+        MANAGER_ROLL,   /* restart all nodes, one after the other */
         MANAGER_CANCEL, /* of a planned switchover, or of a run that has not promoted yet */
         MANAGER_ADOPT,  /* node is the primary of a cluster that was made anew */
         MANAGER_DRAIN,

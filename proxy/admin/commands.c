@@ -59,6 +59,9 @@ static void commands_failed(struct console_call *call, const struct err *e, cons
 static void commands_on_done(void *arg, const struct err *e, const char *text)
 {
     struct console_call *call = arg;
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        if (call->console->rolls[i] == call)
+            call->console->rolls[i] = NULL;
     if (e->code != 0) {
         commands_failed(call, e, text);
         return;
@@ -87,6 +90,8 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_SWITCHOVER;
     case CONSOLE_FAILOVER:
         return MANAGER_FAILOVER;
+    case CONSOLE_ROLL:
+        return MANAGER_ROLL;
     case CONSOLE_CANCEL:
         return MANAGER_CANCEL;
     case CONSOLE_ADOPT:
@@ -172,7 +177,27 @@ void commands_manager(struct console_call *call)
         return;
     }
     (void)str_copy(cmd.node, sizeof cmd.node, call->parsed.node);
+    struct console_call **roll = &call->console->rolls[cmd.cluster < 0 ? 0 : cmd.cluster];
+    if (cmd.kind == MANAGER_ROLL && !cmd.dry_run && !*roll)
+        *roll = call;
     manager_command(call->proxy->manager, &cmd, commands_on_done, call);
+}
+
+/* The answer to the ROLL tells what became of it. */
+static void commands_on_canceled(void *arg, const struct err *e, const char *text)
+{
+    (void)arg;
+    (void)e;
+    (void)text;
+}
+
+void commands_cancel(struct console *c, uint64_t client)
+{
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        if (c->rolls[i] && c->rolls[i]->req.client == client)
+            manager_command(c->proxy->manager,
+                            &(struct manager_cmd){.kind = MANAGER_CANCEL, .cluster = i},
+                            commands_on_canceled, NULL);
 }
 
 /* ---- Pools -------------------------------------------------------------------------------------------------------- */

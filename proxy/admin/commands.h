@@ -2,6 +2,9 @@
 #ifndef TANIST_PROXY_ADMIN_COMMANDS_H
 #define TANIST_PROXY_ADMIN_COMMANDS_H
 
+#include <stdint.h>
+
+struct console;
 struct console_call;
 
 void commands_shutdown(struct console_call *call);
@@ -11,5 +14,8 @@ void commands_manager(
     struct console_call *call); /* SWITCHOVER, FAILOVER, DRAIN, UNDRAIN, MAINTENANCE */
 void commands_control(struct console_call *call); /* PAUSE and the like */
 void commands_explain(struct console_call *call);
+
+/* The client with this serial has sent a cancel request: its ROLL ends as by CANCEL. */
+void commands_cancel(struct console *c, uint64_t client);
 
 #endif

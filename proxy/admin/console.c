@@ -125,6 +125,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_RELOAD] = settings_reload,
     [CONSOLE_SWITCHOVER] = commands_manager,
     [CONSOLE_FAILOVER] = commands_manager,
+    [CONSOLE_ROLL] = commands_manager,
     [CONSOLE_CANCEL] = commands_manager,
     [CONSOLE_ADOPT] = commands_manager,
     [CONSOLE_REBUILD] = commands_manager,

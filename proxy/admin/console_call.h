@@ -3,6 +3,7 @@
 #ifndef TANIST_PROXY_ADMIN_CONSOLE_CALL_H
 #define TANIST_PROXY_ADMIN_CONSOLE_CALL_H
 
+#include "replication/conf/repl_conf.h"
 #include "averages.h"
 #include "console.h"
 
@@ -12,6 +13,8 @@ struct console {
     /* The number of calls without an answer. */
     uint32_t calls;
     struct averages averages;
+    /* The ROLL that runs for each cluster, or NULL. */
+    struct console_call *rolls[REPL_CLUSTERS_MAX];
 };
 
 struct console_call {

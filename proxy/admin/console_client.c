@@ -12,6 +12,7 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "console.h"
+#include "commands.h"
 #include "control.h"
 #include "extended.h"
 
@@ -115,6 +116,8 @@ static void on_withdrawal(struct loop_msg *m, struct loop *on)
     struct withdrawal *k = CONTAINER_OF(m, struct withdrawal, msg);
     const struct proxy *p = on->data;
     control_give_up(p->control, k->serial, k->cancels);
+    if (k->cancels)
+        commands_cancel(p->console, k->serial);
     free(k);
 }
 

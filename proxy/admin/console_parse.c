@@ -204,7 +204,7 @@ static int parse_time(const char **p, struct console_parsed *out, struct err *e)
 static int parse_change_args(const char **p, struct console_parsed *out, struct err *e)
 {
     for (int rc = 0;;) {
-        if (!*out->node && accept(p, "TO"))
+        if (!*out->node && out->id != CONSOLE_ROLL && accept(p, "TO"))
             rc = parse_name(p, "node", out->node, e);
         else if (!*out->cluster && accept(p, "CLUSTER"))
             rc = parse_name(p, "cluster", out->cluster, e);

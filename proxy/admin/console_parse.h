@@ -79,8 +79,9 @@ enum console_args_kind {
       "make another node the primary, planned")                                                    \
     X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS] [DRY RUN]", CHANGE,       \
       CHANGE, "promote a replica although the primary is gone")                                    \
+    X(ROLL, "ROLL", "[CLUSTER name] [DRY RUN]", CHANGE, CHANGE, "restart all nodes in turn")       \
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
-      "cancel a planned switchover, one that has not promoted yet, or a rebuild")                  \
+      "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild")           \
     X(ADOPT, "ADOPT", "node [CLUSTER name] [DRY RUN]", CHANGE, NODE,                               \
       "accept a re-created cluster (pg_upgrade, initdb); node is its primary")                     \
     X(REBUILD, "REBUILD", "node [CLUSTER name] [WAIT]", CHANGE, NODE,                              \

@@ -59,6 +59,7 @@ int cli_pools(const struct cli *cli);
 int cli_explain(const struct cli *cli);
 int cli_top(const struct cli *cli);
 int cli_switchover(const struct cli *cli);
+int cli_roll(const struct cli *cli);
 int cli_cancel(const struct cli *cli);
 int cli_failover(const struct cli *cli);
 int cli_adopt(const struct cli *cli);

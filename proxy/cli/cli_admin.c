@@ -91,6 +91,43 @@ int cli_switchover(const struct cli *cli)
     return promote(cli, "SWITCHOVER");
 }
 
+/* A signal, or the end of --timeout, cancels the roll. */
+static int run_roll(const struct cli *cli, const char *sql)
+{
+    enum { DAY_S = 86400 };
+    struct cli_conn *conn;
+    struct table *t = NULL;
+    struct err e = {0};
+    int ended = 0, rc = cli_ask_connect(cli, &conn);
+    if (rc != CLI_OK)
+        return rc;
+    rc = cli_conn_query_waiting(conn, sql, cli->timeout_s ? cli->timeout_s : DAY_S, &ended, &t, &e);
+    if (rc == ERR_TIMEOUT)
+        fputs("tanist: the roll ends as soon as no node is being restarted\n", stderr);
+    else if (rc != 0)
+        rc = cli_ask_complain(&e, cli_conn_hint(conn));
+    else if (t)
+        print_report(t);
+    table_free(t);
+    cli_conn_close(conn);
+    return rc == ERR_TIMEOUT || (rc != CLI_OK && ended == SIGALRM) ? CLI_TIMED_OUT : rc;
+}
+
+int cli_roll(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX], dry_run[CLI_SQL_MAX + 16];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof sql);
+    strbuf_adds(&b, "ROLL");
+    add_name(&b, " CLUSTER ", cli->cluster);
+    snprintf(dry_run, sizeof dry_run, "%s DRY RUN", sql);
+    const int rc = change(cli, dry_run);
+    if (rc != CLI_OK || cli->dry_run)
+        return rc;
+    (void)fflush(stdout);
+    return confirmed(cli, sql) ? run_roll(cli, sql) : CLI_REFUSED;
+}
+
 int cli_cancel(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];

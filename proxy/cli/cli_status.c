@@ -105,6 +105,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         add_note(&b, "", fine ? NULL : table_value(t, row, "reason"));
         add_note(&b, "", table_value(t, row, "repair_note"));
         add_note(&b, "last error", table_value(t, row, "repair_error"));
+        add_note(&b, "waits for a restart", table_value(t, row, "pending_restart"));
         add_note(&b, "Patroni", table_value(t, row, "patroni"));
         table_cell(shown, text);
     }

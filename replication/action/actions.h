@@ -13,7 +13,7 @@
 #include "replication/core/failover/failover.h"
 #include "replication/core/observe/term.h"
 
-enum { ACTIONS_MAX = 256, ACTION_CONNINFO_MAX = 1024 };
+enum { ACTIONS_MAX = 256, ACTION_CONNINFO_MAX = 1024, ACTION_ANSWER_MAX = 128 };
 
 /* A receiver that shall stop is pointed at this host. The replica keeps all other keywords of its primary_conninfo, so that
  * it can be pointed at a new primary later, also by another run of this program. */
@@ -54,6 +54,9 @@ struct action {
     usec_t timeout;
     /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. */
     struct term_fork *fork;
+    /* STATEMENT: its text, and ACTION_ANSWER_MAX bytes for its first value. Both are lent until the callback. */
+    const char *statement;
+    char *answer;
 };
 
 typedef void (*action_done_cb)(void *arg, const struct err *e);

@@ -116,18 +116,17 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     " WHERE a.datid IS NOT NULL"                                                            \
     " AND coalesce(r.write_lsn, '0/0') < pg_catalog.pg_current_wal_flush_lsn()"
 
-/* A round takes 10 ms and one statement. */
-enum { LAGGING_ROUNDS = 20, LAGGING_ENDED = 2 * LAGGING_ROUNDS + 1 };
+/* They may catch up at first, and then are told to end. One whose socket is full blocks in saying so, until it is told again. */
+static const usec_t CATCH_UP = 200 * USEC_PER_MS, GIVE_UP = 2 * USEC_PER_SEC;
 
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev)
 {
-    const int at = r->at++;
-    if (at >= LAGGING_ENDED || (prev && pgresult_rows(prev) == 0))
-        return STEP_DONE;
-    if (at % 2)
-        return STEP_WAIT;
+    const usec_t took = clock_now(r->owner->clock) - (r->deadline - r->what.timeout);
+    const bool asked = r->at++ % 2;
+    if (asked)
+        return prev && pgresult_rows(prev) > 0 && took < GIVE_UP ? STEP_WAIT : STEP_DONE;
     str_copy(r->sql, sizeof(r->sql),
-             r->at < LAGGING_ENDED ? "SELECT pid" LAGGING
-                                   : "SELECT pg_catalog.pg_terminate_backend(pid)" LAGGING);
+             took < CATCH_UP ? "SELECT pid" LAGGING
+                             : "SELECT pg_catalog.pg_terminate_backend(pid)" LAGGING);
     return STEP_OPTIONAL;
 }

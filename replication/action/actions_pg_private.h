@@ -67,6 +67,7 @@ struct actions_run {
 actions_step_fn actions_sql_step(enum failover_effect_kind kind);
 enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_statement_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_end_senders_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct pgresult *prev);
 

@@ -423,6 +423,8 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return actions_shut_out_step;
     case FX_STEP_DOWN:
         return actions_demote_step;
+    case FX_STATEMENT:
+        return actions_statement_step;
     case FX_STOP:
         return actions_before_stop_step;
     default:

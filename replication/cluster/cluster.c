@@ -19,6 +19,7 @@
 #include "cluster_quorum.h"
 #include "cluster_readiness.h"
 #include "cluster_rebuild.h"
+#include "cluster_roll.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -97,7 +98,7 @@ static void decide_steady(struct cluster *c)
     struct decision *d = &c->decision;
     struct decide_policy policy = c->decide_policy;
     look_at_work(c);
-    policy.planned = c->planned.state != PLANNED_NONE;
+    policy.planned = c->planned.state != PLANNED_NONE || cluster_roll_restarts_primary(c);
     if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
         policy.mode = FAILOVER_MANUAL;
     c->view.drained =
@@ -124,7 +125,7 @@ static void decide_steady(struct cluster *c)
     }
     if (!abandon(c, d))
         return;
-    const bool wait = is_left_fenced(c, d);
+    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return;
@@ -161,6 +162,7 @@ static void cluster_decide(struct cluster *c)
         cluster_node_repair_tick(c);
     }
     cluster_prepare_tick(c);
+    cluster_roll_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_rebuild_answer(c, NULL);
@@ -331,6 +333,7 @@ static void close_all(struct cluster *c)
     err_set(&e, ERR_CANCELED, "the daemon stops");
     cluster_answer_waits(c, &e);
     cluster_rebuild_answer(c, &e);
+    cluster_roll_end(c, e.text);
     cluster_prepare_end(c, e.text);
     cluster_errands_end(c, &e);
     if (c->command.active) {

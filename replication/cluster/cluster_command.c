@@ -8,6 +8,7 @@
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_rebuild.h"
+#include "cluster_roll.h"
 #include "cluster_slots.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -212,6 +213,10 @@ void cluster_plan_due(struct cluster *c)
 static void cancel(struct cluster *c, manager_done_cb done, void *arg)
 {
     struct err e = {0};
+    if (cluster_roll_cancel(c)) {
+        done(arg, &e, "the roll ends as soon as no node is being restarted\n");
+        return;
+    }
     const bool planned = c->plan_at != 0;
     if (!planned && !failover_running(&c->failover) && cluster_rebuild_cancel(c)) {
         done(arg, &e, "the rebuild is cancelled\n");
@@ -289,6 +294,9 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
     case MANAGER_FAILOVER:
         command_run(c, cmd, node, done, arg);
         return;
+    case MANAGER_ROLL:
+        cluster_roll_start(c, cmd->dry_run, done, arg);
+        return;
     case MANAGER_ADOPT:
         cluster_adopt(c, cmd, node, done, arg);
         return;
@@ -303,6 +311,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
             break;
         }
         c->view.nodes[node].drained = cmd->kind == MANAGER_DRAIN;
+        c->view.nodes[node].rolling = false;
         log_event(LOG_NOTICE, cmd->kind == MANAGER_DRAIN ? "node.drained" : "node.undrained",
                   LOG_KV(RUN_KV(c), {"node", cmd->node}), 2, "by command");
         break;

@@ -1,5 +1,6 @@
 #include "cluster_errand.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +18,7 @@ static const struct {
     enum manager_cmd_kind kind;
 } kinds[] = {{"switchover", MANAGER_SWITCHOVER},
              {"failover", MANAGER_FAILOVER},
+             {"roll", MANAGER_ROLL},
              {"cancel", MANAGER_CANCEL},
              {"adopt", MANAGER_ADOPT},
              {"rebuild", MANAGER_REBUILD},
@@ -81,6 +83,9 @@ void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, mana
     }
     c->errands->asks[i].done = done;
     c->errands->asks[i].arg = arg;
+    c->errands->asks[i].rolls = cmd->kind == MANAGER_ROLL;
+    if (cmd->kind == MANAGER_ROLL)
+        (void)publish_take_longest_wait(c->publish, c->index);
     cluster_council_tick(c);
 }
 
@@ -93,6 +98,11 @@ static void tell_results(struct cluster *c)
         struct err e = {0};
         if (r->code)
             err_set(&e, r->code, "%s", r->error);
+        const size_t n = strlen(r->report);
+        if (c->errands->asks[i].rolls && n > 0)
+            snprintf(r->report + n, sizeof(r->report) - n,
+                     "longest pause of a client of this member: %lld ms\n",
+                     (long long)(publish_take_longest_wait(c->publish, c->index) / USEC_PER_MS));
         c->errands->asks[i].done(c->errands->asks[i].arg, &e, r->report);
     }
     free(r);

@@ -186,7 +186,7 @@ void cluster_prepare_tick(struct cluster *c)
     case PREPARE_LATE:
         if (cluster_run_check(c, &r, &e) == 0)
             err_set(&e, ERR_REFUSED, "%s did not catch up in replay within catchup_timeout",
-                    cluster_node_name(c, list.n ? list.order[0] : -1));
+                    cluster_node_name(c, list.preferred));
         break;
     case PREPARE_WAIT:
         if (now - p->probed_at >= PROBE_GAP) {

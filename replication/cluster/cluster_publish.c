@@ -9,6 +9,7 @@
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
+#include "replication/core/decide/roll.h"
 #include "replication/monitor/name_watch.h"
 
 enum { VERSIONS_RESERVED = 1000000 };
@@ -61,13 +62,18 @@ void cluster_journal_now(struct cluster *c)
 
 void cluster_take_drained(struct cluster *c, const struct journal_record *r)
 {
-    for (int i = 0; i < c->view.n_nodes; i++)
-        c->view.nodes[i].drained = false;
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        struct view_node *n = &c->view.nodes[i];
+        char for_roll[TOPO_NAME_MAX];
+        roll_drain_name(n->name, for_roll);
+        n->drained = n->rolling = false;
+        for (int k = 0; k < r->n_drained; k++) {
+            n->rolling |= strcmp(r->drained[k], for_roll) == 0;
+            n->drained |= n->rolling || strcmp(r->drained[k], n->name) == 0;
+        }
+    }
     for (int i = 0; i < r->n_drained; i++) {
-        const int n = view_find(&c->view, r->drained[i]);
-        if (n >= 0)
-            c->view.nodes[n].drained = true;
-        for (int k = 0; n < 0 && k < c->n_names; k++)
+        for (int k = 0; view_find(&c->view, r->drained[i]) < 0 && k < c->n_names; k++)
             name_watch_drained(c->names[k], r->drained[i]);
     }
 }

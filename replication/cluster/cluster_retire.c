@@ -12,6 +12,9 @@ int cluster_retire(struct cluster *c, struct err *e)
     if (failover_running(&c->failover) || c->command.active || c->preparing.command.active)
         return err_set(e, ERR_STATE, "a failover of cluster %s is under way: take over later",
                        c->conf.name);
+    if (c->roll)
+        return err_set(e, ERR_STATE, "a roll of cluster %s is under way: take over later",
+                       c->conf.name);
     if (cluster_node_repair_may_retire(c, e) != 0)
         return e->code;
     if (c->repairing)

@@ -29,6 +29,8 @@ void cluster_sql(struct cluster *c, const struct cluster_sql *q)
     *w = (struct sql_wait){.c = c, .q = *q};
     a->kind = q->kind;
     a->timeout = q->timeout > USEC_PER_MS ? q->timeout : USEC_PER_MS;
+    a->statement = q->statement;
+    a->answer = w->q.answer;
     a->term = cluster_term(c);
     str_copy(a->cluster, sizeof(a->cluster), c->conf.name);
     cluster_place(c, q->node, &a->node);

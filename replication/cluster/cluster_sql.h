@@ -13,6 +13,9 @@ struct cluster_sql {
     enum failover_effect_kind kind;
     int node;
     usec_t timeout;
+    /* FX_STATEMENT: a constant, which is repeated until it gives a row; and then its first value. */
+    const char *statement;
+    char answer[ACTION_ANSWER_MAX];
     /* The caller's own, to tell a late result from the awaited one. */
     uint64_t serial;
     cluster_sql_cb done;

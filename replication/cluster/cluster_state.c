@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include "replication/base/str.h"
+#include "replication/core/decide/roll.h"
 
 /* ---- nodes ---- */
 
@@ -127,7 +128,9 @@ void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
         str_copy(r->switchover_to, sizeof(r->switchover_to), c->plan.node);
     }
     for (int i = 0; i < c->view.n_nodes; i++) {
-        if (c->view.nodes[i].drained)
+        if (c->view.nodes[i].rolling)
+            roll_drain_name(c->view.nodes[i].name, r->drained[r->n_drained++]);
+        else if (c->view.nodes[i].drained)
             str_copy(r->drained[r->n_drained++], TOPO_NAME_MAX, c->view.nodes[i].name);
     }
     const uint64_t followers = view_on_timeline(&c->view, m->timeline);

@@ -157,6 +157,7 @@ struct cluster_errands {
     struct {
         manager_done_cb done;
         void *arg;
+        bool rolls;
     } asks[ERRAND_ASKS_MAX];
     struct errand_run runs[ERRAND_SLOTS];
     /* Receives etcd's answers to the requests of `core`. */
@@ -229,9 +230,10 @@ struct cluster {
     struct cluster_runs runs[2][2];
     struct cluster_command command;
     struct cluster_preparing preparing;
-    struct manager_cmd plan; /* a switchover that begins at plan_at */
-    usec_t plan_at;          /* 0: none */
-    usec_t plan_wall;        /* the same by the wall clock, for the journal */
+    struct cluster_roll *roll; /* owned; NULL: none (cluster_roll.c) */
+    struct manager_cmd plan;   /* a switchover that begins at plan_at */
+    usec_t plan_at;            /* 0: none */
+    usec_t plan_wall;          /* the same by the wall clock, for the journal */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
     struct cluster_rebuild_wait rebuild_waits[CLUSTER_WAITS_MAX];
     usec_t began; /* nodes that are first seen soon after have not been away */

@@ -13,6 +13,7 @@ struct publish_worker {
     _Atomic usec_t heard[REPL_CLUSTERS_MAX]; /* relaxed: a time that is a little old is as good */
     _Atomic uint64_t weak[REPL_CLUSTERS_MAX];
     _Atomic usec_t weak_at[REPL_CLUSTERS_MAX]; /* relaxed; before the count, which is a release */
+    _Atomic usec_t longest_wait[REPL_CLUSTERS_MAX]; /* relaxed; the manager sets it to 0 */
 };
 
 /* A worker's acknowledgement wakes the manager with this message; one is under way at a time, because the callback
@@ -239,6 +240,24 @@ uint64_t publish_weak_count(const struct publish *p, int cluster, usec_t *last)
         *last = at > *last ? at : *last;
     }
     return n;
+}
+
+void publish_waited(struct publish *p, int worker, int cluster, usec_t waited)
+{
+    _Atomic usec_t *longest = &p->workers[worker].longest_wait[cluster];
+    if (waited > atomic_load_explicit(longest, memory_order_relaxed))
+        atomic_store_explicit(longest, waited, memory_order_relaxed);
+}
+
+usec_t publish_take_longest_wait(struct publish *p, int cluster)
+{
+    usec_t longest = 0;
+    for (int i = 0; i < p->n_workers; i++) {
+        const usec_t waited =
+            atomic_exchange_explicit(&p->workers[i].longest_wait[cluster], 0, memory_order_relaxed);
+        longest = waited > longest ? waited : longest;
+    }
+    return longest;
 }
 
 static void wake_manager(struct publish *p)

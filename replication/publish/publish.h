@@ -60,6 +60,10 @@ usec_t publish_heard_at(const struct publish *p, int cluster);
 void publish_weak(struct publish *p, int worker, int cluster, usec_t at);
 /* Manager thread: how many there were, and when the last one was. */
 uint64_t publish_weak_count(const struct publish *p, int cluster, usec_t *last);
+/* Worker thread: a client has waited so long for a primary or a server connection. */
+void publish_waited(struct publish *p, int worker, int cluster, usec_t waited);
+/* Manager thread: returns the longest of these waits since the last call. */
+usec_t publish_take_longest_wait(struct publish *p, int cluster);
 void publish_on_ack(struct publish *p, void (*cb)(void *arg), void *arg);
 
 /* Manager thread: until when this tanist's clients may use the writer, and hear from it. USEC_NEVER before the first call: one daemon

@@ -62,6 +62,8 @@ static void node_row(struct table *t, const struct cluster *c, int i)
     if (why != READ_OK && v->health.verdict == HEALTH_OK && v->obs.role == ROLE_PRIMARY &&
         v->patroni != PATRONI_ALLOWS)
         table_cell(t, patroni_verdict_text(v->patroni));
+    else if (why == READ_DRAINED && v->rolling)
+        table_cell(t, "is drained for its restart by tanist roll");
     else if (why != READ_OK && v->health.verdict == HEALTH_OK)
         table_cell(t, topo_unreadable_text(why));
     else if (v->health.verdict != HEALTH_OK)
@@ -107,8 +109,9 @@ struct table *status_nodes(struct manager *m)
 
 struct table *status_spread(struct manager *m)
 {
-    static const char *const columns[] = {"cluster",    "node",    "share",         "ejected_ms",
-                                          "returns_ms", "drained", "max_in_flight", "patroni"};
+    static const char *const columns[] = {"cluster",       "node",       "share",
+                                          "ejected_ms",    "returns_ms", "drained",
+                                          "max_in_flight", "patroni",    "pending_restart"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++) {
         const struct cluster *c = m->clusters[i];
@@ -118,6 +121,8 @@ struct table *status_spread(struct manager *m)
             spread_cells(t, c, j);
             table_cell_i64(t, c->nodes[j]->conf.max_in_flight);
             table_cell(t, patroni_state_name(c->nodes[j]->patroni.known.state));
+            const char *pending = c->view.nodes[j].obs.pending_restart;
+            table_cell(t, *pending ? pending : NULL);
         }
     }
     return t;

@@ -118,6 +118,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_NO_SECOND_CHANCE] = "no-second-chance",
         [SIM_BUG_NO_PREPARE] = "no-prepare",
         [SIM_BUG_EARLY_PROMOTE] = "early-promote",
+        [SIM_BUG_ROLL_ANY_ORDER] = "roll-any-order",
         [SIM_BUG_IGNORE_LIMITS] = "ignore-limits",
         [SIM_BUG_IGNORE_STALL] = "ignore-stall",
         [SIM_BUG_IGNORE_PROMOTION] = "ignore-promotion",

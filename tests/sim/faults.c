@@ -52,6 +52,8 @@ void sim_faults_init(struct sim *s)
             s->fault_kinds |= 1u << f;
     if (s->quorum.k) /* whoever promotes by hand takes the promise into his own hands */
         s->fault_kinds &= ~(1u << FAULT_HAND_PROMOTE);
+    if (s->roll_limit) /* the roll changes the limits */
+        s->fault_kinds &= ~(1u << FAULT_LIMIT);
     if (s->decide.mode == FAILOVER_FOLLOW) /* that is the other manager */
         s->fault_kinds |= 1u << FAULT_HAND_PROMOTE;
     /* What counts is in the store: a local journal that fails is gone without. Time does not jump: whoever misses some of it

@@ -131,6 +131,7 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
         p.veto_fresh = -1;
     if (s->bug == SIM_BUG_IGNORE_PROMOTION && p.mode == FAILOVER_FOLLOW)
         p.mode = FAILOVER_MANUAL;
+    p.planned = roll_restarts_primary(&m->roll);
     m->view.drained =
         sim_manager_workers_drained(d, m->topology.epoch) && sim_seat_all_drained(s, d);
     sim_seat_hear(s, d);
@@ -160,13 +161,17 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     }
     if (!abandon(s, d, &found))
         return;
+    if (roll_holds_writes(&m->roll)) {
+        found.writer = TOPO_NO_WRITER;
+        found.holding = true;
+    }
     sim_seat_assign(s, d, found.writer, found.holding, 0);
     (void)sim_manager_publish(s, d, found.writer, found.holding, 0, 0);
     m->kept = found.kept;
     if (!sim_seat_recorded(s, d, sim_memory(s, d)) || s->decide.mode == FAILOVER_FOLLOW)
         return;
     sim_manager_repair(s, d);
-    if (m->switchover_wanted && found.verdict == DECIDE_STEADY)
+    if (m->switchover_wanted && found.verdict == DECIDE_STEADY && found.writer >= 0)
         prepare_switchover(s, d, found.writer);
 }
 
@@ -184,6 +189,8 @@ void sim_manager_work(struct sim *s, struct sim_daemon *d)
         sim_run_tick(s, d);
     else
         decide_now(s, d);
+    if (s->roll_limit && m->alive)
+        sim_roll_tick(s, d);
 }
 
 static void tick(struct sim *s, struct sim_daemon *d)

@@ -201,6 +201,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_pg_init(s);
     sim_found_init(s);
     sim_layout_init(s);
+    sim_roll_init(s);
     if (s->store.on)
         sim_store_init(s);
     for (int i = 0; i < s->n_daemons; i++)

@@ -13,6 +13,7 @@
 #include "proxy/core/commit/doubt.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/prepare.h"
+#include "replication/core/decide/roll.h"
 #include "replication/core/decide/slots.h"
 #include "replication/core/observe/term.h"
 #include "event.h"
@@ -124,6 +125,7 @@ enum sim_bug {
     SIM_BUG_NO_SECOND_CHANCE, /* silence counts although all were silent */
     SIM_BUG_NO_PREPARE,       /* a switchover does not wait for replay before it holds writers */
     SIM_BUG_EARLY_PROMOTE,    /* a switchover does not wait for the shutdown checkpoint */
+    SIM_BUG_ROLL_ANY_ORDER,   /* a roll does not read the new limits */
     SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
     SIM_BUG_IGNORE_STALL,     /* a primary that answers counts as well */
     SIM_BUG_IGNORE_PROMOTION, /* follow mode keeps the old primary while it answers */
@@ -228,6 +230,7 @@ struct sim_manager {
     struct prepare prepare;
     usec_t asked_at;
     lsn_t asked_lsn;
+    struct roll roll;
     uint32_t limit_seen[SIM_NODES_MAX];
     struct sim_stall stalls[SIM_NODES_MAX];
     struct quorum_watch watch;
@@ -397,6 +400,9 @@ struct sim {
     usec_t bypass_every;  /* ... and of somebody past us */
     uint32_t fault_kinds; /* swarm: which are on in this run */
     uint32_t trouble_kinds;
+    /* When the operator wants a roll (0: not any more), and the limit in every node's files (0: no roll in this run). */
+    usec_t roll_at;
+    uint32_t roll_limit;
     bool store_only;  /* nothing goes wrong but in the store */
     bool clock_stood; /* a daemon was paused and did not notice: two may think that they decide */
     uint64_t by_hand; /* bit i: somebody promoted node i behind our back */
@@ -479,6 +485,10 @@ void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out);
 bool sim_pg_idle_slots(const struct sim *s, int i);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
+
+/* roll.c */
+void sim_roll_init(struct sim *s);
+void sim_roll_tick(struct sim *s, struct sim_daemon *d);
 
 /* stop.c */
 /* FX_STOP or FX_START at the node. A stop leaves its checkpoint in a->fx.lsn_to. */

@@ -2,6 +2,7 @@
 #include "server_lease.h"
 
 #include "replication/base/bug.h"
+#include "replication/publish/publish.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "shared_queue.h"
@@ -34,6 +35,10 @@ void client_lease_waited(struct lease *l)
     time_count(&c->w->stats.waits, worker_now() - l->since);
     if (c->batch->started) /* not at login */
         c->batch->waited += worker_now() - l->since;
+    /* A request that was held for a primary waits again for its connection there. */
+    if (c->group)
+        publish_waited(c->w->proxy->publish, c->w->id, c->group->cluster,
+                       worker_now() - (c->batch->started ? c->batch->started : l->since));
 }
 
 bool client_lends(const struct client *c, usec_t now)

@@ -143,7 +143,7 @@ static bool step_down(const struct failover_ctx *c)
     /* A replay position is the end of a record. */
     if (f->stop == STOP_CLEAN && replayed(c, f->stop_lsn + 1))
         return follow_up(c);
-    if (failover_run_ready(c, f->old_writer) && o->sent_at >= f->since &&
+    if (f->stop == STOP_NONE && failover_run_ready(c, f->old_writer) && o->sent_at >= f->since &&
         replayed(c, view_position(c->in->view, f->old_writer)))
         return follow_up(c);
     const char *trouble = failover_stop_trouble(c);

@@ -16,6 +16,8 @@ void failover_stop_send(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     BUG_ON(f->stop != STOP_NONE || !f->memory.demoted[0]);
+    /* By default the other half is what clients still wait, and a start of the primary needs it. */
+    f->deadline = c->in->now + c->in->policy->catchup_timeout / 2;
     failover_run_emit(c, FX_STOP, f->old_writer);
     /* The new primary's first checkpoint would remove the WAL with which the old one has to go on. */
     failover_end_slots(c, UINT64_C(1) << f->old_writer, f->candidate);
@@ -54,7 +56,7 @@ const char *failover_stop_trouble(const struct failover_ctx *c)
         return "the old primary was lost during its stop";
     if (f->stop == STOP_NONE || !failover_run_late(c))
         return NULL;
-    return f->stop == STOP_SENT ? "the old primary did not stop within catchup_timeout"
+    return f->stop == STOP_SENT ? "the old primary did not stop within half of catchup_timeout"
                                 : "the candidate did not get the shutdown checkpoint";
 }
 

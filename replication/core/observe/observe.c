@@ -72,6 +72,7 @@ const char OBSERVE_SQL[] =
     " (extract(epoch FROM current_setting('wal_writer_delay')::interval) * 1000000)::bigint,"
     " current_setting('allow_alter_system', true) = 'off',"
     " NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'execute'),"
+    " p.pending,"
     " current_setting('max_connections'), current_setting('max_worker_processes'),"
     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
     " current_setting('max_locks_per_transaction')"
@@ -83,6 +84,7 @@ const char OBSERVE_SQL[] =
     " CROSS JOIN pg_control_recovery() m"
     " LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true"
     " CROSS JOIN (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,"
+    " string_agg(name, ', ') FILTER (WHERE pending_restart) AS pending,"
     " count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')"
     " AND source = 'command line') AS others FROM pg_catalog.pg_settings) p"
     " CROSS JOIN (SELECT max(backend_start) FILTER (WHERE backend_type = 'checkpointer')"
@@ -136,6 +138,7 @@ enum column {
     COL_WAL_WRITER_DELAY,
     COL_NO_ALTER_SYSTEM,
     COL_NO_PROMOTE,
+    COL_PENDING_RESTART,
     COL_LIMITS,
     COL_NR = COL_LIMITS + OBSERVE_LIMITS
 };
@@ -290,6 +293,7 @@ static void parse_settings(struct row *r, struct observation *o)
     o->no_promote = row_bool(r, COL_NO_PROMOTE);
     for (int i = 0; i < OBSERVE_LIMITS; i++)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
+    row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }
 

@@ -83,6 +83,8 @@ struct observation {
     bool flush_due;
     usec_t wal_writer_delay;
     uint32_t limits[OBSERVE_LIMITS];
+    /* Names of the settings that wait for a restart, with commas; cut if they do not fit. */
+    char pending_restart[OBSERVE_TEXT_MAX];
     /* allow_alter_system is off. */
     bool no_alter_system;
     /* The monitoring role may not call pg_promote(). */
@@ -95,7 +97,7 @@ struct observation {
 /* One row for a node. observe_parse takes these columns in this order. Whoever may not call a function of it gets nothing at
  * all, also where a CASE would leave it out: these are for every member of pg_monitor. */
 extern const char OBSERVE_SQL[];
-enum { OBSERVE_COLUMNS = 42 };
+enum { OBSERVE_COLUMNS = 43 };
 
 /* fields[i] is NULL for SQL NULL. Fills all of *out but outcome, times and detail on error; sets outcome OK. */
 int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)

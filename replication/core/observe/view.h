@@ -28,7 +28,8 @@ struct view_node {
     uint32_t weight;
     int priority; /* higher is preferred for promotion */
     bool promotable;
-    bool drained; /* by the operator */
+    bool drained;
+    bool rolling; /* it is drained for its restart by a roll, not by the operator */
     /* The node is one address of a name (discover = on). It is never promoted, counted in a quorum or changed. */
     bool found;
     /* A found node whose address the name no longer has (discovery.h). */
