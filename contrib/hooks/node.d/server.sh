@@ -52,8 +52,17 @@ find_programs() {
     bin=${found[0]%/*}
 }
 
+# The lock file of a running server's socket names its data directory, which saves a switchover the search.
+find_by_socket() {
+    local lines
+    { mapfile -t lines <"/run/postgresql/.s.PGSQL.${given[PORT]}.lock"; } 2>/dev/null || return 0
+    data=${lines[1]-}
+    runs && [[ $pid == "${lines[0]}" ]] || data=''
+}
+
 locate() {
     data=${given[DATADIR]-}
+    [[ $data || ${given[ACTION]} != stop ]] || find_by_socket
     [[ $data && ${given[ACTION]} == stop ]] || find_debian_cluster
     [[ $data ]] || fail "$REFUSED" "no Debian cluster has a valid configuration with port ${given[PORT]}. Make one with pg_createcluster, or set DATADIR"
     [[ $data == /?* && $data != *$'\n'* ]] || fail "$REFUSED" "DATADIR must be an absolute path"
@@ -225,7 +234,8 @@ launch() {
     if under_systemd; then await_unit; fi
     choose_manager
     chmod o-w "$data"
-    setsid -w "${starter[@]}" </dev/null >"$work/start.log" 2>&1 {lock}>&- &
+    # With -f the job stays a process of this user, which `kill -0` can ask; sudo is root's.
+    setsid -f -w "${starter[@]}" </dev/null >"$work/start.log" 2>&1 {lock}>&- &
     job=$!
     while ((SECONDS < began + 3600)); do
         if runs; then
