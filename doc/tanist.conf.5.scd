@@ -483,7 +483,13 @@ What happens when the primary is down\.
 	How long the chosen replica may take to replay what it has received\. A switchover also waits this long for a replica that keeps up, before it holds any write\.
 
 *heartbeat* (on or off; default on)
-	Whether every probe of the primary also writes a tiny WAL record (a logical message, no table needed; about 100 bytes)\. It keeps the replicas of an idle primary informed, shows a primary that answers but cannot write, and makes lag measurable\. Never in follow mode\.
+	Whether every probe of the primary also writes a tiny WAL record (no table needed; with wal\_level = logical an empty rollback, which subscribers do not see)\. It keeps the replicas of an idle primary informed, shows a primary that answers but cannot write, and makes lag measurable\. Never in follow mode\.
+
+*manage_slots* (on or off; default on)
+	Whether every node that may become primary keeps replication slots for all nodes and other programs\. off (default without a configuration file) drops them\.
+
+*slot_keep_size* (size, 0 \.\. 9223372036854775807B; default 2GB)
+	How much WAL a slot of tanist keeps for a node that is away\. 0: no limit\.
 
 *stall_timeout* (duration, 0 \.\. 1h; default 15s)
 	A primary that has WAL to flush and flushes none for this long has failed, although it answers: its storage hangs\. Without the heartbeat this shows only while clients commit\. 0: never\.

@@ -93,6 +93,24 @@ groups:
           action: Check the PostgreSQL server and the network to it. `tanist topology` shows the reason.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnodedown
 
+      - alert: TanistSlotKeepsWal
+        expr: tanist_slot_kept_bytes > 256 * 1024 * 1024 and tanist_slot_unused == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The unused slot {{ $labels.slot }} on node {{ $labels.node }} of cluster {{ $labels.cluster }} keeps {{ $value | humanize1024 }}B of WAL
+          action: Run `tanist status`. Start the slot's client, or remove it.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotkeepswal
+
+      - alert: TanistSlotNotReady
+        expr: tanist_slot_not_ready == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A failover of cluster {{ $labels.cluster }} could lose slot {{ $labels.slot }}
+          action: Run `tanist status`. It says what to change.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotnotready
+
       - alert: TanistReplicaGetsNoReads
         expr: tanist_node_readable == 0 and tanist_node_up == 1 and tanist_node_primary == 0 and on (instance, job, cluster, node) tanist_node_drained == 0
         for: 10m

@@ -90,6 +90,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_SHOW_TOPOLOGY] = show_clusters,
     [CONSOLE_SHOW_NODES] = traffic_nodes,
     [CONSOLE_SHOW_LAG] = show_lag,
+    [CONSOLE_SHOW_SLOTS] = show_slots,
     [CONSOLE_SHOW_MEMBERS] = show_members,
     [CONSOLE_SHOW_EVENTS] = show_events,
     [CONSOLE_SHOW_FAILOVER] = show_failover,

@@ -31,6 +31,11 @@ void show_clusters(struct console_call *call)
     console_answer_rows(call, show_cluster_rows(call->proxy), tag);
 }
 
+void show_slots(struct console_call *call)
+{
+    console_answer_rows(call, status_slots(call->proxy->manager), tag);
+}
+
 void show_members(struct console_call *call)
 {
     console_answer_rows(call, status_members(call->proxy->manager), tag);

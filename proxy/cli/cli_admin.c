@@ -9,6 +9,7 @@
 #include "replication/base/table.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
+#include "cli_slots.h"
 #include "cli_text.h"
 
 /* Commands that change something in the running daemon. */
@@ -79,6 +80,8 @@ static int promote(const struct cli *cli, const char *word)
     }
     if (cli->accept_data_loss)
         strbuf_adds(&b, " ACCEPT DATA LOSS");
+    if (!cli->dry_run && !cli->yes && isatty(STDIN_FILENO))
+        cli_slots_warn_of_loss(cli, sql);
     if (cli->dry_run)
         strbuf_adds(&b, " DRY RUN");
     if (!cli->dry_run && !confirmed(cli, sql))

@@ -17,6 +17,7 @@
 #include "replication/service/store_check.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
+#include "cli_slots.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/proxy.h"
 #include "proxy/daemon/service.h"
@@ -262,6 +263,12 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
                             timeout_s, &lacks, e);
     if (rc == 0 && may_change(c, n) && *table_get(lacks, 0, 0))
         rc = err_set(e, ERR_AUTH, "the monitor's role lacks %s", table_get(lacks, 0, 0));
+    int peers = 0;
+    for (int i = 0; i < c->repl.n_nodes; i++)
+        peers += strcmp(c->repl.nodes[i].cluster, n->cluster) == 0;
+    if (lacks && peers > 1 && c->repl.failover.mode != FAILOVER_FOLLOW &&
+        c->repl.failover.manage_slots)
+        cli_slots_check(conn, n->name, peers, timeout_s);
     table_free(lacks);
     cli_conn_close(conn);
     return rc;

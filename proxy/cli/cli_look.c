@@ -137,6 +137,7 @@ static int status(const struct cli *cli, FILE *out)
 {
     struct cli_conn *conn;
     struct table *clusters = NULL, *nodes = NULL, *pauses = NULL, *members = NULL, *checks = NULL;
+    struct table *slots = NULL;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
         rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_LOOK_TIMEOUT_S, &clusters);
@@ -148,22 +149,25 @@ static int status(const struct cli *cli, FILE *out)
         rc = ask_newer(conn, "SHOW MEMBERS", &members);
     if (rc == CLI_OK)
         rc = ask_newer(conn, "SHOW FAILED_CHECKS", &checks);
+    if (rc == CLI_OK)
+        rc = ask_newer(conn, "SHOW SLOTS", &slots);
     if (rc == CLI_OK) {
         /* People get what fits a terminal, programs get everything. */
         const struct cli_status s = {.clusters = clusters,
                                      .nodes = nodes,
                                      .pauses = pauses,
                                      .members = members,
-                                     .failed_checks = checks};
-        const struct cli_print_part parts[] = {{"clusters", clusters, NULL},
-                                               {"nodes", nodes, NULL},
-                                               {"pauses", pauses, NULL},
-                                               {"members", members, NULL},
-                                               {"failed_checks", checks, NULL}};
+                                     .failed_checks = checks,
+                                     .slots = slots};
+        const struct cli_print_part parts[] = {
+            {"clusters", clusters, NULL}, {"nodes", nodes, NULL},          {"pauses", pauses, NULL},
+            {"members", members, NULL},   {"failed_checks", checks, NULL}, {"slots", slots, NULL}};
         if (cli->format == CLI_TABLE)
             cli_status_print(&s, &cli->style, out);
         else
-            cli_print_parts(parts, 2 + (pauses != NULL) + (members != NULL) + (checks != NULL),
+            cli_print_parts(parts,
+                            2 + (pauses != NULL) + (members != NULL) + (checks != NULL) +
+                                (slots != NULL),
                             cli->format, out);
         rc = cli_status_exit(&s);
     }
@@ -172,6 +176,7 @@ static int status(const struct cli *cli, FILE *out)
     table_free(pauses);
     table_free(members);
     table_free(checks);
+    table_free(slots);
     cli_conn_close(conn);
     return rc;
 }

@@ -5,6 +5,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "cli_slots.h"
 #include "cli_text.h"
 #include "cli.h"
 
@@ -162,6 +163,8 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
         fputc('\n', out);
         print_members(s->members, style, out);
     }
+    if (s->slots)
+        cli_slots_print(s->slots, style, out);
     if (s->failed_checks)
         print_failed_checks(s->failed_checks, out);
 }

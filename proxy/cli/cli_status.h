@@ -13,6 +13,7 @@ struct cli_status {
     const struct table *pauses;           /* SHOW PAUSES; NULL: the daemon does not know it */
     const struct table *members;          /* SHOW MEMBERS; likewise */
     const struct table *failed_checks;    /* SHOW FAILED_CHECKS; likewise */
+    const struct table *slots;            /* SHOW SLOTS; likewise */
 };
 
 /* CLI_OK: every cluster has its primary, this tanist may use it, and nothing is paused. Else CLI_WAITING: some clients wait. */

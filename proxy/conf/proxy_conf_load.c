@@ -356,21 +356,31 @@ static void config_free(struct config *c)
 
 /* ---- Loading ------------------------------------------------------------------------------------------------------ */
 
-/* Without a file nobody has thought about failover, so we do not promote unless told. As the weakest of the --set
- * values it still loses against the user's own and against the environment. */
+static bool is_set_by_user(const struct conf_source *src, const char *set, const char *variable)
+{
+    bool given = src->environment && getenv(variable);
+    for (int i = 0; i < src->n_sets; i++)
+        given = given || strncmp(src->sets[i], set, strcspn(set, "=") + 1) == 0;
+    return given;
+}
+
+/* Without a file nobody has thought about failover, so we do not promote unless told, and leave no slots behind that would keep
+ * WAL after a trial. As the weakest of the --set values these still lose against the user's own and against the environment. */
 static int config_load_tables(struct config *c, const struct conf_source *src, bool manual_failover,
                               struct conf_diags *diags)
 {
+    static const char *const cautious[][2] = {
+        {"failover.mode=manual", "TANIST_FAILOVER_MODE"},
+        {"failover.manage_slots=off", "TANIST_FAILOVER_MANAGE_SLOTS"}};
     const char *sets[CONF_SETS_MAX];
     struct conf_source with = *src;
     with.foreign = foreign_explain;
-    bool given = src->environment && getenv("TANIST_FAILOVER_MODE");
-    for (int i = 0; i < src->n_sets; i++) {
+    for (int i = 0; i < src->n_sets; i++)
         sets[i] = src->sets[i];
-        given = given || strncmp(sets[i], "failover.mode=", strlen("failover.mode=")) == 0;
-    }
-    if (manual_failover && !given && src->n_sets < CONF_SETS_MAX) {
-        sets[with.n_sets++] = "failover.mode=manual";
+    for (size_t i = 0; manual_failover && i < ARRAY_LEN(cautious); i++) {
+        if (with.n_sets == CONF_SETS_MAX || is_set_by_user(src, cautious[i][0], cautious[i][1]))
+            continue;
+        sets[with.n_sets++] = cautious[i][0];
         with.sets = sets;
     }
     int n;

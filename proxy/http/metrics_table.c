@@ -133,6 +133,14 @@ const struct metric metrics[] = {
     COUNT("tanist_node_connect_failures_total", TRAFFIC, "cluster,node",
           .column = "connect_failures", .help = "Server connections that could not be made."),
 
+    /* Slots */
+    GAUGE("tanist_slot_kept_bytes", SLOTS, "cluster,node,slot", .column = "kept_bytes",
+          .help = "WAL that a replication slot keeps."),
+    GAUGE("tanist_slot_unused", SLOTS, "cluster,node,slot", .column = "state", .is = "unused",
+          .help = "1 if its client is away."),
+    GAUGE("tanist_slot_not_ready", SLOTS, "cluster,node,slot", .column = "state", .is = "not-ready",
+          .help = "1 if a failover could lose it."),
+
     /* Pools */
     GAUGE("tanist_pool_clients", POOLS, "database,user", .fixed = "state=\"active\"",
           .column = "cl_active", .help = "Clients of a pool; waiting: for a server connection."),

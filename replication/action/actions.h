@@ -10,6 +10,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "replication/core/decide/slots_plan.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/observe/term.h"
 
@@ -32,15 +33,16 @@ struct action_place {
 struct action {
     enum failover_effect_kind
         kind; /* STEP_DOWN, FENCE, UNFENCE, UNFENCE_NEW, STOP_RECEIVER, DEMOTE, PROMOTE, CREATE_SLOT, REPOINT,
-                                       CHECKPOINT, SET_SYNC, WITNESS, DROP_SLOT */
+                                       CHECKPOINT, SET_SYNC, WITNESS, SLOTS */
     char cluster[TOPO_NAME_MAX];
     struct action_place node;
     struct action_place
         to; /* REPOINT, DEMOTE, STEP_DOWN: the new primary; CREATE_SLOT: where the slot is made */
     char slot
-        [TOPO_NAME_MAX]; /* CREATE_SLOT, REPOINT, DROP_SLOT; END_SENDERS, SHUT_OUT: that of `to`. Empty: no slot */
-    bool recovery;            /* DROP_SLOT: only if the node is a replica, or is none */
-    char user[TOPO_NAME_MAX]; /* REPOINT, STEP_DOWN: replication user; empty: keep */
+        [TOPO_NAME_MAX]; /* CREATE_SLOT, REPOINT; END_SENDERS, SHUT_OUT: that of `to`. Empty: no slot */
+    struct slots_plan slots;    /* SLOTS */
+    char dbname[TOPO_NAME_MAX]; /* REPOINT: for a primary_conninfo that has none; may be empty */
+    char user[TOPO_NAME_MAX];   /* REPOINT, STEP_DOWN: replication user; empty: keep */
     char application_name[QUORUM_NAME_MAX]; /* likewise */
     char names[QUORUM_TEXT_MAX];            /* SET_SYNC; PROMOTE, */
     bool counted;                           /* ... in quorum mode: they come first */

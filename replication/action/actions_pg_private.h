@@ -69,6 +69,8 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_statement_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_end_senders_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_create_slot_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_slots_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct pgresult *prev);
 
 #define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"

@@ -87,39 +87,6 @@ static const char LEFT_RESTORE[] =
     "SELECT count(*) > 0 FROM pg_catalog.pg_settings WHERE name = 'restore_command' AND setting = "
     "'' AND context <> 'postmaster' AND sourcefile ~ 'postgresql[.]auto[.]conf$'";
 
-/* Since PostgreSQL 17 logical slots with `failover` wait for the physical ones that synchronized_standby_slots names, and for
- * ever if there is none of that name: on a new primary, those that only the former one had. So what is in force are the names
- * of the configuration file that are slots here; a slot that is made later brings its name back. A role that may not read the
- * file is refused, and the setting stays. */
-static const char STANDBY_SLOTS[] =
-    "SELECT 'ALTER SYSTEM SET synchronized_standby_slots = ' || pg_catalog.quote_literal(v) "
-    "FROM (SELECT coalesce(pg_catalog.string_agg(s.slot_name, ', ' ORDER BY s.slot_name), '') AS v "
-    "FROM pg_catalog.regexp_split_to_table(coalesce((SELECT f.setting FROM "
-    "pg_catalog.pg_file_settings f WHERE f.name = 'synchronized_standby_slots' AND "
-    "f.sourcefile !~ 'postgresql[.]auto[.]conf$' ORDER BY f.seqno DESC LIMIT 1), "
-    "pg_catalog.current_setting('synchronized_standby_slots', true)), '[ \",]+') n "
-    "JOIN pg_catalog.pg_replication_slots s ON s.slot_name = n AND s.slot_type = 'physical') w "
-    "WHERE v <> pg_catalog.current_setting('synchronized_standby_slots', true)";
-
-/* One at a time: slots are made side by side. */
-static const char STANDBY_LOCK[] = "SELECT pg_catalog.pg_advisory_lock(7308604759847527)";
-static const char STANDBY_RELOAD[] =
-    "SELECT pg_catalog.pg_reload_conf(), pg_catalog.pg_advisory_unlock(7308604759847527)";
-
-/* The statement that STANDBY_SLOTS gave, if any. */
-static const char *change_of(const struct pgresult *res)
-{
-    return res && pgresult_rows(res) == 1 ? pgresult_text(res, 0, 0) : NULL;
-}
-
-/* Step n of bringing the setting in line with the slots that are there. It ends with a reload, whether anything has changed or not. */
-static enum actions_verdict name_slots(struct actions_run *r, int n, const struct pgresult *prev)
-{
-    static const char *const steps[] = {STANDBY_LOCK, STANDBY_SLOTS, "SELECT 1", STANDBY_RELOAD};
-    sql(r, n == 2 && change_of(prev) ? change_of(prev) : steps[n]);
-    return STEP_OPTIONAL;
-}
-
 /* The last that the replicas received may be the beginning of a record that went on in the next segment. They ask for that
  * segment, and in quorum mode nothing would be written to get there before one of them follows. */
 static const char PASS_RECEIVED[] = "SELECT CASE WHEN r > pg_catalog.pg_current_wal_flush_lsn() "
@@ -135,60 +102,22 @@ static enum actions_verdict step_checkpoint(struct actions_run *r, const struct 
         sql(r, "ALTER SYSTEM SET primary_slot_name = ''");
         return STEP_OPTIONAL;
     case 1:
+        sql(r, "SELECT pg_catalog.pg_reload_conf()");
+        return STEP_OPTIONAL;
     case 2:
-    case 3:
-    case 4:
-        return name_slots(r, r->at - 2, prev);
-    case 5:
         sql(r, PASS_RECEIVED);
         return STEP_OPTIONAL;
-    case 6:
+    case 3:
         return sql(r, "CHECKPOINT");
-    case 7:
+    case 4:
         sql(r, LEFT_RESTORE);
         return STEP_OPTIONAL;
-    case 8:
+    case 5:
         sql(r, is_true(prev) ? "ALTER SYSTEM RESET restore_command" : "SELECT 1");
         return STEP_OPTIONAL;
     default:
         return STEP_DONE;
     }
-}
-
-static enum actions_verdict step_create_slot(struct actions_run *r, const struct pgresult *prev)
-{
-    struct strbuf b;
-    const int at = r->at++;
-    if (at > 0) {
-        const bool named_already = at == 3 && !change_of(prev);
-        return at > 4 || named_already ? STEP_DONE : name_slots(r, at - 1, prev);
-    }
-    /* A slot that the server has invalidated keeps no WAL, and PostgreSQL 18 refuses to stream from it: it is made anew. */
-    strbuf_init(&b, r->sql, sizeof(r->sql));
-    strbuf_adds(&b, "SELECT CASE WHEN slot_name IS NOT NULL THEN "
-                    "pg_catalog.pg_drop_replication_slot(s) END, "
-                    "pg_catalog.pg_create_physical_replication_slot(s, true) FROM (VALUES (");
-    strbuf_add_sql_literal(&b, r->what.slot);
-    strbuf_adds(&b, ")) v(s) LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = s "
-                    "WHERE slot_name IS NULL OR (wal_status = 'lost' AND NOT active)");
-    return STEP_SQL;
-}
-
-/* Somebody may use it again, and the node may have another role than when that was decided. */
-static enum actions_verdict step_drop_slot(struct actions_run *r, const struct pgresult *prev)
-{
-    struct strbuf b;
-    (void)prev;
-    if (r->at++ > 0)
-        return STEP_DONE;
-    strbuf_init(&b, r->sql, sizeof(r->sql));
-    strbuf_adds(&b, "SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM "
-                    "pg_catalog.pg_replication_slots WHERE slot_type = 'physical' AND NOT active "
-                    "AND NOT temporary AND slot_name = ");
-    strbuf_add_sql_literal(&b, r->what.slot);
-    strbuf_addf(&b, " AND pg_catalog.pg_is_in_recovery() = %s",
-                r->what.recovery ? "true" : "false");
-    return STEP_SQL;
 }
 
 /* r->sql = ALTER SYSTEM SET primary_conninfo = the rewritten one. */
@@ -240,7 +169,8 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
     const struct conninfo_place to = {.host = r->what.to.host,
                                       .port = r->what.to.port,
                                       .user = r->what.user,
-                                      .application_name = r->what.application_name};
+                                      .application_name = r->what.application_name,
+                                      .dbname = r->what.dbname};
     switch (r->at++) {
     case 0:
         return sql(r, LOCK);
@@ -406,7 +336,7 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
     case FX_STOP_RECEIVER:
         return step_stop_receiver;
     case FX_CREATE_SLOT:
-        return step_create_slot;
+        return actions_create_slot_step;
     case FX_SET_SYNC:
         return step_set_sync;
     case FX_REPOINT:
@@ -415,8 +345,8 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return step_checkpoint;
     case FX_WITNESS:
         return step_witness;
-    case FX_DROP_SLOT:
-        return step_drop_slot;
+    case FX_SLOTS:
+        return actions_slots_step;
     case FX_END_SENDERS:
         return actions_end_senders_step;
     case FX_SHUT_OUT:

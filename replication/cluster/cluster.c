@@ -20,6 +20,7 @@
 #include "cluster_readiness.h"
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
+#include "cluster_slots.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -132,6 +133,7 @@ static void decide_steady(struct cluster *c)
     cluster_quorum(c);
     if (!c->maintenance)
         cluster_repair(c);
+    cluster_slots_keep(c);
 }
 
 static void set_beats(struct cluster *c)

@@ -6,10 +6,10 @@
 #include "cluster_failover.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
+#include "cluster_slots.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/slots.h"
 
 #define BIT(i) (UINT64_C(1) << (i))
 
@@ -56,8 +56,6 @@ static void log_action(const struct cluster *c, const struct pending *p, const s
         log_event(LOG_NOTICE, "rejoin.done", kv, 4, "rejoin_command for %s ended well", p->node);
     else if (p->kind == FX_REPOINT)
         log_event(LOG_INFO, "failover.repointed", kv, 4, "%s was pointed at %s", p->node, p->to);
-    else if (p->kind == FX_DROP_SLOT)
-        log_event(LOG_NOTICE, "slot.dropped", kv, 4, "an unused slot of tanist on %s", p->node);
     else if (p->kind == FX_SHUT_OUT)
         log_event(LOG_NOTICE, "fence.replication", kv, 4,
                   "%s is away: its slot, or the right to stream, was removed on the old primary %s",
@@ -160,15 +158,10 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
-    /* A run stops the receivers between the two actions, so it always uses our own slots. */
     if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->slotless & BIT(node))))
-        slots_choose(&c->view, node, repair ? to : -1, a->slot);
+        cluster_slots_choose(c, node, to, a);
     if (kind == FX_END_SENDERS || kind == FX_SHUT_OUT)
         str_copy(a->slot, sizeof(a->slot), c->view.nodes[to].obs.receiver_slot);
-    if (kind == FX_DROP_SLOT) {
-        str_copy(a->slot, sizeof(a->slot), c->idle_slot);
-        a->recovery = node != c->decision.kept;
-    }
     *p = (struct pending){.c = c,
                           .kind = kind,
                           .started_at = clock_now(c->clock),
@@ -353,26 +346,6 @@ static bool mute(const struct cluster *c, int i)
            n->obs.role == ROLE_REPLICA && (has == 0 || has > wanted);
 }
 
-/* Its node was told a moment ago to use it, and has not come yet. */
-static bool is_awaited(const struct cluster *c, const char *slot)
-{
-    char name[TOPO_NAME_MAX];
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        slots_name(c->view.nodes[i].name, name);
-        if (!strcmp(name, slot))
-            return (c->repairing & BIT(i)) || clock_now(c->clock) < c->repair_at[i];
-    }
-    return false;
-}
-
-static bool has_idle_slot(struct cluster *c, int i, int w)
-{
-    const struct slots_look l = {&c->view, i, w, &c->nodes[i]->slots};
-    const char *slot = slots_idle(&c->idle[i], &l, clock_now(c->clock));
-    str_copy(c->idle_slot, sizeof(c->idle_slot), slot ? slot : "");
-    return slot && !is_awaited(c, slot);
-}
-
 void cluster_repair(struct cluster *c)
 {
     const int w = c->decision.kept;
@@ -386,8 +359,8 @@ void cluster_repair(struct cluster *c)
     else if (!c->view.nodes[w].obs.read_only)
         c->interrupted = false;
     const uint64_t lost = stuck(c);
-    const uint64_t strays =
-        decide_strays(&c->view, &c->topo, w) | left_stopped(c) | c->quorum_step.unnamed;
+    const uint64_t strays = decide_strays(&c->view, &c->topo, w) | left_stopped(c) |
+                            c->quorum_step.unnamed | cluster_slots_unattached(c);
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
         if (n->found)
@@ -409,9 +382,6 @@ void cluster_repair(struct cluster *c)
             c->witness_at[i] = clock_now(c->clock) + WITNESS_AGAIN;
             c->repair_at[i] = 0; /* nothing else has to wait for it */
             repair(c, FX_WITNESS, i, -1);
-        } else if (has_idle_slot(c, i, w) && may_repair(c, i)) {
-            c->repair_at[i] = 0; /* nothing else has to wait for it */
-            repair(c, FX_DROP_SLOT, i, -1);
         }
     }
 }

@@ -367,7 +367,7 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_REJOIN:
     case FX_WITNESS:
     case FX_STATEMENT:
-    case FX_DROP_SLOT:
+    case FX_SLOTS:
     case FX_NR:
         break;
     }

@@ -117,10 +117,8 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         c->view.peers_of = i;
         c->view.peers = r->peers;
     }
-    if (good && (node->slots.n || r->slots.n))
-        node->slots = r->slots;
-    if (r->has_peers && i == c->topo.writer && !failover_running(&c->failover))
-        cluster_slots_look(c, i);
+    if (good && r->slots.asked_at)
+        cluster_slots_take(c, i, &r->slots);
     log_health(c, i, &was, r);
     if (good) {
         log_role(c, i, role);

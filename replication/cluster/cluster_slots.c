@@ -1,40 +1,240 @@
 #include "cluster_slots.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/slots_advice.h"
+#include "replication/core/decide/slots_logical.h"
+
+static const usec_t PLAN_TIMEOUT = 10 * USEC_PER_SEC;
+/* A plan that failed or changed nothing is not repeated sooner. */
+static const usec_t SAME_PLAN_AFTER = 5 * USEC_PER_SEC;
+static const usec_t FAILURE_LOGGED_EVERY = 60 * USEC_PER_SEC;
+/* Pointing a replica ends its WAL receiver, so one that stays without a slot is left alone for a while. */
+static const usec_t ATTACH_AGAIN = 30 * USEC_PER_SEC;
+
+void cluster_slots_look(const struct cluster *c, struct slots_look *l)
+{
+    const int last = cluster_last_primary(c);
+    slots_look_init(l, &c->view);
+    l->primary = last >= 0 && c->view.nodes[last].obs.role == ROLE_PRIMARY ? last : -1;
+    l->policy = (struct slots_policy){.manage = c->failover_conf.manage_slots &&
+                                                c->decide_policy.mode != FAILOVER_FOLLOW,
+                                      .keep_bytes = c->failover_conf.slot_keep_size,
+                                      .advance_only = c->maintenance};
+    l->now = clock_now(c->clock);
+    for (int i = 0; i < c->view.n_nodes; i++)
+        l->of[i] = &c->nodes[i]->slots;
+}
+
+/* ---- slots that a new primary lacks ---- */
 
 static const char *fate(const struct observe_slot *s)
 {
     return s->physical ? "its client (pg_receivewal, a backup) needs a new slot there, and starts "
                          "at that position"
-                       : "its subscriber misses changes until it is copied anew (PostgreSQL 17 and "
-                         "later keep a slot with failover = true)";
+                       : "its subscriber misses changes until it is copied anew";
 }
 
 void cluster_slots_plan(const struct cluster *c, int writer, int next, struct strbuf *b)
 {
-    struct observe_slots left;
-    if (writer < 0 || next < 0)
+    struct slots_look l;
+    cluster_slots_look(c, &l);
+    if (next < 0 || writer != l.primary || !slots_known(&l, writer))
         return;
-    slots_of_others(&c->view, &c->nodes[writer]->slots, &left);
-    for (int i = 0; i < left.n; i++)
-        strbuf_addf(b, "slot %s would stay behind, unless %s has it: %s\n", left.slots[i].name,
-                    cluster_node_name(c, next), fate(&left.slots[i]));
+    for (int i = 0; i < l.of[writer]->n; i++) {
+        const struct observe_slot *s = &l.of[writer]->slots[i];
+        const struct slots_advice a = {slots_ready(&l, s, next), next};
+        char why[256];
+        if (!slots_is_original(&l, s) || a.reason == SLOTS_FINE)
+            continue;
+        slots_advice_text(&c->view, a, why, sizeof(why));
+        strbuf_addf(b, "slot %s would stay behind: %s (%s)\n", s->name, fate(s), why);
+    }
 }
 
-/* What the last writer had is remembered from when all was well: later nobody can tell any more which slots its replicas
- * used. */
-void cluster_slots_look(struct cluster *c, int writer)
+/* The slots of the last primary are remembered from when all was well: later nobody can tell any more which of them its
+ * replicas used. */
+static void note_originals(struct cluster *c, const struct slots_look *l)
 {
-    for (int i = 0; i < c->slots_of_others.n && writer != c->slots_seen_on; i++) {
-        const struct observe_slot *s = &c->slots_of_others.slots[i];
-        if (slots_find(&c->nodes[writer]->slots, s->name))
+    const struct observe_slots *list = l->of[l->primary];
+    const char *primary = cluster_node_name(c, l->primary);
+    struct observe_slots *originals = &c->slots_of_others;
+    for (int i = 0; i < originals->n && strcmp(primary, c->slots_seen_on) != 0; i++) {
+        const struct observe_slot *s = &originals->slots[i],
+                                  *has = observe_slots_find(list, s->name);
+        if (has && !has->invalid)
             continue;
         log_event(LOG_WARNING, "slot.lost",
-                  LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, writer)},
-                         {"slot", s->name}, {"kind", s->physical ? "physical" : "logical"}),
-                  4, "%s has no slot %s: %s", cluster_node_name(c, writer), s->name, fate(s));
+                  LOG_KV({"cluster", c->conf.name}, {"node", primary}, {"slot", s->name},
+                         {"kind", s->physical ? "physical" : "logical"}),
+                  4, "%s has no slot %s: %s", primary, s->name, fate(s));
     }
-    c->slots_seen_on = writer;
-    slots_of_others(&c->view, &c->nodes[writer]->slots, &c->slots_of_others);
+    str_copy(c->slots_seen_on, sizeof(c->slots_seen_on), primary);
+    originals->n = 0;
+    for (int i = 0; i < list->n; i++)
+        if (slots_is_original(l, &list->slots[i]))
+            originals->slots[originals->n++] = list->slots[i];
+}
+
+void cluster_slots_take(struct cluster *c, int node, const struct observe_slots *answer)
+{
+    BUG_ON(node < 0 || node >= c->view.n_nodes);
+    struct slots_look l;
+    observe_slots_take(&c->nodes[node]->slots, answer);
+    /* A run keeps the ranking that it began with. */
+    if (failover_running(&c->failover))
+        return;
+    cluster_slots_look(c, &l);
+    if (!slots_known(&l, l.primary))
+        return;
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if (i == node || node == l.primary)
+            c->view.nodes[i].slots_lacking = slots_lacking(&l, i);
+    if (node == c->topo.writer && node == l.primary)
+        note_originals(c, &l);
+}
+
+/* ---- replicas ---- */
+
+uint64_t cluster_slots_unattached(const struct cluster *c)
+{
+    struct slots_look l;
+    cluster_slots_look(c, &l);
+    uint64_t bits = l.primary == c->decision.kept ? slots_unattached(&l) : 0;
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if (l.now < c->nodes[i]->slot_work.attach_at)
+            bits &= ~(UINT64_C(1) << i);
+    return bits;
+}
+
+void cluster_slots_choose(struct cluster *c, int node, int upstream, struct action *a)
+{
+    struct slots_look l;
+    cluster_slots_look(c, &l);
+    str_copy(a->slot, sizeof(a->slot), slots_choose(&l, node, upstream));
+    if (l.of[node]->server.syncs)
+        str_copy(a->dbname, sizeof(a->dbname), l.of[node]->server.database);
+    c->nodes[node]->slot_work.attach_at = l.now + ATTACH_AGAIN;
+}
+
+/* ---- plans ---- */
+
+/* One plan under way. It has the node's name, because a reload may move or remove the node. */
+struct slots_run {
+    struct cluster *c;
+    char node[TOPO_NAME_MAX];
+    usec_t started_at;
+    struct slots_plan plan;
+};
+
+static void log_steps(const struct slots_run *run)
+{
+    const struct cluster *c = run->c;
+    char took[24];
+    snprintf(took, sizeof(took), "%lld",
+             (long long)((clock_now(c->clock) - run->started_at) / USEC_PER_MS));
+    for (int i = 0; i < run->plan.n; i++) {
+        const struct slots_step *s = &run->plan.steps[i];
+        const struct log_kv kv[] = {{"cluster", c->conf.name},
+                                    {"node", run->node},
+                                    {"slot", s->name},
+                                    {"action", "drop-slot"},
+                                    {"took_ms", took}};
+        if (s->action == SLOTS_ADVANCE || slice_starts(slice_of(s->name), SLOTS_MARKER_PREFIX))
+            continue;
+        if (s->action == SLOTS_DROP)
+            log_event(LOG_NOTICE, "slot.dropped", kv, 5, "the unused slot %s on %s", s->name,
+                      run->node);
+        else
+            log_event(LOG_INFO, "slot.created", kv, 3, "%s on %s%s", s->name, run->node,
+                      s->action == SLOTS_RENEW ? ", in place of the old one" : "");
+    }
+    if (run->plan.set_standby_slots)
+        log_event(LOG_INFO, "slot.standbys", LOG_KV({"cluster", c->conf.name}, {"node", run->node}),
+                  2, "synchronized_standby_slots of %s is '%s'", run->node,
+                  run->plan.standby_slots);
+}
+
+static void on_plan_done(void *arg, const struct err *e)
+{
+    struct slots_run *run = arg;
+    struct cluster *c = run->c;
+    const int node = c->closing ? -1 : view_find(&c->view, run->node);
+    if (node >= 0) {
+        struct node_slot_work *w = &c->nodes[node]->slot_work;
+        w->busy = false;
+        w->planned_at = w->ended_at = clock_now(c->clock);
+        if (!e->code) {
+            log_steps(run);
+        } else if (w->ended_at >= w->log_at) {
+            w->log_at = w->ended_at + FAILURE_LOGGED_EVERY;
+            log_event(LOG_WARNING, "slot.failed",
+                      LOG_KV({"cluster", c->conf.name}, {"node", run->node}), 2,
+                      "the slots of %s were not changed: %s", run->node, e->text);
+        }
+    }
+    free(run);
+}
+
+static void start_plan(struct cluster *c, int node, const struct slots_plan *plan)
+{
+    struct err e = {0};
+    struct action *a = calloc(1, sizeof(*a));
+    struct slots_run *run = calloc(1, sizeof(*run));
+    BUG_ON(!a || !run);
+    a->kind = FX_SLOTS;
+    a->timeout = PLAN_TIMEOUT;
+    a->term = cluster_term(c);
+    a->slots = *plan;
+    str_copy(a->cluster, sizeof(a->cluster), c->conf.name);
+    cluster_place(c, node, &a->node);
+    run->c = c;
+    run->started_at = clock_now(c->clock);
+    run->plan = *plan;
+    str_copy(run->node, sizeof(run->node), cluster_node_name(c, node));
+    c->nodes[node]->slot_work.busy = true;
+    if (c->actions->start(c->actions, a, on_plan_done, run, &e) != 0)
+        on_plan_done(run, &e);
+    /* The conninfo may hold a password. */
+    explicit_bzero(a, sizeof(*a));
+    free(a);
+}
+
+static uint64_t plan_digest(const struct slots_plan *plan)
+{
+    uint64_t h = 0;
+    for (int i = 0; i < plan->n; i++) {
+        h = h * 31 + plan->steps[i].lsn + plan->steps[i].action;
+        for (const char *p = plan->steps[i].name; *p; p++)
+            h = h * 31 + (uint8_t)*p;
+    }
+    for (const char *p = plan->standby_slots; *p; p++)
+        h = h * 31 + (uint8_t)*p;
+    return h;
+}
+
+void cluster_slots_keep(struct cluster *c)
+{
+    BUG_ON(failover_running(&c->failover));
+    struct slots_look l;
+    struct slots_plan plan;
+    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt ||
+        cluster_authority(c) != AUTHORITY_HELD)
+        return;
+    cluster_slots_look(c, &l);
+    for (int i = 0; i < c->view.n_nodes && l.primary == c->decision.kept; i++) {
+        struct node_slot_work *w = &c->nodes[i]->slot_work;
+        if (w->busy || l.of[i]->asked_at <= w->planned_at)
+            continue;
+        w->planned_at = l.of[i]->asked_at;
+        if (!slots_plan(&l, i, &plan) ||
+            (plan_digest(&plan) == w->digest && l.now - w->ended_at < SAME_PLAN_AFTER))
+            continue;
+        w->digest = plan_digest(&plan);
+        start_plan(c, i, &plan);
+    }
 }

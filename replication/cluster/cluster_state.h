@@ -242,11 +242,9 @@ struct cluster {
     uint64_t repairing;
     uint64_t slotless; /* followers whose slot could not be made: they are pointed without one */
     usec_t repair_at[TOPO_NODES_MAX];
-    usec_t witness_at[TOPO_NODES_MAX]; /* not sooner: the role may have no right to do it */
-    struct slots_idle idle[TOPO_NODES_MAX];
-    char idle_slot[TOPO_NAME_MAX];        /* for DROP_SLOT */
+    usec_t witness_at[TOPO_NODES_MAX];    /* not sooner: the role may have no right to do it */
     struct observe_slots slots_of_others; /* on the writer, when it was asked last */
-    int slots_seen_on;
+    char slots_seen_on[TOPO_NAME_MAX];
     usec_t
         silent_since[TOPO_NODES_MAX], /* a replica that points at the writer but does not stream */
         diverged_since

@@ -167,11 +167,16 @@ static const struct conf_setting failover_rows[] = {
      .doc = "How long the chosen replica may take to replay what it has received. A switchover "
             "also waits this long for a replica that keeps up, before it holds any write."},
     {ROW(struct failover_conf, heartbeat), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Whether every probe of the primary also writes a tiny WAL record (a logical message, "
-            "no table needed; "
-            "about 100 bytes). It keeps the replicas of an idle primary informed, shows a primary "
-            "that answers but "
+     .doc = "Whether every probe of the primary also writes a tiny WAL record (no table needed; "
+            "with wal_level = logical an empty rollback, which subscribers do not see). It keeps "
+            "the replicas of an idle primary informed, shows a primary that answers but "
             "cannot write, and makes lag measurable. Never in follow mode."},
+    {ROW(struct failover_conf, manage_slots), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
+     .doc = "Whether every node that may become primary keeps replication slots for all nodes and "
+            "other programs. off (default without a configuration file) drops them."},
+    {ROW(struct failover_conf, slot_keep_size), .type = CONF_BYTES, .def = "2GB", .min = 0,
+     .max = INT64_MAX, .flags = CONF_RELOAD,
+     .doc = "How much WAL a slot of tanist keeps for a node that is away. 0: no limit."},
     {ROW(struct failover_conf, stall_timeout), .type = CONF_DURATION, .def = "15s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "A primary that has WAL to flush and flushes none for this long has failed, although "

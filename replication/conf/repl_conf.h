@@ -73,6 +73,8 @@ struct failover_conf {
     usec_t promote_timeout;
     usec_t catchup_timeout; /* replay of received WAL before a promotion */
     bool heartbeat;
+    bool manage_slots;
+    uint64_t slot_keep_size; /* bytes; 0: no limit */
     usec_t stall_timeout;
     bool ignore_manager;     /* act though somebody else manages the cluster */
     usec_t receiver_timeout; /* 0: leave wal_receiver_timeout of the replicas alone */

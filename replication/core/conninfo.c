@@ -12,6 +12,7 @@ static const char SPACES[] = " \t\n\r\f\v";
 struct rewrite {
     const struct conninfo_place *to;
     struct strbuf out;
+    bool has_dbname;
     char keyword[CONNINFO_TEXT_MAX], value[CONNINFO_TEXT_MAX];
 };
 
@@ -34,6 +35,7 @@ static bool is_replaced(const struct rewrite *w)
 
 static void keep_pair(struct rewrite *w)
 {
+    w->has_dbname |= strcmp(w->keyword, "dbname") == 0;
     if (!is_replaced(w))
         strbuf_add_conninfo(&w->out, w->keyword, w->value);
 }
@@ -154,6 +156,8 @@ int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out
     const char *uri = uri_body(old);
     if (!(uri ? read_uri(&w, uri) : read_keywords(&w, old)))
         return err_set(e, ERR_INVALID, "primary_conninfo is no connection string");
+    if (is_given(to->dbname) && !w.has_dbname)
+        strbuf_add_conninfo(&w.out, "dbname", to->dbname);
     if (is_given(to->user))
         strbuf_add_conninfo(&w.out, "user", to->user);
     if (is_given(to->application_name))

@@ -29,6 +29,18 @@ struct node_sink {
     void *arg;
 };
 
+/* What the cluster remembers of its work on the node's slots (cluster_slots.c). */
+struct node_slot_work {
+    bool busy;
+    /* Lists that were asked for up to this moment need no plan. */
+    usec_t planned_at;
+    /* Of the last plan. */
+    uint64_t digest;
+    usec_t ended_at;
+    /* Not sooner is a failure logged, or the node pointed at the primary for a slot. */
+    usec_t log_at, attach_at;
+};
+
 struct node {
     struct node_conf conf;
     int index; /* in the view and in the topology */
@@ -46,11 +58,11 @@ struct node {
     struct observation
         miss; /* what the first witness had to say, kept until the other one is heard */
     bool has_miss, first_failed;
-    int excused; /* probes in a row that do not count (cluster_observe.c) */
-    struct observe_slots
-        slots; /* as the last answer said; of a replica only if some of ours are idle */
+    int excused;               /* probes in a row that do not count (cluster_observe.c) */
     struct node_repair repair; /* cluster_node_repair.c */
     bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
+    struct observe_slots slots;
+    struct node_slot_work slot_work;
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

@@ -33,9 +33,18 @@ enum { SAMPLE_SQL_MAX = 8192 };
 
 /* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
  * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
- * told from their silence. The CASE guards a node that became a replica meanwhile. */
-static const char BEAT_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
+ * told from their silence. The CASE guards a node that became a replica meanwhile. It gives NULL where logical decoding
+ * would show the message. */
+static const char BEAT_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() AND "
+                               "pg_catalog.current_setting('wal_level') <> 'logical' THEN "
                                "pg_catalog.pg_logical_emit_message(false, 'tanist', '') END";
+/* The heartbeat there is the abort record of an empty transaction, which no output plugin gets. BEGIN comes second, so that an
+ * error leaves no transaction open. */
+static const char BEAT_UNDECODED_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
+                                         "pg_catalog.txid_current() END; BEGIN; ROLLBACK";
+
+/* The slots of a replica change seldom, and a failover probes it many times a second. */
+static const usec_t REPLICA_SLOTS_EVERY = 900 * USEC_PER_MS;
 
 static void probe_connect(struct probe *p);
 static void probe_observe(struct probe *p);
@@ -174,10 +183,18 @@ static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
     }
     for (int i = 0; r && i < pgresult_rows(r); i++) {
         const int n = row_of(r, i, fields, OBSERVE_SLOTS_COLUMNS);
-        if (observe_slots_add(&p->result.slots, fields, n, &pe) != 0)
+        if (observe_slots_add(&p->result.slots, fields, n, &pe) != 0) {
+            observe_slots_clear(&p->result.slots, p->slots_at);
             break;
+        }
     }
     take_history(p);
+}
+
+static void ask_slots(struct probe *p)
+{
+    p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
+    probe_ask(p, observe_slots_sql(p->result.obs.server_version_num), PROBE_SLOTS, on_slots);
 }
 
 static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
@@ -195,7 +212,7 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
         if (observe_peers_add(&p->result.peers, fields, n, &pe) != 0)
             break;
     }
-    probe_ask(p, OBSERVE_SLOTS_SQL, PROBE_SLOTS, on_slots);
+    ask_slots(p);
 }
 
 /* A heartbeat that the server refuses is no sign of death; one that it does not answer is. */
@@ -204,6 +221,11 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
     struct probe *p = arg;
     if (!r && (fail != PGCONN_SERVER || !pgconn_usable(p->conn))) {
         probe_fail(p, e, outcome_of(fail, e, false));
+        return;
+    }
+    if (r && pgresult_rows(r) == 1 && !pgresult_text(r, 0, 0)) {
+        const struct pgconn_query q = {.sql = BEAT_UNDECODED_SQL, .timeout = time_left(p)};
+        pgconn_query(p->conn, &q, on_beat, p);
         return;
     }
     p->result.obs.flush_due |= r != NULL;
@@ -237,8 +259,8 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
         return;
     }
     if (o->role != ROLE_PRIMARY) {
-        if (o->idle_slots)
-            probe_ask(p, OBSERVE_SLOTS_SQL, PROBE_SLOTS, on_slots);
+        if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY)
+            ask_slots(p);
         else
             probe_finish(p);
         return;
@@ -325,8 +347,9 @@ void probe_run(struct probe *p, usec_t timeout)
     const usec_t now = clock_now(p->clock);
     p->deadline = now + timeout;
     p->result.obs = (struct observation){.sent_at = now};
-    p->result.has_peers = p->result.peers.more = p->result.slots.more = false;
-    p->result.peers.n = p->result.slots.n = 0;
+    p->result.has_peers = p->result.peers.more = false;
+    p->result.peers.n = 0;
+    observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
     p->retried = false;
     if (pgconn_usable(p->conn)) {

@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "replication/core/observe/observe.h"
+#include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
 #include "pgconn.h"
@@ -31,6 +32,7 @@ struct probe_result {
     struct observation obs;
     bool has_peers; /* a primary; peers are set */
     struct observe_peers peers;
+    /* asked_at is 0 if this probe did not ask for them. */
     struct observe_slots slots;
 };
 
@@ -81,6 +83,8 @@ struct probe {
     struct timeline_history history; /* timeline 0: we may not read it */
     int tries;                       /* addresses tried by this connect */
     bool retried;
+    /* When the slots were asked for last. */
+    usec_t slots_at;
     usec_t deadline; /* of the probe under way */
     bool asked;      /* the sample under way asks about transactions */
     bool again;      /* a probe was asked for during a sample */

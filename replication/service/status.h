@@ -25,6 +25,9 @@ struct table *status_lag(struct manager *m);
  * that have this tanist alone. */
 struct table *status_members(struct manager *m);
 
+/* cluster, node, slot, type, purpose, active, restart_lsn, kept_bytes, holds_xmin, state, advice */
+struct table *status_slots(struct manager *m);
+
 /* time, level, event, cluster, node, message, id: the newest last, at most 1000 kept. */
 struct table *status_events(struct manager *m);
 /* Those with a larger id; the id of the last one. */

@@ -341,14 +341,6 @@ static bool strays(const struct sim *s, int i, int w)
     return i != w && may_follow(n, &s->nodes[w]) && (!n->streaming || n->upstream != w);
 }
 
-/* A former writer, or one that was to be it, that follows now: what it keeps for others is kept for ever. */
-static bool hoards(const struct sim *s, int i, int w)
-{
-    const struct sim_node *n = &s->nodes[i];
-    return i != w && n->up && n->recovery && n->streaming && n->upstream == w &&
-           sim_pg_idle_slots(s, i);
-}
-
 bool sim_check_calm(struct sim *s)
 {
     const struct sim_manager *m = &sim_decider(s)->m;
@@ -357,7 +349,7 @@ bool sim_check_calm(struct sim *s)
         s->now - s->check.acked_at > 3 * SIM_SEC || !sim_check_all_serve(s, w))
         return false;
     for (int i = 0; i < s->n_nodes; i++)
-        if (strays(s, i, w) || hoards(s, i, w) || s->nodes[i].starting)
+        if (strays(s, i, w) || sim_slots_unsettled(s, i, w) || s->nodes[i].starting)
             return false;
     return true;
 }
@@ -388,6 +380,7 @@ void sim_check_end(struct sim *s)
             sim_check_fail(s, "in the end all that can follow the writer do",
                            "node %d follows %d, writer is %d", i, s->nodes[i].upstream, w);
     for (int i = 0; i < s->n_nodes; i++)
-        if (hoards(s, i, w))
-            sim_check_fail(s, "in the end no replica keeps WAL for nobody", "node %d", i);
+        if (sim_slots_unsettled(s, i, w))
+            sim_check_fail(s, "in the end every node has its slots, and no others", "node %d: %s",
+                           i, sim_slots_unsettled(s, i, w));
 }

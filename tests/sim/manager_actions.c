@@ -97,6 +97,8 @@ void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *
                        (a->fx.kind == FX_PROMOTE && s->quorum.k && s->bug != SIM_BUG_LATE_NAMES);
     if (a->ok && names)
         sim_pg_set_sync(s, a->fx.node, a->secret, &a->names);
+    if (a->ok && a->fx.kind == FX_SLOTS)
+        sim_slots_apply(s, a->fx.node, &d->m.slot_work[a->fx.node].plan);
     if (a->ok && a->fx.kind == FX_REPOINT)
         s->nodes[a->fx.node].app = a->secret;
     if (!sim_chance(s, (uint32_t)s->reply_loss_percent) &&
@@ -178,8 +180,9 @@ void sim_probe_done(struct sim *s, struct sim_daemon *d, int i, struct observati
         for (int k = 0; s->bug == SIM_BUG_COUNT_ALL && k < p->peers.n; k++)
             d->m.view.peers.peers[k].flush_lsn = UINT64_MAX;
     }
-    if (o->outcome == OBSERVE_OK && (p->slots.n || d->m.slots[i].n))
-        d->m.slots[i] = p->slots;
+    p->slots.asked_at = p->sent_at;
+    if (o->outcome == OBSERVE_OK)
+        observe_slots_take(&d->m.slots[i], &p->slots);
     struct health others[SIM_NODES_MAX];
     for (int j = 0; j < s->n_nodes; j++)
         others[j] = d->m.view.nodes[j].health;
@@ -216,7 +219,7 @@ void sim_probe_at(struct sim *s, struct sim_daemon *d, const struct sim_event *e
     sim_pg_observe(s, ev->a, &d->m.probes[ev->a].answer);
     sim_cond_beat(s, d, ev->a, &d->m.probes[ev->a].answer);
     sim_pg_peers(s, ev->a, &d->m.probes[ev->a].peers);
-    sim_pg_slots(s, ev->a, &d->m.probes[ev->a].slots);
+    sim_slots_observe(s, ev->a, &d->m.probes[ev->a].slots);
     if (sim_send(s, ev->a, sim_manager_end(d->index), &delay))
         sim_push(s, delay + (s->stale_max ? (usec_t)sim_below(s, (uint32_t)s->stale_max) : 0),
                  (struct sim_event){

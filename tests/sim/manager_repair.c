@@ -8,7 +8,8 @@
 static void repoint_strays(struct sim *s, struct sim_daemon *d)
 {
     struct sim_manager *m = &d->m;
-    uint64_t strays = decide_strays(&m->view, &m->topology, m->kept) | m->unnamed;
+    uint64_t strays =
+        decide_strays(&m->view, &m->topology, m->kept) | m->unnamed | sim_slots_keep(s, d);
     if (m->kept < 0)
         return;
     usec_t now = sim_manager_now(s, d);
@@ -19,29 +20,6 @@ static void repoint_strays(struct sim *s, struct sim_daemon *d)
         struct failover_effect fx = {
             .kind = FX_CREATE_SLOT, .node = i, .to = m->kept, .deadline = now + SIM_SEC};
         sim_action_send(s, d, &fx, false);
-    }
-}
-
-static void drop_slots(struct sim *s, struct sim_daemon *d)
-{
-    struct sim_manager *m = &d->m;
-    char name[TOPO_NAME_MAX];
-    const usec_t now = sim_manager_now(s, d);
-    for (int i = 0; m->kept >= 0 && i < s->n_nodes; i++) {
-        const struct slots_look l = {&m->view, i, m->kept, &m->slots[i]};
-        const char *slot = slots_idle(&m->idle[i], &l, now);
-        if (!slot)
-            continue;
-        struct failover_effect fx = {.kind = FX_DROP_SLOT,
-                                     .node = i,
-                                     .deadline = now + SIM_SEC,
-                                     .lsn_from = i != m->kept /* only of a replica */};
-        for (int j = 0; j < s->n_nodes; j++) {
-            slots_name(m->view.nodes[j].name, name);
-            fx.to = strcmp(name, slot) == 0 ? j : fx.to;
-        }
-        if (m->stray_at[fx.to] <= now) /* else it was told a moment ago to use it */
-            sim_action_send(s, d, &fx, false);
     }
 }
 
@@ -128,6 +106,5 @@ void sim_manager_repair(struct sim *s, struct sim_daemon *d)
 {
     cohort(s, d);
     repoint_strays(s, d);
-    drop_slots(s, d);
     repair_fence(s, d);
 }

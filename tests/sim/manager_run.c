@@ -127,7 +127,7 @@ static void execute(struct sim *s, struct sim_daemon *d, const struct failover_e
     case FX_START:
     case FX_CREATE_SLOT:
     case FX_REPOINT:
-    case FX_DROP_SLOT:
+    case FX_SLOTS:
     case FX_END_SENDERS:
     case FX_SHUT_OUT:
         sim_action_send(s, d, fx, true);

@@ -100,6 +100,7 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     n->use_slot = false;
     n->app = 0;
     n->sync = n->was_sync = (struct sim_sync){0};
+    sim_slots_wipe(s, i);
     sim_pg_start(s, i);
 }
 
@@ -215,6 +216,8 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
     o->replay_lsn = n->replay;
     o->replay_paused = sim_cond_paused(n);
     o->has_primary_conninfo = n->upstream >= 0;
+    if (n->use_slot)
+        slots_name(s->names.nodes[n - s->nodes].name, o->primary_slot);
     if (n->upstream >= 0) {
         (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), "node");
         o->primary_conninfo_port = (uint16_t)(1000 + n->upstream);
@@ -253,7 +256,6 @@ void sim_pg_observe(struct sim *s, int i, struct observation *o)
     o->commit_flushes = true;
     o->limits[0] = n->limit;
     o->read_only = n->read_only;
-    o->idle_slots = sim_pg_idle_slots(s, i);
     (void)str_copy(o->synchronous_standby_names, sizeof(o->synchronous_standby_names),
                    n->sync.text);
     if (n->recovery) {
@@ -265,12 +267,6 @@ void sim_pg_observe(struct sim *s, int i, struct observation *o)
     o->lineage = (struct timeline_history){.timeline = n->timeline, .n = n->n_forks};
     for (int k = 0; k < n->n_forks; k++)
         o->lineage.forks[k] = (struct timeline_fork){n->forks[k].timeline, n->forks[k].end};
-}
-
-static bool is_used(const struct sim *s, int i, int slot)
-{
-    const struct sim_node *r = &s->nodes[slot];
-    return r->up && r->streaming && r->use_slot && r->upstream == i;
 }
 
 /* A primary that is stopped sends its last checkpoint to those who hear it, unless it is killed before; it starts as a
@@ -307,9 +303,6 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
         n->read_only = false;
     } else if (fx->kind == FX_CREATE_SLOT) {
         n->slots |= UINT64_C(1) << fx->node;
-    } else if (fx->kind == FX_DROP_SLOT) {
-        if (!is_used(s, fx->node, fx->to) && n->recovery == (fx->lsn_from != 0))
-            n->slots &= ~(UINT64_C(1) << fx->to);
     } else if (fx->kind == FX_STOP_RECEIVER) {
         if (s->bug != SIM_BUG_REVOKE_LIES)
             n->upstream = -1;
@@ -387,27 +380,6 @@ lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i)
     const lsn_t now = quorum_lsn(s, i, &n->sync);
     const lsn_t before = s->now < n->sync_at ? quorum_lsn(s, i, &n->was_sync) : 0;
     return now > before ? now : before;
-}
-
-void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out)
-{
-    out->n = 0;
-    out->more = false;
-    for (int j = 0; j < s->n_nodes; j++) {
-        if (!((s->nodes[i].slots >> j) & 1))
-            continue;
-        struct observe_slot *slot = &out->slots[out->n++];
-        *slot = (struct observe_slot){.physical = true, .active = is_used(s, i, j)};
-        slots_name(s->names.nodes[j].name, slot->name);
-    }
-}
-
-bool sim_pg_idle_slots(const struct sim *s, int i)
-{
-    for (int j = 0; j < s->n_nodes; j++)
-        if (((s->nodes[i].slots >> j) & 1) && !is_used(s, i, j))
-            return true;
-    return false;
 }
 
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)

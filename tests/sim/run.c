@@ -95,6 +95,7 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
         sim_found_follow(s);
         sim_found_check_state(s);
         sim_pg_stream(s);
+        sim_slots_step(s);
         sim_proxy_synced(s);
         sim_layout_tick(s);
         sim_push(s, STREAM_EVERY, *ev);
@@ -202,6 +203,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_found_init(s);
     sim_layout_init(s);
     sim_roll_init(s);
+    sim_slots_init(s);
     if (s->store.on)
         sim_store_init(s);
     for (int i = 0; i < s->n_daemons; i++)

@@ -17,6 +17,7 @@
 #include "replication/core/decide/slots.h"
 #include "replication/core/observe/term.h"
 #include "event.h"
+#include "slotmodel.h"
 #include "store.h"
 
 #define SIM_MS  USEC_PER_MS
@@ -127,6 +128,9 @@ enum sim_bug {
     SIM_BUG_EARLY_PROMOTE,    /* a switchover does not wait for the shutdown checkpoint */
     SIM_BUG_ROLL_ANY_ORDER,   /* a roll does not read the new limits */
     SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
+    SIM_BUG_COPY_PAST_CLIENT, /* a copy of a slot is advanced past its original */
+    SIM_BUG_UNMARKED_COPY,    /* the operator's slot on a replica is taken for a copy */
+    SIM_BUG_NO_REWIND_WAL,    /* our slots give up the WAL that a rewind needs */
     SIM_BUG_IGNORE_STALL,     /* a primary that answers counts as well */
     SIM_BUG_IGNORE_PROMOTION, /* follow mode keeps the old primary while it answers */
     SIM_BUG_EARLY_YIELD,      /* commits stop waiting before that is recorded */
@@ -220,7 +224,7 @@ struct sim_manager {
     int n_actions; /* those behind were never used */
     usec_t stray_at[SIM_NODES_MAX], unfence_at;
     struct observe_slots slots[SIM_NODES_MAX];
-    struct slots_idle idle[SIM_NODES_MAX];
+    struct sim_slot_work slot_work[SIM_NODES_MAX];
     struct term_fork fork;
     uint64_t drain_epoch; /* awaited; 0 none */
     usec_t drain_deadline, drain_grace;
@@ -411,6 +415,7 @@ struct sim {
     usec_t woken_at;   /* the first of them went on; 0: none yet */
     struct view names; /* of the nodes: nothing was ever seen in it */
     struct sim_store store;
+    struct sim_slots slot_model;
     int who;     /* whose event it is, for the trace */
     int decider; /* the daemon that took the office last */
     int n_daemons;
@@ -481,8 +486,6 @@ bool sim_pg_has(const struct sim_node *n, uint32_t branch, lsn_t lsn);
 bool sim_pg_write(struct sim *s, int i, bool bypass, lsn_t *lsn);
 void sim_pg_set_sync(struct sim *s, int i, uint64_t secret, const struct quorum_config *c);
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out);
-void sim_pg_slots(const struct sim *s, int i, struct observe_slots *out);
-bool sim_pg_idle_slots(const struct sim *s, int i);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
 

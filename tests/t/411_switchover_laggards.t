@@ -16,6 +16,7 @@ for my $slots (1, 0) {
         $c->sql('pg1', 'CREATE TABLE t(i int); ALTER TABLE t OWNER TO app', 'app');
         $c->wait_catchup;
         my $t = Tanist->new(cluster => $c, settings => { 'node pg2' => { priority => 10 }, 'node pg3' => { priority => 5 } });
+        $t->set(failover => manage_slots => 'off') unless $slots;
         $t->start;
         $t->wait_candidates(qw(pg2 pg3 pg4 pg5));
         $c->sql('pg4', "ALTER SYSTEM SET recovery_min_apply_delay = '1h'; SELECT pg_reload_conf()");

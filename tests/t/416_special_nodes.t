@@ -43,13 +43,12 @@ eventually_ok(sub { (node_row('pg5')->{readable} // '') eq 't' }, 'the cascade s
 
 # Every node counts as soon as it has answered, so the first plans may name another one.
 my ($rc, $out, $err);
-eventually_ok(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run'); return $out =~ /would promote: pg2/ },
-    'pg2 would be promoted') or diag("$out$err");
+eventually_ok(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run'); return $out =~ /would promote: pg2/ && $out !~ /slot backup/ },
+    'pg2 would be promoted, and has a copy of the physical slot') or diag("$out$err");
 is($rc, 0, 'a dry run ends with 0');
 like($out, qr/pg3 .*recovery_min_apply_delay/, 'not the delayed one, and why');
 like($out, qr/pg4 .*promotable = off/, 'nor the one that shall stay a replica');
-like($out, qr/slot backup would stay behind.*pg_receivewal/, 'a physical slot would stay behind');
-like($out, qr/slot feed would stay behind.*subscriber/, 'and a logical one');
+like($out, qr/slot feed would stay behind.*subscriber/, 'a logical slot would stay behind');
 unlike($out, qr/slot pg\d/, 'those of the replicas are none of these');
 for my $name (qw(pg3 pg4)) {
     ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--to', $name, '--yes');
@@ -70,9 +69,8 @@ for my $name (qw(pg3 pg4 pg5)) {
 }
 $t->safe_psql('app', 'INSERT INTO t VALUES (1)');
 is($c->sql('pg3', 'SHOW recovery_min_apply_delay'), '1h', 'pg3 is as late as before');
-ok($t->wait_for_event('slot.lost', $mark, slot => 'backup', kind => 'physical'), 'the slot of a backup tool is missed');
-ok($t->wait_for_event('slot.lost', $mark, slot => 'feed', kind => 'logical'), 'and that of a subscriber');
-is(scalar $t->events('slot.lost', $mark), 2, 'no other');
+ok($t->wait_for_event('slot.lost', $mark, slot => 'feed', kind => 'logical'), 'the slot of a subscriber is missed');
+is(scalar $t->events('slot.lost', $mark), 1, 'no other');
 
 # ---- The other one has not noticed, and has its own ----
 

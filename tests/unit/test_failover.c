@@ -140,7 +140,7 @@ static void do_effect(const struct failover_effect *e)
     case FX_REJOIN:
     case FX_WITNESS:
     case FX_STATEMENT:
-    case FX_DROP_SLOT:
+    case FX_SLOTS:
     case FX_UNFENCE_NEW:
     case FX_REPORT_LOSS:
     case FX_NOTIFY:

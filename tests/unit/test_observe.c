@@ -226,22 +226,6 @@ static void peers(void **state)
     assert_int_equal(observe_peers_add(&p, row, 3, NULL), ERR_PROTO);
 }
 
-static void slots(void **state)
-{
-    (void)state;
-    struct observe_slots s = {0};
-    const char *const row[] = {"tanist_pg2", "t", "f", "f", "0/10"};
-    const char *const bad[] = {"x", "t", "f", "f", "zz"};
-    assert_int_equal(observe_slots_add(&s, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
-    assert_true(s.slots[0].physical && !s.slots[0].active && s.slots[0].restart_lsn == 0x10);
-    assert_int_equal(observe_slots_add(&s, bad, OBSERVE_SLOTS_COLUMNS, NULL), ERR_PROTO);
-    assert_int_equal(s.n, 1);
-    while (s.n < OBSERVE_SLOTS_MAX)
-        assert_int_equal(observe_slots_add(&s, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
-    assert_int_equal(observe_slots_add(&s, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
-    assert_true(s.more);
-}
-
 static void outcomes(void **state)
 {
     (void)state;
@@ -267,8 +251,7 @@ int main(void)
         cmocka_unit_test(primary),   cmocka_unit_test(lineage),
         cmocka_unit_test(replica),   cmocka_unit_test(replica_without_receiver),
         cmocka_unit_test(malformed), cmocka_unit_test(long_text_is_cut),
-        cmocka_unit_test(peers),     cmocka_unit_test(slots),
-        cmocka_unit_test(outcomes),
+        cmocka_unit_test(peers),     cmocka_unit_test(outcomes),
     };
     return cmocka_run_group_tests_name("observe", tests, NULL, NULL);
 }

@@ -1,18 +1,25 @@
-/* Slots: names, and the plan from what is to what should be; backoff. */
+/* Slots: names, lists, plans, what subscribers wait for, and advice; backoff. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <setjmp.h>
 #include <cmocka.h>
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"
 #include "replication/core/backoff.h"
-#include "replication/core/decide/slots.h"
+#include "replication/base/str.h"
+#include "replication/core/conninfo.h"
+#include "replication/core/decide/slots_advice.h"
+#include "replication/core/decide/slots_logical.h"
+#include "replication/core/decide/slots_plan.h"
 #include "coreview.h"
 
 static struct view v;
+static struct observe_slots lists[TOPO_NODES_MAX];
+static struct slots_look look;
 static struct slots_plan plan;
 
 static void slot_names(void **state)
@@ -42,112 +49,458 @@ static void slot_names(void **state)
     assert_memory_equal(a + 7, long_name, 56);
 }
 
-static struct observe_slots have(const char *name, bool physical, bool active, bool temporary)
+/* Positions are counted in segments of 100 bytes. Every node is at END, and has its last checkpoint at REDO. */
+enum { SEGMENT = 100, REDO = 9000, END = 10000 };
+static const usec_t START = USEC_PER_SEC;
+
+static struct observe_slot *slot(int node, const char *name)
 {
-    struct observe_slots s = {.n = 1};
-    memcpy(s.slots[0].name, name, strlen(name) + 1);
-    s.slots[0].physical = physical;
-    s.slots[0].active = active;
-    s.slots[0].temporary = temporary;
+    const struct observe_slot *s = observe_slots_find(&lists[node], name);
+    assert_non_null(s);
+    return &lists[node].slots[s - lists[node].slots];
+}
+
+static struct observe_slot *add(int node, const char *name, lsn_t lsn)
+{
+    struct observe_slot *s = &lists[node].slots[lists[node].n++];
+    *s = (struct observe_slot){.physical = true, .restart_lsn = lsn, .unused_since = START};
+    (void)str_copy(s->name, sizeof(s->name), name);
     return s;
 }
 
-static void creates_what_is_missing(void **state)
+static void drop(int node, const char *name)
 {
-    (void)state;
-    struct observe_slots none = {0};
-    coreview_make(&v, 3, 10);
-    slots_plan(&v, 0, 0x7, &none, &plan);
-    assert_int_equal(plan.n, 2); /* never for the writer itself */
-    assert_int_equal(plan.steps[0].action, SLOTS_CREATE);
-    assert_int_equal(plan.steps[0].for_node, 1);
-    assert_string_equal(plan.steps[0].name, "tanist_pg2");
-    assert_string_equal(plan.steps[1].name, "tanist_pg3");
-    struct observe_slots one = have("tanist_pg2", true, false, false);
-    slots_plan(&v, 0, 0x6, &one, &plan);
-    assert_int_equal(plan.n, 1);
-    assert_int_equal(plan.steps[0].for_node, 2);
-    slots_plan(&v, 0, 0x2, &one, &plan);
-    assert_int_equal(plan.n, 0);
+    struct observe_slot *s = slot(node, name);
+    *s = lists[node].slots[--lists[node].n];
 }
 
-static void drops_only_our_idle_ones(void **state)
+static void streams_by(int node, const char *name)
 {
-    (void)state;
-    coreview_make(&v, 2, 10);
-    static const struct {
-        const char *name;
-        bool physical, active, temporary;
-        int drops;
-    } rows[] = {
-        {"tanist_gone", true, false, false, 1},  {"tanist_gone", true, true, false, 0},
-        {"tanist_gone", false, false, false, 0}, {"tanist_gone", true, false, true, 0},
-        {"other", true, false, false, 0},        {"tanist_pg1", true, false, false, 1},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct observe_slots s =
-            have(rows[i].name, rows[i].physical, rows[i].active, rows[i].temporary);
-        slots_plan(&v, 0, 0, &s, &plan);
-        assert_int_equal(plan.n, rows[i].drops);
-        if (plan.n)
-            assert_int_equal(plan.steps[0].action, SLOTS_DROP);
+    (void)str_copy(v.nodes[node].obs.primary_slot, TOPO_NAME_MAX, name);
+    (void)str_copy(v.nodes[node].obs.receiver_slot, TOPO_NAME_MAX, name);
+}
+
+static void pass(usec_t time)
+{
+    look.now += time;
+    for (int i = 0; i < v.n_nodes; i++)
+        lists[i].asked_at = look.now;
+}
+
+/* The replicas stream from pg1 by our slots, and there are no others. */
+static void make(int n)
+{
+    coreview_make(&v, n, START);
+    coreview_primary(&v, 0, 1, END);
+    look = (struct slots_look){.policy = {.manage = true, .keep_bytes = 5000}, .now = START};
+    slots_look_init(&look, &v);
+    for (int i = 0; i < n; i++) {
+        look.of[i] = &lists[i];
+        lists[i].n = 0;
+        lists[i].more = false;
+        lists[i].server = (struct observe_slot_server){.role = i ? ROLE_REPLICA : ROLE_PRIMARY,
+                                                       .checkpoint_lsn = REDO + 50,
+                                                       .redo_lsn = REDO,
+                                                       .segment_size = SEGMENT,
+                                                       .max_slots = 10,
+                                                       .may_manage = true};
+    }
+    for (int i = 1; i < n; i++) {
+        coreview_replica(&v, i, 0, END, END);
+        streams_by(i, look.names[i]);
+        add(0, look.names[i], END)->active = true;
+    }
+    pass(1);
+}
+
+/* The plan in short: "+" create, "~" renew, ">" advance, "-" drop. A marker is "marker". */
+static const char *planned(int node)
+{
+    static char text[4096];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    (void)slots_plan(&look, node, &plan);
+    for (int i = 0; i < plan.n; i++) {
+        const struct slots_step *s = &plan.steps[i];
+        strbuf_addf(&b, "%s%c%s", i ? " " : "", " +~>-"[s->action],
+                    strstr(s->name, SLOTS_MARKER_PREFIX) ? "marker" : s->name);
+        if (s->lsn)
+            strbuf_addf(&b, "@%d", (int)s->lsn);
+    }
+    return text;
+}
+
+/* Applies plans until there is none. */
+static void settle(int node)
+{
+    for (int round = 0; slots_plan(&look, node, &plan); round++) {
+        assert_true(round < 5);
+        for (int i = 0; i < plan.n; i++) {
+            const struct slots_step *s = &plan.steps[i];
+            if (s->action != SLOTS_CREATE)
+                drop(node, s->name);
+            if (s->action != SLOTS_DROP)
+                (void)add(node, s->name, s->lsn == 1 ? REDO : s->lsn);
+            assert_true(lists[node].n <= lists[node].server.max_slots);
+        }
+        if (plan.set_standby_slots)
+            memcpy(lists[node].server.standby_slots, plan.standby_slots,
+                   sizeof(plan.standby_slots));
     }
 }
 
-static void who_shall_have_one(void **state)
+static void settle_all(void)
 {
-    (void)state;
-    coreview_make(&v, 3, 10);
-    assert_true(slots_followers(&v, 1, 0) == 0); /* a former writer */
-    assert_true(slots_followers(&v, 0, 0) == 0); /* they stream, and not with ours */
-    for (int i = 1; i < 3; i++)
-        slots_name(v.nodes[i].name, v.nodes[i].obs.receiver_slot);
-    assert_true(slots_followers(&v, 0, 0) == 0x6);
-    v.nodes[1].obs.receiver_slot[0] = '\0';
-    assert_true(slots_followers(&v, 0, 0) == 0x4);
-    v.nodes[1].obs.streaming = false; /* it may come back and want it */
-    assert_true(slots_followers(&v, 0, 0) == 0x6);
-    v.nodes[2].health.verdict = HEALTH_DOWN;
-    v.nodes[2].obs.receiver_slot[0] = '\0';
-    assert_true(slots_followers(&v, 0, 0) == 0x6);
+    for (int i = 0; i < v.n_nodes; i++)
+        settle(i);
 }
 
-static void idle_for_long(void **state)
+static void write_until(lsn_t end, lsn_t redo)
 {
-    (void)state;
-    struct slots_idle idle = {0};
-    struct observe_slots s = have("tanist_pg3", true, false, false);
-    coreview_make(&v, 3, 10);
-    const struct slots_look l = {&v, 1, 0, &s};
-    v.nodes[1].obs.idle_slots = true;
-    assert_null(slots_idle(&idle, &l, 100));
-    assert_null(slots_idle(&idle, &l, 100 + SLOTS_IDLE_FOR - 1));
-    assert_string_equal(slots_idle(&idle, &l, 100 + SLOTS_IDLE_FOR), "tanist_pg3");
-    memcpy(s.slots[0].name, "tanist_pg4", 10); /* another one: from the beginning */
-    assert_null(slots_idle(&idle, &l, 200 + SLOTS_IDLE_FOR));
-    assert_string_equal(slots_idle(&idle, &l, 200 + 2 * SLOTS_IDLE_FOR), "tanist_pg4");
-    v.nodes[1].obs.streaming = false; /* who knows what becomes of it */
-    assert_null(slots_idle(&idle, &l, 200 + 3 * SLOTS_IDLE_FOR));
-    v.nodes[1].obs.streaming = true;
-    assert_null(slots_idle(&idle, &l, 200 + 4 * SLOTS_IDLE_FOR));
-    v.nodes[1].obs.role = ROLE_PRIMARY;
-    assert_null(slots_idle(&idle, &l, 200 + 6 * SLOTS_IDLE_FOR));
-}
-
-static void fits_at_the_bounds(void **state)
-{
-    (void)state;
-    struct observe_slots s = {.n = OBSERVE_SLOTS_MAX};
-    for (int i = 0; i < s.n; i++) {
-        memcpy(s.slots[i].name, "tanist_x000", 12);
-        s.slots[i].name[9] = (char)('0' + i / 10 % 10);
-        s.slots[i].name[8] = (char)('0' + i / 100);
-        s.slots[i].name[10] = (char)('0' + i % 10);
-        s.slots[i].physical = true;
+    for (int i = 0; i < v.n_nodes; i++) {
+        struct observation *o = &v.nodes[i].obs;
+        if (v.nodes[i].health.verdict != HEALTH_OK)
+            continue;
+        *(o->role == ROLE_PRIMARY ? &o->flush_lsn : &o->replay_lsn) = end;
+        lists[i].server.redo_lsn = lists[i].server.checkpoint_lsn = redo;
     }
-    coreview_make(&v, TOPO_NODES_MAX, 10);
-    slots_plan(&v, 0, UINT64_MAX, &s, &plan);
-    assert_int_equal(plan.n, OBSERVE_SLOTS_MAX + TOPO_NODES_MAX - 1);
+}
+
+/* A switchover without a rewind. */
+static void switch_to(int primary)
+{
+    const uint32_t timeline = v.nodes[0].timeline + 1;
+    coreview_primary(&v, primary, timeline, END);
+    look.primary = primary;
+    for (int i = 0; i < v.n_nodes; i++) {
+        if (i != primary)
+            coreview_replica(&v, i, primary, END, END);
+        v.nodes[i].timeline = timeline;
+        streams_by(i, i == primary ? "" : look.names[i]);
+        lists[i].server.role = v.nodes[i].obs.role;
+        for (int k = 0; k < lists[i].n; k++) {
+            lists[i].slots[k].active = false;
+            lists[i].slots[k].unused_since = look.now;
+        }
+    }
+    pass(1);
+}
+
+static void lists_are_read(void **state)
+{
+    (void)state;
+    static struct observe_slots answer, known;
+    const char *row[OBSERVE_SLOTS_COLUMNS] = {NULL, NULL,   NULL,   NULL,       NULL, NULL, NULL,
+                                              "t",  "0/20", "0/10", "16777216", "10", "t",  "db"};
+    observe_slots_clear(&answer, 5);
+    assert_int_equal(observe_slots_add(&answer, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
+    assert_true(answer.n == 0 && answer.server.role == ROLE_REPLICA);
+    assert_true(answer.server.redo_lsn == 0x10 && !answer.server.may_set_standby_slots);
+    row[0] = "a";
+    row[1] = row[2] = "t";
+    row[6] = "zz";
+    assert_int_equal(observe_slots_add(&answer, row, OBSERVE_SLOTS_COLUMNS, NULL), ERR_PROTO);
+    row[6] = "0/30";
+    assert_int_equal(observe_slots_add(&answer, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
+    observe_slots_take(&known, &answer);
+    answer.slots[0].active = false;
+    for (answer.asked_at = 6; answer.asked_at < 8; answer.asked_at++)
+        observe_slots_take(&known, &answer);
+    assert_true(known.slots[0].used_at == 5 && known.slots[0].unused_since == 6);
+    answer.server.role = ROLE_PRIMARY;
+    observe_slots_take(&known, &answer);
+    assert_true(known.slots[0].used_at == 0 && known.slots[0].unused_since == 8);
+    for (int i = 0; i < OBSERVE_SLOTS_MAX; i++)
+        assert_int_equal(observe_slots_add(&answer, row, OBSERVE_SLOTS_COLUMNS, NULL), 0);
+    assert_true(answer.more && answer.n == OBSERVE_SLOTS_MAX);
+}
+
+static void every_candidate_has_every_slot(void **state)
+{
+    (void)state;
+    make(3);
+    assert_string_equal(planned(0), "+tanist_pg1@9000");
+    assert_string_equal(planned(1), "+tanist_pg2@9000 +tanist_pg3@9000 +tanist_pg1@9000");
+    settle_all();
+    write_until(END + 500, REDO + SEGMENT - 1);
+    assert_string_equal(planned(1), "");
+    write_until(END + 500, END);
+    assert_string_equal(planned(1), ">tanist_pg2@10000 >tanist_pg3@10000 >tanist_pg1@10000");
+    v.nodes[2].promotable = false;
+    assert_string_equal(planned(2), "-tanist_pg3 -tanist_pg1 -tanist_pg2");
+    make(1);
+    assert_string_equal(planned(0), "");
+}
+
+static void nothing_is_planned_in_doubt(void **state)
+{
+    (void)state;
+    make(3);
+    v.nodes[2].health.verdict = HEALTH_UNKNOWN;
+    assert_string_equal(planned(1), "");
+    make(3);
+    lists[0].server.role = ROLE_REPLICA;
+    assert_string_equal(planned(1), "");
+    make(3);
+    v.nodes[0].timeline = 2;
+    assert_string_equal(planned(1), "");
+    make(3);
+    lists[1].server.may_manage = false;
+    assert_string_equal(planned(1), "");
+    assert_int_equal(slots_shortage(&look, 1), SLOTS_NO_RIGHT);
+    make(3);
+    v.nodes[2].found = true;
+    assert_string_equal(planned(2), "");
+    assert_string_equal(planned(1), "+tanist_pg2@9000 +tanist_pg1@9000");
+}
+
+static void wal_for_a_rewind_is_kept(void **state)
+{
+    (void)state;
+    make(3);
+    settle_all();
+    write_until(END + 500, END);
+    v.nodes[2].obs.replay_lsn = END;
+    lists[2].server.redo_lsn = REDO;
+    assert_true(slots_rewind_lsn(&look) == REDO);
+    assert_string_equal(planned(0), "");
+    v.nodes[2].obs.replay_lsn = END + 1;
+    assert_string_equal(planned(0), ">tanist_pg1@10000");
+
+    make(3);
+    settle_all();
+    switch_to(1);
+    coreview_primary(&v, 0, 1, END);
+    write_until(END + 500, END + 400);
+    slot(1, "tanist_pg3")->active = true;
+    assert_string_equal(planned(0), "");
+    assert_string_equal(planned(1), "");
+    assert_string_equal(planned(2), ">tanist_pg2@10400");
+}
+
+static void a_node_that_is_gone_keeps_a_bounded_amount(void **state)
+{
+    (void)state;
+    make(3);
+    struct observe_slot *s = slot(0, "tanist_pg3");
+    s->has_xmin = true;
+    settle_all();
+    coreview_down(&v, 2, START);
+    s->active = false;
+    write_until(END + 4000, END + 3000);
+    assert_string_equal(planned(0), ">tanist_pg1@10000");
+    assert_int_equal(slots_advise(&look, 0, s, true).reason, SLOTS_NODE_AWAY);
+    pass(SLOTS_XMIN_FOR);
+    assert_string_equal(planned(0), "~tanist_pg3@10000 >tanist_pg1@10000");
+    assert_string_equal(plan.source, "tanist_pg1");
+    look.policy.advance_only = true;
+    assert_string_equal(planned(0), ">tanist_pg1@10000");
+    look.policy.advance_only = false;
+    settle_all();
+    write_until(END + 7000, END + 3000);
+    assert_string_equal(planned(0), ">tanist_pg3@12000");
+    assert_string_equal(planned(1), ">tanist_pg3@12000");
+    write_until(END + 20000, END + 3000);
+    assert_string_equal(planned(0), ">tanist_pg3@13000");
+    look.policy.keep_bytes = 0;
+    assert_string_equal(planned(0), "");
+    s = slot(0, "tanist_pg3");
+    s->invalid = true;
+    s->restart_lsn = 0;
+    assert_string_equal(planned(0), "~tanist_pg3@1");
+}
+
+static void copies_follow_their_originals(void **state)
+{
+    (void)state;
+    make(2);
+    settle_all();
+    struct observe_slot *backup = add(0, "backup", 0);
+    (void)add(1, "mine", 500);
+    assert_int_equal(slots_lacking(&look, 1), 1);
+    assert_string_equal(planned(0), "+marker");
+    assert_string_equal(planned(1), "+marker +backup");
+    settle(1);
+    backup->restart_lsn = REDO;
+    assert_int_equal(slots_ready(&look, backup, 1), SLOTS_NOT_COPIED);
+    assert_string_equal(planned(1), "~backup@9000");
+    settle(1);
+    assert_int_equal(slots_lacking(&look, 1), 0);
+    backup->restart_lsn = 100;
+    assert_int_equal(slots_ready(&look, backup, 1), SLOTS_COPY_AHEAD);
+    write_until(END + 50000, REDO);
+    assert_string_equal(planned(0), "+marker");
+    backup->restart_lsn = REDO + 700;
+    assert_string_equal(planned(1), ">backup@9700");
+
+    /* A slot of the same name that the operator made is not a copy. */
+    (void)add(0, "mine", END);
+    assert_string_equal(planned(1), ">backup@9700");
+    drop(0, "backup");
+    lists[0].more = true;
+    assert_string_equal(planned(1), "");
+    lists[0].more = false;
+    slot(1, "backup")->used_at = look.now;
+    assert_string_equal(planned(1), "");
+    pass(SLOTS_IDLE_FOR);
+    assert_string_equal(planned(1), "-backup");
+    drop(1, "backup");
+    assert_string_equal(planned(1), "-marker");
+}
+
+static void a_former_primary_is_cleaned(void **state)
+{
+    (void)state;
+    make(3);
+    (void)add(0, "backup", END);
+    slot(0, "tanist_pg3")->has_xmin = true;
+    add(0, "feed", END)->physical = false;
+    add(0, "plain", END)->physical = false;
+    slot(0, "feed")->failover = true;
+    settle_all();
+    switch_to(1);
+    drop(1, "backup");
+    assert_string_equal(planned(0), "~tanist_pg3@9000 -backup -feed");
+}
+
+static void slots_of_the_operator(void **state)
+{
+    (void)state;
+    make(3);
+    drop(0, "tanist_pg3");
+    add(0, "third", END)->active = true;
+    streams_by(2, "third");
+    assert_string_equal(planned(0), "+marker +tanist_pg1@9000");
+    assert_string_equal(planned(1), "+tanist_pg2@9000 +tanist_pg3@9000 +tanist_pg1@9000");
+    settle_all();
+    coreview_unfollow(&v, 2);
+    slot(0, "third")->active = false;
+    pass(SLOTS_XMIN_FOR);
+    assert_string_equal(planned(0), "");
+    assert_string_equal(slots_choose(&look, 2, 0), "third");
+    assert_string_equal(slots_choose(&look, 2, 1), "tanist_pg3");
+    streams_by(1, "third");
+    assert_string_equal(slots_choose(&look, 2, 0), "tanist_pg3");
+    streams_by(1, "tanist_pg2");
+
+    /* After a restart of tanist, the mark still tells whose slot it is. */
+    streams_by(2, "");
+    assert_false(slots_is_original(&look, slot(0, "third")));
+    switch_to(1);
+    assert_string_equal(planned(0), "+tanist_pg3@9000 -third");
+    switch_to(0);
+    assert_null(strstr(planned(0), "third"));
+    pass(SLOTS_IDLE_FOR);
+    assert_non_null(strstr(planned(0), "-third"));
+}
+
+static void spare_slots_stay_free(void **state)
+{
+    (void)state;
+    make(3);
+    (void)add(0, "backup", END);
+    lists[0].server.max_slots = lists[1].server.max_slots = 5;
+    assert_string_equal(planned(0), "");
+    assert_string_equal(planned(1), "+marker +backup@10000 +tanist_pg2@9000");
+    settle(1);
+    assert_int_equal(slots_shortage(&look, 1), SLOTS_NO_ROOM);
+    lists[2].server.max_slots = 1;
+    assert_string_equal(planned(2), "");
+    assert_int_equal(slots_ready(&look, slot(0, "backup"), 2), SLOTS_NO_ROOM);
+}
+
+static void turned_off(void **state)
+{
+    (void)state;
+    make(3);
+    (void)add(0, "backup", END);
+    (void)add(0, "tanist_pg9", END);
+    settle_all();
+    look.policy.manage = false;
+    pass(SLOTS_IDLE_FOR);
+    settle_all();
+    assert_int_equal(lists[0].n, 3);
+    assert_int_equal(lists[1].n, 0);
+    assert_int_equal(slots_advise(&look, 0, slot(0, "backup"), true).reason, SLOTS_FINE);
+}
+
+static void many_slots_and_nodes(void **state)
+{
+    (void)state;
+    char name[TOPO_NAME_MAX];
+    make(TOPO_NODES_MAX);
+    lists[0].server.max_slots = lists[1].server.max_slots = OBSERVE_SLOTS_MAX;
+    for (int i = 0; i < 50; i++) {
+        snprintf(name, sizeof(name), "backup%d", i);
+        (void)add(0, name, END);
+    }
+    settle(0);
+    settle(1);
+    assert_int_equal(slots_lacking(&look, 1), 0);
+    assert_int_equal(lists[1].n, TOPO_NODES_MAX + 50 + 9);
+}
+
+static void subscribers_wait_for_candidates(void **state)
+{
+    (void)state;
+    make(3);
+    for (int i = 0; i < 3; i++)
+        lists[i].server.may_set_standby_slots = true;
+    struct observe_slot *feed = add(0, "feed", END);
+    feed->physical = false;
+    assert_int_equal(slots_ready(&look, feed, 1), SLOTS_NO_FAILOVER);
+    feed->failover = true;
+    assert_int_equal(slots_ready(&look, feed, 1), SLOTS_SYNC_OFF);
+    settle_all();
+    const char *names = lists[0].server.standby_slots;
+    assert_string_equal(names, "");
+
+    lists[1].server.syncs = lists[1].server.feedback = true;
+    assert_true(slots_sync_is_late(&look, 1) && !slots_sync_is_late(&look, 2));
+    struct observe_slot *copy = add(1, "feed", END);
+    *copy = *feed;
+    copy->synced = copy->temporary = true;
+    assert_int_equal(slots_ready(&look, feed, 1), SLOTS_NOT_SYNCED);
+    copy->temporary = false;
+    assert_int_equal(slots_ready(&look, feed, 1), SLOTS_FINE);
+    (void)add(0, "remote", END);
+    (void)str_copy(lists[0].server.standby_slots, 64, "gone,\"remote\"");
+    settle_all();
+    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    assert_string_equal(lists[1].server.standby_slots, "tanist_pg3");
+
+    slot(0, "tanist_pg3")->active = false;
+    slot(0, "tanist_pg3")->used_at = look.now;
+    settle(0);
+    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    pass(SLOTS_AWAY_FOR);
+    settle(0);
+    assert_string_equal(names, "tanist_pg2, remote");
+    coreview_down(&v, 1, look.now);
+    coreview_down(&v, 2, look.now);
+    settle(0);
+    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    assert_int_equal(slots_advise(&look, 0, slot(0, "feed"), true).reason, SLOTS_NO_STANDBY);
+}
+
+static void replicas_get_slot_and_dbname(void **state)
+{
+    (void)state;
+    char out[256];
+    make(3);
+    assert_true(slots_unattached(&look) == 0);
+    streams_by(1, "");
+    lists[2].server.lacks_dbname = true;
+    assert_true(slots_unattached(&look) == 0x6);
+    v.nodes[1].obs.delayed = true;
+    coreview_replica(&v, 2, 1, END, END);
+    assert_true(slots_unattached(&look) == 0);
+
+    const struct conninfo_place to = {.host = "h", .port = 1, .dbname = "new"};
+    assert_int_equal(conninfo_repoint("user=u", &to, out, sizeof(out), NULL), 0);
+    assert_non_null(strstr(out, "dbname='new'"));
+    assert_int_equal(conninfo_repoint("postgres://u@x/old", &to, out, sizeof(out), NULL), 0);
+    assert_null(strstr(out, "new"));
 }
 
 static void backoff(void **state)
@@ -174,11 +527,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slot_names),
-        cmocka_unit_test(creates_what_is_missing),
-        cmocka_unit_test(drops_only_our_idle_ones),
-        cmocka_unit_test(who_shall_have_one),
-        cmocka_unit_test(idle_for_long),
-        cmocka_unit_test(fits_at_the_bounds),
+        cmocka_unit_test(lists_are_read),
+        cmocka_unit_test(every_candidate_has_every_slot),
+        cmocka_unit_test(nothing_is_planned_in_doubt),
+        cmocka_unit_test(wal_for_a_rewind_is_kept),
+        cmocka_unit_test(a_node_that_is_gone_keeps_a_bounded_amount),
+        cmocka_unit_test(copies_follow_their_originals),
+        cmocka_unit_test(a_former_primary_is_cleaned),
+        cmocka_unit_test(slots_of_the_operator),
+        cmocka_unit_test(spare_slots_stay_free),
+        cmocka_unit_test(turned_off),
+        cmocka_unit_test(many_slots_and_nodes),
+        cmocka_unit_test(subscribers_wait_for_candidates),
+        cmocka_unit_test(replicas_get_slot_and_dbname),
         cmocka_unit_test(backoff),
     };
     return cmocka_run_group_tests_name("slots", tests, NULL, NULL);

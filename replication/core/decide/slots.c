@@ -1,5 +1,6 @@
 #include "slots.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -41,144 +42,126 @@ void slots_name(const char *node_name, char out[TOPO_NAME_MAX])
     BUG_ON(b.truncated);
 }
 
-void slots_choose(const struct view *v, int node, int primary, char out[TOPO_NAME_MAX])
+void slots_look_init(struct slots_look *l, const struct view *v)
 {
-    BUG_ON(node < 0 || node >= v->n_nodes);
-    const struct observation *o = &v->nodes[node].obs;
-    const bool foreign =
-        o->receiver_slot[0] && !slice_starts(slice_of(o->receiver_slot), SLOTS_PREFIX);
-    if (foreign && o->streaming && primary >= 0 && view_upstream(v, node) == primary)
-        (void)str_copy(out, TOPO_NAME_MAX, o->receiver_slot);
-    else
-        slots_name(v->nodes[node].name, out);
-}
-
-const struct observe_slot *slots_find(const struct observe_slots *slots, const char *name)
-{
-    for (int i = 0; i < slots->n; i++)
-        if (!strcmp(slots->slots[i].name, name))
-            return &slots->slots[i];
-    return NULL;
-}
-
-static bool is_wanted(const struct view *v, int writer, uint64_t followers, const char *slot)
-{
-    char name[TOPO_NAME_MAX];
-    for (int i = 0; i < v->n_nodes; i++) {
-        if (i == writer || !(followers & (UINT64_C(1) << i)))
-            continue;
-        slots_name(v->nodes[i].name, name);
-        if (!strcmp(name, slot))
-            return true;
-    }
-    return false;
-}
-
-static void add_step(struct slots_plan *out, enum slots_action action, int for_node,
-                     const char *name)
-{
-    struct slots_step *s = &out->steps[out->n++];
-    s->action = action;
-    s->for_node = for_node;
-    (void)str_copy(s->name, sizeof(s->name), name);
-}
-
-void slots_plan(const struct view *v, int writer, uint64_t followers,
-                const struct observe_slots *actual, struct slots_plan *out)
-{
-    char name[TOPO_NAME_MAX];
-    out->n = 0;
-    for (int i = 0; i < v->n_nodes; i++) {
-        if (i == writer || !(followers & (UINT64_C(1) << i)))
-            continue;
-        slots_name(v->nodes[i].name, name);
-        if (!slots_find(actual, name))
-            add_step(out, SLOTS_CREATE, i, name);
-    }
-    for (int i = 0; i < actual->n; i++) {
-        const struct observe_slot *s = &actual->slots[i];
-        bool ours =
-            s->physical && !s->temporary && !strncmp(s->name, SLOTS_PREFIX, strlen(SLOTS_PREFIX));
-        if (ours && !s->active && !is_wanted(v, writer, followers, s->name))
-            add_step(out, SLOTS_DROP, -1, s->name);
-    }
-}
-
-static bool is_used_by_node(const struct view *v, const char *slot)
-{
+    l->view = v;
     for (int i = 0; i < v->n_nodes; i++)
-        if (!strcmp(v->nodes[i].obs.receiver_slot, slot))
-            return true;
+        slots_name(v->nodes[i].name, l->names[i]);
+}
+
+bool slots_known(const struct slots_look *l, int node)
+{
+    BUG_ON(node >= l->view->n_nodes);
+    return node >= 0 && l->view->nodes[node].seen &&
+           l->of[node]->server.role == l->view->nodes[node].obs.role;
+}
+
+bool slots_promotable(const struct slots_look *l, int node)
+{
+    const struct view_node *n = &l->view->nodes[node];
+    return n->promotable && !n->found && !n->obs.delayed;
+}
+
+bool slots_follows(const struct slots_look *l, int node)
+{
+    BUG_ON(l->primary < 0);
+    const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
+    return n->health.verdict == HEALTH_OK && view_of_cluster(n, primary->obs.system_identifier) &&
+           n->obs.role == ROLE_REPLICA && (n->obs.streaming || n->obs.restores) &&
+           n->timeline == primary->timeline;
+}
+
+bool slots_before(const struct observe_slots *list, lsn_t a, lsn_t b)
+{
+    BUG_ON(list->server.segment_size == 0);
+    return a / list->server.segment_size < b / list->server.segment_size;
+}
+
+static bool has_prefix(const char *name, const char *prefix)
+{
+    return slice_starts(slice_of(name), prefix);
+}
+
+/* A configured replica other than `but` whose primary_slot_name is that slot; or -1. */
+static int named_by(const struct view *v, const char *slot, int but)
+{
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (i != but && !n->found && n->obs.role == ROLE_REPLICA &&
+            strcmp(n->obs.primary_slot, slot) == 0)
+            return i;
+    }
+    return -1;
+}
+
+const char *slots_choose(const struct slots_look *l, int node, int upstream)
+{
+    BUG_ON(node < 0 || node >= l->view->n_nodes);
+    BUG_ON(upstream < 0 || upstream >= l->view->n_nodes);
+    const struct observation *o = &l->view->nodes[node].obs;
+    const char *own = o->primary_slot;
+    if (o->role != ROLE_REPLICA || !own[0] || has_prefix(own, SLOTS_PREFIX))
+        return l->names[node];
+    if (o->streaming && view_upstream(l->view, node) == upstream)
+        return own;
+    /* A copy of another replica brings that replica's slot name along. */
+    const struct observe_slot *s = observe_slots_find(l->of[upstream], own);
+    return s && s->physical && named_by(l->view, own, node) < 0 ? own : l->names[node];
+}
+
+uint32_t slots_mark(const struct slots_look *l, const char *slot, int node)
+{
+    char text[2 * TOPO_NAME_MAX];
+    snprintf(text, sizeof(text), "%s %s", slot, node < 0 ? "" : l->names[node]);
+    return name_hash(text);
+}
+
+bool slots_marked(const struct observe_slots *list, uint32_t mark)
+{
+    char text[SLOTS_MARK_LEN + 1];
+    snprintf(text, sizeof(text), "%08x", (unsigned)mark);
+    for (int i = 0; i < list->n; i++) {
+        const char *name = list->slots[i].name;
+        if (!has_prefix(name, SLOTS_MARKER_PREFIX))
+            continue;
+        for (size_t at = strlen(SLOTS_MARKER_PREFIX); at < strlen(name); at += SLOTS_MARK_LEN)
+            if (strncmp(name + at, text, SLOTS_MARK_LEN) == 0)
+                return true;
+    }
     return false;
 }
 
-void slots_of_others(const struct view *v, const struct observe_slots *slots,
-                     struct observe_slots *out)
+static struct slots_use use_of_ours(const struct slots_look *l, int on, const char *name)
 {
-    out->n = 0;
-    out->more = slots->more;
-    for (int i = 0; i < slots->n; i++) {
-        const struct observe_slot *s = &slots->slots[i];
-        const bool ours = s->physical && !strncmp(s->name, SLOTS_PREFIX, strlen(SLOTS_PREFIX));
-        if (!s->temporary && !ours && !is_used_by_node(v, s->name))
-            out->slots[out->n++] = *s;
-    }
+    for (int i = 0; i < l->view->n_nodes; i++)
+        if (!l->view->nodes[i].found && strcmp(l->names[i], name) == 0)
+            return (struct slots_use){i == on ? SLOTS_REWIND : SLOTS_NODE, i};
+    return (struct slots_use){has_prefix(name, SLOTS_MARKER_PREFIX) ? SLOTS_MARKER : SLOTS_OBSOLETE,
+                              -1};
 }
 
-uint64_t slots_followers(const struct view *v, int node, int writer)
+struct slots_use slots_use(const struct slots_look *l, int on, const struct observe_slot *s)
 {
-    char name[TOPO_NAME_MAX];
-    uint64_t bits = 0;
-    for (int i = 0; node == writer && i < v->n_nodes; i++) {
-        const struct view_node *n = &v->nodes[i];
-        slots_name(n->name, name);
-        const bool other = n->seen && n->health.verdict == HEALTH_OK && n->obs.streaming &&
-                           view_upstream(v, i) == writer && strcmp(n->obs.receiver_slot, name) != 0;
-        if (i != writer && !other)
-            bits |= UINT64_C(1) << i;
-    }
-    return bits;
+    const struct observe_slots *list = l->of[on];
+    if (!s->physical || s->temporary)
+        return (struct slots_use){SLOTS_OTHER, -1};
+    if (has_prefix(s->name, SLOTS_PREFIX))
+        return use_of_ours(l, on, s->name);
+    const bool replica = list->server.role == ROLE_REPLICA;
+    const int user = named_by(l->view, s->name, on);
+    if (!replica && user >= 0)
+        return (struct slots_use){SLOTS_OPERATOR, user};
+    /* A slot that is active on the primary, and that no replica names, has got another client. */
+    for (int i = 0; (replica || !s->active) && i < l->view->n_nodes; i++)
+        if (slots_marked(list, slots_mark(l, s->name, i)))
+            return (struct slots_use){SLOTS_REPLACED, i};
+    if (replica && slots_marked(list, slots_mark(l, s->name, -1)))
+        return (struct slots_use){SLOTS_COPY, -1};
+    return (struct slots_use){user >= 0 ? SLOTS_OPERATOR : SLOTS_OTHER, user};
 }
 
-static bool may_lose_slots(const struct slots_look *l)
+bool slots_is_original(const struct slots_look *l, const struct observe_slot *s)
 {
-    const struct view *v = l->view;
-    const struct view_node *n = &v->nodes[l->node];
-    if (!n->seen || !n->obs.idle_slots || n->health.verdict != HEALTH_OK)
-        return false;
-    if (l->node == l->writer)
-        return n->obs.role == ROLE_PRIMARY;
-    return n->obs.role == ROLE_REPLICA && n->obs.streaming && l->writer >= 0 &&
-           view_upstream(v, l->node) == l->writer && n->timeline == v->nodes[l->writer].timeline;
-}
-
-static usec_t idle_since(const struct slots_idle *idle, const char *name, usec_t now)
-{
-    for (int i = 0; i < idle->n; i++)
-        if (!strcmp(idle->slots[i].name, name))
-            return idle->slots[i].since;
-    return now;
-}
-
-const char *slots_idle(struct slots_idle *idle, const struct slots_look *l, usec_t now)
-{
-    if (l->slots->n == 0 || !may_lose_slots(l)) {
-        idle->n = 0;
-        return NULL;
-    }
-    const struct slots_idle was = *idle;
-    struct slots_plan plan;
-    const char *found = NULL;
-    idle->n = 0;
-    slots_plan(l->view, l->node, slots_followers(l->view, l->node, l->writer), l->slots, &plan);
-    for (int i = 0; i < plan.n && idle->n < SLOTS_IDLE_MAX; i++) {
-        if (plan.steps[i].action != SLOTS_DROP)
-            continue;
-        const int at = idle->n++;
-        (void)str_copy(idle->slots[at].name, TOPO_NAME_MAX, plan.steps[i].name);
-        idle->slots[at].since = idle_since(&was, plan.steps[i].name, now);
-        if (!found && now - idle->slots[at].since >= SLOTS_IDLE_FOR)
-            found = idle->slots[at].name;
-    }
-    return found;
+    BUG_ON(l->primary < 0);
+    return !s->temporary && !s->invalid && slots_use(l, l->primary, s).purpose == SLOTS_OTHER;
 }

@@ -1,65 +1,90 @@
-/* Physical slots for followers on the writer: what should be, what is, what to do. Pure.
+/* What the replication slots of a cluster are for: their names, and who owns which. Pure.
  *
- * A follower's slot is made before the follower is pointed at a new writer. What is left behind on a former writer, or of a
- * node that is not configured any more, would keep WAL for ever: it is dropped when nobody uses it. Only slots with our
- * prefix are ever dropped. */
+ * Every node that may become primary has
+ *   - a slot for each other node, tanist_NODE;
+ *   - one with its own name, which keeps the WAL that pg_rewind needs;
+ *   - a copy of each physical slot that another program has on the primary, under the same name;
+ *   - markers, which say which slots without our prefix tanist may change on that node. A marker is a slot that reserves no
+ *     WAL. Its name has a hash for each marked slot. So it lasts exactly as long as the node's slots: over restarts of
+ *     tanist and changes of the leader, but not over a rewind or a new copy. The primary has markers too, for the time
+ *     when it is a replica. */
 #ifndef TANIST_CORE_SLOTS_H
 #define TANIST_CORE_SLOTS_H
 
+#include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/view.h"
 
-#define SLOTS_PREFIX "tanist_"
+#define SLOTS_PREFIX        "tanist_"
+#define SLOTS_MARKER_PREFIX "tanist_copies_"
+enum { SLOTS_MARK_LEN = 8, SLOTS_MARKS_PER_NAME = 6 };
 
 /* "tanist_" and the node's name in PostgreSQL's slot alphabet (a-z 0-9 _); a changed or shortened name gets a hash
  * suffix so that two nodes never share a slot. out at least TOPO_NAME_MAX. */
 void slots_name(const char *node_name, char out[TOPO_NAME_MAX]);
 
-/* The slot by which a node shall stream: slots_name(), unless the node already streams from `primary` (-1: none) by a slot of
- * the operator's. That slot would be left unused, and keep WAL for ever. */
-void slots_choose(const struct view *v, int node, int primary, char out[TOPO_NAME_MAX]);
-
-enum slots_action { SLOTS_NONE = 0, SLOTS_CREATE, SLOTS_DROP };
-
-struct slots_step {
-    enum slots_action action;
-    int for_node; /* -1 for a drop */
-    char name[TOPO_NAME_MAX];
+struct slots_policy {
+    /* manage_slots. Without it, only replicas that tanist pointed at the primary have a slot of ours. */
+    bool manage;
+    /* slot_keep_size; 0: no limit. */
+    uint64_t keep_bytes;
+    /* In maintenance slots are advanced, so that they fill no disk, and nothing else is changed. */
+    bool advance_only;
 };
 
-struct slots_plan {
-    int n;
-    struct slots_step steps[OBSERVE_SLOTS_MAX + TOPO_NODES_MAX];
-};
-
-/* Who shall have a slot on the node. On the writer: every other node of the configuration, but for replicas that stream
- * from it without the slot that is ours; on any other node: nobody, because we point replicas at writers only. */
-uint64_t slots_followers(const struct view *v, int node, int writer);
-
-/* followers: bit i for each node that shall have a slot on the writer. Drops inactive slots of ours that nobody needs. */
-void slots_plan(const struct view *v, int writer, uint64_t followers,
-                const struct observe_slots *actual, struct slots_plan *out);
-
-/* Slots of a writer that are neither ours nor used by a node of the configuration: a change of the writer leaves them behind. */
-void slots_of_others(const struct view *v, const struct observe_slots *slots,
-                     struct observe_slots *out);
-const struct observe_slot *slots_find(const struct observe_slots *slots, const char *name);
-
-/* Slots on a node that are to be dropped, as many as are remembered; zeroed at first. */
-enum { SLOTS_IDLE_MAX = 16 };
-struct slots_idle {
-    int n;
-    struct {
-        char name[TOPO_NAME_MAX];
-        usec_t since;
-    } slots[SLOTS_IDLE_MAX];
-};
+/* The input of all decisions about slots. It borrows the view and the lists. */
 struct slots_look {
     const struct view *view;
-    int node, writer;
-    const struct observe_slots *slots; /* of the node */
+    /* -1: none. */
+    int primary;
+    struct slots_policy policy;
+    usec_t now;
+    /* The last list of each node. */
+    const struct observe_slots *of[TOPO_NODES_MAX];
+    /* slots_name() of each node. */
+    char names[TOPO_NODES_MAX][TOPO_NAME_MAX];
 };
-/* One that nobody has used for SLOTS_IDLE_FOR, and nobody shall, on the writer or a replica that follows it; or NULL. */
-#define SLOTS_IDLE_FOR (10 * USEC_PER_SEC) /* a follower that reconnects is back by then */
-const char *slots_idle(struct slots_idle *idle, const struct slots_look *l, usec_t now);
+
+/* Sets the view and the names. The caller sets the rest. */
+void slots_look_init(struct slots_look *l, const struct view *v);
+/* Returns true if the node has given a list in its present role. It may be down by now. */
+bool slots_known(const struct slots_look *l, int node);
+/* Returns true if the configuration lets the node become primary. */
+bool slots_promotable(const struct slots_look *l, int node);
+/* Returns true if the node answers and receives WAL of the primary's timeline. There must be a primary. */
+bool slots_follows(const struct slots_look *l, int node);
+/* Returns true if position a is in an earlier WAL segment than b. PostgreSQL keeps whole segments. */
+bool slots_before(const struct observe_slots *list, lsn_t a, lsn_t b);
+
+/* Returns the name (borrowed) of the slot by which `node` shall stream from `upstream`. A replica keeps a slot of the operator's
+ * if the upstream has it, because that slot would otherwise be left unused. */
+const char *slots_choose(const struct slots_look *l, int node, int upstream);
+
+enum slots_purpose {
+    SLOTS_OTHER = 0, /* another program's */
+    SLOTS_NODE,      /* ours, for another node */
+    SLOTS_REWIND,    /* ours, with the name of the node that has it */
+    SLOTS_MARKER,
+    SLOTS_OBSOLETE, /* ours, for a node that is not configured */
+    SLOTS_OPERATOR, /* the operator's, and a replica has it as primary_slot_name */
+    SLOTS_REPLACED, /* the operator's, and marked as that of a node that does not name it now */
+    SLOTS_COPY,     /* on a replica, marked: it follows the slot of that name on the primary */
+    SLOTS_PURPOSE_NR
+};
+
+struct slots_use {
+    enum slots_purpose purpose;
+    /* The node that the slot is for, or -1. */
+    int node;
+};
+
+/* Returns what slot s of node `on` is for. */
+struct slots_use slots_use(const struct slots_look *l, int on, const struct observe_slot *s);
+/* Returns true if s, a slot of the primary, is another program's and can be continued somewhere. */
+bool slots_is_original(const struct slots_look *l, const struct observe_slot *s);
+
+/* Returns the hash that stands in a marker for a slot: for a copy (node -1), or for the operator's slot of a node. */
+uint32_t slots_mark(const struct slots_look *l, const char *slot, int node);
+/* Returns true if a marker in the list has that hash. */
+bool slots_marked(const struct observe_slots *list, uint32_t mark);
 
 #endif

@@ -348,7 +348,7 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_VETO] = "veto",
         [FX_REJOIN] = "rejoin",
         [FX_WITNESS] = "witness",
-        [FX_DROP_SLOT] = "drop-slot",
+        [FX_SLOTS] = "slots",
         [FX_REPORT_LOSS] = "report-loss",
         [FX_NOTIFY] = "notify",
         [FX_END_SENDERS] = "end-senders",

@@ -63,8 +63,7 @@ const char OBSERVE_SQL[] =
     " LEFT JOIN pg_catalog.pg_database da ON da.oid = d.setdatabase"
     " WHERE x LIKE 'synchronous_commit=%'), ''), chr(92), repeat(chr(92), 2)), 'escape'), "
     "'escape'),"
-    " EXISTS (SELECT FROM pg_catalog.pg_replication_slots"
-    " WHERE slot_type = 'physical' AND NOT active AND left(slot_name, 7) = 'tanist_'),"
+    " current_setting('primary_slot_name'),"
     " r.rec AND current_setting('restore_command', true) <> '',"
     " r.rec AND current_setting('recovery_min_apply_delay') <> '0',"
     " (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,"
@@ -96,10 +95,6 @@ const char OBSERVE_PEERS_SQL[] =
     " (extract(epoch FROM replay_lag) * 1000000)::bigint"
     " FROM pg_catalog.pg_stat_replication ORDER BY application_name, pid";
 
-const char OBSERVE_SLOTS_SQL[] =
-    "SELECT slot_name, slot_type = 'physical', active, temporary, restart_lsn"
-    " FROM pg_catalog.pg_replication_slots ORDER BY slot_name";
-
 enum column {
     COL_RECOVERY = 0,
     COL_SYSID,
@@ -130,7 +125,7 @@ enum column {
     COL_START_XID,
     COL_MANAGER,
     COL_COMMIT_DEFAULTS,
-    COL_IDLE_SLOTS,
+    COL_PRIMARY_SLOT,
     COL_RESTORES,
     COL_DELAYED,
     COL_CLOCK,
@@ -283,7 +278,7 @@ static void parse_settings(struct row *r, struct observation *o)
         o->primary_conninfo_port = 5432;
     o->restores = row_bool(r, COL_RESTORES);
     o->delayed = row_bool(r, COL_DELAYED);
-    o->idle_slots = row_bool(r, COL_IDLE_SLOTS);
+    row_text(r, COL_PRIMARY_SLOT, o->primary_slot, sizeof(o->primary_slot));
     row_bytes(r, COL_COMMIT_DEFAULTS, o->commit_defaults, sizeof(o->commit_defaults));
     row_text(r, COL_MANAGER, o->manager, sizeof(o->manager));
     o->receiver_timeout = row_i64(r, COL_RECEIVER_TIMEOUT);
@@ -371,29 +366,6 @@ int observe_peers_add(struct observe_peers *p, const char *const *fields, int n,
     if (r.rc)
         return r.rc;
     p->peers[p->n++] = w;
-    return 0;
-}
-
-int observe_slots_add(struct observe_slots *s, const char *const *fields, int n, struct err *e)
-{
-    if (n != OBSERVE_SLOTS_COLUMNS)
-        return err_set(e, ERR_PROTO, "pg_replication_slots gave %d columns instead of %d", n,
-                       OBSERVE_SLOTS_COLUMNS);
-    if (s->n == OBSERVE_SLOTS_MAX) {
-        s->more = true;
-        return 0;
-    }
-    struct row r = {.f = fields, .e = e, .rc = 0};
-    struct observe_slot slot = {0};
-    row_require(&r, 0);
-    row_text(&r, 0, slot.name, sizeof(slot.name));
-    slot.physical = row_bool(&r, 1);
-    slot.active = row_bool(&r, 2);
-    slot.temporary = row_bool(&r, 3);
-    slot.restart_lsn = row_lsn(&r, 4);
-    if (r.rc)
-        return r.rc;
-    s->slots[s->n++] = slot;
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* One probe's answer, typed. Pure: the shell runs the SQL given here and passes the text columns back.
  *
  * A probe runs OBSERVE_SQL (one row; works on PostgreSQL 13 and later, on a primary and on a replica, for a superuser or a
- * member of pg_monitor). If the node is a primary the shell also runs OBSERVE_PEERS_SQL and OBSERVE_SLOTS_SQL. */
+ * member of pg_monitor). If the node is a primary the shell also runs OBSERVE_PEERS_SQL. Slots are in observe_slots.h. */
 #ifndef TANIST_CORE_OBSERVE_H
 #define TANIST_CORE_OBSERVE_H
 
@@ -26,7 +26,7 @@ enum observe_outcome {
     OBSERVE_NR
 };
 
-enum { OBSERVE_TEXT_MAX = 128, OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX };
+enum { OBSERVE_TEXT_MAX = 128 };
 
 /* A replica replays only while each of these is at least the primary's: max_connections, max_worker_processes,
  * max_wal_senders, max_prepared_transactions, max_locks_per_transaction. */
@@ -78,7 +78,8 @@ struct observation {
     char manager[24];          /* who else manages this server, as far as it shows; empty: nobody */
     bool restores;             /* replica: restore_command is set */
     bool delayed;              /* replica: it replays late on purpose (recovery_min_apply_delay) */
-    bool idle_slots;           /* slots whose names look like ours are used by nobody */
+    /* primary_slot_name. */
+    char primary_slot[TOPO_NAME_MAX];
     /* Primary: a heartbeat followed this answer, or a process was writing WAL. */
     bool flush_due;
     usec_t wal_writer_delay;
@@ -133,24 +134,6 @@ extern const char OBSERVE_PEERS_SQL[];
 enum { OBSERVE_PEERS_COLUMNS = 7 };
 /* Appends one row. */
 int observe_peers_add(struct observe_peers *p, const char *const *fields, int n, struct err *e)
-    MUST_CHECK;
-
-/* Replication slots of a node. */
-struct observe_slot {
-    char name[TOPO_NAME_MAX];
-    bool physical, active, temporary;
-    lsn_t restart_lsn; /* 0: reserves nothing */
-};
-
-struct observe_slots {
-    int n;
-    bool more;
-    struct observe_slot slots[OBSERVE_SLOTS_MAX];
-};
-
-extern const char OBSERVE_SLOTS_SQL[];
-enum { OBSERVE_SLOTS_COLUMNS = 5 };
-int observe_slots_add(struct observe_slots *s, const char *const *fields, int n, struct err *e)
     MUST_CHECK;
 
 /* The outcome for an SQLSTATE of a failed connect or query; never OK. */

@@ -1,0 +1,72 @@
+/* The replication slots of one node, as a probe reads them. Pure. */
+#ifndef TANIST_CORE_OBSERVE_SLOTS_H
+#define TANIST_CORE_OBSERVE_SLOTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/core/topology.h"
+
+enum {
+    OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX,
+    OBSERVE_SLOTS_COLUMNS = 20,
+    OBSERVE_STANDBY_SLOTS_MAX = 1024,
+    /* The first version whose replicas synchronize logical slots. */
+    OBSERVE_SLOT_SYNC_VERSION = 170000
+};
+
+struct observe_slot {
+    char name[TOPO_NAME_MAX];
+    bool physical, active, temporary, invalid;
+    /* The slot has an xmin or a catalog_xmin, and so holds back vacuum. */
+    bool has_xmin;
+    bool failover, synced;
+    /* 0: the slot reserves no WAL. */
+    lsn_t restart_lsn;
+    /* Set by observe_slots_take(). 0: the slot is active; it was never seen active. */
+    usec_t unused_since, used_at;
+};
+
+/* What the node says of itself in the same statement. */
+struct observe_slot_server {
+    /* ROLE_UNKNOWN: the node gave no list. */
+    enum topo_role role;
+    /* The last checkpoint; on a replica, that of its last restartpoint. */
+    lsn_t checkpoint_lsn, redo_lsn;
+    uint64_t segment_size;
+    int max_slots;
+    /* The monitoring role may create, advance and drop slots. */
+    bool may_manage;
+    /* sync_replication_slots and hot_standby_feedback. */
+    bool syncs, feedback;
+    /* The node synchronizes slots, and its primary_conninfo names no database. */
+    bool lacks_dbname;
+    /* The node has synchronized_standby_slots, and the monitoring role may change it. */
+    bool may_set_standby_slots;
+    char standby_slots[OBSERVE_STANDBY_SLOTS_MAX];
+    /* The database of the monitoring connection. */
+    char database[TOPO_NAME_MAX];
+};
+
+struct observe_slots {
+    usec_t asked_at;
+    struct observe_slot_server server;
+    int n;
+    /* There were more than fit. */
+    bool more;
+    struct observe_slot slots[OBSERVE_SLOTS_MAX];
+};
+
+/* Returns the statement (static) for a server of that version. It gives a row for each slot, and at least one row. */
+const char *observe_slots_sql(int server_version_num);
+/* Makes s an empty answer to a question that was sent at `asked_at`. */
+void observe_slots_clear(struct observe_slots *s, usec_t asked_at);
+/* Adds one row; fields[i] is NULL for SQL NULL. Returns 0 or ERR_PROTO. */
+int observe_slots_add(struct observe_slots *s, const char *const *fields, int n, struct err *e)
+    MUST_CHECK;
+/* Replaces `known` with a newer answer of the same node, and notes when each slot was used in the node's present role. */
+void observe_slots_take(struct observe_slots *known, const struct observe_slots *answer);
+/* Returns the slot of that name (borrowed), or NULL. */
+const struct observe_slot *observe_slots_find(const struct observe_slots *s, const char *name);
+
+#endif
