@@ -3,9 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Nodes that are found by a name never confirm commits. */
 static bool is_node_of(const struct node_conf *n, const char *cluster)
 {
-    return strcmp(n->cluster, cluster) == 0;
+    return !n->discover && strcmp(n->cluster, cluster) == 0;
 }
 
 static void check_size(const struct repl_conf *c, const char *cluster, struct conf_diags *diags)

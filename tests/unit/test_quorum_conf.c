@@ -62,6 +62,8 @@ static void layouts(void **state)
     expect_said("outside of zone a");
     assert_int_equal(load("a-b", OTHER, ONE), 1);
     expect_said("zone is not set");
+    assert_int_equal(load("ab-", OTHER, "node.n2.discover=on"), 0);
+    assert_int_equal(load("aab", OTHER, "node.n2.discover=on"), 1);
     assert_int_equal(load("aaa", OTHER, "failover.synchronous=off"), 0);
     expect_said("has no effect");
 }
