@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/roll_plan.h"
 
 /* Between two extra probes of all nodes. */
 static const usec_t PROBE_GAP = 20 * USEC_PER_MS;
@@ -27,6 +28,11 @@ void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct 
     strbuf_addf(b, "the old primary would be %s\n", fate_of_old_primary(c));
     if (writer < 0 || next < 0)
         return;
+    if (c->failover_policy.step_down && roll_plan_limit_is_pending(&c->view.nodes[writer].obs))
+        strbuf_addf(b,
+                    "%s has a pending max_connections or the like, and does not start as a replica "
+                    "with a lower one: use tanist roll\n",
+                    cluster_node_name(c, writer));
     const struct view_node *n = &c->view.nodes[next];
     if (n->lag.known && n->lag.time > PREPARE_ROUND)
         strbuf_addf(b, "%s is %lld s behind in replay: writes go on until it has caught up\n",

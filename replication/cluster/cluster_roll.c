@@ -380,7 +380,7 @@ static int make_plan(struct cluster *c, struct roll_plan *plan, struct err *e)
 static void limits_read(struct cluster *c)
 {
     struct cluster_roll *r = c->roll;
-    struct roll_plan plan;
+    struct roll_plan plan = {0};
     struct err e = {0};
     if (--r->reading > 0)
         return;

@@ -168,6 +168,7 @@ static const char *lacks(const struct roll *r, const struct roll_input *in, int 
     *node = roll_node(r);
     if (r->state == ROLL_SETTLING)
         return lacks_to_settle(r, in, node);
+    BUG_ON(*node < 0);
     if (r->state == ROLL_DRAINING)
         return lacks_to_drain(r, in, *node);
     if (r->state == ROLL_HOLDING)

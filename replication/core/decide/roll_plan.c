@@ -64,7 +64,7 @@ static int below(const uint32_t *a, const uint32_t *b)
 }
 
 /* A list that fills its buffer may have been cut. */
-static bool limit_is_pending(const struct observation *o)
+bool roll_plan_limit_is_pending(const struct observation *o)
 {
     for (int k = 0; k < OBSERVE_LIMITS; k++)
         if (strstr(o->pending_restart, limit_names[k]))
@@ -78,7 +78,7 @@ static int check_node(const struct roll_facts *f, int i, struct err *e)
     if (!n->seen || n->health.verdict != HEALTH_OK)
         return err_set(e, ERR_REFUSED, "%s does not answer: start it, or drain it to leave it out",
                        n->name);
-    if (!f->limits[i].known && limit_is_pending(&n->obs))
+    if (!f->limits[i].known && roll_plan_limit_is_pending(&n->obs))
         return err_set(e, ERR_REFUSED,
                        "the new settings of %s cannot be read: grant the monitoring role SELECT on "
                        "pg_file_settings and EXECUTE on pg_show_all_file_settings",

@@ -60,6 +60,8 @@ struct roll_plan {
 int roll_plan_make(const struct roll_facts *f, struct roll_plan *out, struct err *e) MUST_CHECK;
 /* Appends the plan for people. f is what it was made of. */
 void roll_plan_text(const struct roll_facts *f, const struct roll_plan *p, struct strbuf *b);
+/* Returns true if one of the limits may change with the next start of the server. */
+bool roll_plan_limit_is_pending(const struct observation *o);
 /* Returns true if the replica has paused its replay for a limit that is too low, which its restart ends. */
 bool roll_plan_outgrown(const struct view_node *n);
 
