@@ -14,7 +14,9 @@ void sim_failsafe_init(struct sim *s)
 {
     struct prng prng;
     prng_init(&prng, s->seed ^ UINT64_C(0x6661696c73616665));
-    const uint32_t kind = prng_below(&prng, 100);
+    /* The mode is a second guard against these two, and would hide them in most runs. */
+    const bool hides = s->bug == SIM_BUG_GONE_IS_DRAINED || s->bug == SIM_BUG_TIMEOUT_IS_NO;
+    const uint32_t kind = hides ? 0 : prng_below(&prng, 100);
     for (int i = 0; i < s->n_daemons; i++)
         s->store.failsafe[i].on =
             kind >= 25 && (kind >= 30 || i > 0) && s->decide.mode != FAILOVER_FOLLOW;
@@ -39,7 +41,7 @@ void sim_failsafe_start(struct sim *s, struct sim_daemon *d)
     f->session = 0;
     k->policy.failsafe = f->on;
     if (!f->file.id)
-        f->file.id = sim_id(s);
+        f->file.id = d->m.boot;
     failsafe_recall(k, &f->file, true, sim_manager_now(s, d));
 }
 
@@ -52,7 +54,8 @@ void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
     const enum failsafe_state state = failsafe_state_of(k, now);
     usec_t delay;
     sim_failsafe_save(s, d);
-    if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || k->risk || d->m.topology.writer < 0)
+    if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || council_difference(k) || k->risk ||
+        d->m.topology.writer < 0)
         s->store.unready_at = s->now;
     if (node != f->node || (f->request && now - k->failsafe.posted_at > TIMEOUT))
         f->session = 0;

@@ -24,8 +24,8 @@ $_->start for $leader, $other;
 Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well") for $leader, $other;
 
 subtest 'etcd is away, and one member has no failsafe mode' => sub {
-    $other->set(coordination => failsafe => 'off')->write_conf;
-    $other->reload;
+    $other->stop;
+    $other->set(coordination => failsafe => 'off')->start;
     $etcd->kill9('m1');
     Readiness::says($_, 'no-permit: status 6, readyz 503, login 57P03, metric 0', "$_->{name} refuses logins") for $leader, $other;
     is(Readiness::login($other, port => $other->{reads}), 'ok', 'but not on the port for reads');

@@ -1,11 +1,12 @@
 # Asynchronous mode at defaults: without etcd, members write for as long as all of them confirm the primary, also across a restart.
-# TANIST_OUTAGE is the length of the first outage in seconds. Its longest write is printed as a note.
+# OUTAGE_SECONDS is the length of the first outage in seconds. Its longest write is printed as a note.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use List::Util qw(max);
+use MIME::Base64 qw(encode_base64);
 use Readiness;
 use Relay;
 use TanistCluster;
@@ -15,7 +16,7 @@ use Time::HiRes qw(time);
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
-my $OUTAGE = $ENV{TANIST_OUTAGE} // 7;
+my $OUTAGE = $ENV{OUTAGE_SECONDS} // 7;
 my $etcd   = EtcdCluster->new(members => 1);
 my $relay  = Relay->new(port => $etcd->member('m1')->{client});
 my $far    = 'http://127.0.0.1:' . $relay->port;
@@ -123,5 +124,15 @@ subtest 'a leader that reaches etcd waits for the leases that it has confirmed' 
     is(Readiness::cluster($t[0])->{writer}, 'pg2', 'with the new primary');
 };
 
-$_->stop for @t, $new;
+subtest 'all members crash, and lose their state_dir' => sub {
+    all_are('ready', @t, $new);
+    $_->stop(signal => 'KILL', check => 0) for @t, $new;
+    my $heir = member('heir', $etcd->urls);
+    $heir->start(topology => 0);
+    eventually_ok(sub { (Readiness::cluster($heir)->{advice} // '') =~ /cannot be the leader/ }, 'the advice says why nobody leads');
+    is(insert($heir->wire), undef, 'clients write');
+    $etcd->ask('m1', '/v3/kv/deleterange', { key => encode_base64('/tanist/prod/failsafe', '') });
+    ok($heir->wait_for_event('office.taken', 0), 'without the roster a new member leads');
+    $heir->stop;
+};
 done_testing();
