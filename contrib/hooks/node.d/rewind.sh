@@ -158,6 +158,7 @@ run_pg_rewind() {
     chmod o+w "$data"
     write_file "$data/recovery.conf" <<<"$BARRED"
     rm -rf "${own[@]}"
+    : >"$data/postgresql.auto.conf"
     # shellcheck disable=SC2016 # for pg_rewind's shell
     echo 'restore_command = '\''bash "$FETCH" %f'\' >"$data/postgresql.conf"
     # Its list of files is a small query with large estimates: compiling it would take longer than all the rest.
