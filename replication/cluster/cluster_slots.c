@@ -159,6 +159,13 @@ static void log_steps(const struct slots_run *run)
                   run->plan.standby_slots);
 }
 
+/* A node that stops or is lost has events of its own, and a slot that has just got a client is no failure. */
+static bool is_worth_a_warning(const struct err *e)
+{
+    return e->code == ERR_TIMEOUT || (e->sqlstate[0] && strncmp(e->sqlstate, "57P", 3) != 0 &&
+                                      strcmp(e->sqlstate, "55006") != 0);
+}
+
 static void on_plan_done(void *arg, const struct err *e)
 {
     struct slots_run *run = arg;
@@ -170,7 +177,7 @@ static void on_plan_done(void *arg, const struct err *e)
         w->planned_at = w->ended_at = clock_now(c->clock);
         if (!e->code) {
             log_steps(run);
-        } else if (w->ended_at >= w->log_at) {
+        } else if (is_worth_a_warning(e) && w->ended_at >= w->log_at) {
             w->log_at = w->ended_at + FAILURE_LOGGED_EVERY;
             log_event(LOG_WARNING, "slot.failed",
                       LOG_KV({"cluster", c->conf.name}, {"node", run->node}), 2,

@@ -308,13 +308,14 @@ const char *sim_slots_unsettled(const struct sim *s, int i, int w)
 {
     const struct sim_node *n = &s->nodes[i];
     const struct sim_node_slots *on = &s->slot_model.on[i];
-    if (s->decide.mode == FAILOVER_FOLLOW || s->n_nodes == 1 ||
+    const uint64_t configured = (BIT(s->n_nodes) - 1) & ~view_found(&s->names);
+    if (s->decide.mode == FAILOVER_FOLLOW || s->n_nodes == 1 || !(configured & BIT(i)) ||
         (i != w && !(n->up && n->recovery && n->streaming && n->upstream == w)))
         return NULL;
-    if (n->slots != BIT(s->n_nodes) - 1)
+    if (n->slots != configured)
         return "a node's slot is missing";
     for (int j = 0; j < s->n_nodes; j++) {
-        if (is_used(s, i, j))
+        if (is_used(s, i, j) || !(configured & BIT(j)))
             continue;
         if (node_slot_lsn(s, i, j) + KEEP_BYTES + SEGMENT < on->previous_redo)
             return "an unused slot keeps more than the limit";

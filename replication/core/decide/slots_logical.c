@@ -57,13 +57,14 @@ static uint64_t awaited_nodes(const struct slots_look *l, int node)
 static bool is_awaited(const struct slots_look *l, int node, uint64_t nodes,
                        const struct observe_slot *s)
 {
-    if (!s->physical || s->temporary || s->invalid)
+    if (!s->physical || s->temporary)
         return false;
+    /* A node's slot stays although it is invalid, because it is about to be renewed. */
     for (int i = 0; i < l->view->n_nodes; i++)
         if ((nodes & BIT(i)) && strcmp(slots_choose(l, i, node), s->name) == 0)
             return true;
     const enum slots_purpose purpose = slots_use(l, node, s).purpose;
-    return (purpose == SLOTS_OTHER || purpose == SLOTS_COPY) &&
+    return !s->invalid && (purpose == SLOTS_OTHER || purpose == SLOTS_COPY) &&
            is_listed(l->of[node]->server.standby_slots, s->name);
 }
 
