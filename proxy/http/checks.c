@@ -75,7 +75,7 @@ bool check_node(const struct topology *t, int node, const struct check *c)
     const uint64_t bit = UINT64_C(1) << node;
     const bool runs = check_node_runs(t, node);
     const bool primary = runs && node == t->writer && !c->barred;
-    const bool replica = check_replica(&t->nodes[node], c);
+    const bool replica = check_replica(&t->nodes[node], c) && !(c->other_group & bit);
     /* As in Patroni, tags do not count where a check asks for the leader. */
     const bool tagged = !(c->untagged & bit);
     switch (c->kind) {

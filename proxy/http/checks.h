@@ -39,6 +39,8 @@ struct check {
     uint64_t sync, quorum, async;
     /* Bit i: node i lacks a tag that was asked for. */
     uint64_t untagged;
+    /* Bit i: node i is not in the group that was asked for, so it is no replica to read from. */
+    uint64_t other_group;
 };
 
 /* "primary", "master", "replica", ... as the paths are called; CHECK_NONE: it is none of them. */

@@ -6,6 +6,7 @@
 #include "replication/base/conf.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
+#include "proxy/conf/routing_rules.h"
 #include "replication/publish/publish.h"
 #include "replication/service/status.h"
 #include "proxy/context/proxy.h"
@@ -160,6 +161,23 @@ static bool health_read_limits(const struct exchange *x, struct check *c)
     return false;
 }
 
+/* A balancer sends ordinary reads, which only the group default serves. ?group=NAME asks for another one. */
+static bool health_read_group(const struct exchange *x, const struct topology *t, struct check *c)
+{
+    const struct config *conf = x->proxy->conf;
+    const char *name = httpd_argument(x->r, "group");
+    uint64_t nodes[RULE_GROUPS_MAX];
+    routing_rules_group_nodes(conf, t, nodes);
+    for (int g = 0; g < conf->n_groups; g++) {
+        if (name ? strcmp(conf->groups[g], name) != 0 : g != RULE_GROUP_DEFAULT)
+            continue;
+        c->other_group = ~nodes[g];
+        return true;
+    }
+    health_refuse(x, 400, "no node has this group");
+    return false;
+}
+
 /* An argument tag_NAME=VALUE must be among the node's tags. Others pass. */
 static bool health_tag_fits(void *tags, const char *name, const char *value)
 {
@@ -212,7 +230,7 @@ static void health_run(const struct exchange *x, const struct subject *s, const 
         health_refuse(x, 404, "there is no such check");
         return;
     }
-    if (!health_read_limits(x, &c))
+    if (!health_read_limits(x, &c) || !health_read_group(x, s->topo, &c))
         return;
     c.barred = publish_permitted_until(x->proxy->publish, s->cluster) <= clock_now(clock_real());
     if (s->node >= 0) {

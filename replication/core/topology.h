@@ -95,6 +95,9 @@ struct topo_sample {
     lsn_t flush_lsn, insert_lsn;
     lsn_t visible_lsn; /* the writer shows every commit up to here (visible.h), */
     usec_t visible_at; /* and all that was flushed before; 0: not known */
+    /* Quorum mode: commits are acknowledged only when the quorum has them, which it had up to confirmed_lsn at the last probe. */
+    bool has_quorum;
+    lsn_t confirmed_lsn;
     bool
         flush_covers; /* every commit waits for its flush (synchronous_commit is not off anywhere known) */
 };

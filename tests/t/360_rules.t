@@ -68,6 +68,9 @@ poll_until(sub { node_of($_) ne 'pg1' }) for $app, $other;
 
 subtest 'a group that only rules use' => sub {
     is(nodes_of($app), 'pg2', 'without a rule the node gets no reads');
+    my %status = ('pg2/replica' => 200, 'pg3/replica' => 503, 'pg3/read-only' => 503, 'pg3/health' => 200,
+        'pg3/replica?group=reports' => 200, 'pg2/replica?group=reports' => 503, 'pg3/replica?group=none' => 400);
+    is(Http->new(port => $http_port)->get("/nodes/$_")->{status}, $status{$_}, "nor from a balancer: $_") for sort keys %status;
     is(node_of($t->wire, "SELECT /* tanist: node=pg3 */ a FROM t"), 'pg1', 'nor by a hint');
     rules(reports => { user => 'other', groups => 'reports', consistency => 'session' });
     is($other->value('SHOW tanist.consistency'), 'session', 'a session sees the level of its rule');

@@ -56,6 +56,41 @@ static void notification(void **state)
     }
 }
 
+/* The primary had flushed 90 and the quorum had confirmed 50. The session wrote transaction 700. */
+static void quorum_failover(void **state)
+{
+    (void)state;
+    static const struct {
+        bool has_quorum;
+        lsn_t fork;
+        uint64_t frontier;
+        lsn_t lost;
+        uint64_t lost_xid;
+    } rows[] = {
+        {true, 70, 701, 0, 0},   {true, 50, 701, 0, 0},    {false, 70, 701, 90, 0},
+        {true, 70, 700, 0, 700}, {true, 40, 600, 50, 700},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct topology t = cluster();
+        struct freshness f = {0};
+        freshness_primary(&f, false, 100);
+        freshness_wrote(&f, &t, 700, 99);
+        set_sample(&t, 101, 90, 90);
+        t.sample.has_quorum = rows[i].has_quorum;
+        t.sample.confirmed_lsn = 50;
+        freshness_update(&f, &t, 102);
+        assert_int_equal(f.lsn, 90);
+        t.timeline = 2;
+        t.forks[t.n_forks++] = (struct topo_fork){.timeline = 1, .end = rows[i].fork};
+        t.terms[t.n_terms++] = (struct topo_term){
+            .after = 103, .by = 104, .watched = 1, .frontier = rows[i].frontier, .exact = true};
+        freshness_update(&f, &t, 105);
+        assert_int_equal(f.lsn, rows[i].fork);
+        assert_int_equal(f.lost, rows[i].lost);
+        assert_int_equal(f.lost_xid, rows[i].lost_xid);
+    }
+}
+
 /* After pg_upgrade timelines and positions begin anew: a floor of before would never be reached. */
 static void another_cluster(void **state)
 {
@@ -592,6 +627,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(notification),
+        cmocka_unit_test(quorum_failover),
         cmocka_unit_test(another_cluster),
         cmocka_unit_test(only_later_samples_bound),
         cmocka_unit_test(flush_or_insert),

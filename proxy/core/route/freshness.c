@@ -42,19 +42,20 @@ void freshness_notified(struct freshness *f, usec_t now)
     f->notified = true;
 }
 
-/* Forgets the last write; if it is lost, not without a word. */
-static void forget_write(struct freshness *f, const struct topology *t)
+/* Notes the last write as lost if the primary has given its id to another transaction. */
+static void check_write(struct freshness *f, const struct topology *t)
 {
     /* Nearly always the writer is the one that it was. */
     if (UNLIKELY(f->xid && t->n_terms && t->terms[t->n_terms - 1].by > f->xid_at) &&
-        topology_term_of(t, f->xid, f->xid_at) == TOPO_TERM_OTHER)
+        topology_term_of(t, f->xid, f->xid_at) == TOPO_TERM_OTHER) {
         f->lost_xid = f->xid;
-    f->xid = 0;
+        f->xid = 0;
+    }
 }
 
 void freshness_wrote(struct freshness *f, const struct topology *t, uint64_t xid, usec_t learned)
 {
-    forget_write(f, t);
+    check_write(f, t);
     f->xid = xid;
     f->xid_at = learned;
 }
@@ -104,14 +105,39 @@ static void raise_to(struct freshness *f, const struct topology *t, lsn_t lsn)
         f->margin = f->lsn - lsn;
 }
 
-/* After raise_to: up to the primary's insert position. */
-static void add_margin(struct freshness *f, const struct topology *t)
+/* After raise_to: raises the floor to `end` by bytes whose loss is not reported. */
+static void add_margin(struct freshness *f, lsn_t end)
 {
-    const lsn_t end = freshness_position(&t->sample, true);
     if (end <= f->lsn)
         return;
     f->margin += end - f->lsn;
     f->lsn = end;
+}
+
+/* The primary's flush position includes heartbeats and commits that still wait for the quorum. A failover drops those although no
+ * client has seen them. */
+static void raise_to_flushed(struct freshness *f, const struct topology *t)
+{
+    const struct topo_sample *s = &t->sample;
+    raise_to(f, t,
+             s->has_quorum && s->confirmed_lsn < s->flush_lsn ? s->confirmed_lsn : s->flush_lsn);
+    add_margin(f, s->flush_lsn);
+}
+
+/* A write in the margin keeps its id, which shows whether a forced failover has lost it. */
+static void close_dirty(struct freshness *f, const struct topology *t)
+{
+    const bool flushed = t->sample.flush_covers && !f->dirty_async;
+    check_write(f, t);
+    if (!flushed || !t->sample.has_quorum)
+        f->xid = 0;
+    if (flushed)
+        raise_to_flushed(f, t);
+    else
+        raise_to(f, t, freshness_position(&t->sample, true));
+    if (f->notified)
+        add_margin(f, freshness_position(&t->sample, true));
+    f->dirty = f->dirty_async = f->notified = false;
 }
 
 static const struct topo_fork *fork_of(const struct topology *t, uint32_t timeline)
@@ -127,6 +153,7 @@ static void translate(struct freshness *f, const struct topology *t, usec_t now)
 {
     if (t->timeline == 0 || t->timeline < f->timeline)
         return; /* the snapshot is the older one: nobody has the floor until a newer one comes */
+    check_write(f, t);
     const struct topo_fork *fork = fork_of(t, f->timeline);
     if (!t->lineage_known || !fork) {
         /* Nobody can tell: whatever the new primary has by now is a floor that is certainly high enough. */
@@ -173,7 +200,7 @@ static void close_read(struct freshness *f, const struct topology *t)
     if (knows_read(f, t))
         raise_to(f, t, t->nodes[f->node].replay_lsn);
     else if (t->sample.sent_at > f->read_at && !awaits_own_sample(f, t))
-        raise_to(f, t, t->sample.flush_lsn);
+        raise_to_flushed(f, t);
     else
         return;
     f->open = false;
@@ -198,13 +225,8 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
         translate(f, t, now);
     if (f->lsn != 0 && f->timeline != t->timeline)
         return; /* from the future: what is sampled now says nothing about it */
-    if (f->dirty && t->sample.sent_at > f->dirty_since) {
-        forget_write(f, t);
-        raise_to(f, t, freshness_position(&t->sample, f->dirty_async));
-        if (f->notified)
-            add_margin(f, t);
-        f->dirty = f->dirty_async = f->notified = false;
-    }
+    if (f->dirty && t->sample.sent_at > f->dirty_since)
+        close_dirty(f, t);
     if (f->open)
         close_read(f, t);
     if (f->seen_at && f->seen_upto == 0 && knows_read(f, t))

@@ -62,12 +62,13 @@ struct freshness {
     lsn_t seen;          /* the primary may not show that yet; 0: nothing */
     usec_t seen_at;      /* nor what replicas showed then; 0: nothing */
     lsn_t seen_upto;     /* which was no more than that; 0: not known */
-    lsn_t lost;        /* a floor that was on a lost suffix, until the session was told; 0: none */
-    uint64_t xid;      /* of the last write that no position bounds yet; 0: none, or not known */
+    lsn_t lost; /* a floor that was on a lost suffix, until the session was told; 0: none */
+    uint64_t
+        xid; /* of the last write, while it may lie above lsn - margin; 0: none, or not known */
     usec_t xid_at;     /* it had been assigned then */
     uint64_t lost_xid; /* one that is lost, until the session was told; 0: none */
-    /* The bytes of lsn that are there only in case a notification's commit was not flushed. A
-     * failover that drops no more than these is not reported as a loss. */
+    /* The bytes of lsn that are there only in case a notification's commit was not flushed, or that the
+     * quorum was not known to have. A failover that drops no more than these is not reported as a loss. */
     lsn_t margin;
     uint64_t system_identifier; /* all of it is of that cluster; 0: not known yet */
 };

@@ -7,6 +7,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "alias.h"
+#include "sync_standbys.h"
 
 /* Two nodes that were promoted apart from each other give their timelines the same number. */
 static bool has_rival(const struct view *v, int writer)
@@ -150,6 +151,17 @@ static void fill_lineage(const struct view *v, const struct topology *prev, stru
         out->forks[i] = (struct topo_fork){h->forks[skip + i].timeline, h->forks[skip + i].end};
 }
 
+static void fill_confirmed(const struct view *v, const struct decide_memory *m,
+                           struct topology *out)
+{
+    struct sync_standbys s;
+    if (!m->quorum.n || v->peers_of != out->writer)
+        return;
+    sync_standbys_of(v->nodes[out->writer].obs.synchronous_standby_names, &v->peers, false, &s);
+    out->sample.has_quorum = s.needed > 0;
+    out->sample.confirmed_lsn = s.confirmed;
+}
+
 /* FNV-1a; never 0 of a text that is there. */
 static uint64_t commit_hash(const char *text)
 {
@@ -186,6 +198,7 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         out->system_identifier = w->obs.system_identifier;
         if (v->history_of == what->writer)
             out->sample = v->sample;
+        fill_confirmed(v, m, out);
         memcpy(out->commit_defaults, w->obs.commit_defaults, sizeof(out->commit_defaults));
         out->commit_hash = commit_hash(out->commit_defaults);
     } else {
