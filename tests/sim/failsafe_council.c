@@ -14,8 +14,9 @@ void sim_failsafe_init(struct sim *s)
 {
     struct prng prng;
     prng_init(&prng, s->seed ^ UINT64_C(0x6661696c73616665));
-    /* The mode is a second guard against these two, and would hide them in most runs. */
-    const bool hides = s->bug == SIM_BUG_GONE_IS_DRAINED || s->bug == SIM_BUG_TIMEOUT_IS_NO;
+    /* The mode is a second guard against these bugs, and would hide them in most runs. */
+    const bool hides = s->bug == SIM_BUG_GONE_IS_DRAINED || s->bug == SIM_BUG_TIMEOUT_IS_NO ||
+                       s->bug == SIM_BUG_NO_SECOND_LOOK;
     const uint32_t kind = hides ? 0 : prng_below(&prng, 100);
     for (int i = 0; i < s->n_daemons; i++)
         s->store.failsafe[i].on =
