@@ -31,7 +31,7 @@ void sim_found_follow(struct sim *s)
 
 void sim_found_check_order(struct sim *s, const struct failover_effect *fx)
 {
-    if (s->found >= 0 && (fx->node == s->found || (fx->to == s->found && fx->kind != FX_DROP_SLOT)))
+    if (s->found >= 0 && (fx->node == s->found || fx->to == s->found))
         sim_check_fail(s, "a found node is never promoted or changed", "%s of node %d, to %d",
                        failover_effect_name(fx->kind), fx->node, fx->to);
 }

@@ -29,7 +29,7 @@ cmp_ok(Load::lsn($w->value('SHOW tanist.floor') =~ s{^\d+/}{}r), '>=', $unconfir
 my $mark = $t->log_offset;
 $c->kill9('pg1');
 kill 'KILL', @senders;
-poll_until(sub { (($t->console('SHOW CLUSTERS'))[0]{writer} // '') =~ /^pg[23]$/ });
+poll_until(sub { grep { $_->{writer} =~ /^pg[23]$/ } $t->events('epoch.published', $mark) });
 is($c->primary->safe_psql('postgres', q(SELECT to_regclass('unconfirmed'))), '', 'the failover drops the unconfirmed WAL');
 $w->{notices} = [];
 is($w->value('SELECT count(*) FROM load.rows'), 1, 'the session has its row');
