@@ -97,7 +97,7 @@ int node_check(const struct repl_conf *conf, const struct table *nodes, FILE *ou
         return 0;
     BUG_ON(uv_loop_init(&loop) != 0);
     for (int i = 0; i < conf->n_nodes; i++)
-        bad += !check_one(&loop, conf, nodes, &conf->nodes[i], out);
+        bad += !conf->nodes[i].discover && !check_one(&loop, conf, nodes, &conf->nodes[i], out);
     BUG_ON(uv_loop_close(&loop) != 0);
     return bad;
 }

@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use NodeRepair;
 use Tanist;
+use JSON::PP qw(decode_json);
 use Load;
 use TestEnv qw(eventually_ok);
 use Test::More;
@@ -82,10 +83,13 @@ $c->stop($_, 'immediate') for $primary, grep { $_ ne $primary } $c->names;
 $mark = $t->log_offset;
 $r->hold('start');
 $t->start(topology => 0);
-repair_is($primary, 'starting', 'the primary is started, as nothing can replace it');
-like(cluster()->{advice}, qr/node_command starts it/, 'the advice says so');
+# A login to the console needs a node; the command line does not.
+sub status { return decode_json(($t->cli('status', '--format', 'json'))[1]) }
+eventually_ok(sub { grep { $_->{node} eq $primary && ($_->{repair} // '') eq 'starting' } @{ status()->{nodes} } },
+    'the primary is started, as nothing can replace it');
+like(status()->{clusters}[0]{advice}, qr/node_command starts it/, 'the advice says so');
 $c->start($_) for grep { $_ ne $primary } $c->names;
-eventually_ok(sub { cluster()->{verdict} eq 'down-starting' }, 'a failover that becomes possible waits for that');
+eventually_ok(sub { status()->{clusters}[0]{verdict} eq 'down-starting' }, 'a failover that becomes possible waits for that');
 like(($t->cli('failover', '--yes'))[2], qr/is being started/, 'also one by command');
 $r->release('start');
 $r->whole($t, 'the cluster is whole');

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "replication/base/attrs.h"
@@ -138,8 +139,53 @@ static int remove_dir(void **state)
     return system(command);
 }
 
+struct lines {
+    struct hook *hook;
+    int n, exit_status;
+    size_t longest;
+    char last[HOOK_LINE_MAX];
+};
+
+static void on_line(void *arg, const char *line)
+{
+    struct lines *l = arg;
+    l->n++;
+    l->longest = strlen(line) > l->longest ? strlen(line) : l->longest;
+    snprintf(l->last, sizeof(l->last), "%s", line);
+}
+
+static void on_last_line(void *arg, const struct err *e)
+{
+    struct lines *l = arg;
+    (void)e;
+    l->exit_status = hook_exit_status(l->hook);
+}
+
+/* More than a pipe holds, a line that is too long, and a last one without its end. */
+static void output(void **state)
+{
+    (void)state;
+    uv_loop_t loop;
+    struct err e = {0};
+    struct lines l = {0};
+    const struct hook_spec spec = {.command =
+                                       "seq 30000; printf '%5000d\\n' 1 >&2; printf last; exit 65",
+                                   .timeout = 60 * USEC_PER_SEC,
+                                   .on_line = on_line};
+    assert_int_equal(uv_loop_init(&loop), 0);
+    l.hook = hook_start(&loop, &spec, on_last_line, &l, &e);
+    assert_non_null(l.hook);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_int_equal(l.n, 30002);
+    assert_int_equal(l.longest, HOOK_LINE_MAX - 1);
+    assert_string_equal(l.last, "last");
+    assert_int_equal(l.exit_status, 65);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(ends), cmocka_unit_test(closed)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(ends), cmocka_unit_test(closed),
+                                       cmocka_unit_test(output)};
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }

@@ -96,6 +96,10 @@ static void a_stopped_replica_is_started_and_then_rewound(void **state)
     ASKS(NODE, 9, START_REPLICA);
     ENDS(FAILED);
     ASKS(NODE, 9, REWIND);
+    ENDS(AGAIN);
+    ASKS(NODE, 9, START_REPLICA);
+    ENDS(REFUSED);
+    ASKS(NODE, 31, REWIND);
     ENDS(DONE);
     assert_int_equal(r.state, NODE_REPAIR_CATCHING_UP);
     serve(NODE, ROLE_REPLICA, 2, 2000);

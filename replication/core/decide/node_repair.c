@@ -207,13 +207,15 @@ static enum need need_without_primary(const struct node_repair *r, const struct 
     return s->n->obs.role == ROLE_PRIMARY ? NEED_PRIMARY : NEED_START_REPLICA;
 }
 
-/* A start keeps the replica's place in a cascade and its slot, so it is tried first. */
+/* A start keeps the replica's place in a cascade and its slot, so it is tried first. It also works
+ * while the primary is fenced, and the quorum may need the replica before that fence can go. */
 static bool start_may_help(const struct node_repair *r, const struct scene *s)
 {
-    if (!r->tries)
+    if (r->result == NODE_RESULT_AGAIN)
         return true;
-    return r->action == NODE_ACTION_START_REPLICA &&
-           (r->result == NODE_RESULT_AGAIN || (r->result == NODE_RESULT_DONE && !refuses(s->n)));
+    if (r->action == NODE_ACTION_START_REPLICA)
+        return r->result == NODE_RESULT_DONE && !refuses(s->n);
+    return r->action != NODE_ACTION_REWIND;
 }
 
 static enum need need_of_running(const struct node_repair *r, const struct scene *s)
