@@ -49,7 +49,7 @@ sub _pid
 {
     my ($data) = @_;
     my ($pid) = (eval { slurp_file("$data/postmaster.pid") } // '') =~ /^(\d+)/;
-    return $pid && kill(0, $pid) ? $pid : undef;
+    return $pid && (eval { slurp_file("/proc/$pid/stat") } // '') =~ /\) [^ZX] / ? $pid : undef;
 }
 
 # Tells the test's nodes which servers run now.

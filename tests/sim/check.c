@@ -351,13 +351,16 @@ bool sim_check_calm(struct sim *s)
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w) || sim_slots_unsettled(s, i, w) || s->nodes[i].starting)
             return false;
-    return true;
+    return sim_node_repair_missing(s) < 0;
 }
 
 void sim_check_end(struct sim *s)
 {
     const struct sim_manager *m = &sim_decider(s)->m;
     const int w = m->topology.writer;
+    if (sim_node_repair_missing(s) >= 0)
+        sim_check_fail(s, "in the end node_command has brought every node back", "node %d",
+                       sim_node_repair_missing(s));
     if (sim_check_hopeless(s))
         return;
     if (w < 0) {

@@ -98,7 +98,7 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
             sim_pg_crash(s, node);
             s->nodes[node].dead_host = fault == FAULT_DEAD_HOST;
         } else {
-            sim_pg_start(s, node);
+            sim_node_repair_boot(s, node);
         }
         break;
     case FAULT_FREEZE:
@@ -370,7 +370,7 @@ static void strike(struct sim *s)
     } else if (fault == FAULT_STILL) {
         stand_still(s);
     } else if (fault == FAULT_REBUILD || fault == FAULT_AIM) {
-        for (int i = 0; i < s->n_nodes; i++)
+        for (int i = 0; i < s->n_nodes && !s->repair.on; i++)
             rebuild(s, i);
     } else {
         if (fault == FAULT_CUT_PAIR)
@@ -441,7 +441,7 @@ static void heal(struct sim *s)
         s->nodes[i].paused_at = 0;
         s->nodes[i].disk_hangs = false;
         sim_pg_freeze(s, i, false);
-        sim_pg_start(s, i);
+        sim_node_repair_boot(s, i);
     }
     for (int d = 0; d < s->n_daemons; d++) {
         for (int i = 0; i < s->n_nodes; i++)

@@ -137,6 +137,7 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     sim_seat_hear(s, d);
     decide(&m->view, sim_memory(s, d), &p, sim_seat_authority(s, d), &m->topology,
            sim_manager_now(s, d), &found);
+    m->decision = found;
     if (m->view
             .tilt) { /* nothing is decided, but a writer that has become a replica is withdrawn */
         (void)sim_manager_publish(s, d, found.writer, found.holding, 0, 0);
@@ -145,7 +146,7 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
     sim_cond_check_decision(s, d, &found);
     if (found.verdict != DECIDE_STEADY || !m->switchover_wanted)
         m->prepare = (struct prepare){0};
-    if (found.start) {
+    if (found.start && !sim_node_repair_holds(s, d)) {
         sim_run_begin(s, d, FAILOVER_UNPLANNED);
         if (failover_running(&m->run))
             return;
@@ -185,10 +186,14 @@ void sim_manager_work(struct sim *s, struct sim_daemon *d)
     struct sim_manager *m = &d->m;
     sim_seat_tick(s, d);
     view_refresh(&m->view, writer_for_lag(d), &s->lag, sim_manager_now(s, d));
-    if (failover_running(&m->run))
+    if (failover_running(&m->run)) {
+        sim_node_repair_decide(s, d);
         sim_run_tick(s, d);
-    else
+    } else {
         decide_now(s, d);
+        if (m->alive)
+            sim_node_repair_decide(s, d);
+    }
     if (s->roll_limit && m->alive)
         sim_roll_tick(s, d);
 }

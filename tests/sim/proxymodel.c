@@ -226,7 +226,8 @@ static void write_back(struct sim *s, struct sim_daemon *d, const struct sim_eve
     if (k->clients[ev->b].conn != ev->id)
         return; /* closed meanwhile: nobody is told anything */
     k->clients[ev->b].conn = 0;
-    if (ev->c == k->writer)
+    /* A refused connection would veto for ever where nobody else starts the node. */
+    if (ev->c == k->writer && (s->nodes[ev->c].up || !s->repair.on))
         d->m.heard_at = d->m.view.heard_at = sim_manager_now(s, d);
     if (ev->lsn && (sim_proxy_permitted(s, d) ||
                     s->bug == SIM_BUG_NO_SECOND_LOOK)) /* else nobody says that it is done */

@@ -94,6 +94,7 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STREAM:
         sim_found_follow(s);
         sim_found_check_state(s);
+        sim_node_repair_tick(s);
         sim_pg_stream(s);
         sim_slots_step(s);
         sim_proxy_synced(s);
@@ -204,6 +205,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_layout_init(s);
     sim_roll_init(s);
     sim_slots_init(s);
+    sim_node_repair_init(s);
     if (s->store.on)
         sim_store_init(s);
     for (int i = 0; i < s->n_daemons; i++)

@@ -12,6 +12,7 @@
 #include "replication/base/prng.h"
 #include "proxy/core/commit/doubt.h"
 #include "replication/core/failover/failover.h"
+#include "replication/core/decide/node_repair.h"
 #include "replication/core/decide/prepare.h"
 #include "replication/core/decide/roll.h"
 #include "replication/core/decide/slots.h"
@@ -127,6 +128,9 @@ enum sim_bug {
     SIM_BUG_NO_PREPARE,       /* a switchover does not wait for replay before it holds writers */
     SIM_BUG_EARLY_PROMOTE,    /* a switchover does not wait for the shutdown checkpoint */
     SIM_BUG_ROLL_ANY_ORDER,   /* a roll does not read the new limits */
+    SIM_BUG_START_RACES,      /* a failover begins while node_command starts the primary */
+    SIM_BUG_START_REPLACED,   /* the primary is started although a promotion may have begun */
+    SIM_BUG_CLONE_RUNNING,    /* a node goes on confirming commits while it gets a new copy */
     SIM_BUG_IGNORE_LIMITS,    /* the limits of the nodes are not compared */
     SIM_BUG_COPY_PAST_CLIENT, /* a copy of a slot is advanced past its original */
     SIM_BUG_UNMARKED_COPY,    /* the operator's slot on a replica is taken for a copy */
@@ -245,6 +249,8 @@ struct sim_manager {
     usec_t confirm_at;
     int kept;
     enum decide_verdict verdict;
+    struct decision decision; /* the last one, for these */
+    struct node_repair repairs[SIM_NODES_MAX];
     int depth;
 };
 
@@ -373,6 +379,25 @@ struct sim_layout {
     long zones_lost, yields, fetches;
 };
 
+/* An action of node_command. It outlives a daemon that crashes. */
+struct sim_job {
+    struct node_repair_step step; /* NODE_ACTION_NONE: there is none */
+    uint64_t boot;
+    usec_t at;
+    enum node_result result;
+    /* When it began: the primary's position, and whether the node ran. Whether it has run since. */
+    uint32_t branch;
+    lsn_t lsn;
+    bool was_up, overtaken;
+};
+
+struct sim_repair {
+    bool on;
+    struct prng prng;
+    usec_t strike_at, boot_at[SIM_NODES_MAX];
+    struct sim_job jobs[SIM_DAEMONS_MAX][SIM_NODES_MAX];
+};
+
 struct sim {
     uint64_t seed;
     enum sim_bug bug;
@@ -420,6 +445,7 @@ struct sim {
     int decider; /* the daemon that took the office last */
     int n_daemons;
     struct sim_daemon daemons[SIM_DAEMONS_MAX];
+    struct sim_repair repair;
     struct sim_check check;
     struct health_policy health;
     struct lag_policy lag;
@@ -498,6 +524,17 @@ void sim_roll_tick(struct sim *s, struct sim_daemon *d);
 bool sim_stop_act(struct sim *s, struct sim_action *a);
 void sim_stop_event(struct sim *s, const struct sim_event *ev);
 void sim_stop_check_promote(struct sim *s, const struct sim_daemon *d, int node);
+
+/* node_repair.c */
+void sim_node_repair_init(struct sim *s);
+/* The machine of node i runs again. */
+void sim_node_repair_boot(struct sim *s, int i);
+void sim_node_repair_tick(struct sim *s);
+void sim_node_repair_decide(struct sim *s, struct sim_daemon *d);
+/* No failover may begin. */
+bool sim_node_repair_holds(const struct sim *s, const struct sim_daemon *d);
+/* Returns a node that node_command has not brought back, or -1. */
+int sim_node_repair_missing(struct sim *s);
 
 /* conditions.c */
 bool sim_cond_paused(const struct sim_node *n);

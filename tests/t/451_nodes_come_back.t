@@ -52,11 +52,10 @@ ok(!$t->find_event('node.up', $mark, node => 'pg1', msg => 'pg1 answers as prima
 safe();
 $mark = $t->log_offset;
 my $old = $primary;
-$c->kill9($old);
 is(($t->cli('drain', $old))[0], 0, 'a drain');
+$c->kill9($old);
 $primary = ($t->wait_for_event('failover.done', $mark) // BAIL_OUT('no failover'))->{node};
 repair_is($old, 'left-alone', 'keeps tanist off the old primary');
-$r->find_servers;
 $c->start($old);
 ok($t->wait_for_event('fence.soft', $mark, node => $old), 'but for the fence');
 is(($t->cli('undrain', $old))[0], 0, 'after undrain');
