@@ -130,9 +130,9 @@ chaos: all $(B)/chaos ## faults at random on real servers under load (FAULTS=200
 	TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/chaos/run :: --faults $(or $(FAULTS),200) --seed $(or $(SEED),1) \
 	  --nodes $(or $(NODES),3) --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
 
-chaos-members: all $(B)/chaos ## the same with several tanists that agree by etcd (FAULTS=20 SEED=1 MODE=quorum|async CHAOS_OPTIONS='...')
+chaos-members: all $(B)/chaos ## the same with several tanists that agree by etcd (FAULTS=20 SEED=1 NODES=3 MODE=quorum|async CHAOS_OPTIONS='...')
 	TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/chaos/members :: --faults $(or $(FAULTS),20) --seed $(or $(SEED),1) \
-	  --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
+	  --nodes $(or $(NODES),3) --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
 
 check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
 	prove -I tests/lib --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))

@@ -59,7 +59,7 @@ sub describe
     my $s = $f->{kind};
     $s .= ', one way (' . ($f->{way} eq 'to' ? 'requests' : 'answers') . ' vanish)' if $f->{kind} =~ /^(?:cut|isolate)/ && $f->{way} ne 'both';
     $s .= sprintf ', %.1f s', $f->{seconds} if $f->{seconds};
-    $s .= sprintf ', restarted after %.1f s', $f->{restart_after} if $f->{kind} =~ /^(?:kill-primary|kill-replica|full-disk)/;
+    $s .= sprintf ', restarted after %.1f s', $f->{restart_after} if defined $f->{restart_after} && $f->{kind} =~ /^(?:kill-primary|kill-replica|full-disk)/;
     $s .= sprintf ', tanist killed after %.1f s, back after %.1f s', $f->{tanist_after}, $f->{tanist_down} if defined $f->{tanist_after};
     return $s;
 }

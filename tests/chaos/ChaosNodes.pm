@@ -1,11 +1,11 @@
-# A primary and its replicas, each in a network namespace of its own and with a small filesystem for its WAL, and the init
-# system that starts again what ended: nothing here ever repairs a node.
+# A primary and its replicas, each in a network namespace of its own. Nothing here ever repairs a node. By default each has a small
+# filesystem for its WAL, and an init system starts again what ended. With `bare` there is neither: only tanist starts a server.
 #
 #   ChaosNodes::own_world();                      # before anything else: namespaces for this program
 #   my $c = ChaosNodes->new(nodes => 3);
 #   $c->names;  $c->sql('pg1', '...');            # over the Unix socket; undef if it does not answer
 #   $c->kill9('pg1');  $c->freeze('pg1');  $c->thaw('pg1');  $c->cut('pg1', 'proxy');  $c->heal;
-#   $c->fill('pg1');  $c->unfill('pg1');  $c->tick;
+#   $c->fill('pg1');  $c->unfill('pg1');  $c->tick;  $c->power_off('pg1');  $c->power_on('pg1');
 #   my $at = $c->place('m1');                     # of some other program: { host => ..., run => [ what its command begins with ] }
 #
 # It has what Tanist.pm asks of a cluster. `proxy` is this program's own network, where the clients are.
@@ -40,11 +40,11 @@ sub own_world
     $has_net = 0;
 }
 
-# Options: nodes (3), conf.
+# Options: nodes (3), conf, bare.
 sub new
 {
     my ($class, %o) = @_;
-    my $self = bless { dir => PostgreSQL::Test::Utils::tempdir_short(), nodes => {}, order => [], n => $o{nodes} // 3 }, $class;
+    my $self = bless { dir => PostgreSQL::Test::Utils::tempdir_short(), nodes => {}, order => [], n => $o{nodes} // 3, bare => $o{bare} }, $class;
     $ENV{PGUSER} = 'postgres';
     system('rm', '-rf', glob "$ENV{TESTDIR}/pg*");
     $self->_bridge if $has_net;
@@ -113,11 +113,13 @@ sub _node
     my $n = ChaosNodes::Node->new(name => "pg$i", id => 10 + $i, data => "$ENV{TESTDIR}/pg$i");
     if ($has_net) {
         $self->_connect("pg$i", $n);
+    } else {
+        $n->{port} = PostgreSQL::Test::Cluster::get_free_port();
+    }
+    if ($has_net && !$self->{bare}) {
         mkdir "$self->{dir}/wal$i";
         _run('mount', '-t', 'tmpfs', '-o', "size=${wal_mb}m,mode=0777", 'none', "$self->{dir}/wal$i");
         $n->{small} = "$self->{dir}/wal$i";
-    } else {
-        $n->{port} = PostgreSQL::Test::Cluster::get_free_port();
     }
     $n->{host} = $has_net ? _ip($n->{id}) : '127.0.0.1';
     $n->{sock} = "$self->{dir}/s$i";
@@ -157,16 +159,15 @@ sub _first
     my $n = $self->node('pg1');
     my @wal = $n->{small} ? ('-X', "$n->{small}/wal") : ();
     _run(qw(initdb -U postgres -A trust -E UTF8 --locale=C -N --wal-segsize=1), '-D', $n->data_dir, @wal);
+    $conf .= "wal_keep_size = 32MB\nmax_slot_wal_keep_size = 96MB\n" unless $self->{bare};
     $self->{conf} = <<"END" . $conf;
 max_connections = 100
 shared_buffers = 32MB
 max_wal_senders = 10
 max_replication_slots = 10
 wal_log_hints = on
-wal_keep_size = 32MB
 max_wal_size = 16MB
 min_wal_size = 4MB
-max_slot_wal_keep_size = 96MB
 checkpoint_timeout = 30s
 wal_retrieve_retry_interval = 500ms
 wal_receiver_status_interval = 1s
@@ -204,7 +205,7 @@ sub _replica
     _run('pg_basebackup', '-D', $n->data_dir, '-h', $p->{sock}, '-p', $p->port, '-U', 'postgres', qw(-c fast -X stream -C -S), $name, @wal);
     $self->_own_conf($n);
     open my $auto, '>>', $n->data_dir . '/postgresql.auto.conf' or die;
-    print $auto "primary_conninfo = 'host=$p->{host} port=" . $p->port . " user=replicator password=replicator-secret application_name=$name'\n",
+    print $auto "primary_conninfo = 'host=$p->{host} port=" . $p->port . " user=replicator password=replicator-secret dbname=postgres application_name=$name'\n",
         "primary_slot_name = '$name'\n";
     close $auto;
     open my $signal, '>', $n->data_dir . '/standby.signal' or die;
@@ -232,6 +233,19 @@ sub write_hook
     close $s;
     chmod 0755, $script;
     return $script;
+}
+
+# Returns tanist's node_command: contrib/hooks/node, which reaches a node only while the network does.
+sub node_command
+{
+    my ($self) = @_;
+    my $conf = "$self->{dir}/node.conf";
+    append_to_file($conf, "BINDIR='$TestEnv::server_bindir'\n");
+    for my $n (values %{ $self->{nodes} }) {
+        append_to_file($conf, "DATADIR_$n->{name}='" . $n->data_dir . "'\n");
+        append_to_file($conf, "SSH_$n->{name}='$TestEnv::top/tests/chaos/remote $n->{host} $n->{holder}'\n") if $n->{holder};
+    }
+    return "$TestEnv::top/contrib/hooks/node $conf";
 }
 
 # ---- The init system ----
@@ -267,6 +281,7 @@ sub start_node
 sub tick
 {
     my ($self) = @_;
+    return if $self->{bare};
     for my $n (values %{ $self->{nodes} }) {
         if ($self->pid_of($n->{name})) {
             delete $n->{ended};
@@ -306,6 +321,29 @@ sub must
 # ---- What faults do ----
 
 sub kill9 { my ($self, $name) = @_; my $pid = $self->pid_of($name) or return; kill 'KILL', $pid }
+
+# The machines of these places lose their power: no packet comes or goes, and all their processes die. Needs namespaces.
+sub power_off
+{
+    my ($self, @names) = @_;
+    my @places = map { $self->_place($_) } @names;
+    _run(qw(ip link set), "v$_->{id}", 'nomaster') for @places;
+    my %holder = map { readlink("/proc/$_->{holder}/ns/net") => $_->{holder} } @places;
+    poll_until(sub {
+        my @alive = grep { my $holder = $holder{ readlink("/proc/$_/ns/net") // '' }; $holder && $holder != $_ } map { m{(\d+)} } glob '/proc/[0-9]*';
+        kill 'KILL', @alive;
+        return !@alive;
+    });
+    return;
+}
+
+# The machines are back. Their servers stay stopped.
+sub power_on
+{
+    my ($self, @names) = @_;
+    _run(qw(ip link set), 'v' . $self->_place($_)->{id}, qw(master br0)) for @names;
+    return;
+}
 
 sub pids
 {

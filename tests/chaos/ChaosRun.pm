@@ -2,7 +2,7 @@
 # happen later, the consoles, and the report.
 #
 #   my $r = ChaosRun->new(options => \%o, cluster => $c);
-#   my $t = $r->add_tanist(name => 't', settings => { ... });    $r->start(@conninfos);
+#   my $t = $r->add_tanist(name => 't', settings => { ... });    $r->start_tanists;    $r->start_clients(@conninfos);
 #   $r->later(3, sub { ... });    $r->until_true(60, sub { ... });      # init and what is due go on meanwhile
 #   $r->console($t, 'SHOW NODES');    $r->{judge}    $r->{writer}
 package ChaosRun;
@@ -18,7 +18,7 @@ use Test::More;
 use Time::HiRes qw(time sleep);
 use Wire;
 
-# Those that all runs have; `defaults` may have more, each with its type: bound => [ 60, 'i' ].
+# Those that all runs have; `defaults` may have more, each with its type: bound => [ 60, 'i' ]. A flag has the type ''.
 sub options
 {
     my (%defaults) = @_;
@@ -26,7 +26,7 @@ sub options
         seed => [ 1, 'i' ], mode => [ 'quorum', 's' ], pace => [ 15, 'i' ], first => [ 1, 'i' ], kinds => [ '', 's' ], settings => [ [], 's@' ],
         seconds => [ 0, 'i' ], %defaults);
     my %o = map { $_ => $all{$_}[0] } keys %all;
-    Getopt::Long::GetOptions(\%o, map { "$_=$all{$_}[1]" } keys %all) or die "see the head of $0\n";
+    Getopt::Long::GetOptions(\%o, map { $all{$_}[1] ? "$_=$all{$_}[1]" : $_ } keys %all) or die "see the head of $0\n";
     $o{kinds} = [ split /,/, $o{kinds} ];
     return %o;
 }
@@ -45,7 +45,9 @@ sub new
         because => '',
         by_kind => {},
     }, $class;
-    $self->{hook} = $self->{cluster}->write_hook("$top/contrib/hooks/rejoin");
+    my $c = $self->{cluster};
+    my $hook = $c->{bare} ? undef : $c->write_hook("$top/contrib/hooks/rejoin");
+    $self->{hooks} = $hook ? { rejoin_command => $hook, demote_command => $hook } : { node_command => $c->node_command };
     $self->{cluster}->must('pg1', $ChaosJudge::ddl, 'app');
     return $self;
 }
@@ -54,7 +56,7 @@ sub new
 sub add_tanist
 {
     my ($self, %o) = @_;
-    my ($c, $hook, $settings) = (@$self{qw(cluster hook)}, delete $o{settings} // {});
+    my ($c, $hooks, $settings) = (@$self{qw(cluster hooks)}, delete $o{settings} // {});
     my $t = Tanist->new(
         %o,
         cluster  => $c,
@@ -64,7 +66,7 @@ sub add_tanist
             'cluster prod' => { check_interval => undef, check_timeout => undef },
             routing        => { consistency    => undef, eject_after   => undef },
             failover       => {
-                mode => 'automatic', synchronous => $self->{quorum} ? 'quorum' : 'off', commit_resolution => 'on', rejoin_command => $hook, demote_command => $hook,
+                mode => 'automatic', synchronous => $self->{quorum} ? 'quorum' : 'off', commit_resolution => 'on', %$hooks,
             },
             map { ("node $_" => { host => $c->node($_)->{host} }) } $c->names,
         });
@@ -77,12 +79,13 @@ sub add_tanist
     return $t;
 }
 
-# The tanists and the clients (client.c).
-sub start
+sub start_tanists { my ($self) = @_; $_->start(topology => 0) for @{ $self->{t} }; return }
+
+# The clients are client.c.
+sub start_clients
 {
     my ($self, @conninfos) = @_;
     my $o = $self->{options};
-    $_->start(topology => 0) for @{ $self->{t} };
     my $logs = "$ENV{TESTDIR}/clients";
     system('mkdir', '-p', $logs);
     $self->{clients} = _run_aside('setpriv', '--pdeathsig', 'KILL', "$build/chaos", $o->{clients}, $o->{pace}, $o->{seed} % 60000, $logs, @conninfos);
