@@ -119,6 +119,10 @@ static void finish(struct cluster *c)
     } else {
         log_event(LOG_NOTICE, "roll.done", kv, (int)ARRAY_LEN(kv), "all nodes were restarted");
     }
+    /* A failover may follow now, so the primary must not be started behind its back. */
+    const int primary = view_find(&c->view, r->names[s->primary]);
+    if (primary >= 0 && cluster_node_command_running(c, primary) == NODE_ACTION_RESTART)
+        cluster_node_command_cancel(c, primary, "the roll has ended");
     answer(c, &e, text);
 }
 

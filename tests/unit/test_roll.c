@@ -138,7 +138,7 @@ static void commits_keep_their_replicas(void **state)
     quorum.k = 1;
     assert_has(order(), "commits would wait");
     v.nodes[1].drained = true;
-    assert_has(order(), "commits would wait");
+    assert_has(order(), "commits would wait while pg2 restarts");
     v.nodes[1].drained = false;
     /* After a switchover the only replica would be away. */
     quorum.yield_after = USEC_PER_SEC;
@@ -284,6 +284,35 @@ static void failover_stops_the_roll(void **state)
     assert_int_equal(r.state, ROLL_OVER);
 }
 
+static void lost_primary_ends_the_drain(void **state)
+{
+    (void)state;
+    cluster_of(2);
+    start();
+    restart_replica(1);
+    coreview_down(&v, 0, in.now);
+    (void)step();
+    assert_int_equal(roll_drained_node(&r), -1);
+    assert_has(r.why.text, "the primary is down");
+}
+
+static void failover_ends_the_restart_of_the_primary(void **state)
+{
+    (void)state;
+    cluster_of(2);
+    change_all(0, 50);
+    start();
+    succeeds(ROLL_TASK_CHECKPOINT);
+    succeeds(ROLL_TASK_STATUS);
+    (void)step();
+    in.held = true;
+    succeeds(ROLL_TASK_END_SENDERS);
+    assert_int_equal(step(), ROLL_TASK_RESTART);
+    in.primary = -1;
+    (void)step();
+    assert_true(r.state == ROLL_OVER && !roll_holds_writes(&r));
+}
+
 static void operators_drain_stays(void **state)
 {
     (void)state;
@@ -310,6 +339,8 @@ int main(void)
         cmocka_unit_test(replica_leaves_the_quorum_first),
         cmocka_unit_test(primary_restarts_behind_the_barrier),
         cmocka_unit_test(failover_stops_the_roll),
+        cmocka_unit_test(lost_primary_ends_the_drain),
+        cmocka_unit_test(failover_ends_the_restart_of_the_primary),
         cmocka_unit_test(operators_drain_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,7 +210,12 @@ enum roll_task roll_step(struct roll *r, const struct roll_input *in)
         r->primary = in->primary;
     if (r->state != ROLL_OVER && r->state != ROLL_SWITCHING && in->primary != r->primary)
         roll_cancel(r, "a failover or another switchover has begun");
-    if (r->why.code && !is(r, FINISHES))
+    /* The drained replica may be the only candidate. */
+    if (r->state != ROLL_OVER && r->state != ROLL_SWITCHING && !is(r, AWAY) &&
+        in->view->nodes[r->primary].health.verdict == HEALTH_DOWN)
+        roll_cancel(r, "the primary is down");
+    const bool replaced = is(r, AWAY) && in->primary != r->primary;
+    if (r->why.code && (!is(r, FINISHES) || replaced))
         r->state = ROLL_OVER;
     if (r->state == ROLL_OVER || r->task_runs || (!states[r->state].task && !waited(r, in)))
         return ROLL_TASK_NONE;

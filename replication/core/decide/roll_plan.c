@@ -130,7 +130,7 @@ static int check_quorum(const struct roll_facts *f, uint64_t replicas, struct ro
     return err_set(e, ERR_REFUSED,
                    "commits would wait while %s restarts, because the quorum has no replica to "
                    "spare: add a replica, or set quorum_yield, or synchronous = off for the roll",
-                   f->view->nodes[__builtin_ctzll(members)].name);
+                   f->view->nodes[__builtin_ctzll(p->needed)].name);
 }
 
 /* All others have to follow the new primary, and its quorum has to do without the old one for a moment. */
