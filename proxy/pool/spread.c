@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/conf/repl_conf_discover.h"
 #include "proxy/conf/routing_rules.h"
 #include "proxy/core/route/balance.h"
 #include "lease.h"
@@ -40,11 +41,8 @@ void spread_group(struct pool_group *g)
 
 static const struct node_conf *conf_of(const struct worker *w, const char *name)
 {
-    const struct repl_conf *r = &w->conf->repl;
-    for (int i = 0; i < r->n_nodes; i++)
-        if (strcmp(r->nodes[i].name, name) == 0)
-            return &r->nodes[i];
-    return NULL;
+    const int section = repl_conf_section_of(&w->conf->repl, name);
+    return section >= 0 ? &w->conf->repl.nodes[section] : NULL;
 }
 
 static void set_limit(struct worker *w, int cluster, int i, const char *name)
