@@ -47,7 +47,7 @@ sub new
     }, $class;
     my $c = $self->{cluster};
     my $hook = $c->{bare} ? undef : $c->write_hook("$top/contrib/hooks/rejoin");
-    $self->{hooks} = $hook ? { rejoin_command => $hook, demote_command => $hook } : { node_command => $c->node_command };
+    $self->{hooks} = $hook ? { rejoin_command => $hook, demote_command => $hook } : { node_command => $c->node_command, rebuild => 'automatic' };
     $self->{cluster}->must('pg1', $ChaosJudge::ddl, 'app');
     return $self;
 }
