@@ -128,6 +128,13 @@ void cluster_node_command_cancel(struct cluster *c, int node, const char *why)
         node_command_cancel(run->command, why);
 }
 
+void cluster_node_command_cancel_removed(struct cluster *c)
+{
+    for (int i = 0; i < TOPO_NODES_MAX; i++)
+        if (c->node_runs[i] && view_find(&c->view, c->node_runs[i]->node) < 0)
+            node_command_cancel(c->node_runs[i]->command, "the node was removed");
+}
+
 int cluster_node_command_close(struct cluster *c, void (*closed)(void *arg))
 {
     int n = 0;

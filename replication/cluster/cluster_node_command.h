@@ -32,6 +32,8 @@ enum node_action cluster_node_command_running(const struct cluster *c, int node)
 const struct node_report *cluster_node_command_report(const struct cluster *c, int node);
 /* Ends the action on the node, if there is one. Its callback comes with ERR_CANCELED and `why`. */
 void cluster_node_command_cancel(struct cluster *c, int node, const char *why);
+/* Does the same on the nodes that a reload has removed. */
+void cluster_node_command_cancel_removed(struct cluster *c);
 /* Ends all actions without their callbacks. Returns how often `closed` will be called with c. */
 int cluster_node_command_close(struct cluster *c, void (*closed)(void *arg));
 

@@ -29,6 +29,7 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
         .view = &c->view,
         .memory = &c->memory,
         .decision = &c->decision,
+        .quorum = c->quorum_policy,
         .run = run_of(c),
         .hands_off = c->maintenance || c->planned.state != PLANNED_NONE,
         .automatic_rebuild = c->failover_conf.rebuild == REPL_REBUILD_AUTOMATIC,
@@ -56,7 +57,8 @@ static void log_start(const struct cluster *c, int i)
     char from_text[24], to_text[24];
     lsn_t from = 0, to = 0;
     const bool own = r->action == NODE_ACTION_REWIND && rejoin_own_wal(&c->view, i, &from, &to);
-    log_event(is_logged(r) ? LOG_NOTICE : LOG_DEBUG, "repair.started",
+    const bool shown = is_logged(r) && node_repair_shown(r) != NODE_REPAIR_NONE;
+    log_event(shown ? LOG_NOTICE : LOG_DEBUG, "repair.started",
               LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, i)},
                      {"action", node_report_action_name(r->action)},
                      {"lsn_from", own ? lsn_text(from, from_text) : NULL},
@@ -131,6 +133,7 @@ static void give_up(struct cluster *c, int i)
 
 void cluster_node_repair_tick(struct cluster *c)
 {
+    cluster_node_command_cancel_removed(c);
     if (!is_active(c)) {
         for (int i = 0; i < c->n_nodes; i++)
             give_up(c, i);

@@ -17,11 +17,12 @@ static bool is_for_leader(const struct cluster *c, int i)
 static void repair_row(struct table *t, const struct cluster *c, int i)
 {
     const struct node_repair *r = &c->nodes[i]->repair;
+    const enum node_repair_state state = node_repair_shown(r);
     const int percent = cluster_node_repair_percent(c, i);
     const bool elsewhere = is_for_leader(c, i);
     table_cell(t, c->conf.name);
     table_cell(t, cluster_node_name(c, i));
-    table_cell(t, elsewhere ? "leader" : node_repair_name(r->state));
+    table_cell(t, elsewhere ? "leader" : node_repair_name(state));
     if (percent >= 0)
         table_cell_i64(t, percent);
     else
@@ -29,10 +30,10 @@ static void repair_row(struct table *t, const struct cluster *c, int i)
     if (elsewhere)
         table_cellf(t, "is left to the leader (%s): see tanist status there", cluster_decider(c));
     else if (percent >= 0)
-        table_cellf(t, "%s: %d %%", node_repair_text(r->state), percent);
+        table_cellf(t, "%s: %d %%", node_repair_text(state), percent);
     else
-        table_cell(t, node_repair_text(r->state));
-    table_cell(t, r->error[0] && r->state != NODE_REPAIR_NONE ? r->error : NULL);
+        table_cell(t, node_repair_text(state));
+    table_cell(t, r->error[0] && state != NODE_REPAIR_NONE ? r->error : NULL);
 }
 
 struct table *status_repairs(struct manager *m)

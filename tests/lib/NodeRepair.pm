@@ -20,7 +20,7 @@ sub new
     append_to_file("$self->{dir}/node.conf", <<"END");
 BINDIR='$TestEnv::server_bindir'
 echo "\$TANIST_ACTION \$TANIST_NODE" >>'$self->{dir}/calls'
-if [ -e "$self->{dir}/hold-\$TANIST_ACTION" ]; then echo 'tanist: progress=40/100'; fi
+if [ -e "$self->{dir}/hold-\$TANIST_ACTION" ]; then echo \$\$ >'$self->{dir}/held'; echo 'tanist: progress=40/100'; fi
 while [ -e "$self->{dir}/hold-\$TANIST_ACTION" ]; do sleep 0.05; done
 END
     $self->add($_, $c->node($_)->data_dir) for $c->names;
@@ -32,6 +32,9 @@ sub add { my ($self, $name, $data) = @_; $self->{data}{$name} = $data; return ap
 sub command { my ($self) = @_; return "'$top/contrib/hooks/node $self->{dir}/node.conf'" }
 sub hold { my ($self, $action) = @_; return append_to_file("$self->{dir}/hold-$action", '') }
 sub release { my ($self, $action) = @_; return unlink "$self->{dir}/hold-$action" }
+
+# Returns true while the action that was held last runs.
+sub held { my ($self) = @_; return kill 0, slurp_file("$self->{dir}/held") =~ /(\d+)/ }
 
 # Returns the calls since the last time, such as "start pg2".
 sub calls

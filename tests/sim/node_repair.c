@@ -170,6 +170,7 @@ static struct node_repair_facts facts_of(struct sim *s, struct sim_daemon *d, in
     struct node_repair_facts f = {.view = &m->view,
                                   .memory = sim_memory(s, d),
                                   .decision = &m->decision,
+                                  .quorum = s->quorum,
                                   .run = waits       ? NODE_REPAIR_RUN_WAITS
                                          : works_now ? NODE_REPAIR_RUN_WORKS
                                                      : NODE_REPAIR_NO_RUN,

@@ -78,5 +78,13 @@ is($rc, 0, 'tanist rebuild') or diag($out, $err);
 like($out, qr/^pg3 is getting a new copy: \d+ %$/m, 'shows its progress');
 is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"), 2, 'and ends when the node streams');
 
+# ---- A node that is removed during its copy ----
+
+$r->hold('clone');
+report('REBUILD pg3');
+eventually_ok(sub { ($r->row($t, 'pg3')->{repair_percent} // 0) == 40 && $r->held }, 'another copy runs');
+is(($t->drop_section('node pg3')->reload)[0], 0, 'the removal of its node');
+eventually_ok(sub { !$r->held }, 'ends it');
+
 $_->stop for reverse @t;
 done_testing();

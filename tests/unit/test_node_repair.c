@@ -279,6 +279,24 @@ static void a_rebuild_is_refused_or_ends_with_its_primary(void **state)
     assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
 }
 
+static void only_replicas_that_confirm_commits_can_stand_in(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    struct view_node *other = &v.nodes[REPLICA];
+    bool *const reasons[] = {&other->drained, &other->obs.delayed, &f.quorum.other_zone};
+    m.quorum = (struct quorum_record){.n = 1, .c = {{.k = 1}}};
+    v.nodes[PRIMARY].zone[0] = other->zone[0] = 'a';
+    v.nodes[NODE].zone[0] = 'b';
+    v.nodes[NODE].drained = v.nodes[NODE].rolling = true;
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        *reasons[i] = true;
+        assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
+        *reasons[i] = false;
+    }
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), 0);
+}
+
 static void a_new_leader_discards_what_the_last_one_may_have_left(void **state)
 {
     (void)state;
@@ -287,6 +305,7 @@ static void a_new_leader_discards_what_the_last_one_may_have_left(void **state)
     ASKS(NODE, 5, NONE);
     v.nodes[NODE].obs.streaming = true;
     ASKS(NODE, 1, DISCARD);
+    assert_int_equal(node_repair_shown(&r), NODE_REPAIR_NONE);
 }
 
 static void output_is_parsed(void **state)
@@ -326,6 +345,7 @@ int main(void)
         TEST(the_primary_is_started_only_if_nothing_replaces_it),
         TEST(a_node_that_was_promoted_unseen_is_started_as_the_primary),
         TEST(a_rebuild_is_refused_or_ends_with_its_primary),
+        TEST(only_replicas_that_confirm_commits_can_stand_in),
         TEST(a_new_leader_discards_what_the_last_one_may_have_left),
         TEST(output_is_parsed),
     };

@@ -473,10 +473,14 @@ static bool commits_need(const struct scene *s)
 {
     const struct view *v = s->f->view;
     const struct quorum_config *q = quorum_newest(&s->f->memory->quorum);
+    const uint64_t allowed = quorum_allowed(v, &s->f->quorum, s->primary);
     int others = 0;
-    for (int i = 0; i < v->n_nodes; i++)
-        others += i != s->node && v->nodes[i].health.verdict == HEALTH_OK &&
-                  v->nodes[i].promotable && view_upstream(v, i) == s->primary;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        others += i != s->node && ((allowed >> i) & 1) && n->health.verdict == HEALTH_OK &&
+                  n->promotable && !n->drained && !n->obs.delayed &&
+                  view_upstream(v, i) == s->primary;
+    }
     return q && others < q->k && s->n->health.verdict == HEALTH_OK && s->n->obs.streaming;
 }
 
@@ -494,7 +498,7 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
         return 0;
     if (s.primary < 0)
         return err_set(e, ERR_REFUSED, "there is no primary to copy now: see tanist status");
-    if (commits_need(&s) && !s.n->drained)
+    if (commits_need(&s) && (!s.n->drained || s.n->rolling))
         return err_set(e, ERR_REFUSED,
                        "the quorum needs %s, which is stopped during the copy: to accept that, run "
                        "tanist drain %s first",
@@ -507,6 +511,11 @@ bool node_repair_rebuilding(const struct node_repair *r)
 {
     return r->state == NODE_REPAIR_REBUILD_DUE || r->state == NODE_REPAIR_STOPPING ||
            r->state == NODE_REPAIR_CLONING;
+}
+
+enum node_repair_state node_repair_shown(const struct node_repair *r)
+{
+    return r->state == NODE_REPAIR_DISCARDING && !r->copied ? NODE_REPAIR_NONE : r->state;
 }
 
 const char *node_repair_name(enum node_repair_state s)

@@ -60,6 +60,7 @@ struct node_repair_facts {
     const struct view *view;
     const struct decide_memory *memory;
     const struct decision *decision; /* of this moment; not looked at during a run */
+    struct quorum_policy quorum;
     enum node_repair_run run;
     bool hands_off; /* maintenance or a pause */
     bool automatic_rebuild, has_rejoin_command;
@@ -92,6 +93,9 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
 /* Returns true from then until the copy is made or has failed. */
 bool node_repair_rebuilding(const struct node_repair *r);
 
+/* Returns the state for status and the log. A discard after another leader's copy is not shown,
+ * because mostly there was no copy. */
+enum node_repair_state node_repair_shown(const struct node_repair *r);
 /* Return a token (NULL for NODE_REPAIR_NONE), and a sentence without its subject. */
 const char *node_repair_name(enum node_repair_state s);
 const char *node_repair_text(enum node_repair_state s);
