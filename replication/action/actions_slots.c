@@ -5,8 +5,11 @@
 
 /* Actions that create, advance and drop replication slots. */
 
-/* Two actions on one node must not create the same slot side by side. */
-static const char LOCK[] = "SELECT pg_catalog.pg_advisory_xact_lock(7308604759847527); ";
+/* Two actions on one node should not create the same slot side by side, because one would fail. Any user can hold this lock, so
+ * an action goes on without it after 200 ms. */
+static const char LOCK[] = "SELECT FROM pg_catalog.generate_series(1, 20) WHERE CASE"
+                           " WHEN pg_catalog.pg_try_advisory_xact_lock(7308604759847527) THEN true"
+                           " ELSE pg_catalog.pg_sleep(0.01) IS NULL END LIMIT 1; ";
 
 /* A slot that the server has invalidated keeps no WAL, and PostgreSQL 18 refuses to stream from it: it is made anew. */
 enum actions_verdict actions_create_slot_step(struct actions_run *r, const struct pgresult *prev)

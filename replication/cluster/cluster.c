@@ -122,6 +122,8 @@ static void decide_steady(struct cluster *c)
     /* What others decide, and what is not known yet, is published as it is. */
     if (d->verdict == DECIDE_NO_AUTHORITY || (c->council && d->verdict == DECIDE_NONE)) {
         cluster_publish(c, d->writer, d->holding, 0);
+        if (d->verdict == DECIDE_NO_AUTHORITY)
+            cluster_slots_keep(c);
         return;
     }
     if (!abandon(c, d))

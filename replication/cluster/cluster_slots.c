@@ -224,16 +224,27 @@ static uint64_t plan_digest(const struct slots_plan *plan)
     return h;
 }
 
+/* The advances of such a member carry no term, so they neither wait for a leader nor end its sessions (office.h). */
+static bool is_cut_off(const struct cluster *c)
+{
+    const struct council *k = c->council;
+    return k && c->seat.may_decide && !council_difference(k) && k->unanswered_since &&
+           clock_now(c->clock) - k->unanswered_since >= SLOTS_CUT_OFF_AFTER;
+}
+
 void cluster_slots_keep(struct cluster *c)
 {
     BUG_ON(failover_running(&c->failover));
     struct slots_look l;
     struct slots_plan plan;
-    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt ||
-        cluster_authority(c) != AUTHORITY_HELD)
+    const bool leads = cluster_authority(c) == AUTHORITY_HELD;
+    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt || (!leads && !is_cut_off(c)))
         return;
     cluster_slots_look(c, &l);
-    for (int i = 0; i < c->view.n_nodes && l.primary == c->decision.kept; i++) {
+    if (!leads)
+        l.policy.cut_off = l.policy.advance_only = true;
+    const int primary = leads ? c->decision.kept : c->topo.writer;
+    for (int i = 0; i < c->view.n_nodes && l.primary == primary; i++) {
         struct node_slot_work *w = &c->nodes[i]->slot_work;
         if (w->busy || l.of[i]->asked_at <= w->planned_at)
             continue;

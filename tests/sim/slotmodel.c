@@ -59,8 +59,9 @@ void sim_slots_init(struct sim *s)
         s->slot_model.on[i].redo = s->nodes[i].flush;
     s->slot_model.checkpoint_max = s->slot_model.client_max = s->nodes[0].flush;
     (void)add_named(s, 0, BACKUP, s->nodes[0].flush);
-    if (synchronizes(s))
-        add_named(s, 0, FEED, s->nodes[0].flush)->logical = true;
+    /* Only the second node has synchronized the subscriber's slot. */
+    for (int i = 0; i < 2 && i < s->n_nodes && synchronizes(s); i++)
+        add_named(s, i, FEED, s->nodes[0].flush)->logical = true;
     if (s->n_nodes > 1)
         (void)add_named(s, s->n_nodes - 1, MINE, s->nodes[0].flush);
 }
@@ -161,6 +162,7 @@ void sim_slots_observe(const struct sim *s, int i, struct observe_slots *out)
         const bool misled = s->bug == SIM_BUG_COPY_PAST_CLIENT && !n->recovery && m->lsn;
         *slot = (struct observe_slot){.physical = !m->logical,
                                       .failover = m->logical,
+                                      .synced = m->logical && i != 0,
                                       .restart_lsn = misled ? n->flush : m->lsn};
         (void)str_copy(slot->name, sizeof(slot->name), m->name);
     }
@@ -329,5 +331,7 @@ const char *sim_slots_unsettled(const struct sim *s, int i, int w)
     /* The first primary may have been replaced before its slot was marked. */
     if ((find_named(s, i, BACKUP) < 0) != (find_named(s, w, BACKUP) < 0) && i != 0)
         return "a copy is missing, or has outlived its original";
-    return find_named(s, i, FEED) >= 0 ? "a failover slot is left from its time as primary" : NULL;
+    return i == 0 && find_named(s, i, FEED) >= 0 && find_named(s, w, FEED) >= 0
+               ? "a failover slot is left from its time as primary"
+               : NULL;
 }

@@ -360,7 +360,94 @@ static void a_former_primary_is_cleaned(void **state)
     settle_all();
     switch_to(1);
     drop(1, "backup");
+    assert_string_equal(planned(0), "~tanist_pg3@9000 -backup");
+    *add(1, "feed", END) = *slot(0, "feed");
     assert_string_equal(planned(0), "~tanist_pg3@9000 -backup -feed");
+}
+
+static void a_copy_with_a_client_is_kept(void **state)
+{
+    (void)state;
+    static struct observe_slots answer;
+    make(2);
+    (void)add(0, "backup", END);
+    settle_all();
+    answer = lists[1];
+
+    /* An advance makes a slot active too. */
+    slot(1, "backup")->active = true;
+    assert_string_equal(planned(1), "");
+    slot(1, "backup")->streamed = true;
+    observe_slots_take(&lists[1], &answer);
+    drop(0, "backup");
+    pass(SLOTS_IDLE_FOR);
+    assert_string_equal(planned(1), "-marker");
+    settle(1);
+
+    /* A restart of tanist forgets the client. */
+    slot(1, "backup")->streamed = false;
+    assert_string_equal(planned(1), "");
+}
+
+static void a_member_without_etcd_only_advances(void **state)
+{
+    (void)state;
+    make(3);
+    settle_all();
+    (void)add(0, "backup", END);
+    (void)add(1, "tanist_pg9", END);
+    look.policy.cut_off = look.policy.advance_only = true;
+    pass(SLOTS_IDLE_FOR);
+    write_until(END + 500, END);
+    assert_string_equal(planned(0), ">tanist_pg1@10000");
+    assert_string_equal(planned(1), ">tanist_pg2@10000 >tanist_pg3@10000 >tanist_pg1@10000");
+
+    /* pg3 may have been promoted, so only the limit moves slots. */
+    coreview_down(&v, 2, look.now);
+    assert_string_equal(planned(0), "");
+    assert_string_equal(planned(1), "");
+    write_until(END + 7000, END + 6000);
+    assert_string_equal(planned(0), ">tanist_pg1@12000");
+    coreview_primary(&v, 2, 2, END);
+    assert_string_equal(planned(0), "");
+    assert_string_equal(planned(1), "");
+}
+
+static void slots_that_nobody_advances_are_reported(void **state)
+{
+    (void)state;
+    make(3);
+    (void)add(0, "backup", END);
+    (void)add(2, "mine", END);
+    settle_all();
+    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), true).reason, SLOTS_FINE);
+    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), false).reason,
+                     SLOTS_NOT_ADVANCED);
+    assert_int_equal(slots_advise(&look, 2, slot(2, "backup"), false).reason, SLOTS_NOT_ADVANCED);
+    assert_int_equal(slots_advise(&look, 0, slot(0, "tanist_pg2"), false).reason, SLOTS_FINE);
+    v.nodes[2].found = true;
+    assert_string_equal(planned(2), "");
+    for (int i = 0; i < lists[2].n; i++)
+        assert_int_equal(slots_advise(&look, 2, &lists[2].slots[i], true).reason,
+                         strcmp(lists[2].slots[i].name, "mine") == 0 ? SLOTS_FINE
+                                                                     : SLOTS_NOT_CONFIGURED);
+}
+
+static void dropped_slots_are_not_waited_for(void **state)
+{
+    (void)state;
+    make(3);
+    settle_all();
+    for (int i = 1; i < 3; i++) {
+        lists[i].server.may_set_standby_slots = true;
+        (void)str_copy(lists[i].server.standby_slots, 64, "\"mine\",tanist_pg1, yours");
+    }
+    v.nodes[2].promotable = false;
+    settle(2);
+    assert_string_equal(lists[2].server.standby_slots, "mine, yours");
+    look.policy.manage = false;
+    settle(1);
+    assert_string_equal(lists[1].server.standby_slots, "mine, yours");
 }
 
 static void slots_of_the_operator(void **state)
@@ -534,6 +621,10 @@ int main(void)
         cmocka_unit_test(a_node_that_is_gone_keeps_a_bounded_amount),
         cmocka_unit_test(copies_follow_their_originals),
         cmocka_unit_test(a_former_primary_is_cleaned),
+        cmocka_unit_test(a_copy_with_a_client_is_kept),
+        cmocka_unit_test(a_member_without_etcd_only_advances),
+        cmocka_unit_test(slots_that_nobody_advances_are_reported),
+        cmocka_unit_test(dropped_slots_are_not_waited_for),
         cmocka_unit_test(slots_of_the_operator),
         cmocka_unit_test(spare_slots_stay_free),
         cmocka_unit_test(turned_off),

@@ -155,7 +155,8 @@ struct slots_use slots_use(const struct slots_look *l, int on, const struct obse
     for (int i = 0; (replica || !s->active) && i < l->view->n_nodes; i++)
         if (slots_marked(list, slots_mark(l, s->name, i)))
             return (struct slots_use){SLOTS_REPLACED, i};
-    if (replica && slots_marked(list, slots_mark(l, s->name, -1)))
+    /* A copy that a client has used on this replica is that client's. The next plan removes its mark. */
+    if (replica && !s->streamed && slots_marked(list, slots_mark(l, s->name, -1)))
         return (struct slots_use){SLOTS_COPY, -1};
     return (struct slots_use){user >= 0 ? SLOTS_OPERATOR : SLOTS_OTHER, user};
 }

@@ -112,13 +112,18 @@ struct slots_advice slots_advise(const struct slots_look *l, int node, const str
     BUG_ON(!slots_known(l, node));
     const struct observe_slots *list = l->of[node];
     struct slots_advice a = {SLOTS_FINE, -1};
+    const struct slots_use use = slots_use(l, node, s);
+    const bool idle_of_ours =
+        !s->active && (use.purpose == SLOTS_COPY || slice_starts(slice_of(s->name), SLOTS_PREFIX));
+    if (idle_of_ours && l->view->nodes[node].found)
+        return (struct slots_advice){SLOTS_NOT_CONFIGURED, node};
     if (s->invalid)
         return (struct slots_advice){SLOTS_INVALIDATED, node};
     /* PostgreSQL moves a synchronized slot without making it active. */
     const bool synchronized = s->synced && list->server.syncs && list->server.role == ROLE_REPLICA;
     if (!s->active && !synchronized && s->restart_lsn &&
-        slots_before(list, s->restart_lsn, list->server.redo_lsn))
-        a = advise_unused(l, node, slots_use(l, node, s), advancing);
+        ((idle_of_ours && !advancing) || slots_before(list, s->restart_lsn, list->server.redo_lsn)))
+        a = advise_unused(l, node, use, advancing);
     if (a.reason == SLOTS_FINE && node == l->primary && slots_is_original(l, s))
         a = advise_original(l, s);
     return a;
@@ -137,6 +142,8 @@ static const struct {
     [SLOTS_NOT_ADVANCED] = {"unused",
                             "tanist advances no slot in follow mode, or if its role lacks "
                             "REPLICATION: drop the slot on $"},
+    [SLOTS_NOT_CONFIGURED] = {"unused", "$ is not in the configuration, so tanist does not advance "
+                                        "its slots: drop the slot there"},
     [SLOTS_INVALIDATED] = {"invalid", "PostgreSQL has invalidated the slot: see the log of $"},
     [SLOTS_NO_STANDBY] = {"waiting", "its subscriber waits until a replica streams from $, so that "
                                      "a failover loses no row: start a replica"},

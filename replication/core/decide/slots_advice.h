@@ -8,10 +8,11 @@
 
 enum slots_reason {
     SLOTS_FINE = 0,
-    /* A slot keeps WAL from before the last checkpoint, and nobody uses it. */
+    /* A slot keeps WAL from before the last checkpoint, or will, and nobody uses it. */
     SLOTS_NODE_AWAY,
     SLOTS_NO_CLIENT,
     SLOTS_NOT_ADVANCED,
+    SLOTS_NOT_CONFIGURED,
     SLOTS_INVALIDATED,
     SLOTS_NO_STANDBY,
     /* A replica could not continue a slot. */

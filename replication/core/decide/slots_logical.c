@@ -23,9 +23,10 @@ uint64_t slots_standbys(const struct slots_look *l)
     return bits;
 }
 
+static const char SEPARATORS[] = ", \"";
+
 static bool is_listed(const char *names, const char *slot)
 {
-    static const char SEPARATORS[] = ", \"";
     for (const char *p = names; *p; p += strspn(p, SEPARATORS)) {
         const size_t n = strcspn(p, SEPARATORS);
         if (n == strlen(slot) && strncmp(p, slot, n) == 0)
@@ -33,6 +34,21 @@ static bool is_listed(const char *names, const char *slot)
         p += n;
     }
     return false;
+}
+
+/* Returns true if `names` has one of ours. The others are added to b. */
+static bool remove_ours(const char *names, struct strbuf *b)
+{
+    bool removed = false;
+    for (const char *p = names + strspn(names, SEPARATORS); *p; p += strspn(p, SEPARATORS)) {
+        const size_t n = strcspn(p, SEPARATORS);
+        if (strncmp(p, SLOTS_PREFIX, strlen(SLOTS_PREFIX)) == 0)
+            removed = true;
+        else
+            strbuf_addf(b, "%s%.*s", b->n ? ", " : "", (int)n, p);
+        p += n;
+    }
+    return removed;
 }
 
 static bool is_in_use(const struct slots_look *l, int node)
@@ -76,6 +92,9 @@ bool slots_standby_names(const struct slots_look *l, int node, char out[OBSERVE_
     strbuf_init(&b, out, OBSERVE_STANDBY_SLOTS_MAX);
     if (!list->server.may_set_standby_slots || list->more || !is_in_use(l, node))
         return false;
+    /* A replica that keeps no slots of ours must not name them: after a promotion subscribers would wait for ever. */
+    if (node != l->primary && !(l->policy.manage && slots_promotable(l, node)))
+        return remove_ours(list->server.standby_slots, &b) && !b.truncated;
     /* A replica's value is left until the slots that it would name are there. */
     if (node != l->primary && !observe_slots_find(list, l->names[l->primary]))
         return false;

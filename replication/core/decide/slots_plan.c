@@ -39,6 +39,9 @@ lsn_t slots_rewind_lsn(const struct slots_look *l)
     const struct observe_slot_server *primary = &l->of[l->primary]->server;
     lsn_t lsn = primary->redo_lsn;
     for (int i = 0; i < l->view->n_nodes; i++) {
+        /* A replica that does not follow may have been promoted, at a point that this member cannot know. */
+        if (l->policy.cut_off && i != l->primary && slots_promotable(l, i) && !slots_follows(l, i))
+            return KEEP_ALL;
         if (!slots_promotable(l, i) || !slots_follows(l, i) ||
             l->view->nodes[i].obs.replay_lsn > primary->checkpoint_lsn)
             continue;
@@ -171,9 +174,11 @@ static bool is_unwanted(const struct planning *p, const struct observe_slot *s,
         return !original_of(p, s->name) && !p->primary_list->more &&
                p->primary_list->asked_at > s->unused_since;
     case SLOTS_OTHER:
-        /* A failover slot cannot be created on a replica, so it is left from the node's time as the primary. It would stop
-         * the synchronization of all slots. Source: synchronize_one_slot in slotsync.c. */
-        return replica && s->failover && !s->synced && !s->temporary;
+        /* A failover slot cannot be created on a replica, so it is left from the node's time as the primary. If the primary
+         * has that name, it stops the synchronization of all slots (synchronize_one_slot in slotsync.c). If not, it is the
+         * subscriber's last way to go on. */
+        return replica && s->failover && !s->synced && !s->temporary &&
+               observe_slots_find(p->primary_list, s->name);
     case SLOTS_OPERATOR:
     case SLOTS_MARKER:
     case SLOTS_PURPOSE_NR:
@@ -396,6 +401,10 @@ static bool may_plan(const struct slots_look *l, int node)
         if (v->nodes[i].health.verdict == HEALTH_UNKNOWN && !v->nodes[i].found)
             return false;
     const struct view_node *primary = &v->nodes[l->primary];
+    /* A newer timeline shows that the primary of a member without etcd is out of date. */
+    for (int i = 0; i < v->n_nodes && l->policy.cut_off; i++)
+        if (v->nodes[i].seen && !v->nodes[i].found && v->nodes[i].timeline > primary->timeline)
+            return false;
     return primary->health.verdict == HEALTH_OK && primary->obs.role == ROLE_PRIMARY &&
            (node == l->primary || slots_follows(l, node));
 }
@@ -432,6 +441,7 @@ static void plan_steps(const struct slots_look *l, int node, struct slots_plan *
 bool slots_plan(const struct slots_look *l, int node, struct slots_plan *out)
 {
     BUG_ON(node < 0 || node >= l->view->n_nodes);
+    BUG_ON(l->policy.cut_off && !l->policy.advance_only);
     memset(out, 0, sizeof(*out));
     if (!may_plan(l, node))
         return false;

@@ -11,6 +11,8 @@
 #define SLOTS_IDLE_FOR (10 * USEC_PER_SEC)
 /* An unused slot of ours on the primary keeps its xmin for this long, for the queries of a replica that comes back. */
 #define SLOTS_XMIN_FOR (30 * USEC_PER_SEC)
+/* Without etcd there is no leader. A member that has had no answer from etcd for this long advances slots itself. */
+#define SLOTS_CUT_OFF_AFTER (10 * USEC_PER_SEC)
 
 enum {
     SLOTS_STEPS_MAX = 32,

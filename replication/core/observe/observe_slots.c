@@ -13,7 +13,9 @@
     " pg_catalog.current_setting('max_replication_slots'),"                                        \
     " (SELECT rolsuper OR rolreplication FROM pg_catalog.pg_roles WHERE rolname = current_user),"  \
     " pg_catalog.current_database(), pg_catalog.current_setting('hot_standby_feedback')::boolean," \
-    " " newer_columns " FROM pg_catalog.pg_control_checkpoint() c"                                 \
+    " " newer_columns                                                                              \
+    ", s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication)"              \
+    " FROM pg_catalog.pg_control_checkpoint() c"                                                   \
     " LEFT JOIN pg_catalog.pg_replication_slots s ON true ORDER BY s.slot_name"
 
 static const char SQL_13[] = SLOTS_SQL("false, false, false, false, NULL");
@@ -49,6 +51,7 @@ enum column {
     COL_SYNCS,
     COL_LACKS_DBNAME,
     COL_STANDBY_SLOTS,
+    COL_STREAMED,
     COL_NR
 };
 _Static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL");
@@ -114,7 +117,8 @@ int observe_slots_add(struct observe_slots *s, const char *const *fields, int n,
                                 .invalid = is_true(fields[COL_INVALID]),
                                 .has_xmin = is_true(fields[COL_XMIN]),
                                 .failover = is_true(fields[COL_FAILOVER]),
-                                .synced = is_true(fields[COL_SYNCED])};
+                                .synced = is_true(fields[COL_SYNCED]),
+                                .streamed = is_true(fields[COL_STREAMED])};
     if (!parse_lsn(fields[COL_RESTART], &slot.restart_lsn) ||
         (s->server.role == ROLE_UNKNOWN && !parse_server(fields, &s->server)))
         return err_set(e, ERR_PROTO, "a row of pg_replication_slots is not understood");
@@ -143,6 +147,7 @@ void observe_slots_take(struct observe_slots *known, const struct observe_slots 
 {
     BUG_ON(known == answer);
     usec_t unused_since[OBSERVE_SLOTS_MAX], used_at[OBSERVE_SLOTS_MAX];
+    bool streamed[OBSERVE_SLOTS_MAX];
     const int n = answer->n;
     if (known->server.role != answer->server.role)
         known->n = 0;
@@ -151,11 +156,13 @@ void observe_slots_take(struct observe_slots *known, const struct observe_slots 
         const bool active = answer->slots[i].active;
         unused_since[i] = active ? 0 : was && !was->active ? was->unused_since : answer->asked_at;
         used_at[i] = active ? answer->asked_at : was ? was->used_at : 0;
+        streamed[i] = answer->slots[i].streamed || (was && was->streamed);
     }
     for (int i = 0; i < n; i++) {
         known->slots[i] = answer->slots[i];
         known->slots[i].unused_since = unused_since[i];
         known->slots[i].used_at = used_at[i];
+        known->slots[i].streamed = streamed[i];
     }
     known->asked_at = answer->asked_at;
     known->server = answer->server;

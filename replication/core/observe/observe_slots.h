@@ -9,7 +9,7 @@
 
 enum {
     OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX,
-    OBSERVE_SLOTS_COLUMNS = 20,
+    OBSERVE_SLOTS_COLUMNS = 21,
     OBSERVE_STANDBY_SLOTS_MAX = 1024,
     /* The first version whose replicas synchronize logical slots. */
     OBSERVE_SLOT_SYNC_VERSION = 170000
@@ -21,6 +21,8 @@ struct observe_slot {
     /* The slot has an xmin or a catalog_xmin, and so holds back vacuum. */
     bool has_xmin;
     bool failover, synced;
+    /* A WAL sender has the slot, or had it in the node's present role. `active` is also true while a slot is being advanced. */
+    bool streamed;
     /* 0: the slot reserves no WAL. */
     lsn_t restart_lsn;
     /* Set by observe_slots_take(). 0: the slot is active; it was never seen active. */
