@@ -22,6 +22,8 @@ enum { MEET_MS = 5000, DECIDE_MS = 10000, LOOK_MS = 10, HEAR_MAX = 64 /* in one 
 
 /* So long a writer may be missing before clients come to us all the same. */
 static const usec_t WRITER_WAIT = 3 * USEC_PER_SEC;
+/* Without etcd the other members must confirm the primary, which takes longer. */
+static const usec_t FAILSAFE_WAIT = 10 * USEC_PER_SEC;
 
 struct takeover {
     struct proxy *proxy;
@@ -223,10 +225,12 @@ static void on_look(uv_timer_t *h)
     struct takeover *t = h->data;
     struct proxy *p = t->proxy;
     const bool ready = has_writers(p) || !takeover_elder(t);
-    if (!ready && clock_now(clock_real()) - t->started_at < WRITER_WAIT)
+    const bool without_etcd = !ready && members_unheard(p->members);
+    const usec_t wait = without_etcd ? FAILSAFE_WAIT : WRITER_WAIT;
+    if (!ready && clock_now(clock_real()) - t->started_at < wait)
         return;
     uv_timer_stop(h);
-    if (!ready && members_unheard(p->members)) { /* only the other one knows a primary */
+    if (without_etcd) { /* only the other one knows a primary */
         log_error("daemon.failed", "cannot take over: etcd does not answer this process, which "
                                    "must read the current primary there");
         proxy_shutdown(p);
