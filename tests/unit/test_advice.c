@@ -19,6 +19,7 @@ static struct view v;
 static struct decide_memory m;
 static struct decide_policy p;
 static enum planned_state planned;
+static bool starts_primary;
 
 static void refuses(int i, enum health_verdict verdict, enum health_reason reason,
                     const char *sqlstate)
@@ -215,6 +216,12 @@ static void dead_manual_alone(void)
     p.mode = FAILOVER_MANUAL;
 }
 
+static void dead_starting(void)
+{
+    dead_alone();
+    starts_primary = true;
+}
+
 static void dead_quorum(void)
 {
     dead();
@@ -330,6 +337,7 @@ static const struct row {
     {dead_alone, "down-no-candidate", "no-candidate", "start it"},
     {dead_manual_alone, "down-manual", "no-candidate", "start it"},
     {dead_quorum, "down-quorum", "quorum", "pg1"},
+    {dead_starting, "down-no-candidate", "node-command", "node_command starts it"},
     {dead_unprotected, "down-quorum", "unprotected", "pg1"},
     {dead_paused, "down-planned", "paused", "tanist resume"},
     {dead_resumed, "down-planned", "resumed", "pg1"},
@@ -357,14 +365,19 @@ static void every_cause(void **state)
         decide_policy_default(&p);
         p.mode = FAILOVER_AUTOMATIC;
         planned = PLANNED_NONE;
+        starts_primary = false;
         const struct decide_publish what = {.writer = TOPO_NO_WRITER, .now = 10 * SEC};
         (void)decide_topology(&v, &m, &prev, &what, &next);
         r->world();
         v.drained = true;
         p.planned = planned != PLANNED_NONE;
         decide(&v, &m, &p, AUTHORITY_HELD, &next, 10 * SEC, &d);
-        const struct advice_facts f = {
-            .view = &v, .memory = &m, .decision = &d, .mode = p.mode, .planned = planned};
+        const struct advice_facts f = {.view = &v,
+                                       .memory = &m,
+                                       .decision = &d,
+                                       .mode = p.mode,
+                                       .planned = planned,
+                                       .starts_primary = starts_primary};
         const struct advice a = advise(&f);
         advice_text(&v, &a, text, sizeof(text));
         if (strcmp(decide_verdict_name(d.verdict), r->verdict) != 0 ||
