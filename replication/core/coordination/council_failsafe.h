@@ -16,6 +16,7 @@
  *    That one never confirms it again, so no new lease rests on it. A member stays listed while it may hold an old one.
  * 4. A restarted member confirms only the reign of its journal, and a leader journals a reign before it promotes.
  * 5. Versions without failsafe mode never confirm, and a line in the key `settings` keeps them from leading while there is a roster.
+ *    Version 0.1.0 does not read that key: it must not join a cluster that has a roster (doc/upgrading.md).
  *
  * Quorum mode needs neither leases nor rule 2. There a confirmation only lets a restarted member trust its journal. */
 #ifndef TANIST_CORE_COUNCIL_FAILSAFE_H
