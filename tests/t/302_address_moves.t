@@ -17,10 +17,11 @@ Load->prepare($c);
 my %port = map { $_ => $c->node($_)->port } $c->names;
 my %name = reverse %port;
 
+# Without slots and receiver_timeout to manage, tanist has no connection for actions before the address moves.
 sub start_tanist
 {
     my ($mode, %relays) = @_;
-    my $t = Tanist->new(cluster => $c, settings => { routing => { transaction_reads => 'primary' }, failover => { mode => $mode, receiver_timeout => 0 } });
+    my $t = Tanist->new(cluster => $c, settings => { routing => { transaction_reads => 'primary' }, failover => { mode => $mode, receiver_timeout => 0, manage_slots => 'off' } });
     $t->drop_section("node $_") for $c->names;
     $t->set("node $_", cluster => 'prod', host => '127.0.0.1', port => $relays{$_}->port) for keys %relays;
     $t->start(topology => 0);
