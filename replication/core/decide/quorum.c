@@ -212,6 +212,7 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
     const struct view *v = l->view;
     const lsn_t at = v->nodes[l->writer].obs.flush_lsn;
     const struct quorum_config *c = quorum_newest(r);
+    BUG_ON(!c);
     const int k = l->policy->k;
     const uint64_t allowed = quorum_allowed(v, l->policy, l->writer);
     const uint64_t good = allowed & suitable_nodes(v);
@@ -353,6 +354,7 @@ static bool yield_is_due(const struct quorum_record *r, struct quorum_watch *w,
 {
     const struct view_node *n = &l->view->nodes[l->writer];
     const struct quorum_config *c = quorum_newest(r);
+    BUG_ON(!c);
     const bool wanted = c->k && l->policy->yield_after;
     const lsn_t confirmed = wanted ? confirmed_lsn(r, l, c) : 0;
     if (!wanted || (confirmed && confirmed >= n->obs.flush_lsn)) {
