@@ -90,14 +90,15 @@ void roll_cancel(struct roll *r, const char *why)
 
 void roll_task_ended(struct roll *r, const struct view *v, const struct err *e)
 {
-    BUG_ON(!r->task_runs);
+    const int node = roll_node(r);
+    BUG_ON(!r->task_runs || node < 0);
     r->task_runs = false;
     if (!e->code || is(r, OPTIONAL))
         return;
     if (!r->why.code)
         err_set(&r->why, ERR_REFUSED, "%s %s: %s",
                 r->state == ROLL_SWITCHING ? "no switchover from" : "no restart of",
-                v->nodes[roll_node(r)].name, e->text);
+                v->nodes[node].name, e->text);
     r->state = ROLL_OVER;
 }
 
