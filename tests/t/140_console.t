@@ -58,7 +58,8 @@ my %columns = (
             repair repair_percent repair_note repair_error) ],
     LAG => [ qw(cluster node eligible reason lag_ms lag_bytes max_lag_ms max_lag_bytes resume_ms resume_bytes received_lsn replay_lsn writer_lsn
             streaming paused zone weight share ejected_ms returns_ms drained) ],
-    MEMBERS  => [ qw(cluster member address here decides since since_ms may_decide state writer permit_ms if_lost version reason may_write) ],
+    MEMBERS  => [ qw(cluster member address here decides since since_ms may_decide state writer permit_ms if_lost version reason may_write
+        failsafe etcd_bytes etcd_quota_bytes) ],
     EVENTS   => [ qw(time level event cluster node message id) ],
     FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms) ],
     PINS     => [ qw(id user database addr port node pin application_name) ],
