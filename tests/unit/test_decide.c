@@ -363,6 +363,10 @@ static void forked_off(void **state)
     p.mode = FAILOVER_FOLLOW;
     expect(DECIDE_SUCCEEDED, 1, false);
     p.mode = FAILOVER_AUTOMATIC;
+    /* The target of an interrupted switchover has answered beside its fenced predecessor. */
+    memcpy(m.target, "pg2", 4);
+    expect(DECIDE_SUCCEEDED, 1, false);
+    m.target[0] = '\0';
     v.nodes[0].health.last_ok = 4 * SEC;
     expect(DECIDE_SUCCEEDED, 1, false);
     m.writer_lsn = 1201; /* it lacks more than failover_max_lag */

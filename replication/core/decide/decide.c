@@ -330,7 +330,9 @@ static bool forked_off(const struct scene *s, const struct decide_policy *p, int
     const struct view_node *n = &s->v->nodes[i], *a = &s->v->nodes[s->announced];
     if (p->mode == FAILOVER_FOLLOW)
         return false;
-    if (n->primary_since && a->health.last_ok > n->primary_since && a->obs.role == ROLE_PRIMARY)
+    /* The old primary of an interrupted switchover answers beside the target, but is fenced. */
+    if (!is_target(s, i) && n->primary_since && a->health.last_ok > n->primary_since &&
+        a->obs.role == ROLE_PRIMARY)
         return true;
     return n->obs.flush_lsn < s->m->writer_lsn &&
            s->m->writer_lsn - n->obs.flush_lsn > p->failover_max_lag;
