@@ -44,12 +44,24 @@ static usec_t next_fault(struct sim *s)
     return (200 + (usec_t)sim_below(s, 3000)) * SIM_MS;
 }
 
+/* These planted bugs show only in a rare coincidence, so their runs have just the faults that make it. */
+static const uint32_t faults_of_bug[SIM_BUG_NR] = {
+    [SIM_BUG_SHORT_SWITCHOVER] =
+        1u << FAULT_SWITCHOVER | 1u << FAULT_SLOW_WAL | 1u << FAULT_CUT_REPLICA,
+    [SIM_BUG_NO_SETTLE] = 1u << FAULT_AIM | 1u << FAULT_DRAIN,
+    [SIM_BUG_NO_PREPARE] = 1u << FAULT_SWITCHOVER | 1u << FAULT_PAUSE_REPLAY,
+    [SIM_BUG_IGNORE_STALL] = 1u << FAULT_DISK,
+    [SIM_BUG_NO_SECOND_LOOK] = 1u << FAULT_CRASH | 1u << FAULT_SWITCHOVER,
+};
+
 void sim_faults_init(struct sim *s)
 {
     s->fault_kinds = 0;
     for (int f = 0; f < FAULT_NR; f++)
         if (sim_chance(s, f == FAULT_AIM || f == FAULT_REBUILD ? 60 : 35))
             s->fault_kinds |= 1u << f;
+    if (faults_of_bug[s->bug])
+        s->fault_kinds = faults_of_bug[s->bug];
     if (s->quorum.k) /* whoever promotes by hand takes the promise into his own hands */
         s->fault_kinds &= ~(1u << FAULT_HAND_PROMOTE);
     if (s->roll_limit) /* the roll changes the limits */

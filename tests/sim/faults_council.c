@@ -34,6 +34,9 @@ void sim_trouble_init(struct sim *s)
     for (int t = 0; t < TROUBLE_NR; t++)
         if (sim_chance(s, 45))
             s->trouble_kinds |= 1u << t;
+    /* That planted bug needs a daemon that stands still with an answer on its way. */
+    if (s->bug == SIM_BUG_NO_SECOND_LOOK)
+        s->trouble_kinds = 1u << TROUBLE_STOP;
     if (!s->quorum.k)
         s->trouble_kinds &= ~(1u << TROUBLE_PAUSE);
     s->store_only = sim_chance(s, 15);
