@@ -83,6 +83,19 @@ static struct node_repair_step step_within(int node, int seconds)
     node_repair_ended(&r, NODE_RESULT_##result, \
                       NODE_RESULT_##result == NODE_RESULT_DONE ? "" : "why", f.now)
 
+static void an_unseen_node_is_started_while_the_primary_is_fenced(void **state)
+{
+    (void)state;
+    v.nodes[NODE].seen = false;
+    v.nodes[NODE].timeline = 0;
+    v.nodes[NODE].obs = (struct observation){0};
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 9, REWIND);
+    ENDS(AGAIN);
+    v.nodes[PRIMARY].obs.read_only = true;
+    ASKS(NODE, 9, START_REPLICA);
+}
+
 static void a_stopped_replica_is_started_and_then_rewound(void **state)
 {
     (void)state;
@@ -335,6 +348,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_stopped_replica_is_started_and_then_rewound),
+        TEST(an_unseen_node_is_started_while_the_primary_is_fenced),
         TEST(an_old_primary_is_never_started_as_it_is),
         TEST(another_name_of_the_primary_is_not_rewound),
         TEST(a_diverged_replica_is_rewound),

@@ -244,7 +244,9 @@ static enum need need_of_other(const struct node_repair *r, const struct scene *
         return s->primary >= 0 && is_stuck(r, s) ? NEED_REWIND : NEED_TIME;
     if (s->primary < 0)
         return need_without_primary(r, s);
-    return on_timeline(s) && start_may_help(r, s) ? NEED_START_REPLICA : NEED_REWIND;
+    /* A new leader may never have seen the node, and a fenced primary allows no rewind. */
+    const bool unknown = !s->n->seen && s->f->view->nodes[s->primary].obs.read_only;
+    return (on_timeline(s) || unknown) && start_may_help(r, s) ? NEED_START_REPLICA : NEED_REWIND;
 }
 
 /* ---- steps ---- */
