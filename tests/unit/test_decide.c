@@ -365,8 +365,10 @@ static void forked_off(void **state)
     p.mode = FAILOVER_AUTOMATIC;
     /* The target of an interrupted switchover has answered beside its fenced predecessor. */
     memcpy(m.target, "pg2", 4);
+    m.step = FAILOVER_PROMOTING;
     expect(DECIDE_SUCCEEDED, 1, false);
     m.target[0] = '\0';
+    m.step = 0;
     v.nodes[0].health.last_ok = 4 * SEC;
     expect(DECIDE_SUCCEEDED, 1, false);
     m.writer_lsn = 1201; /* it lacks more than failover_max_lag */
