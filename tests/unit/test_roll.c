@@ -243,6 +243,10 @@ static void replica_leaves_the_quorum_first(void **state)
     (void)step();
     assert_int_equal(r.state, ROLL_SETTLING);
     in.quorum_safe = true;
+    in.members = BIT(1);
+    (void)step();
+    assert_int_equal(r.state, ROLL_SETTLING);
+    in.members = BIT(1) | BIT(2);
     (void)step();
     assert_int_equal(step(), ROLL_TASK_NONE);
     in.members = BIT(2);

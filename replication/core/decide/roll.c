@@ -131,6 +131,9 @@ static const char *lacks_to_settle(const struct roll *r, const struct roll_input
         return "does not serve";
     if (r->plan.counted && !in->quorum_safe)
         return "has no quorum that makes a failover safe";
+    /* A replica that cannot replay after the primary's restart could not join any more. */
+    if (r->at == 0 && __builtin_popcountll(in->members) < r->plan.min_members)
+        return "has no member of its quorum to spare";
     for (int at = 0; at < r->plan.n; at++) {
         *node = r->plan.nodes[at];
         const char *lack =

@@ -120,6 +120,7 @@ static int check_quorum(const struct roll_facts *f, uint64_t replicas, struct ro
     const uint64_t members = f->quorum->k ? members_of(f, replicas, f->primary) : 0;
     const int n = __builtin_popcountll(members);
     p->counted = members && n >= f->quorum->k;
+    p->min_members = n > f->quorum->k ? f->quorum->k + 1 : 0;
     /* A quorum that is short of members keeps drained ones. */
     if (n < f->quorum->k)
         p->needed = replicas & quorum_allowed(f->view, f->quorum, f->primary);

@@ -53,6 +53,8 @@ struct roll_plan {
     uint64_t pausing;
     /* Quorum mode: the replicas can form a quorum; and these are needed for it, so that it has to yield. */
     bool counted;
+    /* So many replicas must be members of the quorum before the first restart. */
+    int min_members;
     uint64_t needed;
 };
 
