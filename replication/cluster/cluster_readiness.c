@@ -49,6 +49,7 @@ static bool has_leader(const struct cluster *c, usec_t now)
     const struct council *k = c->council;
     if (cluster_authority(c) == AUTHORITY_HELD)
         return true;
+    BUG_ON(!k);
     return k->decider[0] && k->decider_boot != k->self.boot &&
            now - k->decider_changed_at < k->policy.vacancy;
 }

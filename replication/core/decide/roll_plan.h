@@ -53,9 +53,9 @@ struct roll_plan {
     uint64_t pausing;
     /* Quorum mode: the replicas can form a quorum; and these are needed for it, so that it has to yield. */
     bool counted;
+    uint64_t needed;
     /* So many replicas must be members of the quorum before the first restart. */
     int min_members;
-    uint64_t needed;
 };
 
 /* Returns 0, or ERR_REFUSED with what to do first. */
