@@ -39,11 +39,16 @@ static void log_verdict(struct cluster *c, const struct decision *d)
                      d->verdict != DECIDE_NONE && d->verdict != DECIDE_NO_AUTHORITY;
     const char *writer = d->writer >= 0 ? c->view.nodes[d->writer].name : NULL;
     const char *veto = d->vetoed_by >= 0 ? c->view.nodes[d->vetoed_by].name : NULL;
+    char why[512];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof(why));
+    if (d->verdict == DECIDE_DOWN_NO_CANDIDATE)
+        candidate_reasons(&c->view, &d->candidates, cluster_last_primary(c), &b);
     c->said = d->verdict;
     log_event(bad ? LOG_WARNING : LOG_INFO, "decide.verdict",
               LOG_KV({"cluster", c->conf.name}, {"verdict", decide_verdict_name(d->verdict)},
                      {"writer", writer}, {"vetoed_by", veto}),
-              4, "%s", decide_verdict_text(d->verdict));
+              4, "%s%s%s", decide_verdict_text(d->verdict), b.n ? ": " : "", why);
 }
 
 /* Anti-flap. Another pause after a command said no: it is not asked ten times in a second. */

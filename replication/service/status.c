@@ -259,10 +259,7 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
             : c->decide_policy.mode == FAILOVER_AUTOMATIC ? ""
                                                           : "; by command only: failover.mode");
     } else if (reason == FAILOVER_NO_CANDIDATE) {
-        for (int i = 0; i < c->view.n_nodes; i++)
-            if (i != cluster_last_primary(c))
-                strbuf_addf(&b, "%s%s %s", b.n ? "; " : "", c->view.nodes[i].name,
-                            candidate_reason_text(list->reason[i]));
+        candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
     } else if (reason == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY) {
         strbuf_adds(&b, decide_verdict_text(c->decision.verdict));
     } else {

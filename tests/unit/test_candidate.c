@@ -86,6 +86,11 @@ static void refilling(void **state)
     v.nodes[1].obs.restores = true; /* from the archive */
     expect(&r, 1, CANDIDATE_OK);
     v.nodes[1].obs.restores = false;
+    v.nodes[1].obs.segment_size = 1024;
+    expect(&r, 1, CANDIDATE_REFILLING);
+    v.nodes[1].obs.replay_lsn = 1024; /* a WAL switch */
+    expect(&r, 1, CANDIDATE_OK);
+    v.nodes[1].obs.replay_lsn = was.receive_lsn + 1;
     v.nodes[1].obs.receive_lsn = 0; /* it never streamed since its start */
     expect(&r, 1, CANDIDATE_OK);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 enum { PG_VERSION_MIN = 130000 };
 
@@ -14,10 +15,12 @@ static uint64_t missing_bytes(const struct view *v, int i, lsn_t writer_lsn)
 
 /* A receiver that goes over to a new timeline begins with the start of a segment, in a new file. A promotion reads the last
  * replayed record again, there, and PANICs if that file does not reach so far. Source: FinishWalRecovery in xlogrecovery.c,
- * RequestXLogStreaming in walreceiverfuncs.c. What came from an archive was not received either, but its file is whole. */
+ * RequestXLogStreaming in walreceiverfuncs.c. What came from an archive was not received either, but its file is whole.
+ * The replay of a WAL switch jumps to the end of the segment, over padding that a failed primary may never send. */
 static bool refilling(const struct observation *o)
 {
-    return o->receive_lsn != 0 && o->receive_lsn < o->replay_lsn && !o->restores;
+    const bool switched = o->segment_size != 0 && o->replay_lsn % o->segment_size == 0;
+    return o->receive_lsn != 0 && o->receive_lsn < o->replay_lsn && !o->restores && !switched;
 }
 
 /* A replica whose limits are below the primary's pauses its replay at the record that tells it so, and shuts down when it is
@@ -242,4 +245,15 @@ const char *candidate_reason_name(enum candidate_reason r)
 const char *candidate_reason_text(enum candidate_reason r)
 {
     return (unsigned)r < CANDIDATE_NR ? reasons[r].text : "is in an invalid state";
+}
+
+void candidate_reasons(const struct view *v, const struct candidate_list *list, int primary,
+                       struct strbuf *out)
+{
+    BUG_ON(primary >= v->n_nodes);
+    const size_t start = out->n;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (i != primary)
+            strbuf_addf(out, "%s%s %s", out->n > start ? "; " : "", v->nodes[i].name,
+                        candidate_reason_text(list->reason[i]));
 }

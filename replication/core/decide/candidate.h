@@ -73,4 +73,10 @@ int candidate_compare(const struct view *v, int a, int b);
 const char *candidate_reason_name(enum candidate_reason r);
 const char *candidate_reason_text(enum candidate_reason r);
 
+struct strbuf;
+
+/* Appends the name and the reason of each node but `primary`, separated by semicolons. The list must be a ranking of v. */
+void candidate_reasons(const struct view *v, const struct candidate_list *list, int primary,
+                       struct strbuf *out);
+
 #endif

@@ -71,7 +71,7 @@ const char OBSERVE_SQL[] =
     " (extract(epoch FROM current_setting('wal_writer_delay')::interval) * 1000000)::bigint,"
     " current_setting('allow_alter_system', true) = 'off',"
     " NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'execute'),"
-    " p.pending,"
+    " p.pending, pg_size_bytes(current_setting('wal_segment_size')),"
     " current_setting('max_connections'), current_setting('max_worker_processes'),"
     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
     " current_setting('max_locks_per_transaction')"
@@ -134,6 +134,7 @@ enum column {
     COL_NO_ALTER_SYSTEM,
     COL_NO_PROMOTE,
     COL_PENDING_RESTART,
+    COL_SEGMENT_SIZE,
     COL_LIMITS,
     COL_NR = COL_LIMITS + OBSERVE_LIMITS
 };
@@ -311,6 +312,7 @@ int observe_parse(const char *const *fields, int n, struct observation *out, str
     o.insert_lsn = row_lsn(&r, COL_INSERT);
     o.receive_lsn = row_lsn(&r, COL_RECEIVE);
     o.replay_lsn = row_lsn(&r, COL_REPLAY);
+    o.segment_size = (uint32_t)row_u64(&r, COL_SEGMENT_SIZE, UINT32_MAX);
     o.replay_paused = row_bool(&r, COL_PAUSED);
     o.flush_due = row_bool(&r, COL_WRITING);
     parse_receiver(&r, &o);
