@@ -220,6 +220,7 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
 {
     struct probe *p = arg;
     if (!r && (fail != PGCONN_SERVER || !pgconn_usable(p->conn))) {
+        p->result.obs.flush_due |= fail == PGCONN_TIMEOUT;
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }

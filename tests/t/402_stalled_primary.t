@@ -34,8 +34,11 @@ subtest 'mode automatic: a replica takes over' => sub {
     $t->wait_candidates(qw(pg2 pg3));
     $c->wait_catchup;
     my $mark = $t->log_offset;
-    my $hang = $c->hang_wal('pg1');
     my $client = $t->wire;
+    my $writer = Wire->connect(host => $c->node('pg1')->host, port => $c->node('pg1')->port, user => 'postgres');
+    my $hang = $c->hang_wal('pg1');
+    # The WAL buffers of a busy primary are full at once, and then the heartbeat hangs as well.
+    $writer->send_message('Q', Wire::cstr(q{SELECT pg_logical_emit_message(false, 'test', repeat('x', 2000000))}));
     $client->send_message('Q', Wire::cstr('INSERT INTO t VALUES (2)'));
     my $done = $t->wait_for_event('failover.done', $mark);
     ok($done, 'a failover happens while the replicas still receive keepalive messages');

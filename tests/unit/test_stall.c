@@ -116,6 +116,20 @@ static void replicas_are_evidence(void **state)
     }
 }
 
+/* A busy primary: the replicas are ahead of the last good probe, and each later probe hangs in its heartbeat. */
+static void hanging_heartbeats_are_evidence(void **state)
+{
+    (void)state;
+    probe(OBSERVE_OK, true, 0);
+    for (int k = 0; k < 30; k++) {
+        keepalive(1008);
+        probe(OBSERVE_TIMEOUT, true, 8);
+    }
+    assert_true(stalled());
+    probe(OBSERVE_TIMEOUT, true, 16);
+    assert_false(stalled());
+}
+
 static void nothing_vetoes_the_failover(void **state)
 {
     (void)state;
@@ -139,6 +153,7 @@ int main(void)
         cmocka_unit_test_setup(the_stall_lasts_while_wal_is_unflushed, set_up),
         cmocka_unit_test_setup(no_false_alarm, set_up),
         cmocka_unit_test_setup(replicas_are_evidence, set_up),
+        cmocka_unit_test_setup(hanging_heartbeats_are_evidence, set_up),
         cmocka_unit_test_setup(nothing_vetoes_the_failover, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

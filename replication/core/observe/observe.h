@@ -82,7 +82,8 @@ struct observation {
     bool delayed;              /* replica: it replays late on purpose (recovery_min_apply_delay) */
     /* primary_slot_name. */
     char primary_slot[TOPO_NAME_MAX];
-    /* Primary: a heartbeat followed this answer, or a process was writing WAL. */
+    /* Primary: a heartbeat followed this answer, or a process was writing WAL. A probe that timed out after this was set has the
+     * positions of its answer. */
     bool flush_due;
     usec_t wal_writer_delay;
     uint32_t limits[OBSERVE_LIMITS];

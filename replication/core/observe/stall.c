@@ -31,10 +31,11 @@ static struct evidence evidence_of_replicas(const struct view *v, int primary)
     return e;
 }
 
-bool stall_judge(struct view *v, int i, bool answered, usec_t timeout)
+bool stall_judge(struct view *v, int i, const struct observation *probe, usec_t timeout)
 {
     BUG_ON(i < 0 || i >= v->n_nodes);
-    const struct observation *o = &v->nodes[i].obs;
+    const bool answered = probe->outcome == OBSERVE_OK || probe->flush_due;
+    const struct observation *o = answered ? probe : &v->nodes[i].obs;
     struct stall *s = &v->nodes[i].stall;
     if (!timeout || !v->nodes[i].seen || o->role != ROLE_PRIMARY) {
         *s = (struct stall){0};

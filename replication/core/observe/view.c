@@ -207,8 +207,7 @@ bool view_observe(struct view *v, int i, const struct health_policy *p, const st
     const struct health was = *h;
     const bool changed = take_probe(v, i, p, o), answered = o->outcome == OBSERVE_OK;
     /* Any other outcome tells better what is wrong with the node. */
-    if ((!answered && o->outcome != OBSERVE_TIMEOUT) ||
-        !stall_judge(v, i, answered, p->stall_timeout))
+    if ((!answered && o->outcome != OBSERVE_TIMEOUT) || !stall_judge(v, i, o, p->stall_timeout))
         return changed;
     health_stalled(h, &was, o->received_at);
     return was.reason != HEALTH_STALLED;
