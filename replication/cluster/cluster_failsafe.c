@@ -1,6 +1,7 @@
 #include "cluster_failsafe.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,15 +16,29 @@
 static const usec_t TIMEOUT = 2 * USEC_PER_SEC, CONNECT_PAUSE = 200 * USEC_PER_MS;
 static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
 
-enum { FILE_PATH_MAX = 1024 };
+enum { FILE_PATH_MAX = 1024, PARAMETER_MAX = 32 };
 
-/* Any role may set an application_name, so only sessions of the monitoring role count. The position fails on a replica. */
-static const char POST_SQL[] =
+/* A revoked roster is marked by an empty large object with the OID $1. It is durable, and needs neither a table nor a privilege. */
+#define IS_REVOKED                                                                           \
+    "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = $1::pg_catalog.oid " \
+    "AND pg_catalog.pg_get_userbyid(lomowner) = SESSION_USER)"
+/* Any role may set an application_name, so only sessions of the monitoring role count. */
+#define IS_MEMBER \
+    "a.usename = SESSION_USER AND a.application_name LIKE '" FAILSAFE_MESSAGE_PREFIX "%'"
+
+/* Both queries fail on a replica, which has no flush position. This one returns no row if the roster is revoked. */
+static const char MESSAGE_SQL[] =
     "SELECT pg_catalog.pg_current_wal_flush_lsn(), a.pid, a.application_name "
-    "FROM pg_catalog.set_config('application_name', $1, false) "
-    "LEFT JOIN pg_catalog.pg_stat_activity a ON a.usename = SESSION_USER "
-    "AND a.pid <> pg_catalog.pg_backend_pid() "
-    "AND a.application_name LIKE '" FAILSAFE_POST_PREFIX "%'";
+    "FROM pg_catalog.set_config('application_name', $2, false) "
+    "LEFT JOIN pg_catalog.pg_stat_activity a ON " IS_MEMBER
+    " AND a.pid <> pg_catalog.pg_backend_pid() WHERE NOT " IS_REVOKED;
+/* The first column is NULL while members send messages: a revocation would stop their writes. */
+static const char REVOKE_SQL[] =
+    "SELECT CASE WHEN " IS_REVOKED " THEN $1 "
+    "WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MEMBER
+    " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval) "
+    "THEN pg_catalog.lo_create($1) END, pg_catalog.pg_current_wal_flush_lsn(), "
+    "pg_catalog.set_config('synchronous_commit', 'local', true)";
 
 /* ---- the file ---- */
 
@@ -32,7 +47,7 @@ static void file_path(const struct cluster *c, char path[FILE_PATH_MAX])
     snprintf(path, FILE_PATH_MAX, "%s/%s.failsafe", c->state_dir, c->conf.name);
 }
 
-/* A file that cannot be read is as good as none: with a new id this member confirms nothing that it has confirmed before. */
+/* An unreadable file counts as missing. That is safe: with a new id this member is in no old roster. */
 static void recall(struct cluster *c)
 {
     char path[FILE_PATH_MAX], text[FAILSAFE_TEXT_MAX] = "";
@@ -81,7 +96,7 @@ void cluster_failsafe_save(struct cluster *c)
     s->save_at = clock_now(c->clock) + SAVE_PAUSE;
 }
 
-/* A journal that cannot be written no longer tells that the file's reign is over. A full disk still lets the file be cut. */
+/* A stale journal would let a restarted member confirm an old primary. Truncating this file prevents that, also on a full disk. */
 static void void_stale_file(const struct cluster *c)
 {
     const struct failsafe *f = &c->council->failsafe;
@@ -105,7 +120,7 @@ void cluster_failsafe_close(struct cluster *c)
     s->conn = NULL;
 }
 
-/* A session whose post has failed is not used again: the counter must follow an answer. */
+/* The session is closed after a failure, because each counter must follow the answer to the one before. */
 static void on_failure(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct cluster *c = arg;
@@ -124,8 +139,8 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
         cluster_mark_dirty(arg);
 }
 
-static void on_posted(void *arg, const struct pgresult *r, const struct err *e,
-                      enum pgconn_fail fail)
+static void on_messages(void *arg, const struct pgresult *r, const struct err *e,
+                        enum pgconn_fail fail)
 {
     struct cluster *c = arg;
     struct failsafe_answer a = {0};
@@ -133,18 +148,65 @@ static void on_posted(void *arg, const struct pgresult *r, const struct err *e,
         on_failure(c, e, fail);
         return;
     }
+    if (!pgresult_rows(r)) {
+        on_failure(c, &(struct err){.text = "a new member has revoked the roster"}, fail);
+        return;
+    }
     c->seat.failsafe.trouble[0] = '\0';
     for (int i = 0; i < pgresult_rows(r) && a.n_rows < FAILSAFE_SESSIONS_MAX; i++) {
         const char *lsn = pgresult_text(r, i, 0), *pid = pgresult_text(r, i, 1);
-        const char *post = pgresult_text(r, i, 2);
+        const char *message = pgresult_text(r, i, 2);
         int64_t number;
-        if (!lsn || !lsn_parse(lsn, &a.lsn) || !pid || !post || !str_to_i64(pid, &number))
+        if (!lsn || !lsn_parse(lsn, &a.lsn) || !pid || !message || !str_to_i64(pid, &number))
             continue;
         a.rows[a.n_rows].pid = (int)number;
-        (void)str_copy(a.rows[a.n_rows++].post, FAILSAFE_POST_MAX, post);
+        (void)str_copy(a.rows[a.n_rows++].message, FAILSAFE_MESSAGE_MAX, message);
     }
     failsafe_learn(c->council, &a, &c->memory, clock_now(c->clock));
     cluster_mark_dirty(c);
+}
+
+static void on_revoked(void *arg, const struct pgresult *r, const struct err *e,
+                       enum pgconn_fail fail)
+{
+    struct cluster *c = arg;
+    if (!r) {
+        on_failure(c, e, fail);
+        return;
+    }
+    c->seat.failsafe.trouble[0] = '\0';
+    if (pgresult_rows(r) != 1 || !pgresult_text(r, 0, 0))
+        return;
+    failsafe_revoked(c->council);
+    log_event(LOG_WARNING, "failsafe.revoked", LOG_KV({"cluster", c->conf.name}), 1,
+              "no member of the roster uses etcd or the primary, so this tanist may lead; large "
+              "object %s on the primary keeps those members from writing without etcd",
+              pgresult_text(r, 0, 0));
+    cluster_mark_dirty(c);
+}
+
+/* The high bit keeps the OID away from 0, and from those that a young server has assigned. */
+static void format_oid(char oid[PARAMETER_MAX], uint64_t mark)
+{
+    snprintf(oid, PARAMETER_MAX, "%" PRIu32, (uint32_t)(mark >> 32) | UINT32_C(0x80000000));
+}
+
+static void send_query(struct cluster *c, usec_t now)
+{
+    struct council *k = c->council;
+    char oid[PARAMETER_MAX], text[FAILSAFE_MESSAGE_MAX];
+    const char *params[] = {oid, text};
+    struct pgconn_query q = {
+        .sql = MESSAGE_SQL, .params = params, .n_params = 2, .timeout = TIMEOUT};
+    if (failsafe_message(k, now, text)) {
+        format_oid(oid, k->failsafe.record.roster.mark);
+        pgconn_query(c->seat.failsafe.conn, &q, on_messages, c);
+    } else if (failsafe_revoke(k, now)) {
+        format_oid(oid, k->failsafe.revoking.mark);
+        snprintf(text, sizeof(text), "%lld ms", (long long)(council_patience(k) / USEC_PER_MS));
+        q.sql = REVOKE_SQL;
+        pgconn_query(c->seat.failsafe.conn, &q, on_revoked, c);
+    }
 }
 
 static void open_session(struct cluster *c, const struct node *n)
@@ -164,18 +226,14 @@ static void keep_session(struct cluster *c)
     struct cluster_failsafe *s = &c->seat.failsafe;
     const usec_t now = clock_now(c->clock);
     const int i = failsafe_node(c->council, &c->view, &c->memory, now);
-    char post[FAILSAFE_POST_MAX];
-    const char *params[] = {post};
-    const struct pgconn_query q = {
-        .sql = POST_SQL, .params = params, .n_params = 1, .timeout = TIMEOUT};
     if (s->conn && (i < 0 || !node_owns(c->nodes[i], s->node, s->conn)))
         cluster_failsafe_close(c);
     if (i < 0)
         s->trouble[0] = '\0';
     else if (!s->conn)
         open_session(c, c->nodes[i]);
-    else if (pgconn_usable(s->conn) && failsafe_post(c->council, now, post))
-        pgconn_query(s->conn, &q, on_posted, c);
+    else if (pgconn_usable(s->conn))
+        send_query(c, now);
 }
 
 /* ---- reports ---- */
@@ -200,11 +258,14 @@ static void describe_excluded(const struct cluster *c, struct strbuf *b)
     const struct roster *r = &c->council->failsafe.roster;
     strbuf_addf(b,
                 "this tanist cannot be the leader: earlier members may be writing in failsafe "
-                "mode. Let one of them reach etcd; if all are gone for good, delete the key "
-                "%s/%s/failsafe. They are",
+                "mode. It leads once one of them reaches etcd, or the primary shows that none is "
+                "left. If they and the primary are gone for good, delete the key %s/%s/failsafe. "
+                "They are",
                 c->seat.agree.prefix, c->conf.name);
     for (int i = 0; i < r->n; i++)
         strbuf_addf(b, "%s %s", i ? "," : "", r->members[i].name);
+    if (c->seat.failsafe.trouble[0])
+        strbuf_addf(b, ". The primary cannot be asked: %s", c->seat.failsafe.trouble);
 }
 
 bool cluster_failsafe_describe(const struct cluster *c, struct strbuf *b)
@@ -222,7 +283,7 @@ bool cluster_failsafe_describe(const struct cluster *c, struct strbuf *b)
     return true;
 }
 
-/* A member that starts or joins is waiting or excluded for a moment, which is no news. */
+/* A member that starts or joins is waiting or excluded for a moment, which is not logged. */
 static void log_state(struct cluster *c)
 {
     static const struct {
@@ -232,7 +293,7 @@ static void log_state(struct cluster *c)
     } states[FAILSAFE_STATE_NR] = {
         [FAILSAFE_ACTIVE] = {"failsafe.active" /* event */, LOG_WARNING, 0},
         [FAILSAFE_WAITING] = {"failsafe.waiting" /* event */, LOG_ERROR, 2 * USEC_PER_SEC},
-        [FAILSAFE_EXCLUDED] = {"failsafe.excluded" /* event */, LOG_ERROR, 3 * USEC_PER_SEC},
+        [FAILSAFE_EXCLUDED] = {"failsafe.excluded" /* event */, LOG_ERROR, 4 * USEC_PER_SEC},
     };
     struct cluster_failsafe *s = &c->seat.failsafe;
     const usec_t now = clock_now(c->clock);
@@ -251,7 +312,8 @@ static void log_state(struct cluster *c)
                   "%s", text);
 }
 
-/* Another manager promotes without asking the members. A retired process is in follow mode only by name. */
+/* In follow mode another manager promotes without asking the members. A process that was replaced by a restart is put into follow
+ * mode too, but keeps its setting. */
 bool cluster_failsafe_enabled(const struct cluster *c)
 {
     if (c->retired)
@@ -264,7 +326,7 @@ void cluster_failsafe_tick(struct cluster *c)
     struct council *k = c->council;
     if (c->closing || c->seat.parting)
         return;
-    /* The process that has failed to take over may have promised, and changed the file. */
+    /* The new process of a failed restart may have confirmed leases, and changed the file. */
     if (k->failsafe.retired && !c->retired && c->state_dir[0])
         recall(c);
     k->failsafe.retired = c->retired;

@@ -13,14 +13,14 @@ struct pgconn;
 struct cluster_failsafe {
     /* The setting. */
     bool wanted;
-    /* Owned; NULL: there is no session. `node` is the name of the node that it leads to. */
+    /* Owned; NULL: there is no session. `node` is the name of the node that it is connected to. */
     struct pgconn *conn;
     char node[TOPO_NAME_MAX];
     /* After a failure: when to connect, and when to write the file, again. */
     usec_t connect_at, save_at;
     /* Why the last session failed; empty: it did not. */
     char trouble[ERR_TEXT_MAX];
-    /* The present state, since when it lasts, and the last one that the log knows. */
+    /* The present state, the last one that was logged, and when the present one began. */
     enum failsafe_state state, logged;
     usec_t since;
 };
@@ -31,7 +31,7 @@ void cluster_failsafe_load(struct cluster *c);
 void cluster_failsafe_save(struct cluster *c);
 /* Returns true if the configuration and the mode let this member take part. */
 bool cluster_failsafe_enabled(const struct cluster *c);
-/* Opens or closes the session, sends the post that is due, and logs changes. */
+/* Opens or closes the session, sends the message or revocation that is due, and logs changes. */
 void cluster_failsafe_tick(struct cluster *c);
 /* Closes the session. */
 void cluster_failsafe_close(struct cluster *c);

@@ -148,6 +148,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_OLD_SESSION] = "old-session",
         [SIM_BUG_BROKEN_PROMISE] = "broken-promise",
         [SIM_BUG_NEWCOMER_LEADS] = "newcomer-leads",
+        [SIM_BUG_REVOKED_CONFIRMS] = "revoked-confirms",
         [SIM_BUG_STALE_POST] = "stale-post",
         [SIM_BUG_MAJORITY_CONFIRMS] = "majority-confirms",
         [SIM_BUG_NO_FAILSAFE] = "no-failsafe",

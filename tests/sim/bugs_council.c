@@ -70,7 +70,7 @@ void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d)
         confirming += f->sessions[i].confirms;
     if ((s->bug == SIM_BUG_STALE_POST && confirming == f->record.roster.n) ||
         (s->bug == SIM_BUG_MAJORITY_CONFIRMS && 2 * (1 + f->n_sessions) > f->record.roster.n))
-        f->confirmed_at = f->posted_at;
+        f->confirmed_at = f->message_at;
     if (s->bug == SIM_BUG_NO_FAILSAFE)
         f->confirmed_at = 0;
 }

@@ -2,6 +2,7 @@
  * replication/cluster/cluster_failsafe.c. A session that its daemon has left stays on the node, as after the loss of a host. */
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "manager.h"
 
@@ -17,13 +18,35 @@ void sim_failsafe_init(struct sim *s)
     /* The mode is a second guard against these bugs, and would hide them in most runs. */
     const bool hides = s->bug == SIM_BUG_GONE_IS_DRAINED || s->bug == SIM_BUG_TIMEOUT_IS_NO ||
                        s->bug == SIM_BUG_NO_SECOND_LOOK;
-    const uint32_t kind = hides ? 0 : prng_below(&prng, 100);
+    const uint32_t drawn = hides ? 0 : prng_below(&prng, 100);
+    const uint32_t kind = s->bug == SIM_BUG_REVOKED_CONFIRMS ? 99 : drawn;
     for (int i = 0; i < s->n_daemons; i++)
         s->store.failsafe[i].on =
             kind >= 25 && (kind >= 30 || i > 0) && s->decide.mode != FAILOVER_FOLLOW;
     s->store.outage = kind < 45 ? OUTAGE_NONE : (enum sim_outage)(1 + prng_below(&prng, 3));
     s->store.outage_at = (3000 + (usec_t)prng_below(&prng, 9000)) * SIM_MS;
     s->store.spared = (int)prng_below(&prng, (uint32_t)s->n_daemons);
+    if (s->bug == SIM_BUG_REVOKED_CONFIRMS || (!s->bug && kind >= 30 && kind < 37))
+        s->store.outage = OUTAGE_REVOKED;
+    else if (!s->bug && kind >= 37 && kind < 45)
+        s->store.outage = OUTAGE_REPLACED;
+}
+
+void sim_failsafe_replace(struct sim *s, struct sim_daemon *d)
+{
+    sim_faults_crash(s, d);
+    s->store.failsafe[d->index].file = (struct failsafe_record){0};
+    d->durable = (struct decide_memory){0};
+    d->durable_mark = (struct council_mark){0};
+    memset(&d->seen, 0, sizeof(d->seen));
+}
+
+/* The operator deletes the roster only if there is no primary on which a new daemon could revoke it. */
+static bool needs_operator(const struct sim *s)
+{
+    const int w = view_find(&s->names, s->store.state.writer);
+    return s->healed && s->store.outage == OUTAGE_REPLACED &&
+           (w < 0 || !s->nodes[w].up || s->nodes[w].recovery);
 }
 
 void sim_failsafe_save(struct sim *s, struct sim_daemon *d)
@@ -58,41 +81,91 @@ void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
     if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || council_difference(k) || k->risk ||
         d->m.topology.writer < 0)
         s->store.unready_at = s->now;
-    if (node != f->node || (f->request && now - k->failsafe.posted_at > TIMEOUT))
+    if (state == FAILSAFE_EXCLUDED && needs_operator(s))
+        k->failsafe.released = k->failsafe.roster.mark;
+    if (node != f->node || (f->request && now - k->failsafe.message_at > TIMEOUT))
         f->session = 0;
     if (!f->session) {
         f->request = 0;
         f->node = node;
         f->session = node < 0 ? 0 : sim_id(s);
     }
-    if (node < 0 || f->request || !failsafe_post(k, now, f->post))
+    if (node < 0 || f->request)
         return;
-    sim_bugs_promised(s, d);
+    if (failsafe_message(k, now, f->message)) {
+        f->mark = k->failsafe.record.roster.mark;
+        sim_bugs_promised(s, d);
+    } else if (failsafe_revoke(k, now)) {
+        f->mark = k->failsafe.revoking.mark;
+        f->message[0] = '\0';
+    } else {
+        return;
+    }
     f->request = sim_id(s);
     if (sim_send(s, sim_manager_end(d->index), node, &delay))
         sim_push(s, delay,
                  (struct sim_event){.kind = SIM_EV_POST_AT, .daemon = d->index, .id = f->request});
 }
 
-static void post_arrives(struct sim *s, const struct sim_event *ev)
+static bool is_revoked(const struct sim_store *t, const struct sim_failsafe *f)
 {
-    struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
+    for (int i = 0; i < t->n_revoked; i++)
+        if (t->revoked[i].node == f->node && t->revoked[i].mark == f->mark)
+            return true;
+    return false;
+}
+
+/* Returns false while other daemons send messages. */
+static bool revoke_roster(struct sim *s, int daemon)
+{
+    struct sim_store *t = &s->store;
+    const struct sim_failsafe *f = &t->failsafe[daemon];
+    if (is_revoked(t, f))
+        return true;
+    for (int i = 0; i < s->n_daemons; i++) {
+        const struct sim_message *p = &t->failsafe[i].shown;
+        if (p->pid && p->node == f->node && p->inc == s->nodes[f->node].incarnation &&
+            s->now - p->at < council_patience(&s->daemons[daemon].m.seat.k))
+            return false;
+    }
+    BUG_ON(t->n_revoked == SIM_REVOKED_MAX);
+    sim_trace(s, "t%d revokes the roster on node %d", daemon, f->node);
+    t->revoked[t->n_revoked].node = f->node;
+    t->revoked[t->n_revoked++].mark = f->mark;
+    return true;
+}
+
+/* Returns false if the roster is revoked. */
+static bool exchange_messages(struct sim *s, int daemon)
+{
+    struct sim_failsafe *f = &s->store.failsafe[daemon];
+    const struct sim_node *n = &s->nodes[f->node];
+    if (is_revoked(&s->store, f) && s->bug != SIM_BUG_REVOKED_CONFIRMS)
+        return false;
+    f->shown = (struct sim_message){
+        .node = f->node, .inc = n->incarnation, .pid = (int)f->session, .at = s->now};
+    (void)str_copy(f->shown.text, sizeof(f->shown.text), f->message);
+    f->answer.lsn = n->flush;
+    f->answer.n_rows = 0;
+    for (int i = 0; i < s->n_daemons; i++) {
+        const struct sim_message *p = &s->store.failsafe[i].shown;
+        if (i == daemon || !p->pid || p->node != f->node || p->inc != n->incarnation)
+            continue;
+        f->answer.rows[f->answer.n_rows].pid = p->pid;
+        (void)str_copy(f->answer.rows[f->answer.n_rows++].message, FAILSAFE_MESSAGE_MAX, p->text);
+    }
+    return true;
+}
+
+static void request_arrives(struct sim *s, const struct sim_event *ev)
+{
+    const struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
     const struct sim_node *n = &s->nodes[f->node];
     struct sim_event back = *ev;
     usec_t delay;
     if (!n->up || n->frozen || n->dead_host || n->recovery)
         return;
-    f->shown = (struct sim_post){.node = f->node, .inc = n->incarnation, .pid = (int)f->session};
-    (void)str_copy(f->shown.text, sizeof(f->shown.text), f->post);
-    f->answer.lsn = n->flush;
-    f->answer.n_rows = 0;
-    for (int i = 0; i < s->n_daemons; i++) {
-        const struct sim_post *p = &s->store.failsafe[i].shown;
-        if (i == ev->daemon || !p->pid || p->node != f->node || p->inc != n->incarnation)
-            continue;
-        f->answer.rows[f->answer.n_rows].pid = p->pid;
-        (void)str_copy(f->answer.rows[f->answer.n_rows++].post, FAILSAFE_POST_MAX, p->text);
-    }
+    back.a = f->message[0] ? exchange_messages(s, ev->daemon) : revoke_roster(s, ev->daemon);
     back.kind = SIM_EV_POST_BACK;
     if (sim_send(s, f->node, sim_manager_end(ev->daemon), &delay))
         sim_push(s, delay, back);
@@ -105,11 +178,15 @@ void sim_failsafe_event(struct sim *s, const struct sim_event *ev)
     if (!f->session || f->request != ev->id)
         return;
     if (ev->kind == SIM_EV_POST_AT) {
-        post_arrives(s, ev);
+        request_arrives(s, ev);
     } else if (d->m.alive) {
         f->request = 0;
-        failsafe_learn(&d->m.seat.k, &f->answer, &d->m.memory, sim_manager_now(s, d));
-        sim_bugs_confirmed(s, d);
+        if (ev->a && f->message[0]) {
+            failsafe_learn(&d->m.seat.k, &f->answer, &d->m.memory, sim_manager_now(s, d));
+            sim_bugs_confirmed(s, d);
+        } else if (ev->a) {
+            failsafe_revoked(&d->m.seat.k);
+        }
         sim_seat_tick(s, d);
     }
 }

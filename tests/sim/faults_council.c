@@ -18,6 +18,7 @@ enum trouble {
     TROUBLE_NR,
     /* Only an outage plans these. */
     TROUBLE_CRASH = TROUBLE_NR,
+    TROUBLE_REPLACE,
     TROUBLE_SWITCHOVER
 };
 
@@ -107,6 +108,13 @@ static void apply(struct sim *s, int trouble, int daemon, int how, bool on)
         if (on && !s->store_only)
             sim_faults_crash(s, &s->daemons[daemon]);
         break;
+    case TROUBLE_REPLACE:
+        /* The repair after a restore of the store needs a journal. */
+        for (int i = 0; on && !s->store_only && s->store.restore < RESTORE_AWAY &&
+                        s->store.state.reign && i < s->n_daemons;
+             i++)
+            sim_failsafe_replace(s, &s->daemons[i]);
+        break;
     case TROUBLE_SWITCHOVER:
         if (on && !s->store_only)
             sim_decider(s)->m.switchover_wanted = true;
@@ -164,13 +172,20 @@ static void plan_outage(struct sim *s)
     const usec_t time = 20 * SIM_SEC;
     if (t->outage == OUTAGE_NONE)
         return;
+    if (t->outage == OUTAGE_REPLACED) {
+        plan(s, TROUBLE_REPLACE, 0, t->outage_at, SIM_MS);
+        return;
+    }
     if (t->outage == OUTAGE_ALL)
         plan(s, TROUBLE_LOST, 0, t->outage_at, time);
     for (int i = 0; t->outage != OUTAGE_ALL && i < s->n_daemons; i++)
         if (i != t->spared)
             plan_cut(s, i, t->outage_at, time);
-    if (t->outage == OUTAGE_NEWCOMER)
+    if (t->outage == OUTAGE_NEWCOMER || t->outage == OUTAGE_REVOKED)
         begin(s, TROUBLE_CUT, t->spared, 3, t->outage_at + SIM_SEC);
+    for (int i = 0; t->outage == OUTAGE_REVOKED && i < s->n_daemons; i++)
+        if (i != t->spared)
+            plan(s, TROUBLE_STOP, i, t->outage_at, 6 * SIM_SEC);
     const int crashed = (int)sim_below(s, (uint32_t)s->n_daemons * 2);
     if (crashed < s->n_daemons)
         plan(s, TROUBLE_CRASH, crashed, t->outage_at + some_ms(s, 12000), SIM_MS);

@@ -158,6 +158,7 @@ enum sim_bug {
     SIM_BUG_OLD_SESSION,       /* a node goes on to obey the decider before */
     SIM_BUG_BROKEN_PROMISE,    /* a leader does not wait for leases that it has confirmed */
     SIM_BUG_NEWCOMER_LEADS,    /* a daemon outside of the roster takes the office */
+    SIM_BUG_REVOKED_CONFIRMS,  /* the primary answers messages about a revoked roster */
     SIM_BUG_STALE_POST,        /* a post whose counter stands still confirms */
     SIM_BUG_MAJORITY_CONFIRMS, /* more than half of the roster renew a lease */
     SIM_BUG_NO_FAILSAFE,       /* confirmations renew no lease */

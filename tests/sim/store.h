@@ -55,21 +55,24 @@ struct sim_files {
 };
 
 /* A session's application_name on a node. */
-struct sim_post {
+struct sim_message {
     int node, pid;
     uint64_t inc;
-    char text[FAILSAFE_POST_MAX];
+    usec_t at;
+    char text[FAILSAFE_MESSAGE_MAX];
 };
 
 /* One daemon's part in failsafe mode (failsafe_council.c). */
 struct sim_failsafe {
     bool on;
     struct failsafe_record file;
-    /* Its session and its post that has no answer yet; 0: none. */
+    /* Its session and its message that has no answer yet; 0: none. */
     uint64_t session, request;
     int node;
-    char post[FAILSAFE_POST_MAX];
-    struct sim_post shown;
+    /* The request is about the roster with this mark. It is a revocation if the text is empty. */
+    uint64_t mark;
+    char message[FAILSAFE_MESSAGE_MAX];
+    struct sim_message shown;
     struct failsafe_answer answer;
 };
 
@@ -80,8 +83,14 @@ enum sim_outage {
     /* One daemon is spared. */
     OUTAGE_OTHERS,
     /* The same, and that one has never reached the store before. */
-    OUTAGE_NEWCOMER
+    OUTAGE_NEWCOMER,
+    /* The same, and the others stand still until it has revoked their roster. */
+    OUTAGE_REVOKED,
+    /* The store stays, but all daemons crash and lose their state_dir. */
+    OUTAGE_REPLACED
 };
+
+enum { SIM_REVOKED_MAX = 16 };
 
 struct sim_store {
     bool on;     /* false: one daemon that needs none */
@@ -98,6 +107,12 @@ struct sim_store {
     enum sim_outage outage;
     usec_t outage_at;
     int spared;
+    /* The rosters that nodes have on their disks as revoked. */
+    int n_revoked;
+    struct {
+        int node;
+        uint64_t mark;
+    } revoked[SIM_REVOKED_MAX];
     /* When failsafe mode last promised nothing to some daemon. */
     usec_t unready_at;
     enum sim_restore restore;
@@ -135,10 +150,12 @@ void sim_files_check_leader(struct sim *s, const struct sim_daemon *d);
 void sim_failsafe_init(struct sim *s);
 void sim_failsafe_start(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_save(struct sim *s, struct sim_daemon *d);
+/* The daemon crashes, and starts again with an empty state_dir. */
+void sim_failsafe_replace(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_tick(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_event(struct sim *s, const struct sim_event *ev);
 void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d);
-/* bugs_council.c: a post was made; its answer was taken. */
+/* bugs_council.c: a message was made; its answer was taken. */
 void sim_bugs_promised(struct sim *s, struct sim_daemon *d);
 void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d);
 

@@ -6,7 +6,6 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use List::Util qw(max);
-use MIME::Base64 qw(encode_base64);
 use Readiness;
 use Relay;
 use TanistCluster;
@@ -124,15 +123,24 @@ subtest 'a leader that reaches etcd waits for the leases that it has confirmed' 
     is(Readiness::cluster($t[0])->{writer}, 'pg2', 'with the new primary');
 };
 
-subtest 'all members crash, and lose their state_dir' => sub {
+subtest 'all members crash, and a new one replaces them' => sub {
     all_are('ready', @t, $new);
     $_->stop(signal => 'KILL', check => 0) for @t, $new;
+    $relay->set(mode => 'refuse');
     my $heir = member('heir', $etcd->urls);
     $heir->start(topology => 0);
-    eventually_ok(sub { (Readiness::cluster($heir)->{advice} // '') =~ /cannot be the leader/ }, 'the advice says why nobody leads');
+    ok($heir->wait_for_event('failsafe.revoked', 0), 'it revokes the roster');
+    ok($heir->wait_for_event('office.taken',     0), 'and leads');
     is(insert($heir->wire), undef, 'clients write');
-    $etcd->ask('m1', '/v3/kv/deleterange', { key => encode_base64('/tanist/prod/failsafe', '') });
-    ok($heir->wait_for_event('office.taken', 0), 'without the roster a new member leads');
+
+    $new->set(coordination => etcd => $far);
+    $_->start(topology => 0) for @t, $new;
+    for my $old (@t, $new) {
+        eventually_ok(sub { ($old->cli('status'))[1] =~ /has\s+revoked\s+the\s+roster/ }, "$old->{name} returns without etcd");
+        is(Readiness::metric($old, 'tanist_cluster_can_write'), 0, 'and may not write');
+    }
+    $relay->set(mode => 'pass');
+    Readiness::says($_, $Readiness::WELL, "$_->{name} serves with etcd") for @t, $new;
     $heir->stop;
 };
 done_testing();

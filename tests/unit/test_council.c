@@ -27,7 +27,7 @@ struct world {
     int n_rows;
     struct council c[MEMBERS];
     /* The application_name of each member's session on the primary. */
-    char posts[MEMBERS][FAILSAFE_POST_MAX];
+    char messages[MEMBERS][FAILSAFE_MESSAGE_MAX];
 };
 
 static int find(const struct world *w, const char *key)
@@ -690,27 +690,27 @@ static struct world *make_failsafe(unsigned members)
     return w;
 }
 
-static void post(struct world *w, int i)
+static void send_message(struct world *w, int i)
 {
     static struct failsafe_answer a;
     static const struct decide_memory m = {.system_identifier = 7, .timeline = 1};
-    if (!failsafe_post(&w->c[i], w->now, w->posts[i]))
+    if (!failsafe_message(&w->c[i], w->now, w->messages[i]))
         return;
     a = (struct failsafe_answer){.lsn = (lsn_t)w->now};
     for (int k = 0; k < MEMBERS; k++) {
         a.rows[a.n_rows].pid = 1 + k;
-        str_copy(a.rows[a.n_rows++].post, FAILSAFE_POST_MAX, k == i ? "" : w->posts[k]);
+        str_copy(a.rows[a.n_rows++].message, FAILSAFE_MESSAGE_MAX, k == i ? "" : w->messages[k]);
     }
     failsafe_learn(&w->c[i], &a, &m, w->now);
 }
 
-/* Time in which `on_primary` post, and `at_store` reach the store. */
+/* Time in which `on_primary` send messages, and `at_store` reach the store. */
 static void outage(struct world *w, usec_t time, unsigned on_primary, unsigned at_store)
 {
     for (const usec_t end = w->now + time; w->now < end; pass(w, 100 * MS, at_store))
         for (int i = 0; i < MEMBERS; i++)
             if (on_primary >> i & 1)
-                post(w, i);
+                send_message(w, i);
 }
 
 static bool may_write(const struct world *w, int i)
@@ -754,7 +754,7 @@ static void test_failsafe_needs_all(void **state)
     const struct decide_memory m = {.system_identifier = 7, .timeline = 1};
     assert_true(council_reported_lsn(&w->c[0], &m) >= w->c[1].position_said.lsn);
 
-    /* The last post of the silent member stays on the primary. */
+    /* The last message of the silent member stays on the primary. */
     outage(w, 5 * SEC, 3, 0);
     assert_false(may_write(w, 0));
     assert_int_equal(failsafe_state_of(&w->c[0], w->now), FAILSAFE_WAITING);
@@ -817,6 +817,38 @@ static void test_failsafe_newcomer(void **state)
     while (!council_barrier(&w->c[2], 2, w->now, NULL))
         outage(w, 100 * MS, 3, 6);
     assert_false(may_write(w, 0));
+}
+
+static void test_failsafe_revocation(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(3);
+    struct council *c = &w->c[2];
+    settle(w, 2);
+    assert_false(failsafe_revoke(c, w->now));
+    pass(w, 10 * SEC, 4);
+    assert_false(decides(w, 2));
+    assert_true(failsafe_revoke(c, w->now));
+
+    /* The listed members change the primary before the answer comes. `retired` keeps them from withdrawing. */
+    w->c[0].failsafe.retired = true;
+    settle(w, 0);
+    record(w, 0, "pg2");
+    w->c[0].failsafe.retired = false;
+    failsafe_revoked(c);
+    pass(w, 10 * SEC, 4);
+    assert_false(decides(w, 2));
+
+    assert_true(failsafe_revoke(c, w->now));
+    failsafe_revoked(c);
+    pass(w, SEC, 4);
+    assert_true(decides(w, 2));
+
+    /* A lease from just before the revocation is waited for. */
+    record(w, 2, "");
+    assert_false(council_barrier(c, c->state.reign, w->now, NULL));
+    pass(w, 5 * SEC, 4);
+    assert_true(council_barrier(c, c->state.reign, w->now, NULL));
 }
 
 static void test_failsafe_leave(void **state)
@@ -898,6 +930,7 @@ int main(void)
         cmocka_unit_test(test_failsafe_restart),
         cmocka_unit_test(test_failsafe_barrier),
         cmocka_unit_test(test_failsafe_newcomer),
+        cmocka_unit_test(test_failsafe_revocation),
         cmocka_unit_test(test_failsafe_leave),
         cmocka_unit_test(test_failsafe_old_version),
         cmocka_unit_test(test_idle_members_write_less),

@@ -83,8 +83,8 @@ static void put_member(struct council *c, struct register_txn *t, usec_t now)
 }
 
 /* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
- * shown as long, unless many restarts in a row would fill the council with them. Under a promise a member may be silent and
- * well. */
+ * shown as long, unless many restarts in a row would fill the council with them. A member with a lease from failsafe
+ * mode is silent in etcd, but alive. */
 static void forget_one(const struct council *c, struct register_txn *t, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++) {

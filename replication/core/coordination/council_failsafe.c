@@ -1,4 +1,4 @@
-/* The write lease that members give each other on the primary. */
+/* The messages of failsafe mode, and the write lease that follows from them. */
 #include "council_failsafe.h"
 
 #include <inttypes.h>
@@ -8,12 +8,12 @@
 #include "replication/base/bug.h"
 #include "council_private.h"
 
-/* A lease is three posts old when it is renewed, which has to fit into RISK_PERMIT. */
-static const usec_t POST_EVERY = 80 * USEC_PER_MS;
-static const usec_t POST_EVERY_ALONE = 500 * USEC_PER_MS, ALONE_AFTER = 3 * USEC_PER_SEC;
+/* A lease is three messages old when it is renewed, which has to fit into RISK_PERMIT. */
+static const usec_t MESSAGE_EVERY = 80 * USEC_PER_MS;
+static const usec_t MESSAGE_EVERY_ALONE = 500 * USEC_PER_MS, ALONE_AFTER = 3 * USEC_PER_SEC;
 /* A session whose counter stands still for so long may be left over from a dead host. */
 static const usec_t SESSION_SILENT = USEC_PER_SEC;
-/* How late an answer of etcd, our renewal and that of another member may be. */
+/* The delays of an answer from etcd, and of any member's renewal, after which failsafe mode starts. */
 static const usec_t ANSWER_LATE = 200 * USEC_PER_MS, RENEWAL_LATE = 500 * USEC_PER_MS;
 
 enum { COUNTER_DIGITS = 12, NUMBER_DIGITS = 16 };
@@ -58,18 +58,49 @@ static bool is_newest_primary(const struct view *v, int i, const struct decide_m
            view_of_cluster(n, m->system_identifier);
 }
 
+/* A listed member that reaches etcd withdraws for a new one, so that no revocation is needed. */
+static bool is_abandoned(const struct council *c, usec_t now)
+{
+    const struct roster *r = &c->failsafe.roster;
+    for (int i = 0; i < r->n; i++)
+        if (renews_in_etcd(c, r->members[i].id, now))
+            return false;
+    return !roster_may_lead(c) && c->policy.decides && !c->trouble && !council_difference(c) &&
+           !renewal_late(c, now);
+}
+
 int failsafe_node(const struct council *c, const struct view *v, const struct decide_memory *m,
                   usec_t now)
 {
-    if (!roster_armed(c) || !somebody_misses_etcd(c, now))
-        return -1;
-    const int i = view_find(v, c->failsafe.record.writer);
+    int i = -1;
+    if (is_abandoned(c, now))
+        i = view_find(v, c->state.writer);
+    else if (roster_armed(c) && somebody_misses_etcd(c, now))
+        i = view_find(v, c->failsafe.record.writer);
     return i >= 0 && is_newest_primary(v, i, m) ? i : -1;
 }
 
-/* ---- posts: PREFIX ID DIGEST COUNTER CONFIRMS ---- */
+/* ---- revocation ---- */
 
-/* What the members have to agree on. The mark is random, so no other cluster has this number. */
+bool failsafe_revoke(struct council *c, usec_t now)
+{
+    struct failsafe *f = &c->failsafe;
+    if (!is_abandoned(c, now) || now - f->message_at < MESSAGE_EVERY_ALONE)
+        return false;
+    f->message_at = now;
+    f->revoking = (struct failsafe_revocation){.mark = f->roster.mark, .reign = c->state.reign};
+    return true;
+}
+
+void failsafe_revoked(struct council *c)
+{
+    BUG_ON(!c->failsafe.revoking.mark);
+    c->failsafe.revoked = c->failsafe.revoking;
+}
+
+/* ---- messages: PREFIX ID DIGEST COUNTER CONFIRMS ---- */
+
+/* The digest covers all that the members must agree on. The mark is random, so no other cluster has this number. */
 static uint64_t digest_of(const struct failsafe_record *r)
 {
     return (r->roster.mark ^ r->settings) + r->reign * UINT64_C(0x9e3779b97f4a7c15);
@@ -95,28 +126,28 @@ const char *failsafe_missing(const struct council *c, usec_t now)
     return NULL;
 }
 
-bool failsafe_post(struct council *c, usec_t now, char post[FAILSAFE_POST_MAX])
+bool failsafe_message(struct council *c, usec_t now, char message[FAILSAFE_MESSAGE_MAX])
 {
     struct failsafe *f = &c->failsafe;
     const bool alone = f->incomplete_since && now - f->incomplete_since >= ALONE_AFTER;
-    if (!roster_armed(c) || now - f->posted_at < (alone ? POST_EVERY_ALONE : POST_EVERY))
+    if (!roster_armed(c) || now - f->message_at < (alone ? MESSAGE_EVERY_ALONE : MESSAGE_EVERY))
         return false;
-    if (f->posted_digest != digest_of(&f->record) || now - f->posted_at >= ALONE_AFTER) {
+    if (f->message_digest != digest_of(&f->record) || now - f->message_at >= ALONE_AFTER) {
         f->n_sessions = 0;
         f->incomplete_since = 0;
     }
     const bool confirms = !f->retired && !failsafe_missing(c, now);
     if (confirms)
         f->promised_at = now;
-    f->posted_at = now;
-    f->posted_digest = digest_of(&f->record);
-    snprintf(post, FAILSAFE_POST_MAX,
-             FAILSAFE_POST_PREFIX "%016" PRIx64 " %016" PRIx64 " %012" PRIx64 " %d", f->id,
-             f->posted_digest, ++f->counter, confirms);
+    f->message_at = now;
+    f->message_digest = digest_of(&f->record);
+    snprintf(message, FAILSAFE_MESSAGE_MAX,
+             FAILSAFE_MESSAGE_PREFIX "%016" PRIx64 " %016" PRIx64 " %012" PRIx64 " %d", f->id,
+             f->message_digest, ++f->counter, confirms);
     return true;
 }
 
-/* Takes a number of so many hexadecimal digits, and the character behind it. */
+/* Parses `digits` hexadecimal digits that are followed by `end`. */
 static bool take_number(const char **text, int digits, char end, uint64_t *out)
 {
     *out = 0;
@@ -129,20 +160,21 @@ static bool take_number(const char **text, int digits, char end, uint64_t *out)
     return *(*text)++ == end;
 }
 
-/* Returns false if the post is malformed, or does not agree with ours. */
-static bool read_post(const struct failsafe *f, const char *post, struct failsafe_session *out)
+/* Returns false if the message is malformed, or does not agree with ours. */
+static bool read_message(const struct failsafe *f, const char *message,
+                         struct failsafe_session *out)
 {
     uint64_t digest, confirms;
-    if (!slice_starts(slice_of(post), FAILSAFE_POST_PREFIX))
+    if (!slice_starts(slice_of(message), FAILSAFE_MESSAGE_PREFIX))
         return false;
-    post += strlen(FAILSAFE_POST_PREFIX);
-    if (!take_number(&post, NUMBER_DIGITS, ' ', &out->id) ||
-        !take_number(&post, NUMBER_DIGITS, ' ', &digest) ||
-        !take_number(&post, COUNTER_DIGITS, ' ', &out->seen[0].counter) ||
-        !take_number(&post, 1, '\0', &confirms))
+    message += strlen(FAILSAFE_MESSAGE_PREFIX);
+    if (!take_number(&message, NUMBER_DIGITS, ' ', &out->id) ||
+        !take_number(&message, NUMBER_DIGITS, ' ', &digest) ||
+        !take_number(&message, COUNTER_DIGITS, ' ', &out->seen[0].counter) ||
+        !take_number(&message, 1, '\0', &confirms))
         return false;
     out->confirms = confirms == 1;
-    return digest == f->posted_digest;
+    return digest == f->message_digest;
 }
 
 /* ---- the lease ---- */
@@ -169,8 +201,8 @@ static void take_sessions(struct failsafe *f, const struct failsafe_answer *a, u
     for (int i = 0; i < a->n_rows; i++) {
         struct failsafe_session s = {.pid = a->rows[i].pid,
                                      .moved_at = now,
-                                     .seen = {{.sent_at = f->posted_at, .lsn = a->lsn}}};
-        if (!read_post(f, a->rows[i].post, &s))
+                                     .seen = {{.sent_at = f->message_at, .lsn = a->lsn}}};
+        if (!read_message(f, a->rows[i].message, &s))
             continue;
         add_history(f, &s);
         sessions[n++] = s;
@@ -179,7 +211,7 @@ static void take_sessions(struct failsafe *f, const struct failsafe_answer *a, u
     f->n_sessions = n;
 }
 
-/* Returns the newest read after which that member has promised; its sent_at is 0 if there is none. */
+/* Returns the newest read that was sent before a confirmation of that member; its sent_at is 0 if there is none. */
 static struct failsafe_sighting promised_after(const struct failsafe *f, uint64_t id)
 {
     struct failsafe_sighting best = {0};
@@ -192,7 +224,7 @@ static struct failsafe_sighting promised_after(const struct failsafe *f, uint64_
     return best;
 }
 
-/* The other members are shown until etcd tells more about them. */
+/* The roster stands in for the member keys until etcd answers. */
 static void recall_state(struct council *c, usec_t now)
 {
     const struct failsafe_record *r = &c->failsafe.record;
@@ -213,7 +245,7 @@ void failsafe_learn(struct council *c, const struct failsafe_answer *a,
                     const struct decide_memory *m, usec_t now)
 {
     struct failsafe *f = &c->failsafe;
-    if (!roster_armed(c) || f->posted_digest != digest_of(&f->record))
+    if (!roster_armed(c) || f->message_digest != digest_of(&f->record))
         return;
     f->position = (struct council_position){m->system_identifier, m->timeline, a->lsn};
     take_sessions(f, a, now);
@@ -221,7 +253,7 @@ void failsafe_learn(struct council *c, const struct failsafe_answer *a,
         f->incomplete_since = 0;
     else if (!f->incomplete_since)
         f->incomplete_since = now;
-    struct failsafe_sighting oldest = {.sent_at = f->posted_at, .lsn = a->lsn};
+    struct failsafe_sighting oldest = {.sent_at = f->message_at, .lsn = a->lsn};
     for (int i = 0; i < f->record.roster.n; i++) {
         const uint64_t id = f->record.roster.members[i].id;
         const struct failsafe_sighting s = is_needed(f, id) ? promised_after(f, id) : oldest;

@@ -41,7 +41,7 @@ bool council_may_lead(const struct council *c, usec_t now);
 
 /* Returns true if this member may confirm the roster and the primary of its record. */
 bool roster_armed(const struct council *c);
-/* Returns true while a lease may rest on a promise of this member. */
+/* Returns true while a lease may rest on a confirmation of this member. */
 bool roster_promised(const struct council *c, usec_t now);
 /* Returns the name of a member that may hold such a lease and has not drained the writers before `reign`, or NULL. */
 const char *roster_undrained(const struct council *c, uint64_t reign);

@@ -1,4 +1,4 @@
-/* The roster of failsafe mode (council_failsafe.h): who is in it, when it changes, and whom a barrier waits for. */
+/* The roster of failsafe mode (council_failsafe.h): which members it lists, when it changes, and which members a promotion waits for. */
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -15,6 +15,14 @@ static bool lists(const struct roster *r, uint64_t id)
 static bool is_released(const struct failsafe *f)
 {
     return f->roster.n > 0 && f->released == f->roster.mark;
+}
+
+/* A revocation is known only to the primary of its reign. After a failover the listed members would use another one. */
+static bool is_revoked(const struct council *c)
+{
+    const struct failsafe *f = &c->failsafe;
+    return f->roster.n > 0 && f->revoked.mark == f->roster.mark &&
+           f->revoked.reign == c->state.reign;
 }
 
 static bool is_outside(const struct failsafe *f)
@@ -44,7 +52,7 @@ void failsafe_saved(struct council *c)
     f->withdrawn_from = f->record.withdrawn ? f->record.roster.mark : 0;
 }
 
-/* Settings that are not known yet cannot carry the line against old versions. */
+/* The guard keeps old versions from leading. A member that has no settings yet cannot write it. */
 static bool is_guarded(const struct council *c)
 {
     return c->agreement.guarded || !c->agreement.own[0];
@@ -68,7 +76,7 @@ uint64_t roster_withdrawal(const struct council *c)
     return f->withdrawn_from == f->roster.mark ? f->withdrawn_from : 0;
 }
 
-/* ---- promises ---- */
+/* ---- leases that a promotion waits for ---- */
 
 bool roster_promised(const struct council *c, usec_t now)
 {
@@ -104,10 +112,11 @@ const char *roster_undrained(const struct council *c, uint64_t reign)
 
 bool roster_may_lead(const struct council *c)
 {
-    return !is_outside(&c->failsafe) || is_released(&c->failsafe) || council_counted(c);
+    return !is_outside(&c->failsafe) || is_released(&c->failsafe) || is_revoked(c) ||
+           council_counted(c);
 }
 
-/* The key of a process that crashed must not keep a member in the roster that has left since. */
+/* A member that has left must not stay listed because an earlier process of it crashed and left a key. */
 static void mark_outlived(struct council *c, const struct council_member *gone)
 {
     for (int i = 0; i < c->n_members; i++)
@@ -137,6 +146,9 @@ void roster_learn(struct council *c, const struct roster *r, int64_t revision, u
     /* A leader in quorum mode need not wait for members that are gone for good. */
     if (is_outside(f) && council_counted(c) && holds_office(c, now))
         f->released = f->roster.mark;
+    /* The next reign is this leader's own, so the revocation holds for good. */
+    if (is_revoked(c) && c->decider_boot == c->self.boot)
+        f->released = f->roster.mark;
 }
 
 /* ---- changes ---- */
@@ -157,7 +169,7 @@ static bool has_newcomer(const struct council *c)
     return false;
 }
 
-/* A silent member stays for as long as its key: after a crash of the others it must be able to lead. */
+/* A silent member stays listed while its key exists, so that it can lead after a crash of the others. */
 static bool stays(const struct council *c, uint64_t id, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++)
@@ -177,7 +189,7 @@ static bool is_outdated(const struct council *c, usec_t now)
     return is_released(f) || roster_withdrawal(c) || !lists(&f->roster, f->id) || has_newcomer(c);
 }
 
-/* Any member makes way for a newcomer, which may be the only one that can lead. */
+/* Every listed member withdraws when it sees a new one, which may be the only member that can lead. */
 static bool must_withdraw(const struct council *c, usec_t now)
 {
     const struct failsafe *f = &c->failsafe;
