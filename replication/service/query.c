@@ -11,6 +11,9 @@
 
 enum { LINES_MAX = 512, DBNAME_MAX = 64, RETRY_MS = 50, REST_MS = 1000 };
 
+/* A query may itself be what ends its server connection, or crashes the server. */
+enum { REPEATS_MAX = 2 };
+
 static const usec_t IDLE_MAX = 60 * USEC_PER_SEC;
 static const usec_t REPLICA_WAIT = USEC_PER_SEC;
 static const usec_t CROWDED = 5 * USEC_PER_SEC;
@@ -31,6 +34,7 @@ struct request {
     const char *sql;
     const char *params[QUERY_PARAMS_MAX];
     int n_params;
+    int repeats;
     char data[];
 };
 
@@ -279,13 +283,44 @@ static void line_connect(struct line *l, int node)
     memset(&at, 0, sizeof(at));
 }
 
+/* A connection to a database of clients may have been ended so that the database can be dropped. */
+static bool line_may_repeat(const struct line *l)
+{
+    return l->current && l->current->repeats < REPEATS_MAX && !l->has_dbname && !l->on_replica;
+}
+
+/* The running request is the first to wait again. The timer sends it, until its deadline. */
+static void line_repeat(struct line *l)
+{
+    BUG_ON(!line_may_repeat(l));
+    line_disconnect(l);
+    l->current->repeats++;
+    list_push_front(&l->waiting, &l->current->link);
+    l->current = NULL;
+}
+
+/* A node that is frozen or cut off closes no connection, and every request would wait behind the running one. */
+static void line_leave_down_node(struct line *l)
+{
+    if (!line_may_repeat(l))
+        return;
+    const struct topology *t = &l->service->m->clusters[l->cluster]->topo;
+    const int here = topology_find(t, l->node), next = line_node(l);
+    if (here >= 0 && t->nodes[here].unreadable == READ_DOWN && next >= 0 && next != here)
+        line_repeat(l);
+}
+
 static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
                       enum pgconn_fail fail)
 {
     struct line *l = arg;
     struct request *q = l->current;
     struct err err = *e;
-    (void)fail;
+    if (fail == PGCONN_CLOSED && line_may_repeat(l)) {
+        l->last_error = *e;
+        line_repeat(l);
+        return;
+    }
     l->current = NULL;
     l->used_at = clock_now(l->service->m->clock);
     if (r && pgresult_rows(r) > QUERY_ROWS_MAX) {
@@ -368,6 +403,7 @@ static void on_timer(uv_timer_t *t)
     bool rests = true;
     LIST_FOR_EACH (n, &s->lines) {
         struct line *l = LIST_ENTRY(n, struct line, link);
+        line_leave_down_node(l);
         line_expire(l, now);
         line_step(l);
         if (!l->current && list_empty(&l->waiting) && !pgconn_busy(l->conn) &&

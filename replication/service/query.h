@@ -2,7 +2,8 @@
  * catalog of a database. Runs on the manager thread over libpq connections of its own, never on the probe's.
  *
  * At most QUERY_PENDING_MAX requests wait; each has a deadline. A connection is kept for a while for each
- * (cluster, database). Results are text and live only during the callback. */
+ * (cluster, database). Results are text and live only during the callback.
+ * A query in the monitor's database is sent again if its connection or its node is lost, so it must be safe to repeat. */
 #ifndef TANIST_QUERY_H
 #define TANIST_QUERY_H
 

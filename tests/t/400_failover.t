@@ -6,12 +6,17 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
+use Wire;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);
-my $t = Tanist->new(cluster => $c);
+$c->sql('pg1', "CREATE ROLE late_$_ LOGIN PASSWORD 'late-secret'") for qw(kill freeze);
+$c->wait_catchup;
+# The lookup of these roles waits for a lock.
+my $auth_query = q(SELECT rolname, rolpassword, CASE WHEN rolname ~ $$^late$$ THEN pg_advisory_xact_lock_shared(1) END FROM pg_authid WHERE rolname = $1);
+my $t = Tanist->new(cluster => $c, settings => { auth => { auth_query => "'$auth_query'" } });
 $t->start;
 
 # tanist's connections to a node: those of its pools, which log in as the client's role.
@@ -49,6 +54,12 @@ sub failover
     $long->query('BEGIN');
     is($long->query("INSERT INTO load.rows VALUES ('long.$how', 1)")->{error}, undef, "$how: and a third one");
 
+    my $lock = Wire->connect(host => $c->node($old)->host, port => $c->node($old)->port, user => 'postgres');
+    $lock->query('SELECT pg_advisory_lock(1)');
+    my $login = Wire->open($t->host, $t->port);
+    $login->send_raw(Wire::startup_packet(Wire::PROTOCOL_30(), user => "late_$how", database => 'app'));
+    ok($c->poll_sql($old, q(SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted)), "$how: a password is being looked up");
+
     $how eq 'kill' ? $c->kill9($old) : $c->freeze($old);
     # More than the socket of a server takes that does not read: the rest waits on our side.
     $long->send_message('Q', Wire::cstr("INSERT INTO load.rows SELECT 'long.$how', 2 WHERE '" . 'x' x 400_000 . "' <> ''; COMMIT"))
@@ -61,6 +72,8 @@ sub failover
     for my $event (qw(failover.detected failover.held failover.drained failover.chosen failover.promote.sent failover.promoted)) {
         ok($t->find_event($event, $mark), "$how: event $event");
     }
+    ok($login->login('late-secret'), "$how: the login succeeds") or diag(explain($login->{error}));
+    $_->close for $login, $lock;
     ok($load->wait_acks(5), "$how: every client goes on over its connection") or return;
 
     # The open blocks.
