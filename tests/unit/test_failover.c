@@ -611,6 +611,28 @@ static void waits_for_a_candidate(void **state)
     assert_int_equal(f.result, FAILOVER_GAVE_UP);
 }
 
+/* A loaded machine may need more than the first try's time to stop a receiver. */
+static void later_tries_have_more_time(void **state)
+{
+    (void)state;
+    static const usec_t expected[] = {SEC, 2 * SEC, 4 * SEC, 4 * SEC};
+    start_with_priority();
+    mute = BIT(FX_STOP_RECEIVER);
+    for (size_t i = 0; i < ARRAY_LEN(expected); i++) {
+        for (int n = 0; n < 1000 && count[FX_STOP_RECEIVER] == 0; n++) {
+            if (answer_one())
+                continue;
+            now += 10 * MS;
+            event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+        }
+        assert_int_equal(last[FX_STOP_RECEIVER].deadline - now, expected[i]);
+        count[FX_STOP_RECEIVER] = 0;
+    }
+    mute = 0;
+    run();
+    assert_int_equal(f.result, FAILOVER_PROMOTED);
+}
+
 static void partial_record(void **state)
 {
     (void)state;
@@ -918,6 +940,7 @@ int main(void)
         cmocka_unit_test(false_alarm),
         cmocka_unit_test(worker_does_not_drain),
         cmocka_unit_test(waits_for_a_candidate),
+        cmocka_unit_test(later_tries_have_more_time),
         cmocka_unit_test(partial_record),
         cmocka_unit_test(promotion_fails),
         cmocka_unit_test(late_promotion_is_adopted),

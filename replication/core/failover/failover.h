@@ -230,6 +230,8 @@ struct failover {
     lsn_t seen_replay;
     usec_t seen_at, failed_at;
     int stalls;
+    /* Quorum mode: how often REVOKING has doubled its time in this run, because it timed out. */
+    int revoke_doublings;
     /* The stop of the old writer, its last move, and where the shutdown checkpoint begins. */
     enum failover_stop stop;
     usec_t stop_at;

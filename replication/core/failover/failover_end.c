@@ -128,7 +128,8 @@ bool failover_end_waiting(const struct failover_ctx *c)
             failover_run_ask_again(c, -1);
             return false;
         }
-        failover_run_move(c, FAILOVER_REVOKING, c->in->policy->revoke_timeout,
+        failover_run_move(c, FAILOVER_REVOKING,
+                          c->in->policy->revoke_timeout << f->revoke_doublings,
                           "enough members answer");
         return true;
     }

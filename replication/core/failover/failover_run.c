@@ -11,6 +11,7 @@
 
 enum {
     PLANNED = 3,
+    REVOKE_DOUBLINGS_MAX = 2,
     MOVES_IN_A_STEP = FAILOVER_STATE_NR /* a step walks forward only: more is a loop */
 };
 
@@ -258,6 +259,9 @@ static bool revoking_counted(const struct failover_ctx *c)
     struct failover *f = c->f;
     if (!quorum_revoked(&f->memory.quorum, c->in->view, f->revoked)) {
         if (failover_run_late(c)) {
+            /* Each try begins with a login, so a loaded node might never finish within the first try's time. */
+            if (f->revoke_doublings < REVOKE_DOUBLINGS_MAX)
+                f->revoke_doublings++;
             failover_run_move(c, FAILOVER_WAITING, c->in->policy->wait_timeout,
                               "too few receivers could be stopped");
             return true;
