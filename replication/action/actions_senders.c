@@ -1,5 +1,6 @@
 #include "actions_pg_private.h"
 
+#include "advisory_lock.h"
 #include "replication/base/str.h"
 
 /* Actions that keep replicas from receiving what the old primary of a switchover writes behind its fence. */
@@ -39,9 +40,10 @@ static bool has_value(const struct pgresult *res)
 
 /* The change of the roles is WAL behind the fork, so the rewind that this server needs anyway undoes it. The monitoring role
  * keeps its right: a rejoin may use it. One session at a time changes the roles. */
-static const char LOCK[] = "SELECT pg_catalog.pg_advisory_lock(7308604759847528),"
-                           " pg_catalog.set_config('default_transaction_read_only', 'off', false),"
-                           " pg_catalog.set_config('synchronous_commit', 'local', false)";
+static const int64_t LOCK_KEY = 7308604759847528;
+static const char WRITABLE[] =
+    "SELECT pg_catalog.set_config('default_transaction_read_only', 'off', false),"
+    " pg_catalog.set_config('synchronous_commit', 'local', false)";
 static const char REVOKE[] =
     "DO $$DECLARE r name; BEGIN FOR r IN SELECT rolname FROM pg_catalog.pg_roles"
     " WHERE rolreplication AND NOT rolsuper AND rolname <> current_user"
@@ -53,21 +55,24 @@ enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct p
 {
     switch (r->at++) {
     case 0:
-        str_copy(r->sql, sizeof(r->sql), LOCK);
+        advisory_lock_sql(LOCK_KEY, r->sql, sizeof(r->sql));
         return STEP_SQL;
     case 1:
+        str_copy(r->sql, sizeof(r->sql), WRITABLE);
+        return STEP_SQL;
+    case 2:
         (void)with_slot(
             r,
             "SELECT pg_catalog.pg_drop_replication_slot(slot_name)::text FROM "
             "pg_catalog.pg_replication_slots WHERE slot_type = 'physical' AND slot_name = ",
             "");
         return STEP_OPTIONAL;
-    case 2:
+    case 3:
         if (has_value(prev))
             return STEP_DONE;
         str_copy(r->sql, sizeof(r->sql), REVOKE);
         return STEP_SQL;
-    case 3:
+    case 4:
         str_copy(r->sql, sizeof(r->sql), END_SENDERS);
         return STEP_OPTIONAL;
     default:

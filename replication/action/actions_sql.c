@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "advisory_lock.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
@@ -144,7 +145,11 @@ static enum actions_verdict alter_conninfo(struct actions_run *r, const struct p
 /* What changes where a replica streams from happens one at a time on a node. A statement of an action that was given up
  * (its node stood still) may still wait there: its session holds the lock until it is over, so that it can never undo
  * what a later action was told is done. */
-static const char LOCK[] = "SELECT pg_catalog.pg_advisory_lock(7308604759847526)";
+static enum actions_verdict take_lock(struct actions_run *r)
+{
+    advisory_lock_sql(INT64_C(7308604759847526), r->sql, sizeof(r->sql));
+    return STEP_SQL;
+}
 
 /* A statement with a password in it shall not enter the server's log or its statistics, not even when it fails. Each setting is
  * changed if the server has it and the role may set it. */
@@ -173,7 +178,7 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
                                       .dbname = r->what.dbname};
     switch (r->at++) {
     case 0:
-        return sql(r, LOCK);
+        return take_lock(r);
     case 1:
         return actions_step_quiet(r);
     case 2:
@@ -212,7 +217,7 @@ static enum actions_verdict step_stop_receiver(struct actions_run *r, const stru
     const struct conninfo_place nowhere = {.host = ACTIONS_NOWHERE, .port = 1};
     switch (r->at++) {
     case 0:
-        return sql(r, LOCK);
+        return take_lock(r);
     case 1:
         return actions_step_quiet(r);
     case 2:
@@ -245,7 +250,7 @@ static enum actions_verdict step_set_sync(struct actions_run *r, const struct pg
     strbuf_init(&b, r->sql, sizeof(r->sql));
     switch (r->at++) {
     case 0:
-        return sql(r, LOCK);
+        return take_lock(r);
     case 1:
         strbuf_adds(&b, "ALTER SYSTEM SET synchronous_standby_names = ");
         strbuf_add_sql_literal(&b, r->what.names);

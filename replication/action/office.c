@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "advisory_lock.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/pg/pgconn.h"
@@ -16,8 +17,7 @@ static const usec_t BACK_OFF = USEC_PER_SEC;     /* after a connection that fail
 
 void office_lock_sql(uint32_t term, char *out, size_t cap)
 {
-    snprintf(out, cap, "SELECT pg_catalog.pg_advisory_lock_shared(%d, '%d')", (int)OFFICE_CLASS,
-             (int)(int32_t)term);
+    advisory_lock_shared_sql(OFFICE_CLASS, term, out, cap);
 }
 
 /* Anybody may take a lock with these keys. Only those count whose role has what a monitoring role needs. */

@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
+use Wire;
 use TestEnv qw($top eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -36,6 +37,15 @@ eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'quorum mode is in forc
 is(cluster()->{writer}, 'pg1', 'pg1 is the writer');
 ok($c->poll_sql($_, 'SHOW wal_receiver_timeout', '2s'), "$_ tells of a silent primary soon") for qw(pg2 pg3 pg4);
 
+# Returns a session that holds the lock of tanist's actions on a node.
+sub hold_lock
+{
+    my ($name, $user) = @_;
+    my $w = Wire->connect(host => $c->node($name)->host, port => $c->node($name)->port, user => $user, database => 'postgres');
+    is($w->query('SELECT pg_advisory_lock(7308604759847526)')->{error}, undef, "$user holds the lock on $name");
+    return $w;
+}
+
 # Twice, as only the second primary has a history.
 for my $round (1, 2) {
     my $old = cluster()->{writer};
@@ -45,7 +55,15 @@ for my $round (1, 2) {
     # Before that, each statement is followed by a question, and who loses its server then is disconnected.
     ok($t->wait_for_event('catalog.loaded', 0), "round $round: the catalog is loaded");
     my $mark = $t->log_offset;
+    # A session of another role is ended. One of tanist's role is awaited, which makes the first try of the failover too short.
+    my @holders = map { hold_lock($_, $round == 1 ? 'app' : 'guard') } grep { $_ ne $old && $c->running($_) } $c->names;
     $c->kill9($old);
+    if ($round == 2) {
+        eventually_ok(sub { grep { $_->{took_ms} > 1500 } $t->events('failover.action.failed', $mark, action => 'stop-receiver') },
+            'a later try to stop a receiver has more time');
+        is($_->value('SELECT 1'), 1, "a session of tanist's role is not ended") for @holders;
+        $_->close for @holders;
+    }
     my $new = $t->wait_for_event('failover.done', $mark);
     ok($new && $new->{node} ne $old, "round $round: a replica took over");
     ok($load->wait_acks(5), "round $round: clients go on");

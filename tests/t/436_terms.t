@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use IPC::Run qw(start finish);
 use TanistCluster;
+use Wire;
 use TestEnv qw($build eventually_ok);
 use Test::More;
 
@@ -74,6 +75,9 @@ my $plain = $c->node('pg1')->background_psql('postgres', extra_params => ['-U', 
 $plain->query_safe(q(SELECT pg_advisory_lock_shared(1952542313, '-1')));
 is((act('pg1', 4_000_000_000, 'act', 14000))[0], 0, 'a lock of a plain role does not count');
 $plain->quit;
+my $exclusive = Wire->connect(host => $c->node('pg1')->host, port => $c->node('pg1')->port, user => 'plain', database => 'postgres');
+$exclusive->value('SELECT pg_advisory_lock(1952542313, 5)');
+is((act('pg1', 5, 'act', 14000))[0], 0, 'nor does its exclusive lock on the term');
 my $high = background('pg1', 4_000_000_000, 'claim');
 eventually_ok(sub { terms('pg1') eq '4000000000' }, 'a high term holds pg1');
 is((act('pg1', 2_000_000_000, 'act', 15000))[0], 4, 'and is higher than one without the sign');

@@ -26,9 +26,9 @@ static void office(void **state)
     (void)state;
     char sql[OFFICE_SQL_MAX];
     office_lock_sql(7, sql, sizeof(sql));
-    assert_string_equal(sql, "SELECT pg_catalog.pg_advisory_lock_shared(1952542313, '7')");
+    assert_non_null(strstr(sql, "pg_advisory_lock_shared(1952542313, '7')"));
     office_lock_sql(UINT32_MAX, sql, sizeof(sql));
-    assert_string_equal(sql, "SELECT pg_catalog.pg_advisory_lock_shared(1952542313, '-1')");
+    assert_non_null(strstr(sql, "pg_advisory_lock_shared(1952542313, '-1')"));
     office_look_sql(UINT32_MAX, sql, sizeof(sql));
     assert_non_null(strstr(sql, "t < 4294967295 "));
     assert_true(strlen(sql) < sizeof(sql) - 1);
