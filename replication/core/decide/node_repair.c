@@ -2,18 +2,13 @@
 
 #include <string.h>
 
+#include "node_need.h"
 #include "rejoin.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-/* A restart by somebody else is over within this time, or has reached the state "starting". */
-static const usec_t DOWN_FOR = USEC_PER_SEC;
 /* The effect of another's action shows in the probes within this time. */
 static const usec_t REST = 2 * USEC_PER_SEC;
-/* The timeline and the position of one probe may be of two moments. */
-static const usec_t DIVERGED_FOR = 3 * USEC_PER_SEC;
-/* A missing slot is made by SQL after 6 s, and a WAL receiver tries again after 5 s. */
-static const usec_t STUCK_FOR = 12 * USEC_PER_SEC;
 static const usec_t PROBE_WAIT = 5 * USEC_PER_SEC;
 static const usec_t START_HOLDS = 30 * USEC_PER_SEC;
 static const usec_t REFUSED_PAUSE = 30 * USEC_PER_SEC;
@@ -60,39 +55,7 @@ static const enum node_repair_state state_after[NODE_ACTION_NR] = {
     [NODE_ACTION_DISCARD] = NODE_REPAIR_NONE,
 };
 
-enum need {
-    NEED_NOTHING = 1,
-    NEED_TIME, /* it is not clear yet, or it is not for node_command */
-    NEED_PRIMARY,
-    NEED_START_REPLICA,
-    NEED_START_PRIMARY,
-    NEED_REWIND
-};
-
-/* What the rules look at, gathered once. */
-struct scene {
-    const struct node_repair_facts *f;
-    int node;
-    const struct view_node *n;
-    int announced; /* -1: no primary is known */
-    int primary;   /* the same if it is well and no run is under way; else -1 */
-};
-
 static const struct node_repair_step NO_STEP = {.primary = -1};
-
-static struct scene gather(const struct node_repair_facts *f, int node)
-{
-    BUG_ON(node < 0 || node >= f->view->n_nodes);
-    struct scene s = {.f = f, .node = node, .n = &f->view->nodes[node], .primary = -1};
-    s.announced = f->memory->writer[0] ? view_find(f->view, f->memory->writer) : -1;
-    if (s.announced < 0 || f->run != NODE_REPAIR_NO_RUN || f->decision->kept != s.announced)
-        return s;
-    const struct view_node *w = &f->view->nodes[s.announced];
-    if (w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
-        w->timeline == f->memory->timeline)
-        s.primary = s.announced;
-    return s;
-}
 
 static usec_t doubled(usec_t first, int times, int most)
 {
@@ -104,154 +67,9 @@ static void count(int *n)
     *n += *n < COUNT_MAX;
 }
 
-/* ---- what the view shows ---- */
-
-static bool is_target(const struct scene *s)
-{
-    return strcmp(s->f->memory->target, s->n->name) == 0;
-}
-
-static bool on_timeline(const struct scene *s)
-{
-    return s->n->timeline == s->f->memory->timeline && s->n->obs.role != ROLE_PRIMARY;
-}
-
-/* Its host answers, so node_command will not take long. */
-static bool refuses(const struct view_node *n)
-{
-    return n->health.reason == HEALTH_REFUSED || n->health.reason == HEALTH_CLOSED;
-}
-
-static bool is_down(const struct scene *s)
-{
-    const struct health *h = &s->n->health;
-    return h->verdict == HEALTH_DOWN && s->f->now - h->since >= DOWN_FOR;
-}
-
-static bool has_other_history(const struct scene *s)
-{
-    if (s->n->obs.role == ROLE_PRIMARY)
-        return (s->f->decision->fenced >> s->node) & 1;
-    return s->n->timeline > s->f->memory->timeline ||
-           rejoin_need(s->f->view, s->node) == REJOIN_REWIND;
-}
-
-/* A receiver says "streaming" for a moment before it learns that its WAL is gone, so only the
- * position shows that it works. Returns true if it does. */
-static bool watch(struct node_repair *r, const struct scene *s)
-{
-    const struct view *v = s->f->view;
-    const struct health *h = &s->n->health;
-    const bool answers = h->verdict == HEALTH_OK, streams = answers && s->n->obs.streaming;
-    const bool starts = h->reason == HEALTH_STARTING || h->reason == HEALTH_STARTING_LONG;
-    const lsn_t at = view_position(v, s->node);
-    const bool moves = at != r->position || (streams && at >= view_position(v, s->announced));
-    r->position = at;
-    if (moves || !r->moved_at || s->primary < 0 || !(answers || starts))
-        r->moved_at = s->f->now;
-    if (!answers || s->primary < 0 || !has_other_history(s))
-        r->diverged_at = 0;
-    else if (!r->diverged_at)
-        r->diverged_at = s->f->now;
-    /* An earlier leader may have made a copy that it did not see streaming. */
-    if (r->old_data == OLD_DATA_UNKNOWN && h->verdict != HEALTH_UNKNOWN)
-        r->old_data = streams || s->node == s->announced ? OLD_DATA_NONE : OLD_DATA_POSSIBLE;
-    return streams && moves && on_timeline(s);
-}
-
-static bool is_stuck(const struct node_repair *r, const struct scene *s)
-{
-    return s->f->now - r->moved_at >= doubled(STUCK_FOR, r->rewinds, DOUBLINGS);
-}
-
-static bool no_failover_follows(const struct scene *s)
-{
-    const enum decide_verdict v = s->f->decision->verdict;
-    return s->f->run == NODE_REPAIR_NO_RUN &&
-           (v == DECIDE_DOWN_NO_CANDIDATE || v == DECIDE_DOWN_QUORUM || v == DECIDE_DOWN_MANUAL);
-}
-
-static bool promotion_may_have_begun(const struct scene *s)
-{
-    const struct decide_memory *m = s->f->memory;
-    for (int i = 0; i < s->f->view->n_nodes; i++) {
-        const struct view_node *n = &s->f->view->nodes[i];
-        if (view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline)
-            return true;
-    }
-    return m->target[0] != '\0';
-}
-
-static enum need need_of_announced(const struct scene *s)
-{
-    if (s->n->health.verdict == HEALTH_OK)
-        return NEED_NOTHING;
-    if (!is_down(s) || !refuses(s->n) || !no_failover_follows(s))
-        return NEED_TIME;
-    return promotion_may_have_begun(s) ? NEED_PRIMARY : NEED_START_PRIMARY;
-}
-
-/* A failover or the primary's quorum needs the replicas. A node that an interrupted failover has
- * promoted is the successor, and node_command refuses to start it as a replica. */
-static enum need need_without_primary(const struct node_repair *r, const struct scene *s)
-{
-    const struct view_node *a = &s->f->view->nodes[s->announced];
-    if (a->health.verdict != HEALTH_DOWN && a->obs.role != ROLE_REPLICA)
-        return NEED_TIME;
-    const bool refused = r->result == NODE_RESULT_REFUSED;
-    const bool promoted = r->action == NODE_ACTION_START_REPLICA   ? refused
-                          : r->action == NODE_ACTION_START_PRIMARY ? !refused
-                                                                   : false;
-    if (is_target(s) && (promoted || s->n->obs.role == ROLE_PRIMARY))
-        return refuses(s->n) && no_failover_follows(s) ? NEED_START_PRIMARY : NEED_TIME;
-    return s->n->obs.role == ROLE_PRIMARY ? NEED_PRIMARY : NEED_START_REPLICA;
-}
-
-/* A start keeps the replica's place in a cascade and its slot, so it is tried first. It also works
- * while the primary is fenced, and the quorum may need the replica before that fence can go. */
-static bool start_may_help(const struct node_repair *r, const struct scene *s)
-{
-    if (r->result == NODE_RESULT_AGAIN)
-        return true;
-    if (r->action == NODE_ACTION_START_REPLICA)
-        return r->result == NODE_RESULT_DONE && !refuses(s->n);
-    return r->action != NODE_ACTION_REWIND;
-}
-
-static enum need need_of_running(const struct node_repair *r, const struct scene *s)
-{
-    const struct observation *o = &s->n->obs;
-    if (s->primary < 0 || !view_of_cluster(s->n, s->f->memory->system_identifier))
-        return NEED_TIME;
-    const bool replaced = o->role == ROLE_PRIMARY && s->n->timeline < s->f->memory->timeline;
-    if (r->diverged_at && (replaced || s->f->now - r->diverged_at >= DIVERGED_FOR))
-        return NEED_REWIND;
-    /* Such replicas start no receiver before they have replayed what they have. */
-    if (o->role != ROLE_REPLICA || o->streaming || o->delayed || o->replay_paused)
-        return NEED_TIME;
-    const int to = view_at(s->f->view, o->primary_conninfo_host, o->primary_conninfo_port, s->node);
-    return to == s->primary && is_stuck(r, s) ? NEED_REWIND : NEED_TIME;
-}
-
-static enum need need_of_other(const struct node_repair *r, const struct scene *s)
-{
-    if (s->n->health.verdict == HEALTH_OK)
-        return need_of_running(r, s);
-    if (!is_down(s))
-        return NEED_TIME;
-    /* A standby that waits for WAL before it is consistent cannot be repointed by SQL. */
-    if (s->n->health.reason == HEALTH_STARTING_LONG)
-        return s->primary >= 0 && is_stuck(r, s) ? NEED_REWIND : NEED_TIME;
-    if (s->primary < 0)
-        return need_without_primary(r, s);
-    /* A new leader may never have seen the node, and a fenced primary allows no rewind. */
-    const bool unknown = !s->n->seen && s->f->view->nodes[s->primary].obs.read_only;
-    return (on_timeline(s) || unknown) && start_may_help(r, s) ? NEED_START_REPLICA : NEED_REWIND;
-}
-
 /* ---- steps ---- */
 
-static struct node_repair_step begin(struct node_repair *r, const struct scene *s,
+static struct node_repair_step begin(struct node_repair *r, const struct node_need_scene *s,
                                      enum node_action action)
 {
     const bool starts = action == NODE_ACTION_START_REPLICA || action == NODE_ACTION_START_PRIMARY;
@@ -282,7 +100,7 @@ static void start_over(struct node_repair *r)
     r->error[0] = '\0';
 }
 
-static const char *why_cancel(const struct node_repair *r, const struct scene *s)
+static const char *why_cancel(const struct node_repair *r, const struct node_need_scene *s)
 {
     if (r->state == NODE_REPAIR_REBUILD_DUE)
         return "a rebuild was asked for";
@@ -292,13 +110,13 @@ static const char *why_cancel(const struct node_repair *r, const struct scene *s
         return NULL;
     if (s->node == s->announced || r->timeline != s->f->memory->timeline)
         return "the primary has changed";
-    const bool candidate = s->n->health.verdict == HEALTH_OK && on_timeline(s);
+    const bool candidate = s->n->health.verdict == HEALTH_OK && node_need_on_timeline(s);
     return candidate && s->f->run != NODE_REPAIR_NO_RUN ? "the primary is being changed" : NULL;
 }
 
 /* The node is stopped before the copy begins. So it cannot be promoted meanwhile, and the copy has
  * every commit that the node has confirmed. */
-static struct node_repair_step rebuild(struct node_repair *r, const struct scene *s)
+static struct node_repair_step rebuild(struct node_repair *r, const struct node_need_scene *s)
 {
     if (s->primary < 0) {
         if (s->f->view->nodes[s->announced].health.verdict != HEALTH_SUSPECT)
@@ -308,7 +126,7 @@ static struct node_repair_step rebuild(struct node_repair *r, const struct scene
     if (r->action != NODE_ACTION_STOP)
         return begin(r, s, NODE_ACTION_STOP);
     /* The stop of a server of another cluster is refused. The clone has its own rule for its data. */
-    if (r->result == NODE_RESULT_DONE || refuses(s->n))
+    if (r->result == NODE_RESULT_DONE || node_need_refuses(s->n))
         return begin(r, s, NODE_ACTION_CLONE);
     r->state = NODE_REPAIR_RETRYING;
     return NO_STEP;
@@ -323,7 +141,7 @@ static void ask_for_copy(struct node_repair *r)
         r->action = NODE_ACTION_NONE;
 }
 
-static struct node_repair_step after_return(struct node_repair *r, const struct scene *s)
+static struct node_repair_step after_return(struct node_repair *r, const struct node_need_scene *s)
 {
     if (s->node == s->announced || r->old_data != OLD_DATA_POSSIBLE) {
         start_over(r);
@@ -336,43 +154,44 @@ static struct node_repair_step after_return(struct node_repair *r, const struct 
 }
 
 /* The view may still show the node as it was before an action that has succeeded. */
-static bool may_act(const struct node_repair *r, const struct scene *s)
+static bool may_act(const struct node_repair *r, const struct node_need_scene *s)
 {
     const bool fresh = s->n->watched_to > r->ended_at || s->f->now - r->ended_at >= PROBE_WAIT;
     return s->f->now >= r->not_before && (r->result != NODE_RESULT_DONE || fresh);
 }
 
-static bool is_for_hook(const struct scene *s)
+static bool is_for_hook(const struct node_need_scene *s)
 {
     return s->f->has_rejoin_command && s->n->timeline < s->f->memory->timeline &&
            (s->n->obs.role == ROLE_PRIMARY || rejoin_need(s->f->view, s->node) == REJOIN_REWIND);
 }
 
-static struct node_repair_step meet(struct node_repair *r, const struct scene *s, enum need need)
+static struct node_repair_step meet(struct node_repair *r, const struct node_need_scene *s,
+                                    enum node_need need)
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
     if (r->state == NODE_REPAIR_NEEDS_REBUILD) {
         if (s->f->automatic_rebuild && !hands_off && s->primary >= 0 &&
             s->f->now >= r->copy_not_before)
             ask_for_copy(r);
-    } else if (need == NEED_TIME) {
+    } else if (need == NODE_NEED_TIME) {
         if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_WAITING)
             r->state = NODE_REPAIR_NONE;
     } else if (!may_act(r, s)) {
         return NO_STEP;
     } else if (hands_off) {
         r->state = NODE_REPAIR_LEFT_ALONE;
-    } else if (need == NEED_PRIMARY) {
+    } else if (need == NODE_NEED_PRIMARY) {
         r->state = NODE_REPAIR_WAITING;
-    } else if (need == NEED_REWIND && is_for_hook(s)) {
+    } else if (need == NODE_NEED_REWIND && is_for_hook(s)) {
         r->state = NODE_REPAIR_HOOK;
     } else {
         if (r->tries && r->result == NODE_RESULT_DONE)
             fail(r, r->state, NO_EFFECT);
         return begin(r, s,
-                     need == NEED_REWIND          ? NODE_ACTION_REWIND
-                     : need == NEED_START_PRIMARY ? NODE_ACTION_START_PRIMARY
-                                                  : NODE_ACTION_START_REPLICA);
+                     need == NODE_NEED_REWIND          ? NODE_ACTION_REWIND
+                     : need == NODE_NEED_START_PRIMARY ? NODE_ACTION_START_PRIMARY
+                                                       : NODE_ACTION_START_REPLICA);
     }
     return NO_STEP;
 }
@@ -380,7 +199,7 @@ static struct node_repair_step meet(struct node_repair *r, const struct scene *s
 struct node_repair_step node_repair_next(struct node_repair *r, const struct node_repair_facts *f,
                                          int node)
 {
-    const struct scene s = gather(f, node);
+    const struct node_need_scene s = node_need_gather(f, node);
     if (node_repair_running(r))
         return (struct node_repair_step){.primary = -1, .cancel = why_cancel(r, &s)};
     /* Without a known primary, any stopped node may be the primary. */
@@ -390,7 +209,7 @@ struct node_repair_step node_repair_next(struct node_repair *r, const struct nod
     if (r->timeline != f->memory->timeline && !due)
         start_over(r);
     r->timeline = f->memory->timeline;
-    const bool streams = watch(r, &s);
+    const bool streams = node_need_watch(r, &s);
     if ((f->busy >> node) & 1) {
         r->not_before = r->not_before > f->now + REST ? r->not_before : f->now + REST;
         return NO_STEP;
@@ -399,13 +218,11 @@ struct node_repair_step node_repair_next(struct node_repair *r, const struct nod
         return NO_STEP;
     if (due)
         return rebuild(r, &s);
-    const enum need need = node == s.announced ? need_of_announced(&s)
-                           : streams           ? NEED_NOTHING
-                                               : need_of_other(r, &s);
+    const enum node_need need = node_need_of(r, &s, streams);
     /* The view may still show the node as it was before the stop of a rebuild that has failed. */
-    if (need == NEED_NOTHING && (node == s.announced || s.n->watched_to >= r->ended_at))
+    if (need == NODE_NEED_NOTHING && (node == s.announced || s.n->watched_to >= r->ended_at))
         return after_return(r, &s);
-    return meet(r, &s, need == NEED_NOTHING ? NEED_TIME : need);
+    return meet(r, &s, need == NODE_NEED_NOTHING ? NODE_NEED_TIME : need);
 }
 
 static enum node_repair_state state_after_failure(const struct node_repair *r)
@@ -471,25 +288,10 @@ bool node_repair_starts_primary(const struct node_repair *r, usec_t now)
 
 /* ---- the operator's rebuild ---- */
 
-static bool commits_need(const struct scene *s)
-{
-    const struct view *v = s->f->view;
-    const struct quorum_config *q = quorum_newest(&s->f->memory->quorum);
-    const uint64_t allowed = quorum_allowed(v, &s->f->quorum, s->primary);
-    int others = 0;
-    for (int i = 0; i < v->n_nodes; i++) {
-        const struct view_node *n = &v->nodes[i];
-        others += i != s->node && ((allowed >> i) & 1) && n->health.verdict == HEALTH_OK &&
-                  n->promotable && !n->drained && !n->obs.delayed &&
-                  view_upstream(v, i) == s->primary;
-    }
-    return q && others < q->k && s->n->health.verdict == HEALTH_OK && s->n->obs.streaming;
-}
-
 int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f, int node,
                         struct err *e)
 {
-    const struct scene s = gather(f, node);
+    const struct node_need_scene s = node_need_gather(f, node);
     const char *name = s.n->name;
     if (node == s.announced)
         return err_set(e, ERR_REFUSED, "%s is the primary: run tanist switchover first", name);
@@ -500,7 +302,7 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
         return 0;
     if (s.primary < 0)
         return err_set(e, ERR_REFUSED, "there is no primary to copy now: see tanist status");
-    if (commits_need(&s) && (!s.n->drained || s.n->rolling))
+    if (node_need_in_quorum(&s) && (!s.n->drained || s.n->rolling))
         return err_set(e, ERR_REFUSED,
                        "the quorum needs %s, which is stopped during the copy: to accept that, run "
                        "tanist drain %s first",
