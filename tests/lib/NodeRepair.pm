@@ -1,13 +1,16 @@
-# A cluster whose servers tanist starts and stops itself, by contrib/hooks/node.
+# contrib/hooks/node as the node_command of a TanistCluster. A test can read its calls, hold them, and put faults before them.
 #
-#   my $r = NodeRepair->new($c);     # $r->command is the value of node_command
+#   my $r = NodeRepair->new($c);                     # $r->command is the value of node_command
+#   $r->hold('clone');  $r->release('clone');        # every such action waits before it begins
+#   $r->before('stop', 'pg1', 'exit 1');             # shell text that runs once, before the next such action
+#   $r->before('stop', 'pg1', 'act; block');         # `act` runs the action; `block` waits
+#   $r->reached;  $r->release;                       # ... and these wait for `block`, and end it
 #   $r->row($t, 'pg2')->{repair};  $r->whole($t, 'all stream again');
-#   $r->hold('clone');  $r->release('clone');     # that action waits before it begins
 package NodeRepair;
 
 use strict;
 use warnings;
-use TestEnv qw($top eventually_ok);
+use TestEnv qw($top eventually_ok poll_until);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
@@ -17,11 +20,15 @@ sub new
 {
     my ($class, $c) = @_;
     my $self = bless { cluster => $c, dir => PostgreSQL::Test::Utils::tempdir_short() }, $class;
-    append_to_file("$self->{dir}/node.conf", <<"END");
-BINDIR='$TestEnv::server_bindir'
-echo "\$TANIST_ACTION \$TANIST_NODE" >>'$self->{dir}/calls'
-if [ -e "$self->{dir}/hold-\$TANIST_ACTION" ]; then echo \$\$ >'$self->{dir}/held'; echo 'tanist: progress=40/100'; fi
-while [ -e "$self->{dir}/hold-\$TANIST_ACTION" ]; do sleep 0.05; done
+    append_to_file("$self->{dir}/node.conf", "SSH=\nBINDIR='$TestEnv::server_bindir'\n");
+    append_to_file("$self->{dir}/command", "dir='$self->{dir}' program='$top/contrib/hooks/node'\n" . <<'END');
+echo "$TANIST_ACTION $TANIST_NODE" >>"$dir/calls"
+wait_while() { while [ -e "$dir/hold-$1" ]; do sleep 0.02; done; }
+act() { "$program" "$dir/node.conf"; }
+block() { : >"$dir/hold-block"; wait_while block; }
+if [ -e "$dir/hold-$TANIST_ACTION" ]; then echo $$ >"$dir/held"; echo 'tanist: progress=40/100'; wait_while "$TANIST_ACTION"; fi
+if mv "$dir/$TANIST_ACTION.$TANIST_NODE" "$dir/fault" 2>/dev/null; then . "$dir/fault"; fi
+exec "$program" "$dir/node.conf"
 END
     $self->add($_, $c->node($_)->data_dir) for $c->names;
     push @all, $self;
@@ -29,21 +36,23 @@ END
 }
 
 sub add { my ($self, $name, $data) = @_; $self->{data}{$name} = $data; return append_to_file("$self->{dir}/node.conf", "DATADIR_$name='$data'\n") }
-sub command { my ($self) = @_; return "'$top/contrib/hooks/node $self->{dir}/node.conf'" }
+sub command { my ($self) = @_; return "'sh $self->{dir}/command'" }
 sub hold { my ($self, $action) = @_; return append_to_file("$self->{dir}/hold-$action", '') }
-sub release { my ($self, $action) = @_; return unlink "$self->{dir}/hold-$action" }
+sub before { my ($self, $action, $node, $text) = @_; return append_to_file("$self->{dir}/$action.$node", "$text\n") }
+sub reached { my ($self) = @_; return poll_until(sub { -e "$self->{dir}/hold-block" }) }
+sub release { my ($self, $action) = @_; return unlink "$self->{dir}/hold-" . ($action // 'block') }
 
 # Returns true while the action that was held last runs.
 sub held { my ($self) = @_; return kill 0, slurp_file("$self->{dir}/held") =~ /(\d+)/ }
 
-# Returns the calls since the last time, such as "start pg2".
+# Returns the calls since the last time, as "restart pg2, stop pg1". Those of the action status are left out.
 sub calls
 {
     my ($self) = @_;
     my @calls = -e "$self->{dir}/calls" ? split /\n/, slurp_file("$self->{dir}/calls") : ();
     my @new = @calls[ $self->{n_calls} // 0 .. $#calls ];
     $self->{n_calls} = @calls;
-    return @new;
+    return join ', ', grep { !/^status / } @new;
 }
 
 sub row { my ($self, $t, $name) = @_; return (grep { $_->{node} eq $name } $t->console('SHOW NODES'))[0] // {} }
@@ -69,6 +78,17 @@ sub whole
     return $ok;
 }
 
+# Returns true when this node is the primary, and all others stream from it.
+sub all_follow
+{
+    my ($self, $t, $primary) = @_;
+    my $c = $self->{cluster};
+    $c->poll_sql($primary, q(SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND pid NOT IN
+        (SELECT active_pid FROM pg_replication_slots WHERE active AND slot_type = 'logical')), $c->names - 1);
+    $self->find_servers;
+    return $t->wait_ready(writer => $primary);
+}
+
 # Writes some WAL segments on the primary. Its checkpoints remove those that nothing keeps.
 sub write_wal
 {
@@ -81,7 +101,7 @@ sub write_wal
 END {
     local $? = $?;
     for my $self (@all) {
-        $self->release($_) for qw(start rewind clone discard);
+        $self->release($_) for qw(start rewind clone discard block);
         $self->find_servers;
         my %known = map { $_ => 1 } $self->{cluster}->names;
         kill 'QUIT', map { _pid($self->{data}{$_}) // () } grep { !$known{$_} } keys %{ $self->{data} };

@@ -6,7 +6,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Restarts;
+use NodeRepair;
 use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
 use List::Util qw(max);
@@ -14,7 +14,7 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => "wal_keep_size = 0\nwal_retrieve_retry_interval = 5s");
-my $nodes = Restarts->new($c);
+my $nodes = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => $ENV{ROLLS_QUORUM} ? 'quorum' : 'off' } });
 $t->start;
 run_log([ qw(pgbench -i -q -s 1), $t->conninfo('app') ]) or die "pgbench -i\n";
@@ -48,7 +48,7 @@ sub roll_under_pgbench
     is(of_nodes('drained'), 'f f f', "$how: no node is drained");
     note $out;
     note sprintf "$how: the longest transaction of pgbench took %d ms", max(map { (split)[2] - (split)[6] } map { split /\n/, slurp_file($_) } glob "$dir/log*") / 1000;
-    $nodes->whole($t, writer());
+    $nodes->all_follow($t, writer());
     return $nodes->calls;
 }
 
@@ -90,7 +90,7 @@ sub drained { return join ' ', map { $_->{node} } grep { $_->{drained} eq 't' } 
 sub interrupted
 {
     my ($how, $interrupt, $pattern) = @_;
-    $nodes->block('restart', $first);
+    $nodes->before('restart', $first, 'block');
     my $roll = IPC::Run::start([ $TestEnv::binary, qw(roll --yes -c), $t->conf_file ], '>&', \my $out);
     $nodes->reached;
     is(drained(), "$first $second", "$how: the replica is drained for its restart");

@@ -24,7 +24,7 @@ sub repair_is { my ($node, $state, $name) = @_; return eventually_ok(sub { ($r->
 
 my ($rc, $out, $err) = $t->cli('check', '--live');
 is($rc, 0, 'check --live') or diag($err);
-is_deeply([ $r->calls ], [ map { "check $_" } $c->names ], 'tries node_command on each node');
+is($r->calls, 'check pg1, check pg2, check pg3', 'tries node_command on each node');
 
 # ---- A primary that has crashed ----
 
@@ -69,10 +69,10 @@ is(($t->cli('maintenance', 'on'))[0], 0, 'in maintenance');
 $r->calls;
 $c->stop($old);
 repair_is($old, 'left-alone', 'a stopped replica is left alone');
-is_deeply([ $r->calls ], [], 'node_command does not run');
+is($r->calls, '', 'node_command does not run');
 is(($t->cli('maintenance', 'off'))[0], 0, 'afterwards');
 $r->whole($t, 'it is started');
-is_deeply([ $r->calls ], ["start $old"], 'and no more than that');
+is($r->calls, "start $old", 'and no more than that');
 
 # ---- All nodes and tanist have ended ----
 

@@ -29,7 +29,7 @@ sub reload_all { my (@setting) = @_; return is(scalar(grep { ($_->set(@setting)-
 is(($other->cli('rebuild', 'pg2'))[0], 4, 'rebuild asks first');
 my ($rc, $out, $err) = $other->cli('rebuild', 'pg1', '--yes');
 like("$rc $err", qr/^4 .*pg1 is the primary/, 'and refuses the primary');
-is_deeply([ $r->calls ], [], 'nothing has run');
+is($r->calls, '', 'nothing has run');
 
 # ---- A rebuild that is cancelled ----
 
@@ -55,7 +55,7 @@ $r->calls;
 is(($t->cli('undrain', 'pg2'))[0], 0, 'undrain');
 repair_is('pg2', 'needs-rebuild', 'a replica whose WAL is gone needs a rebuild');
 like(($t->cli('status'))[1], qr/run tanist rebuild\n  last error: .*removed WAL/, 'status says what to do, and why');
-ok(!(grep { /^clone/ } $r->calls), 'which does not happen by itself');
+unlike($r->calls, qr/clone/, 'which does not happen by itself');
 $mark = $t->log_offset;
 $r->hold('discard');
 reload_all('failover', rebuild => 'automatic');

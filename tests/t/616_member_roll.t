@@ -7,7 +7,7 @@ use EtcdCluster;
 use TanistCluster;
 use Tanist;
 use Load;
-use Restarts;
+use NodeRepair;
 use TestEnv qw(eventually_ok);
 use IPC::Run ();
 use Test::More;
@@ -17,7 +17,7 @@ plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 my $etcd = EtcdCluster->new(members => 1);
 my $c = TanistCluster->new(replicas => 1);
 Load->prepare($c);
-my $nodes = Restarts->new($c);
+my $nodes = NodeRepair->new($c);
 my ($leader, $other) = map {
     Tanist->new(cluster => $c, settings => { failover => { node_command => $nodes->command }, coordination => { etcd => $etcd->urls, name => "t$_" } })
 } 1, 2;
@@ -34,7 +34,7 @@ ok($load->wait_acks(3), 'every client goes on');
 my $s = $load->stop;
 is(Load::describe(map { @$_ } @$s{qw(errors closed died)}), '', 'no client saw an error');
 is($nodes->calls, 'restart pg2, stop pg1, start pg1', 'the actions');
-$nodes->whole($leader, 'pg2');
+$nodes->all_follow($leader, 'pg2');
 
 $nodes->before('restart', 'pg1', 'block; exit');
 my $roll = IPC::Run::start([ $TestEnv::binary, qw(roll --yes -c), $other->conf_file ], '>&', \$out);
