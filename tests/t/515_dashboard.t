@@ -1,4 +1,5 @@
-# The page at /: a browser shows the nodes, explains a route, switches over by keyboard, tells what to do when a node or the daemon is down.
+# The page at /: a browser shows the nodes, explains a route, switches over by keyboard, tells what to do when a node or the daemon is down,
+# and shows the way back of an old primary.
 use strict;
 use warnings;
 use FindBin;
@@ -7,6 +8,7 @@ use TanistCluster;
 use Tanist;
 use Browser;
 use Http;
+use NodeRepair;
 use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -109,6 +111,21 @@ for my $case (
     is_deeply([ map { $_->{level} } @$found ], $levels, "level: $text");
     like($found->[0]{text}, qr/\Q$text/, 'and words') if @$levels;
 }
+
+# Returns what the page says about a primary that is down.
+sub about_node
+{
+    my ($state, %node) = @_;
+    return $b->run(q{return await page.evaluate(async ({ cluster, state, node }) => {
+        const { findings } = await import('/page/findings.js');
+        const found = findings({ clusters: [{ cluster: 'a', ...cluster }], pauses: [], pools: [], databases: [], failover: [{ cluster: 'a', state }],
+            nodes: [{ cluster: 'a', node: 'a2', role: 'primary', state: 'down', reason: 'refuses connections', ...node }] }, []);
+        return found.filter((f) => f.key === 'node a a2').map((f) => `${f.text} ${f.advice}`).join();
+    }, args)}, cluster => \%calm, state => $state, node => \%node);
+}
+is(about_node('promoting'), '', 'nobody is told to start a primary that is being replaced');
+is(about_node('steady', repair => 'leader', repair_note => 'is left to t1'), 'a2 is down: it refuses connections. a2 is left to t1.',
+    'a member that does not lead says what is wrong, and where to look');
 
 # ---- By keyboard ----
 
@@ -223,5 +240,18 @@ my $verdict = $b->run('return await page.locator("#verdict").innerText()');
 like($verdict, qr/pg_rewind .*port=${\ $c->node($replica)->port }/, 'how the old primary comes back');
 unlike($verdict, qr/Start PostgreSQL/, 'which is not by starting it');
 $b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/failover.png");
+
+# ---- The way back ----
+
+my $r = NodeRepair->new($c);
+$r->hold('rewind');
+is(($t->cli('drain', 'pg1'))[0], 0, 'the first primary stays out');
+is(($t->set(failover => node_command => $r->command)->reload)[0], 0, 'with node_command');
+shows('#verdict', "$to is being made a replica", 'the first lines say that the old primary is being repaired');
+shows(qq{#nodes tr:has(th:has-text("$to"))}, 'rewinding', 'so does its row');
+$r->release('rewind');
+shows('#verdict', "tanist brought $to back as a replica at", 'afterwards they say when it came back');
+shows('#timeline .repair', "Repair: $to $_", "the timeline: $_") for 'is being made a replica', 'is back as a streaming replica';
+$b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/repair.png");
 $b->stop;
 done_testing();

@@ -55,7 +55,10 @@ function ofPromotion(s, events, c) {
     : `${prefix}There was a failover or switchover: ${to.node} is the primary now.`;
   if (!old.length) {
     const recent = known?.event === 'failover.done' && Date.now() - parseTime(known.time).getTime() < RECENT_MS;
-    return recent ? [{ level: 'info', key: `promotion ${c.cluster}`, text }] : [];
+    if (!recent) return [];
+    const back = own.find((e) => e.id > known.id && e.event === 'repair.done' && known.message.endsWith(` ${e.node}`));
+    const advice = back && `tanist brought ${back.node} back as a replica at ${when(parseTime(back.time))}.`;
+    return [{ level: 'info', key: `promotion ${c.cluster}`, text, advice }];
   }
   return old.map((n, i) => ({
     level: 'warn',
@@ -63,7 +66,7 @@ function ofPromotion(s, events, c) {
     text: `${i ? `${prefix}The earlier primary` : text} ${n.node} ${n.state === 'down' ? 'is down' : 'is out of use'}, and must come back as a replica.`,
     advice:
       `On ${n.node} (${n.host}, port ${n.port}), with PostgreSQL stopped, run “pg_rewind -D DATADIR -R --source-server='host=${to.host} port=${to.port} user=… dbname=postgres'”, ` +
-      'or make a new copy with “pg_basebackup -R”. Start it only after that. tanist then uses it again by itself.',
+      'or make a new copy with “pg_basebackup -R”. Start it only after that. With node_command, tanist does this by itself.',
   }));
 }
 
@@ -142,9 +145,16 @@ function ofCluster(s, cluster) {
 /** @param {Sample} s @param {Node_} n @returns {Finding | null} */
 function ofNode(s, n) {
   const c = s.clusters.find((o) => o.cluster === n.cluster);
-  const busy = s.failover.some((f) => f.cluster === n.cluster && f.state !== 'steady');
+  const run = s.failover.find((f) => f.cluster === n.cluster && f.state !== 'steady');
   const name = s.clusters.length > 1 ? `${n.cluster}: ${n.node}` : n.node;
   const key = `node ${n.cluster} ${n.node}`;
+  if (n.repair === 'leader')
+    return {
+      level: 'warn',
+      key,
+      text: `${name} ${n.state === 'down' ? `is down: it ${n.reason}` : 'does not stream'}.`,
+      advice: `${n.node} ${n.repair_note}.`,
+    };
   if (n.repair && !(n.drained && n.repair === 'left-alone'))
     return {
       level: 'warn',
@@ -164,6 +174,8 @@ function ofNode(s, n) {
   // Said by the findings for its cluster.
   if (c?.advice?.startsWith(`${n.node} `) || isOldPrimary(n, c)) return null;
   if (n.node === c?.writer && !c.can_write) return null;
+  // An operator who started the primary during its replacement would have two.
+  if (n.role === 'primary' && run && run.state !== 'waiting') return null;
   // Not seen since tanist started.
   const perhapsOld = n.role === 'unknown' && c?.writer && c.timeline > 1;
   if (n.state === 'down')
@@ -175,7 +187,7 @@ function ofNode(s, n) {
         (perhapsOld ? 'If it was the primary before, make it a replica first (pg_rewind, or a new copy). ' : '') +
         `Start PostgreSQL on ${n.host}, port ${n.port}. If it runs, check the network between it and tanist.`,
     };
-  if (n.readable || n.node === c?.writer || busy) return null;
+  if (n.readable || n.node === c?.writer || run) return null;
   return { level: 'warn', key, text: `${name} gets no reads: it ${n.reason}.` };
 }
 

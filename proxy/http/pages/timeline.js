@@ -18,9 +18,9 @@ const STEPS = {
   'failover.promoted': 'promoted',
   'failover.announced': 'writes go on',
 };
-/** Steps of the machine, told by the others. */
+/** Steps of the machine and the output of node_command, told by the others. */
 const NOISE =
-  /^(epoch\.published|failover\.(holding|revoking|choosing|catchup|promoting|announcing|repointing|steady|waiting|aborting))$/;
+  /^(epoch\.published|node\.output|failover\.(holding|revoking|choosing|catchup|promoting|announcing|repointing|steady|waiting|aborting))$/;
 
 /** @param {Change | Event_} x @returns {x is Change} */
 const isChange = (x) => 'events' in x;
@@ -93,6 +93,8 @@ function changeRow(c) {
 
 /** @type {Record<string, string>} */
 const LEVELS = { error: 'bad', warning: 'warn' };
+/** The way back of a node stands out like a change of the primary. */
+const REPAIR = /^(repair\.|rejoin\.wal_kept$)/;
 
 /** @typedef {Event_ & {again: number}} Repeated */
 
@@ -108,7 +110,8 @@ function fold(rows) {
       out.push(row);
       continue;
     }
-    const key = `${row.event} ${row.cluster} ${row.message}`;
+    // A failover that loses writes has one such event for each session.
+    const key = `${row.event} ${row.cluster} ${row.event === 'floor.lost' ? '' : row.message}`;
     const before = known.get(key);
     if (before) {
       before.again++;
@@ -123,14 +126,16 @@ function fold(rows) {
 
 /** @param {Repeated} e */
 function eventRow(e) {
+  const repair = REPAIR.test(e.event);
+  const level = LEVELS[e.level] ?? (e.event === 'repair.done' ? 'ok' : repair ? 'info' : '');
   return h(
     'li',
-    { key: String(e.id) },
+    { key: String(e.id), class: repair ? 'repair' : '' },
     h('time', { datetime: e.time }, when(parseTime(e.time))),
     h(
       'div',
       null,
-      h('span', { class: LEVELS[e.level] ? `mark ${LEVELS[e.level]}` : '' }, e.message),
+      h('span', { class: level && `mark ${level}` }, repair ? `Repair: ${e.message}` : e.message),
       h('span', { class: 'sub' }, e.event, e.again ? `, and ${plural(e.again, 'time')} before` : ''),
     ),
   );
