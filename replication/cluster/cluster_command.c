@@ -251,9 +251,16 @@ void cluster_paused(struct cluster *c, bool paused)
     if (paused ? !planned_pause(&c->planned, now)
                : c->planned.state != PLANNED_PAUSED || !planned_resume(&c->planned, now))
         return;
-    log_event(LOG_NOTICE, paused ? "cluster.paused" : "cluster.resumed", LOG_KV(RUN_KV(c)), 1,
-              paused ? "everything is paused by command: no failover by itself until RESUME"
-                     : "by command: a primary that is away has a moment to come back");
+    const char *effect =
+        cluster_authority(c) == AUTHORITY_HELD
+            ? "no failover by itself until RESUME"
+            : "the leader still fails over and repairs nodes, unless you run tanist maintenance on";
+    if (paused)
+        log_event(LOG_NOTICE, "cluster.paused", LOG_KV(RUN_KV(c)), 1,
+                  "everything is paused by command: %s", effect);
+    else
+        log_event(LOG_NOTICE, "cluster.resumed", LOG_KV(RUN_KV(c)), 1,
+                  "by command: a primary that is away has a moment to come back");
     journal_work(c);
 }
 

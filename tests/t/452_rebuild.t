@@ -31,6 +31,12 @@ my ($rc, $out, $err) = $other->cli('rebuild', 'pg1', '--yes');
 like("$rc $err", qr/^4 .*pg1 is the primary/, 'and refuses the primary');
 is($r->calls, '', 'nothing has run');
 
+if ($etcd) {
+    is(($other->cli('pause'))[0], 0, 'a pause of a member that does not lead');
+    like($other->wait_for_event('cluster.paused', 0)->{msg}, qr/the leader still fails over and repairs/, 'does not claim to stop the leader');
+    is(($other->cli('resume'))[0], 0, 'resume');
+}
+
 # ---- A rebuild that is cancelled ----
 
 $r->hold('clone');
@@ -48,8 +54,11 @@ $r->whole($t, 'the node is started with its old data');
 
 # ---- A replica whose WAL is gone ----
 
-is(($t->cli('drain', 'pg2'))[0], 0, 'drain');
+is(($other->cli('maintenance', 'on'))[0], 0, 'maintenance on any member');
 $c->stop('pg2');
+repair_is('pg2', 'left-alone', 'keeps the leader off a stopped node');
+is(($t->cli('drain', 'pg2'))[0], 0, 'drain');
+is(($other->cli('maintenance', 'off'))[0], 0, 'in its place');
 $r->write_wal('pg1');
 $r->calls;
 is(($t->cli('undrain', 'pg2'))[0], 0, 'undrain');
