@@ -1,0 +1,138 @@
+/* Which primary, if any, succeeds the announced one. */
+#include "decide_private.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/core/failover/failover.h"
+
+#define BIT(i) (UINT64_C(1) << (i))
+
+/* We told it to promote, and did not hear what became of that. */
+static bool is_target(const struct scene *s, int i)
+{
+    return s->m->step >= FAILOVER_PROMOTING && !strcmp(s->m->target, s->v->nodes[i].name);
+}
+
+int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
+{
+    int best = -1;
+    bool tie = false;
+    for (int i = 0; i < s->v->n_nodes; i++) {
+        const uint32_t at = s->v->nodes[i].timeline,
+                       most = best < 0 ? above : s->v->nodes[best].timeline;
+        if (!(claims & BIT(i)) || at <= above)
+            continue;
+        if (at > most || (at == most && is_target(s, i))) {
+            best = i;
+            tie = false;
+        } else if (at == most && !is_target(s, best)) {
+            tie = true;
+        }
+    }
+    return tie ? -2 : best;
+}
+
+/* Quorum mode: a node that we told to promote has all that was acknowledged. Nothing is known of any other. */
+static bool titled(const struct scene *s, const struct decide_policy *p, int i)
+{
+    return !p->quorum.k || !s->m->quorum.n || is_target(s, i);
+}
+
+int decide_successor_beside(const struct scene *s, const struct decide_policy *p, uint32_t than)
+{
+    uint64_t claims = s->claims & ~BIT(s->announced);
+    for (int i = 0; i < s->v->n_nodes; i++)
+        if ((claims & BIT(i)) && !titled(s, p, i))
+            claims &= ~BIT(i);
+    int w = decide_newest_claim(s, claims, than);
+    if (w < 0 || s->v->nodes[w].health.verdict != HEALTH_OK)
+        return -1;
+    if (is_target(s, w) || s->v->nodes[w].patroni_leader)
+        return w;
+    if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
+        return -1;
+    /* Follow mode: a promoted node that replicas ignore may be a copy that was taken out of the cluster. */
+    const bool alone = p->mode == FAILOVER_FOLLOW && view_followers(s->v, s->announced) == 0 &&
+                       decide_superseder(s->v, s->announced) == w;
+    return view_followers(s->v, w) > 0 || alone ? w : -1;
+}
+
+/* A newer timeline is no title by itself: a node that was promoted while the announced writer went on serving, or that
+ * lacks more than failover may lose, has forked off and would take the writes since then away. In follow mode the
+ * other tool decides. */
+static bool forked_off(const struct scene *s, const struct decide_policy *p, int i)
+{
+    const struct view_node *n = &s->v->nodes[i], *a = &s->v->nodes[s->announced];
+    if (p->mode == FAILOVER_FOLLOW)
+        return false;
+    /* The old primary of an interrupted switchover answers beside the target, but is fenced. */
+    if (!is_target(s, i) && n->primary_since && a->health.last_ok > n->primary_since &&
+        a->obs.role == ROLE_PRIMARY)
+        return true;
+    return n->obs.flush_lsn < s->m->writer_lsn &&
+           s->m->writer_lsn - n->obs.flush_lsn > p->failover_max_lag;
+}
+
+/* The primary that the announced writer itself streams from, by somebody's will and with its history, while nobody follows
+ * another one; -1 none. Its timeline may be the announced one or an older one: somebody promoted two nodes and took one of
+ * them back. */
+static int followed_by(const struct scene *s, const struct decide_policy *p)
+{
+    const int w = view_upstream(s->v, s->announced);
+    for (int i = 0; i < s->v->n_nodes; i++)
+        if (i != w && (s->claims & BIT(i)) && view_followers(s->v, i) > 0)
+            return -1;
+    if (w < 0 || !(s->claims & BIT(w)) || !titled(s, p, w) ||
+        s->v->nodes[s->announced].timeline != s->v->nodes[w].timeline)
+        return -1;
+    return s->v->nodes[w].health.verdict == HEALTH_OK ? w : -1;
+}
+
+/* A found primary that is started again may get another address, and is then another node on the same timeline. A copy would lack
+ * WAL, or would have been seen beside it. Returns that node, or -1. */
+static int restarted_elsewhere(const struct scene *s)
+{
+    const struct view_node *a = &s->v->nodes[s->announced];
+    if (!a->found || !s->m->timeline || !(a->leaving || decide_answers(a)))
+        return -1;
+    const int w = decide_newest_claim(s, s->claims, s->m->timeline - 1);
+    if (w < 0)
+        return -1;
+    const struct view_node *n = &s->v->nodes[w];
+    const struct topo_sample last =
+        s->v->history_of == s->announced ? s->v->sample : (struct topo_sample){0};
+    const bool has_all = n->obs.flush_lsn >= s->m->writer_lsn && n->obs.flush_lsn >= last.flush_lsn;
+    return n->health.verdict == HEALTH_OK && has_all && n->primary_since > last.sent_at ? w : -1;
+}
+
+int decide_successor_after(const struct scene *s, const struct decide_policy *p, bool demoted)
+{
+    uint64_t claims = s->claims & ~BIT(s->announced);
+    for (int i = 0; i < s->v->n_nodes; i++)
+        if ((claims & BIT(i)) && (!titled(s, p, i) || forked_off(s, p, i)))
+            claims &= ~BIT(i);
+    int w = decide_newest_claim(s, claims, s->m->timeline);
+    if (w == -1)
+        w = restarted_elsewhere(s);
+    if (w == -2 || (w >= 0 && s->v->nodes[w].health.verdict == HEALTH_OK))
+        return w;
+    return demoted ? followed_by(s, p) : -1;
+}
+
+int decide_superseder(const struct view *v, int writer)
+{
+    BUG_ON(writer < 0 || writer >= v->n_nodes);
+    const struct view_node *w = &v->nodes[writer];
+    int found = -1;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const struct timeline_history *h = &n->obs.lineage;
+        if (!view_of_cluster(n, w->obs.system_identifier) || n->timeline <= w->timeline ||
+            (h->timeline && !timeline_is_ancestor(h, w->timeline)))
+            continue;
+        if (found < 0 || n->obs.role == ROLE_PRIMARY)
+            found = i;
+    }
+    return found;
+}
