@@ -169,23 +169,16 @@ static struct table *traffic_join(const struct table *left, const struct table *
 static void traffic_on_nodes(void *arg, struct table *t)
 {
     struct console_call *call = arg;
-    struct table *counters = traffic_merged(t, 2);
-    struct table *nodes = status_nodes(call->proxy->manager);
-    struct table *spread = status_spread(call->proxy->manager);
-    struct table *both = counters && nodes ? traffic_join(nodes, counters) : NULL;
-    struct table *all = both && spread ? traffic_join(both, spread) : NULL;
-    struct table *limits = shares_table(call->proxy->shares);
-    struct table *limited = all && limits ? traffic_join(all, limits) : NULL;
-    struct table *repairs = status_repairs(call->proxy->manager);
-    struct table *out = limited && repairs ? traffic_join(limited, repairs) : NULL;
-    table_free(limited);
-    table_free(repairs);
-    table_free(all);
-    table_free(limits);
-    table_free(counters);
-    table_free(nodes);
-    table_free(spread);
-    table_free(both);
+    struct table *const parts[] = {traffic_merged(t, 2), status_spread(call->proxy->manager),
+                                   shares_table(call->proxy->shares),
+                                   status_repairs(call->proxy->manager)};
+    struct table *out = status_nodes(call->proxy->manager);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        struct table *joined = out && parts[i] ? traffic_join(out, parts[i]) : NULL;
+        table_free(out);
+        table_free(parts[i]);
+        out = joined;
+    }
     console_answer_rows(call, out, tag);
 }
 
