@@ -94,30 +94,51 @@ int cli_switchover(const struct cli *cli)
     return promote(cli, "SWITCHOVER");
 }
 
-/* A signal, or the end of --timeout, cancels the roll. */
-static int run_roll(const struct cli *cli, const char *sql)
-{
-    enum { DAY_S = 86400 };
+/* What became of a command that a signal, or the end of --timeout, cancels. */
+struct outcome {
     struct cli_conn *conn;
-    struct table *t = NULL;
-    struct err e = {0};
-    int ended = 0, rc = cli_ask_connect(cli, &conn);
+    int rc;
+    /* The signal; SIGALRM for the time; 0: the command was not cancelled. */
+    int ended;
+    struct table *rows;
+    struct err e;
+};
+
+/* Returns the exit code, which `report` gives if the daemon was reached. */
+static int change_waiting(const struct cli *cli, const char *sql, int default_timeout_s,
+                          int (*report)(const struct cli *cli, struct outcome *o))
+{
+    struct outcome o = {0};
+    int rc = cli_ask_connect(cli, &o.conn);
     if (rc != CLI_OK)
         return rc;
-    rc = cli_conn_query_waiting(conn, sql, cli->timeout_s ? cli->timeout_s : DAY_S, &ended, &t, &e);
-    if (rc == ERR_TIMEOUT)
+    o.rc = cli_conn_query_waiting(o.conn, sql, cli->timeout_s ? cli->timeout_s : default_timeout_s,
+                                  &o.ended, &o.rows, &o.e);
+    rc = report(cli, &o);
+    table_free(o.rows);
+    cli_conn_close(o.conn);
+    return rc;
+}
+
+static int report_roll(const struct cli *cli, struct outcome *o)
+{
+    (void)cli;
+    if (o->rc == ERR_TIMEOUT) {
         fputs("tanist: the roll ends as soon as no node is being restarted\n", stderr);
-    else if (rc != 0)
-        rc = cli_ask_complain(&e, cli_conn_hint(conn));
-    else if (t)
-        print_report(t);
-    table_free(t);
-    cli_conn_close(conn);
-    return rc == ERR_TIMEOUT || (rc != CLI_OK && ended == SIGALRM) ? CLI_TIMED_OUT : rc;
+        return CLI_TIMED_OUT;
+    }
+    if (o->rc != 0) {
+        const int rc = cli_ask_complain(&o->e, cli_conn_hint(o->conn));
+        return o->ended == SIGALRM ? CLI_TIMED_OUT : rc;
+    }
+    if (o->rows)
+        print_report(o->rows);
+    return CLI_OK;
 }
 
 int cli_roll(const struct cli *cli)
 {
+    enum { DAY_S = 86400 };
     char sql[CLI_SQL_MAX], dry_run[CLI_SQL_MAX + 16];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof sql);
@@ -128,7 +149,7 @@ int cli_roll(const struct cli *cli)
     if (rc != CLI_OK || cli->dry_run)
         return rc;
     (void)fflush(stdout);
-    return confirmed(cli, sql) ? run_roll(cli, sql) : CLI_REFUSED;
+    return confirmed(cli, sql) ? change_waiting(cli, sql, DAY_S, report_roll) : CLI_REFUSED;
 }
 
 int cli_cancel(const struct cli *cli)
@@ -209,14 +230,13 @@ int cli_undrain(const struct cli *cli)
     return on_node(cli, "UNDRAIN ");
 }
 
-static int on_database(const struct cli *cli, const char *word)
+static const char *database_command(const struct cli *cli, const char *word, char sql[CLI_SQL_MAX])
 {
-    char sql[CLI_SQL_MAX];
     struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
+    strbuf_init(&b, sql, CLI_SQL_MAX);
     strbuf_adds(&b, word);
     add_name(&b, " ", cli->n_args > 0 ? cli->args[0] : NULL);
-    return change(cli, sql);
+    return sql;
 }
 
 /* What there was to wait for has not ended in time, or somebody lost patience. As with psql and pgbouncer the pause is taken
@@ -243,44 +263,34 @@ static int gave_up(struct cli_conn *conn, int signo, int rc, const char *resume,
     return CLI_TIMED_OUT;
 }
 
-int cli_pause(const struct cli *cli)
+static int report_pause(const struct cli *cli, struct outcome *o)
 {
-    const char *database = cli->n_args > 0 ? cli->args[0] : NULL;
-    char pause[CLI_SQL_MAX], resume[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, pause, sizeof pause);
-    strbuf_adds(&b, "PAUSE");
-    add_name(&b, " ", database);
-    strbuf_init(&b, resume, sizeof resume);
-    strbuf_adds(&b, "RESUME");
-    add_name(&b, " ", database);
-    struct cli_conn *conn;
-    struct table *t = NULL;
-    struct err e = {0};
-    int ended = 0, rc = cli_ask_connect(cli, &conn);
-    if (rc != CLI_OK)
-        return rc;
-    rc = cli_conn_query_waiting(conn, pause, cli->timeout_s ? cli->timeout_s : CLI_CHANGE_TIMEOUT_S,
-                                &ended, &t, &e);
-    if (ended)
-        rc = gave_up(conn, ended, rc, resume, &e);
-    else if (rc != 0)
-        rc = cli_ask_complain(&e, cli_conn_hint(conn));
-    else if (database)
+    char resume[CLI_SQL_MAX];
+    if (o->ended)
+        return gave_up(o->conn, o->ended, o->rc, database_command(cli, "RESUME", resume), &o->e);
+    if (o->rc != 0)
+        return cli_ask_complain(&o->e, cli_conn_hint(o->conn));
+    if (cli->n_args > 0)
         fprintf(stderr,
                 "database %s is paused until tanist resume %s\n"
                 "To restart a node's PostgreSQL pause everything: tanist pause\n",
-                database, database);
+                cli->args[0], cli->args[0]);
     else
         fputs("everything is paused until tanist resume\n", stderr);
-    table_free(t);
-    cli_conn_close(conn);
-    return rc;
+    return CLI_OK;
+}
+
+int cli_pause(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX];
+    return change_waiting(cli, database_command(cli, "PAUSE", sql), CLI_CHANGE_TIMEOUT_S,
+                          report_pause);
 }
 
 int cli_resume(const struct cli *cli)
 {
-    return on_database(cli, "RESUME");
+    char sql[CLI_SQL_MAX];
+    return change(cli, database_command(cli, "RESUME", sql));
 }
 
 int cli_maintenance(const struct cli *cli)
