@@ -143,18 +143,13 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
                    usec_t timeout, bool repair)
 {
     struct err e = {0};
-    struct action *a = calloc(1, sizeof(*a));
+    struct action *a = cluster_new_action(c, kind, node, timeout);
     struct pending *p = calloc(1, sizeof(*p));
-    BUG_ON(!a || !p);
-    a->kind = kind;
-    a->timeout = timeout > USEC_PER_MS ? timeout : USEC_PER_MS;
-    str_copy(a->cluster, sizeof(a->cluster), c->conf.name);
+    BUG_ON(!p);
     str_copy(a->user, sizeof(a->user), c->conf.replication_user);
     a->epoch = c->topo.epoch;
-    a->term = cluster_term(c);
     a->receiver_timeout = c->failover_conf.receiver_timeout;
     add_command(c, a, node);
-    cluster_place(c, node, &a->node);
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
@@ -170,13 +165,11 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     str_copy(p->node, sizeof(p->node), cluster_node_name(c, node));
     str_copy(p->to, sizeof(p->to), cluster_node_name(c, to));
     a->fork = &c->fork;
-    const int rc = c->actions->start(c->actions, a, on_action, p, &e);
+    const int rc = cluster_start_action(c, a, on_action, p, &e);
     if (rc != 0) {
         log_action(c, p, &e);
         free(p);
     }
-    memset(a, 0, sizeof(*a)); /* the conninfo may hold a password */
-    free(a);
     return rc;
 }
 

@@ -1,7 +1,10 @@
 #include "cluster_state.h"
 
+#include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
 
@@ -25,6 +28,30 @@ void cluster_place(const struct cluster *c, int node, struct action_place *out)
     str_copy(out->host, sizeof(out->host), n->conf.host);
     str_copy(out->addr, sizeof(out->addr), node_addr(n));
     str_copy(out->conninfo, sizeof(out->conninfo), c->conf.monitor);
+}
+
+struct action *cluster_new_action(const struct cluster *c, enum failover_effect_kind kind, int node,
+                                  usec_t timeout)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    struct action *a = calloc(1, sizeof(*a));
+    BUG_ON(!a);
+    a->kind = kind;
+    a->timeout = timeout > USEC_PER_MS ? timeout : USEC_PER_MS;
+    a->term = cluster_term(c);
+    str_copy(a->cluster, sizeof(a->cluster), c->conf.name);
+    cluster_place(c, node, &a->node);
+    return a;
+}
+
+int cluster_start_action(struct cluster *c, struct action *a, action_done_cb done, void *arg,
+                         struct err *e)
+{
+    const int rc = c->actions->start(c->actions, a, done, arg, e);
+    /* The connection string may hold a password. */
+    explicit_bzero(a, sizeof(*a));
+    free(a);
+    return rc;
 }
 
 int cluster_rank(const struct cluster *c, const struct failover_request *r,

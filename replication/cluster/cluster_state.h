@@ -288,6 +288,12 @@ const char *cluster_node_name(const struct cluster *c, int i);
 int cluster_last_primary(const struct cluster *c);
 /* Fills in how to connect to a node, which must exist. The result may hold a password. */
 void cluster_place(const struct cluster *c, int node, struct action_place *out);
+/* Returns an owned action on a node, which must exist, with the fields that every kind needs. */
+struct action *cluster_new_action(const struct cluster *c, enum failover_effect_kind kind, int node,
+                                  usec_t timeout);
+/* Takes a, and starts it. Returns 0 if `done` will be called. */
+int cluster_start_action(struct cluster *c, struct action *a, action_done_cb done, void *arg,
+                         struct err *e);
 /* Ranks the candidates for r. Returns the present or last primary, or -1. */
 int cluster_rank(const struct cluster *c, const struct failover_request *r,
                  struct candidate_list *list);
