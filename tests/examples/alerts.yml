@@ -81,3 +81,53 @@ tests:
               summary: Clients of tanist on a cannot write to cluster prod
               action: Run `tanist status` there. It says why, and what to do.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcannotwrite
+  # A replica is gone. The slot backup keeps as much WAL but has a client, and the unused slot small keeps little.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_slot_kept_bytes{job="tanist", instance="a", cluster="prod", node="pg1", slot="tanist_pg3"}', values: '536870912x80'}
+      - {series: 'tanist_slot_unused{job="tanist", instance="a", cluster="prod", node="pg1", slot="tanist_pg3"}', values: '0x19 1x39 0x20'}
+      - {series: 'tanist_slot_kept_bytes{job="tanist", instance="a", cluster="prod", node="pg1", slot="backup"}', values: '536870912x80'}
+      - {series: 'tanist_slot_unused{job="tanist", instance="a", cluster="prod", node="pg1", slot="backup"}', values: '0x80'}
+      - {series: 'tanist_slot_kept_bytes{job="tanist", instance="a", cluster="prod", node="pg1", slot="small"}', values: '16777216x80'}
+      - {series: 'tanist_slot_unused{job="tanist", instance="a", cluster="prod", node="pg1", slot="small"}', values: '1x80'}
+    alert_rule_test:
+      - {alertname: TanistSlotKeepsWal, eval_time: 9m}
+      - alertname: TanistSlotKeepsWal
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod, node: pg1, slot: tanist_pg3}
+            exp_annotations:
+              summary: The unused slot tanist_pg3 on node pg1 of cluster prod keeps 512MiB of WAL
+              action: Run `tanist status`. Start the slot's client, or remove it.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotkeepswal
+      - {alertname: TanistSlotKeepsWal, eval_time: 16m}
+  # No replica synchronizes the slot feed. The new slot backup has its copies after a minute.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_slot_not_ready{job="tanist", instance="a", cluster="prod", node="pg1", slot="feed"}', values: '1x80'}
+      - {series: 'tanist_slot_not_ready{job="tanist", instance="a", cluster="prod", node="pg1", slot="backup"}', values: '1x3 0x76'}
+    alert_rule_test:
+      - {alertname: TanistSlotNotReady, eval_time: 14m}
+      - alertname: TanistSlotNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod, node: pg1, slot: feed}
+            exp_annotations:
+              summary: A failover of cluster prod could lose slot feed
+              action: Run `tanist status`. It says what to change.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotnotready
+  # etcd's database passes half of its quota after five minutes.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_etcd_size_bytes{job="tanist", instance="a", cluster="prod"}', values: '900x19 1100x60'}
+      - {series: 'tanist_etcd_quota_bytes{job="tanist", instance="a", cluster="prod"}', values: '2000x80'}
+    alert_rule_test:
+      - {alertname: TanistEtcdQuota, eval_time: 14m}
+      - alertname: TanistEtcdQuota
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod}
+            exp_annotations:
+              summary: The etcd of cluster prod has used half of its quota
+              action: Start etcd with `--auto-compaction-retention=1h`, then run `etcdctl defrag`.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistetcdquota
