@@ -320,6 +320,19 @@ static void names(void **state)
     assert_true(strlen(text) < sizeof(v.nodes[0].obs.synchronous_standby_names));
 }
 
+static void a_paused_replica_is_named_when_it_resumes(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    peer(1, 0);
+    v.nodes[1].obs.replay_paused = true;
+    look(0);
+    assert_int_equal(step.unnamed, 0);
+    v.nodes[1].obs.replay_paused = false;
+    look(0);
+    assert_int_equal(step.unnamed, BIT(1));
+}
+
 /* make chaos: an old primary came back as a replica with WAL beyond the fork. It was given a name again and again, and the
  * writer's walsender took its position for a confirmation. */
 static void beyond_the_fork(void **state)
@@ -523,6 +536,7 @@ int main(void)
         cmocka_unit_test(foreign_names),
         cmocka_unit_test(after_a_promotion),
         cmocka_unit_test(switched_off),
+        cmocka_unit_test(a_paused_replica_is_named_when_it_resumes),
         cmocka_unit_test(beyond_the_fork),
         cmocka_unit_test(members_lie_in_other_zones),
         cmocka_unit_test(a_neighbour_is_replaced_by_a_node_that_is_away),

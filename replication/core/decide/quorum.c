@@ -253,6 +253,9 @@ static uint64_t unnamed(const struct quorum_record *r, const struct quorum_look 
     uint64_t bits = 0;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
+        /* A paused replica keeps its WAL receiver, so it cannot take a name before it resumes. */
+        if (n->obs.replay_paused)
+            continue;
         /* A member that streams from another replica confirms nothing: it is pointed at the writer again. */
         if (i != l->writer && n->seen && n->health.verdict == HEALTH_OK &&
             n->obs.role == ROLE_REPLICA && n->obs.streaming &&
