@@ -224,12 +224,16 @@ static uint64_t plan_digest(const struct slots_plan *plan)
     return h;
 }
 
-/* The advances of such a member carry no term, so they neither wait for a leader nor end its sessions (office.h). */
-static bool is_cut_off(const struct cluster *c)
+enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slots_look *l)
 {
     const struct council *k = c->council;
-    return k && c->seat.may_decide && !council_difference(k) && k->unanswered_since &&
-           clock_now(c->clock) - k->unanswered_since >= SLOTS_CUT_OFF_AFTER;
+    const struct slots_member m = {
+        .follow_mode = c->decide_policy.mode == FAILOVER_FOLLOW,
+        .leads = cluster_authority(c) == AUTHORITY_HELD,
+        .may_lead = k && c->seat.may_decide && !council_difference(k),
+        .writer = c->topo.writer,
+        .leader_seen_at = k && k->decider_changed_at ? k->decider_changed_at : c->began};
+    return slots_keeper(l, &m);
 }
 
 void cluster_slots_keep(struct cluster *c)
@@ -237,12 +241,14 @@ void cluster_slots_keep(struct cluster *c)
     BUG_ON(failover_running(&c->failover));
     struct slots_look l;
     struct slots_plan plan;
-    const bool leads = cluster_authority(c) == AUTHORITY_HELD;
-    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt || (!leads && !is_cut_off(c)))
-        return;
     cluster_slots_look(c, &l);
+    const enum slots_keeper keeper = cluster_slots_keeper(c, &l);
+    const bool leads = keeper == SLOTS_BY_THIS_LEADER;
+    if (c->view.tilt || (!leads && keeper != SLOTS_BY_THIS_MEMBER))
+        return;
+    /* The advances of a member carry no term, so they neither wait for a leader nor end its sessions (office.h). */
     if (!leads)
-        l.policy.cut_off = l.policy.advance_only = true;
+        l.policy.leaderless = l.policy.advance_only = true;
     const int primary = leads ? c->decision.kept : c->topo.writer;
     for (int i = 0; i < c->view.n_nodes && l.primary == primary; i++) {
         struct node_slot_work *w = &c->nodes[i]->slot_work;

@@ -3,13 +3,16 @@
 #define TANIST_CLUSTER_SLOTS_H
 
 #include "cluster_state.h"
+#include "replication/core/decide/slots_plan.h"
 
 /* Fills *l for the present or last primary. It points into c. */
 void cluster_slots_look(const struct cluster *c, struct slots_look *l);
 /* Takes a node's list of slots: ranks the replicas by it, and logs the slots of the previous primary that a new one lacks. */
 void cluster_slots_take(struct cluster *c, int node, const struct observe_slots *answer);
+/* Returns who advances the slots. l is from cluster_slots_look(). */
+enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slots_look *l);
 /* Starts what has to be done on the nodes whose lists are new. A member that is not the leader only advances slots, and only
- * while it is cut off from etcd. Not during a failover. */
+ * while it sees none. Not during a failover. */
 void cluster_slots_keep(struct cluster *c);
 /* Returns the replicas that shall be pointed at the primary again, for a slot or a dbname: bit i is node i. */
 uint64_t cluster_slots_unattached(const struct cluster *c);

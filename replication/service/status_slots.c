@@ -16,7 +16,6 @@ static void advice_cells(struct table *t, const struct cluster *c, struct slots_
 static void slot_row(struct table *t, const struct cluster *c, const struct slots_look *l, int node,
                      const struct observe_slot *s)
 {
-    const bool advancing = c->decide_policy.mode != FAILOVER_FOLLOW;
     const lsn_t end = view_position(&c->view, node);
     char lsn[24];
     table_cell(t, c->conf.name);
@@ -28,7 +27,7 @@ static void slot_row(struct table *t, const struct cluster *c, const struct slot
     table_cell(t, s->restart_lsn ? lsn_text(s->restart_lsn, lsn) : NULL);
     table_cell_u64(t, s->restart_lsn && end > s->restart_lsn ? end - s->restart_lsn : 0);
     table_cell_bool(t, s->has_xmin && !s->invalid);
-    advice_cells(t, c, slots_advise(l, node, s, advancing));
+    advice_cells(t, c, slots_advise(l, node, s, cluster_slots_keeper(c, l)));
 }
 
 /* One row stands for all slots that could not be created on a node. */

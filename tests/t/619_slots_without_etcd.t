@@ -1,4 +1,4 @@
-# Slots are kept although a user holds their advisory lock, a copy with a client of its own stays, and slots are advanced without etcd.
+# Slots are kept although a user holds their advisory lock, a copy with a client of its own stays, and slots are advanced without a leader.
 use strict;
 use warnings;
 use FindBin;
@@ -37,17 +37,36 @@ $client->signal('INT');
 $client->finish;
 is(purpose(), 'other', "the slot is that client's now");
 
-$etcd->kill9('m1');
-$t->wait_for_event('office.lost', 0);
-$c->sql('pg1', q(SELECT pg_logical_emit_message(true, 'test', ''), pg_switch_wal())) for 1, 2;
-$c->sql('pg1', 'CHECKPOINT');
-$c->wait_catchup;
-$c->sql('pg2', 'CHECKPOINT');
-my $redo = $c->sql('pg1', 'SELECT redo_lsn FROM pg_control_checkpoint()');
-for my $node (qw(pg1 pg2)) {
-    my $sql = "SELECT restart_lsn >= '$redo' FROM pg_replication_slots WHERE slot_name = 'tanist_pg1'";
-    eventually_ok(sub { $c->sql($node, $sql) eq 't' }, "without etcd the slots of $node are advanced");
+sub are_advanced
+{
+    my ($when) = @_;
+    $c->sql('pg1', q(SELECT pg_logical_emit_message(true, 'test', ''), pg_switch_wal())) for 1, 2;
+    $c->sql('pg1', 'CHECKPOINT');
+    $c->wait_catchup;
+    $c->sql('pg2', 'CHECKPOINT');
+    my $redo = $c->sql('pg1', 'SELECT redo_lsn FROM pg_control_checkpoint()');
+    for my $node (qw(pg1 pg2)) {
+        my $sql = "SELECT restart_lsn >= '$redo' FROM pg_replication_slots WHERE slot_name = 'tanist_pg1'";
+        eventually_ok(sub { $c->sql($node, $sql) eq 't' }, "$when the slots of $node are advanced");
+    }
+    return;
 }
+sub advice { my ($member) = @_; return ((grep { $_->{node} eq 'pg2' && $_->{slot} eq 'tanist_pg1' } $member->console('SHOW SLOTS'))[0] // { advice => 'no row' })->{advice} // '' }
+
+my $follower = Readiness::daemon(cluster => $c, name => 't2', settings => { coordination => { etcd => $etcd->urls, name => 't2', decide => 'off' } });
+$follower->start;
+eventually_ok(sub { advice($follower) eq '' }, 'a member relies on the leader');
+
+# No member leads while etcd has a key that it cannot read.
+$etcd->put('/tanist/prod/member/unreadable', 'x');
+$t->wait_for_event('council.trouble', 0);
+are_advanced('without a leader');
+eventually_ok(sub { advice($follower) =~ /sees no leader/ }, 'a member that may not advance them says so');
+eventually_ok(sub { advice($t) eq '' }, 'the one that does has no advice');
+$follower->stop;
+
+$etcd->kill9('m1');
+are_advanced('without etcd');
 is(scalar $t->events('slot.failed'), 0, 'no step failed');
 $t->stop;
 done_testing();

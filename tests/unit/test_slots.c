@@ -289,7 +289,7 @@ static void a_node_that_is_gone_keeps_a_bounded_amount(void **state)
     s->active = false;
     write_until(END + 4000, END + 3000);
     assert_string_equal(planned(0), ">tanist_pg1@10000");
-    assert_int_equal(slots_advise(&look, 0, s, true).reason, SLOTS_NODE_AWAY);
+    assert_int_equal(slots_advise(&look, 0, s, SLOTS_BY_THIS_LEADER).reason, SLOTS_NODE_AWAY);
     pass(SLOTS_XMIN_FOR);
     assert_string_equal(planned(0), "~tanist_pg3@10000 >tanist_pg1@10000");
     assert_string_equal(plan.source, "tanist_pg1");
@@ -389,14 +389,14 @@ static void a_copy_with_a_client_is_kept(void **state)
     assert_string_equal(planned(1), "");
 }
 
-static void a_member_without_etcd_only_advances(void **state)
+static void a_member_without_a_leader_only_advances(void **state)
 {
     (void)state;
     make(3);
     settle_all();
     (void)add(0, "backup", END);
     (void)add(1, "tanist_pg9", END);
-    look.policy.cut_off = look.policy.advance_only = true;
+    look.policy.leaderless = look.policy.advance_only = true;
     pass(SLOTS_IDLE_FOR);
     write_until(END + 500, END);
     assert_string_equal(planned(0), ">tanist_pg1@10000");
@@ -413,6 +413,34 @@ static void a_member_without_etcd_only_advances(void **state)
     assert_string_equal(planned(1), "");
 }
 
+static void without_a_leader_slots_are_advanced_or_reported(void **state)
+{
+    (void)state;
+    make(3);
+    settle_all();
+    const struct observe_slot *idle = slot(2, "tanist_pg1");
+    struct slots_member m = {.may_lead = true, .writer = 0, .leader_seen_at = look.now};
+    pass(SLOTS_LEADERLESS_AFTER - 1);
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_OTHER_LEADER);
+    assert_int_equal(slots_advise(&look, 2, idle, SLOTS_BY_OTHER_LEADER).reason, SLOTS_FINE);
+    pass(1);
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_THIS_MEMBER);
+    assert_int_equal(slots_advise(&look, 2, idle, SLOTS_BY_THIS_MEMBER).reason, SLOTS_FINE);
+    m.may_lead = false;
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
+    assert_int_equal(slots_advise(&look, 2, idle, SLOTS_BY_NO_MEMBER).reason, SLOTS_NO_LEADER);
+    m.may_lead = true;
+    m.writer = TOPO_NO_WRITER;
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
+    m.writer = 0;
+    coreview_primary(&v, 1, 2, END);
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
+    m.leads = true;
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_THIS_LEADER);
+    m.follow_mode = true;
+    assert_int_equal(slots_keeper(&look, &m), SLOTS_IN_FOLLOW_MODE);
+}
+
 static void slots_that_nobody_advances_are_reported(void **state)
 {
     (void)state;
@@ -420,15 +448,18 @@ static void slots_that_nobody_advances_are_reported(void **state)
     (void)add(0, "backup", END);
     (void)add(2, "mine", END);
     settle_all();
-    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), true).reason, SLOTS_FINE);
-    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), false).reason,
+    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), SLOTS_BY_THIS_LEADER).reason,
+                     SLOTS_FINE);
+    assert_int_equal(slots_advise(&look, 2, slot(2, "tanist_pg1"), SLOTS_IN_FOLLOW_MODE).reason,
                      SLOTS_NOT_ADVANCED);
-    assert_int_equal(slots_advise(&look, 2, slot(2, "backup"), false).reason, SLOTS_NOT_ADVANCED);
-    assert_int_equal(slots_advise(&look, 0, slot(0, "tanist_pg2"), false).reason, SLOTS_FINE);
+    assert_int_equal(slots_advise(&look, 2, slot(2, "backup"), SLOTS_IN_FOLLOW_MODE).reason,
+                     SLOTS_NOT_ADVANCED);
+    assert_int_equal(slots_advise(&look, 0, slot(0, "tanist_pg2"), SLOTS_IN_FOLLOW_MODE).reason,
+                     SLOTS_FINE);
     v.nodes[2].found = true;
     assert_string_equal(planned(2), "");
     for (int i = 0; i < lists[2].n; i++)
-        assert_int_equal(slots_advise(&look, 2, &lists[2].slots[i], true).reason,
+        assert_int_equal(slots_advise(&look, 2, &lists[2].slots[i], SLOTS_BY_THIS_LEADER).reason,
                          strcmp(lists[2].slots[i].name, "mine") == 0 ? SLOTS_FINE
                                                                      : SLOTS_NOT_CONFIGURED);
 }
@@ -508,7 +539,8 @@ static void turned_off(void **state)
     settle_all();
     assert_int_equal(lists[0].n, 3);
     assert_int_equal(lists[1].n, 0);
-    assert_int_equal(slots_advise(&look, 0, slot(0, "backup"), true).reason, SLOTS_FINE);
+    assert_int_equal(slots_advise(&look, 0, slot(0, "backup"), SLOTS_BY_THIS_LEADER).reason,
+                     SLOTS_FINE);
 }
 
 static void many_slots_and_nodes(void **state)
@@ -567,7 +599,8 @@ static void subscribers_wait_for_candidates(void **state)
     coreview_down(&v, 2, look.now);
     settle(0);
     assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
-    assert_int_equal(slots_advise(&look, 0, slot(0, "feed"), true).reason, SLOTS_NO_STANDBY);
+    assert_int_equal(slots_advise(&look, 0, slot(0, "feed"), SLOTS_BY_THIS_LEADER).reason,
+                     SLOTS_NO_STANDBY);
 }
 
 static void replicas_get_slot_and_dbname(void **state)
@@ -622,7 +655,8 @@ int main(void)
         cmocka_unit_test(copies_follow_their_originals),
         cmocka_unit_test(a_former_primary_is_cleaned),
         cmocka_unit_test(a_copy_with_a_client_is_kept),
-        cmocka_unit_test(a_member_without_etcd_only_advances),
+        cmocka_unit_test(a_member_without_a_leader_only_advances),
+        cmocka_unit_test(without_a_leader_slots_are_advanced_or_reported),
         cmocka_unit_test(slots_that_nobody_advances_are_reported),
         cmocka_unit_test(dropped_slots_are_not_waited_for),
         cmocka_unit_test(slots_of_the_operator),

@@ -29,8 +29,8 @@ struct slots_policy {
     uint64_t keep_bytes;
     /* In maintenance slots are advanced, so that they fill no disk, and nothing else is changed. */
     bool advance_only;
-    /* This member is cut off from etcd, so a leader may have replaced the primary without its knowledge. Needs advance_only. */
-    bool cut_off;
+    /* This member sees no leader, but one may have replaced the primary without its knowledge. Needs advance_only. */
+    bool leaderless;
 };
 
 /* The input of all decisions about slots. It borrows the view and the lists. */

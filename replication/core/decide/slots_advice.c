@@ -3,7 +3,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "slots_logical.h"
-#include "slots_plan.h"
 
 /* ---- replicas ---- */
 
@@ -94,7 +93,7 @@ static struct slots_advice advise_original(const struct slots_look *l, const str
 }
 
 static struct slots_advice advise_unused(const struct slots_look *l, int node, struct slots_use use,
-                                         bool advancing)
+                                         enum slots_keeper keeper)
 {
     const bool ours =
         use.purpose == SLOTS_NODE || use.purpose == SLOTS_REWIND || use.purpose == SLOTS_COPY;
@@ -102,17 +101,19 @@ static struct slots_advice advise_unused(const struct slots_look *l, int node, s
         return (struct slots_advice){SLOTS_NODE_AWAY, use.node};
     if (!ours)
         return (struct slots_advice){SLOTS_NO_CLIENT, node};
-    return (struct slots_advice){
-        advancing && l->of[node]->server.may_manage ? SLOTS_FINE : SLOTS_NOT_ADVANCED, node};
+    if (keeper == SLOTS_IN_FOLLOW_MODE || !l->of[node]->server.may_manage)
+        return (struct slots_advice){SLOTS_NOT_ADVANCED, node};
+    return (struct slots_advice){keeper == SLOTS_BY_NO_MEMBER ? SLOTS_NO_LEADER : SLOTS_FINE, node};
 }
 
 struct slots_advice slots_advise(const struct slots_look *l, int node, const struct observe_slot *s,
-                                 bool advancing)
+                                 enum slots_keeper keeper)
 {
     BUG_ON(!slots_known(l, node));
     const struct observe_slots *list = l->of[node];
     struct slots_advice a = {SLOTS_FINE, -1};
     const struct slots_use use = slots_use(l, node, s);
+    const bool advancing = keeper != SLOTS_BY_NO_MEMBER && keeper != SLOTS_IN_FOLLOW_MODE;
     const bool idle_of_ours =
         !s->active && (use.purpose == SLOTS_COPY || slice_starts(slice_of(s->name), SLOTS_PREFIX));
     if (idle_of_ours && l->view->nodes[node].found)
@@ -123,7 +124,7 @@ struct slots_advice slots_advise(const struct slots_look *l, int node, const str
     const bool synchronized = s->synced && list->server.syncs && list->server.role == ROLE_REPLICA;
     if (!s->active && !synchronized && s->restart_lsn &&
         ((idle_of_ours && !advancing) || slots_before(list, s->restart_lsn, list->server.redo_lsn)))
-        a = advise_unused(l, node, use, advancing);
+        a = advise_unused(l, node, use, keeper);
     if (a.reason == SLOTS_FINE && node == l->primary && slots_is_original(l, s))
         a = advise_original(l, s);
     return a;
@@ -142,6 +143,8 @@ static const struct {
     [SLOTS_NOT_ADVANCED] = {"unused",
                             "tanist advances no slot in follow mode, or if its role lacks "
                             "REPLICATION: drop the slot on $"},
+    [SLOTS_NO_LEADER] = {"unused", "this member sees no leader, and may not advance the slots of $ "
+                                   "itself: check etcd and the other members"},
     [SLOTS_NOT_CONFIGURED] = {"unused", "$ is not in the configuration, so tanist does not advance "
                                         "its slots: drop the slot there"},
     [SLOTS_INVALIDATED] = {"invalid", "PostgreSQL has invalidated the slot: see the log of $"},

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "slots.h"
+#include "slots_plan.h"
 
 enum slots_reason {
     SLOTS_FINE = 0,
@@ -12,6 +12,7 @@ enum slots_reason {
     SLOTS_NODE_AWAY,
     SLOTS_NO_CLIENT,
     SLOTS_NOT_ADVANCED,
+    SLOTS_NO_LEADER,
     SLOTS_NOT_CONFIGURED,
     SLOTS_INVALIDATED,
     SLOTS_NO_STANDBY,
@@ -43,9 +44,9 @@ enum slots_reason slots_ready(const struct slots_look *l, const struct observe_s
 int slots_lacking(const struct slots_look *l, int node);
 /* Returns why the node lacks slots of nodes that it shall have; or SLOTS_FINE. */
 enum slots_reason slots_shortage(const struct slots_look *l, int node);
-/* Returns what an operator should know about slot s of `node`. `advancing`: tanist may change slots now. */
+/* Returns what an operator should know about slot s of `node`. */
 struct slots_advice slots_advise(const struct slots_look *l, int node, const struct observe_slot *s,
-                                 bool advancing);
+                                 enum slots_keeper keeper);
 
 /* Returns a token (static): ok, unused, invalid, waiting or not-ready. */
 const char *slots_state_name(enum slots_reason r);

@@ -40,7 +40,8 @@ lsn_t slots_rewind_lsn(const struct slots_look *l)
     lsn_t lsn = primary->redo_lsn;
     for (int i = 0; i < l->view->n_nodes; i++) {
         /* A replica that does not follow may have been promoted, at a point that this member cannot know. */
-        if (l->policy.cut_off && i != l->primary && slots_promotable(l, i) && !slots_follows(l, i))
+        if (l->policy.leaderless && i != l->primary && slots_promotable(l, i) &&
+            !slots_follows(l, i))
             return KEEP_ALL;
         if (!slots_promotable(l, i) || !slots_follows(l, i) ||
             l->view->nodes[i].obs.replay_lsn > primary->checkpoint_lsn)
@@ -391,6 +392,31 @@ int slots_room(const struct slots_look *l, int node)
     return room;
 }
 
+/* A newer timeline shows that the primary of a member without a leader has been replaced. */
+static bool is_outdated(const struct slots_look *l)
+{
+    const struct view *v = l->view;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].seen && !v->nodes[i].found &&
+            v->nodes[i].timeline > v->nodes[l->primary].timeline)
+            return true;
+    return false;
+}
+
+enum slots_keeper slots_keeper(const struct slots_look *l, const struct slots_member *m)
+{
+    BUG_ON(m->writer >= l->view->n_nodes);
+    if (m->follow_mode)
+        return SLOTS_IN_FOLLOW_MODE;
+    if (m->leads)
+        return SLOTS_BY_THIS_LEADER;
+    if (l->now - m->leader_seen_at < SLOTS_LEADERLESS_AFTER)
+        return SLOTS_BY_OTHER_LEADER;
+    return m->may_lead && l->primary >= 0 && l->primary == m->writer && !is_outdated(l)
+               ? SLOTS_BY_THIS_MEMBER
+               : SLOTS_BY_NO_MEMBER;
+}
+
 /* The first answer of each node tells which slot it streams by, and whether another program manages it. */
 static bool may_plan(const struct slots_look *l, int node)
 {
@@ -401,10 +427,8 @@ static bool may_plan(const struct slots_look *l, int node)
         if (v->nodes[i].health.verdict == HEALTH_UNKNOWN && !v->nodes[i].found)
             return false;
     const struct view_node *primary = &v->nodes[l->primary];
-    /* A newer timeline shows that the primary of a member without etcd is out of date. */
-    for (int i = 0; i < v->n_nodes && l->policy.cut_off; i++)
-        if (v->nodes[i].seen && !v->nodes[i].found && v->nodes[i].timeline > primary->timeline)
-            return false;
+    if (l->policy.leaderless && is_outdated(l))
+        return false;
     return primary->health.verdict == HEALTH_OK && primary->obs.role == ROLE_PRIMARY &&
            (node == l->primary || slots_follows(l, node));
 }
@@ -441,7 +465,7 @@ static void plan_steps(const struct slots_look *l, int node, struct slots_plan *
 bool slots_plan(const struct slots_look *l, int node, struct slots_plan *out)
 {
     BUG_ON(node < 0 || node >= l->view->n_nodes);
-    BUG_ON(l->policy.cut_off && !l->policy.advance_only);
+    BUG_ON(l->policy.leaderless && !l->policy.advance_only);
     memset(out, 0, sizeof(*out));
     if (!may_plan(l, node))
         return false;

@@ -11,8 +11,8 @@
 #define SLOTS_IDLE_FOR (10 * USEC_PER_SEC)
 /* An unused slot of ours on the primary keeps its xmin for this long, for the queries of a replica that comes back. */
 #define SLOTS_XMIN_FOR (30 * USEC_PER_SEC)
-/* Without etcd there is no leader. A member that has had no answer from etcd for this long advances slots itself. */
-#define SLOTS_CUT_OFF_AFTER (10 * USEC_PER_SEC)
+/* A member that has seen no leader for this long, with etcd or without, advances slots itself. */
+#define SLOTS_LEADERLESS_AFTER (10 * USEC_PER_SEC)
 
 enum {
     SLOTS_STEPS_MAX = 32,
@@ -48,6 +48,31 @@ struct slots_plan {
     bool set_standby_slots;
     char standby_slots[OBSERVE_STANDBY_SLOTS_MAX];
 };
+
+/* Who advances the slots, as far as this member knows. */
+enum slots_keeper {
+    SLOTS_BY_THIS_LEADER = 1,
+    SLOTS_BY_OTHER_LEADER,
+    /* This member does, with policy.leaderless. */
+    SLOTS_BY_THIS_MEMBER,
+    /* There is no leader, and this member may not. */
+    SLOTS_BY_NO_MEMBER,
+    SLOTS_IN_FOLLOW_MODE,
+    SLOTS_KEEPER_NR
+};
+
+struct slots_member {
+    bool follow_mode, leads;
+    /* Its configuration lets it lead, and is the cluster's. */
+    bool may_lead;
+    /* The node that gets its clients' writes, or TOPO_NO_WRITER. */
+    int writer;
+    /* When it last saw a leader renew its lease; its start if it never did. */
+    usec_t leader_seen_at;
+};
+
+/* Returns who advances the slots. The work and the advice both follow this answer, so that they cannot disagree. */
+enum slots_keeper slots_keeper(const struct slots_look *l, const struct slots_member *m);
 
 /* Returns the redo point of the newest checkpoint that every replica which may be promoted now has replayed. After a promotion
  * pg_rewind needs the WAL from there on, on both sides. slots_known() must hold for the primary. */
