@@ -65,6 +65,7 @@ sub receive_wal
 
 $c->sql('pg1', q(SELECT pg_create_physical_replication_slot('backup', true), pg_create_physical_replication_slot('tanist_pg9', true)));
 $c->sql('pg3', q(SELECT pg_create_physical_replication_slot('mine', true)));
+$c->sql('pg3', q(ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf()));
 my $mine = slot('pg3', 'mine', 'restart_lsn');
 $t->start;
 has_slots('pg2', 'backup tanist_pg1 tanist_pg2 tanist_pg3', 'a replica has a slot for each node, and a copy');
@@ -83,7 +84,10 @@ for (1, 2, 3) {
 is($c->sql('pg1', q(SELECT data FROM pg_logical_slot_peek_changes('test_decoding', NULL, NULL))), '', 'test_decoding shows no heartbeat');
 my $options = q('proto_version', '1', 'publication_names', 'everything') . ($c->version >= 14 ? q(, 'messages', 'true') : '');
 is($c->sql('pg1', "SELECT count(*) FROM pg_logical_slot_peek_binary_changes('pgoutput', NULL, NULL, $options)"), '0', 'nor does pgoutput');
-like(($t->cli('check', '--live'))[2], qr/pg1 has logical slots that a change of the primary loses/, 'check --live warns');
+my $warnings = ($t->cli('check', '--live'))[2];
+like($warnings, qr/pg1 has logical slots that a change of the primary loses/, 'check --live warns');
+like($warnings, qr/pg2 .*set max_slot_wal_keep_size/, 'also of slots without a limit');
+unlike($warnings, qr/pg3 .*max_slot_wal_keep_size/, 'but not where there is one');
 {
     my ($answer, $screen) = ("n\n", '');
     IPC::Run::run([ $binary, 'switchover', '-c', $t->conf_file ], '<pty<', \$answer, '>pty>', \$screen, IPC::Run::timeout($TestEnv::timeout));
