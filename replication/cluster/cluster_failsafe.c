@@ -180,7 +180,8 @@ static void on_revoked(void *arg, const struct pgresult *r, const struct err *e,
     failsafe_revoked(c->council);
     log_event(LOG_WARNING, "failsafe.revoked", LOG_KV({"cluster", c->conf.name}), 1,
               "no member of the roster uses etcd or the primary, so this tanist may lead; large "
-              "object %s on the primary keeps those members from writing without etcd",
+              "object %s on the primary keeps those members from writing without etcd. Remove it "
+              "with lo_unlink() only when they are gone for good",
               pgresult_text(r, 0, 0));
     cluster_mark_dirty(c);
 }
