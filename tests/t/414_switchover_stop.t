@@ -7,14 +7,14 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use Restarts;
+use NodeRepair;
 use TestEnv qw(poll_until);
 use IPC::Run ();
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => "wal_keep_size = 0\nwal_level = logical");
 Load->prepare($c);
-my $nodes = Restarts->new($c);
+my $nodes = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { node_command => $nodes->command, mode => 'manual', min_interval => 0 } });
 $t->start;
 
@@ -34,7 +34,7 @@ sub switchover
     my $s = $load->stop;
     is(Load::describe(map { @$_ } @$s{qw(errors closed died)}), '', "$how: no client saw an error");
     is(join(', ', $load->missing($s, $c->node($primary))), '', "$how: every acknowledged row is there");
-    ok($nodes->whole($t, $primary), "$how: all others follow $primary");
+    ok($nodes->all_follow($t, $primary), "$how: all others follow $primary");
     is($nodes->calls, $calls, "$how: the actions");
     return $err;
 }
@@ -89,7 +89,7 @@ for my $fault ('block', 'act; block; exit') {
     my $calls = '';
     poll_until(sub { ($calls .= $nodes->calls) =~ /start $from/ }) if $fault eq 'block';
     my $primary = poll_until(sub { $t->psql('app', 'INSERT INTO load.rows SELECT random(), 1') == 0 && writer() });
-    ok($nodes->whole($t, $primary), "crash at \"$fault\": the cluster is whole again");
+    ok($nodes->all_follow($t, $primary), "crash at \"$fault\": the cluster is whole again");
 }
 
 $t->stop;
