@@ -57,7 +57,9 @@ function ofPromotion(s, events, c) {
     const recent = known?.event === 'failover.done' && Date.now() - parseTime(known.time).getTime() < RECENT_MS;
     if (!recent) return [];
     const back = own.find((e) => e.id > known.id && e.event === 'repair.done' && known.message.endsWith(` ${e.node}`));
-    const advice = back && `tanist brought ${back.node} back as a replica at ${when(parseTime(back.time))}.`;
+    // Events arrive sooner than the rows of the nodes.
+    const shown = back && !s.nodes.some((n) => n.node === back.node && n.repair);
+    const advice = shown ? `tanist brought ${back.node} back as a replica at ${when(parseTime(back.time))}.` : null;
     return [{ level: 'info', key: `promotion ${c.cluster}`, text, advice }];
   }
   return old.map((n, i) => ({
