@@ -15,6 +15,8 @@ struct entry {
     struct limit limit;
     UT_hash_handle hh;
     size_t name_at; /* of the database or node, in the key */
+    /* Only sweep() uses this. */
+    bool unused;
     char kind;
     char key[];
 };
@@ -42,6 +44,7 @@ void limits_free(struct limits *l)
     struct entry *e, *tmp;
     HASH_ITER(hh, l->all, e, tmp)
     {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
         HASH_DEL(l->all, e);
         free(e);
     }
@@ -72,13 +75,56 @@ static struct limit *get(struct limits *l, char kind, const char *scope, const c
     return &e->limit;
 }
 
+/* Frees the entries of nodes without references. Under the mutex. The count is read once for each node, because it may fall
+ * meanwhile: the table is in the order of insertion, where a node precedes its other entries. */
+static void sweep(struct limits *l)
+{
+    struct entry *e, *tmp;
+    HASH_ITER(hh, l->all, e, tmp)
+    if (e->kind == 'n')
+        e->unused = atomic_load_explicit(&e->limit.refs, memory_order_acquire) == 0;
+    else
+        e->unused = e->limit.node && CONTAINER_OF(e->limit.node, struct entry, limit)->unused;
+    HASH_ITER(hh, l->all, e, tmp)
+    if (e->unused) {
+        BUG_ON(!list_empty(&e->limit.claims));
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
+        HASH_DEL(l->all, e);
+        free(e);
+    }
+}
+
+/* Under the mutex. The node is set only once, because others read it without the mutex. */
+static struct limit *of_node(struct limit *l, struct limit *node)
+{
+    if (l && !l->node)
+        l->node = node;
+    return l;
+}
+
+struct limit *limit_ref(struct limit *l)
+{
+    BUG_ON(atomic_fetch_add_explicit(&l->node->refs, 1, memory_order_relaxed) <= 0);
+    return l;
+}
+
+void limit_unref(struct limit *l)
+{
+    if (l)
+        BUG_ON(atomic_fetch_sub_explicit(&l->node->refs, 1, memory_order_release) <= 0);
+}
+
 struct limit *limits_get(struct limits *l, const struct limit_key *k)
 {
+    struct limit *node = limits_node(l, k->node);
+    if (!node)
+        return NULL;
     uv_mutex_lock(&l->mutex);
-    struct limit *pool = get(l, 'p', k->node, k->group);
-    struct limit *const shared[LIMIT_SHARED_NR] = {[LIMIT_USER] = get(l, 'u', k->node, k->user),
-                                                   [LIMIT_DB] = get(l, 'd', k->node, k->database),
-                                                   [LIMIT_NODE] = get(l, 'n', "", k->node)};
+    struct limit *pool = of_node(get(l, 'p', k->node, k->group), node);
+    struct limit *const shared[LIMIT_SHARED_NR] = {
+        [LIMIT_USER] = of_node(get(l, 'u', k->node, k->user), node),
+        [LIMIT_DB] = of_node(get(l, 'd', k->node, k->database), node),
+        [LIMIT_NODE] = node};
     for (int i = 0; pool && i < LIMIT_SHARED_NR; i++) {
         if (!shared[i]) {
             pool = NULL;
@@ -88,6 +134,8 @@ struct limit *limits_get(struct limits *l, const struct limit_key *k)
             pool->shared[i] = shared[i];
     }
     uv_mutex_unlock(&l->mutex);
+    if (!pool)
+        limit_unref(node);
     return pool;
 }
 
@@ -95,6 +143,12 @@ struct limit *limits_node(struct limits *l, const char *node)
 {
     uv_mutex_lock(&l->mutex);
     struct limit *n = get(l, 'n', "", node);
+    if (n)
+        atomic_fetch_add_explicit(&n->refs, 1, memory_order_relaxed);
+    if (n && !n->node) {
+        n->node = n;
+        sweep(l);
+    }
     uv_mutex_unlock(&l->mutex);
     return n;
 }
@@ -201,6 +255,7 @@ static struct limit *take_all(struct limit *l, int capacity, const int keep[LIMI
         give_one(l);
         return full;
     }
+    limit_ref(l);
     return NULL;
 }
 
@@ -234,6 +289,7 @@ void limit_give(struct limit *l)
     for (int i = 0; i < LIMIT_SHARED_NR; i++)
         give_one(l->shared[i]);
     give_one(l);
+    limit_unref(l);
 }
 
 /* -- claims ------------------------------------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 /* Process-wide admission: how many servers there may be, whatever the number of workers. A pool (node, database, user) has
  * a limit, and above it those of the user on that node, of the database on that node, and of the node. A token is one in
- * all four. Counts are atomics; entries are made once (mutex), never freed before the end, so workers keep the pointer.
+ * all four. Counts are atomics. A reference to any entry of a node keeps all entries of that node, and so does a token. Those
+ * of a node without references are freed when another node gets its entry.
  *
  * Who finds a shared limit full leaves a claim there. While there are claims, a token goes to the oldest: a younger one is
  * refused even if there is room. Any thread. */
@@ -33,6 +34,10 @@ struct limit {
     _Atomic int share;
     /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */
     _Atomic int demand;
+    /* Of a node. It rises from 0 only under the mutex; limit_unref() releases, the sweep acquires. */
+    _Atomic int refs;
+    /* The entry of the node, which may be this one; NULL for rules and for counts of clients. */
+    struct limit *node;
     struct limits *of;
     struct limit *shared[LIMIT_SHARED_NR]; /* of a pool; else NULL */
     struct list claims;                    /* of a shared one; under the mutex */
@@ -55,12 +60,17 @@ struct limit_key {
     const char *node, *database, *user;
     const char *group; /* tells pools apart */
 };
-/* The entry for a pool, with the shared ones above it; NULL without memory. */
+/* Returns a reference to the entry for a pool, with the shared ones above it; NULL without memory. */
 struct limit *limits_get(struct limits *l, const struct limit_key *k) MUST_CHECK;
-/* The entry of a node. */
+/* Returns a reference to the entry of a node; NULL without memory. */
 struct limit *limits_node(struct limits *l, const char *node) MUST_CHECK;
-/* The entry of a routing rule (rule_state.h). */
+/* The entry of a routing rule (rule_state.h), which is never freed. */
 struct limit *limits_rule(struct limits *l, const char *rule) MUST_CHECK;
+
+/* Returns l with one more reference. The caller has a reference to an entry of the same node. */
+struct limit *limit_ref(struct limit *l);
+/* Ends a reference; l may be NULL. */
+void limit_unref(struct limit *l);
 
 static inline void limit_set_max(struct limit *l, int max)
 {

@@ -57,7 +57,9 @@ static void close_all(struct list *l, const char *why)
 
 static void on_pool_closed(uv_handle_t *h)
 {
-    free(h->data);
+    struct pool *p = h->data;
+    limit_unref(p->limit);
+    free(p);
 }
 
 static void pool_discard(struct pool *p, const char *why)

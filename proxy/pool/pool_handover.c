@@ -226,7 +226,7 @@ struct eviction {
     struct loop_msg msg;
     struct worker *from;
     struct limit *at;
-    const struct limit *of; /* the pool that needs room */
+    struct limit *of; /* a reference to the pool that needs room */
     int hops;
     char key[POOL_KEY_MAX];
     char node[TOPO_NAME_MAX];
@@ -241,6 +241,7 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
         struct pool *p = find_pool(w, v->key, v->node);
         if (p)
             p->evicting = false;
+        limit_unref(v->of);
         free(v);
         return;
     }
@@ -267,13 +268,15 @@ void pool_make_room(struct pool *p)
     struct eviction *v = calloc(1, sizeof(*v));
     if (!v)
         return;
-    *v = (struct eviction){.from = w, .at = at, .of = p->limit, .hops = 1};
+    *v = (struct eviction){.from = w, .at = at, .of = limit_ref(p->limit), .hops = 1};
     v->msg.run = on_eviction;
     str_copy(v->key, sizeof(v->key), p->group->key);
     str_copy(v->node, sizeof(v->node), p->name);
     p->evicting = loop_post(&x->workers[(w->id + 1) % x->n_workers]->loop, &v->msg);
-    if (!p->evicting)
+    if (!p->evicting) {
+        limit_unref(v->of);
         free(v);
+    }
 }
 
 static bool has_room(const struct limit *at)

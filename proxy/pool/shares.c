@@ -230,6 +230,7 @@ static void remove_node(struct shares *s, struct shared_node *n)
 {
     disconnect(n);
     limit_set_share(n->limit, 0);
+    limit_unref(n->limit);
     list_remove(&s->nodes, &n->link);
     free(n);
 }
@@ -241,8 +242,10 @@ static void add_node(struct shares *s, int cluster, const char *name)
             return;
     struct limit *limit = limits_node(s->proxy->limits, name);
     struct shared_node *n = limit ? calloc(1, sizeof(*n)) : NULL;
-    if (!n)
+    if (!n) {
+        limit_unref(limit);
         return;
+    }
     *n = (struct shared_node){.of = s,
                               .cluster = cluster,
                               .limit = limit,
@@ -305,13 +308,14 @@ void shares_set_restarting(struct shares *s, bool restarting)
 
 static void add_limit_cell(struct table *t, const struct proxy *p, const struct topo_node *node)
 {
-    const struct limit *l = limits_node(p->limits, node->name);
+    struct limit *l = limits_node(p->limits, node->name);
     const int budget =
         poolpolicy_node_budget(node->connections_max, (int)p->conf->tanist.node_headroom);
     if (l && budget > 0)
         table_cell_i64(t, limit_within_share(l, budget));
     else
         table_cell(t, NULL);
+    limit_unref(l);
 }
 
 struct table *shares_table(const struct shares *s)

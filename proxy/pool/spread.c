@@ -50,8 +50,8 @@ static void set_limit(struct worker *w, int cluster, int i, const char *name)
     struct spread *s = &w->spread[cluster];
     const struct node_conf *n = conf_of(w, name);
     const int max = n ? (int)n->max_in_flight : 0;
-    s->limits[i] = max > 0 ? limits_node(w->proxy->limits, name) : NULL;
-    if (!s->limits[i])
+    s->limits[i] = limits_node(w->proxy->limits, name);
+    if (!s->limits[i] || max <= 0)
         return;
     atomic_store_explicit(&s->limits[i]->places, max, memory_order_relaxed);
     s->limited |= UINT64_C(1) << i;
@@ -62,12 +62,17 @@ static void look_at(struct worker *w, int cluster)
     const struct topology *t = worker_topo(w, cluster);
     struct spread *s = &w->spread[cluster];
     struct pool_group *g, *tmp;
+    struct limit *before[TOPO_NODES_MAX];
+    memcpy(before, s->limits, sizeof(before));
+    memset(s->limits, 0, sizeof(s->limits));
     s->limited = 0;
     routing_rules_group_nodes(w->conf, t, s->group_nodes);
     for (int i = 0; t && i < t->n_nodes; i++) {
         s->tier[i] = tier_of(w->conf->routing.zones, t->nodes[i].zone);
         set_limit(w, cluster, i, t->nodes[i].name);
     }
+    for (int i = 0; i < TOPO_NODES_MAX; i++)
+        limit_unref(before[i]);
     HASH_ITER(hh, w->groups, g, tmp)
     if (g->cluster == cluster)
         spread_group(g);
@@ -125,7 +130,7 @@ bool spread_take(struct worker *w, int cluster, int node, struct lease *h)
             return false;
     } while (!atomic_compare_exchange_weak_explicit(&l->in_flight, &n, n + 1, memory_order_relaxed,
                                                     memory_order_relaxed));
-    h->place = l;
+    h->place = limit_ref(l);
     return true;
 }
 
@@ -177,6 +182,7 @@ void spread_give(struct worker *w, struct lease *h)
     h->place = NULL;
     if (l)
         give(w, l);
+    limit_unref(l);
 }
 
 void spread_link(struct server *s, struct lease *l)
@@ -192,6 +198,7 @@ void spread_unlink(struct server *s)
     s->place = NULL;
     if (l)
         give(s->w, l);
+    limit_unref(l);
 }
 
 static void want(struct worker *w, int cluster)

@@ -27,6 +27,7 @@ struct spread { /* of a cluster */
     usec_t latency[TOPO_NODES_MAX]; /* smoothed; 0: not known */
     uint64_t measured;              /* bit i: node i was, since the last tick */
     uint64_t limited;               /* bit i: node i has a max_in_flight */
+    /* References, which keep the entries of every node of the snapshot. */
     struct limit *limits[TOPO_NODES_MAX];
     /* Bit i: node i is in that group. */
     uint64_t group_nodes[RULE_GROUPS_MAX];

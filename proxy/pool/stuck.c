@@ -32,7 +32,7 @@ static const char stuck_sql[] =
 struct question {
     struct loop_msg msg;
     struct proxy *proxy;
-    struct limit *pool; /* lives as long as the process */
+    struct limit *pool; /* a reference */
     int cluster;
     char dbname[CONF_NAME_MAX], user[CONF_NAME_MAX];
     /* The question visits every worker, which adds its connections of the pool to this array literal. */
@@ -45,6 +45,12 @@ bool stuck_is(const struct limit *pool)
 {
     const int64_t until = atomic_load_explicit(&pool->stuck_until, memory_order_relaxed);
     return UNLIKELY(until > 0) && worker_now() < until;
+}
+
+static void question_free(struct question *q)
+{
+    limit_unref(q->pool);
+    free(q);
 }
 
 static void on_answer(void *arg, const struct query_result *r, const struct err *e)
@@ -60,7 +66,7 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
                    "all server connections wait for locks: the pool uses its reserve");
         atomic_store_explicit(&q->pool->stuck_until, now + HOLDS_FOR, memory_order_relaxed);
     }
-    free(q);
+    question_free(q);
 }
 
 static void on_question(struct loop_msg *m, struct loop *on)
@@ -105,7 +111,7 @@ static void on_worker(struct loop_msg *m, struct loop *on)
     if (last)
         q->msg.run = on_question;
     if (!loop_post(last ? &q->proxy->loop : &q->proxy->workers[q->worker]->loop, &q->msg))
-        free(q);
+        question_free(q);
 }
 
 /* One worker asks for all. */
@@ -130,10 +136,10 @@ void stuck_ask(const struct pool *p, usec_t now)
     q->msg.run = on_worker;
     q->pids[q->pids_len++] = '{';
     q->proxy = g->w->proxy;
-    q->pool = p->limit;
+    q->pool = limit_ref(p->limit);
     q->cluster = g->cluster;
     (void)str_copy(q->dbname, sizeof(q->dbname), g->dbname);
     (void)str_copy(q->user, sizeof(q->user), g->user);
     if (!loop_post(&q->proxy->workers[0]->loop, &q->msg))
-        free(q);
+        question_free(q);
 }

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "replication/base/attrs.h"
 #include "proxy/pool/limits.h"
 
 static struct limits *all;
@@ -128,6 +129,37 @@ static void test_claims(void **state)
     limit_set_max(db, 0);
 }
 
+/* A limit that is 0 again shows that its entry was freed and made anew. */
+static void test_gone_nodes_are_freed(void **state)
+{
+    (void)state;
+    static const char *const nodes[] = {"pool", "snapshot", "token", "gone"};
+    struct limit *p[ARRAY_LEN(nodes)];
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        p[i] = pool(nodes[i], "db", "a");
+        limit_set_max(p[i], 7);
+        for (int k = 0; k < LIMIT_SHARED_NR; k++)
+            limit_set_max(p[i]->shared[k], 7);
+    }
+    assert_non_null(limits_node(all, "snapshot"));
+    assert_null(limit_take(p[2], 9, 0));
+    limit_set_max(limits_rule(all, "rule"), 7);
+    for (size_t i = 1; i < ARRAY_LEN(nodes); i++)
+        limit_unref(p[i]);
+    assert_non_null(limits_node(all, "new"));
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        struct limit *l = pool(nodes[i], "db", "a");
+        assert_int_equal(limit_max(l), i < 3 ? 7 : 0);
+        for (int k = 0; k < LIMIT_SHARED_NR; k++)
+            assert_int_equal(limit_max(l->shared[k]), limit_max(l));
+        limit_unref(l);
+    }
+    assert_int_equal(limit_max(limits_rule(all, "rule")), 7);
+    limit_give(p[2]);
+    assert_non_null(limits_node(all, "newer"));
+    assert_int_equal(limit_max(pool("token", "db", "a")), 0);
+}
+
 /* Many threads, two shared limits, claims on the way: never too many, and nothing is lost. */
 static _Atomic int most_db, errors;
 
@@ -185,6 +217,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_shared, make, end),
         cmocka_unit_test_setup_teardown(test_tokens, make, end),
         cmocka_unit_test_setup_teardown(test_claims, make, end),
+        cmocka_unit_test_setup_teardown(test_gone_nodes_are_freed, make, end),
         cmocka_unit_test_setup_teardown(test_threads, make, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,7 @@ static void leave_home(struct client *c)
     home_leave(&c->session.lease);
     if (c->home_limit)
         atomic_fetch_sub_explicit(&c->home_limit->homes, 1, memory_order_relaxed);
+    limit_unref(c->home_limit);
     c->home_limit = NULL;
 }
 
