@@ -1,5 +1,5 @@
 # The first minutes of a newcomer: make demo, its psql line, the dashboard in the browser, make demo-kill and make demo-stop, in a copy, so that a
-# demo of the checkout is left alone.
+# demo of the checkout is left alone. DEMO_KILLS is the number of kills in a row.
 use strict;
 use warnings;
 use FindBin;
@@ -34,7 +34,7 @@ my $r = $http->get($page, { headers => { Accept => 'text/html' } });
 like($r->{content}, qr{<title>.*tanist}, 'the dashboard is at the address that it prints') or diag("$r->{status} $r->{content}");
 sub writer { return decode_json($http->get("${page}api/v1/clusters")->{content})->[0]{writer} }
 is(writer(), 'pg1', 'and knows the primary');
-for my $round (1, 2) {
+for my $round (1 .. $ENV{DEMO_KILLS} // 2) {
     my $old = writer();
     like(demo('kill'), qr/^demo\s+$old\s.*\breplica\b.*^$old is a replica now/ms, "make demo-kill kills $old, which returns as a replica");
     isnt(writer(), $old, 'another node leads');
