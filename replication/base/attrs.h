@@ -4,6 +4,7 @@
 
 #include <alloca.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,9 @@
 #define UNLIKELY(x)            __builtin_expect(!!(x), 0)
 
 #define ARRAY_LEN(a)           (sizeof(a) / sizeof((a)[0]))
+
+/* Member i of a set of up to 64, such as a set of nodes. */
+#define BIT(i) (UINT64_C(1) << (i))
 
 /* The struct that holds `member` at `ptr`. */
 #define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))

@@ -11,8 +11,6 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static const usec_t REPAIR_PAUSE = 5 * USEC_PER_SEC;
 static const usec_t STUCK_AFTER = 6 * USEC_PER_SEC; /* wal_retrieve_retry_interval and a bit */
 static const usec_t STUCK_AGAIN = 60 * USEC_PER_SEC;

@@ -7,8 +7,6 @@
 #include "replication/base/log.h"
 #include "replication/monitor/name_watch.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static void log_found(const struct cluster *c, const struct name_watch *w, const struct found *e,
                       struct found_verdict to)
 {

@@ -12,8 +12,6 @@ static const usec_t SAMPLE_GAP = 2 * USEC_PER_MS;
 static const usec_t SAMPLE_GAP_CALM = 50 * USEC_PER_MS;
 static const usec_t HINT_GAP = 20 * USEC_PER_MS;
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* ---- observe ---- */
 
 static void log_health(const struct cluster *c, int i, const struct health *was,

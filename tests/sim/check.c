@@ -6,7 +6,6 @@
 
 #define STATE_TIME_MAX \
     (45 * SIM_SEC) /* longest deadline of a state is 20 s of the manager's time, TILT stops it */
-#define BIT(i) (UINT64_C(1) << (i))
 
 void sim_check_fail(struct sim *s, const char *invariant, const char *fmt, ...)
 {

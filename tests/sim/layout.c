@@ -5,8 +5,6 @@
 #include "replication/core/decide/zones.h"
 #include "manager.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* Detection, a failover with a fetch that fails, and a yield fit into this. */
 #define RECOVER_WITHIN (14 * SIM_SEC)
 

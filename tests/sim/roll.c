@@ -2,8 +2,6 @@
 #include "replication/base/str.h"
 #include "manager.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* By the seed and not by chance, so that other runs stay as they were. */
 void sim_roll_init(struct sim *s)
 {

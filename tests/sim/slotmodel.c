@@ -7,8 +7,6 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/slots_logical.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 _Static_assert((int)SIM_SLOT_NODES == (int)SIM_NODES_MAX, "a slot for each node");
 
 enum { SEGMENT = 4096, KEEP_BYTES = 16 * SEGMENT };

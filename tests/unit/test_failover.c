@@ -13,9 +13,8 @@
 #include "replication/core/failover/failover.h"
 #include "coreview.h"
 
-#define SEC    USEC_PER_SEC
-#define MS     USEC_PER_MS
-#define BIT(i) (UINT64_C(1) << (i))
+#define SEC USEC_PER_SEC
+#define MS  USEC_PER_MS
 
 /* A world in which effects succeed at once, unless told otherwise. */
 static struct view v;

@@ -10,8 +10,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/quorum.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-#define SEC    USEC_PER_SEC
+#define SEC USEC_PER_SEC
 
 static struct view v;
 static struct quorum_policy policy;

@@ -11,8 +11,6 @@
 #include "replication/core/decide/roll.h"
 #include "coreview.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static struct view v;
 static struct quorum_policy quorum;
 static struct roll_limits limits[TOPO_NODES_MAX];

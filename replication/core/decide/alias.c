@@ -2,8 +2,6 @@
 
 #include "replication/base/bug.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 bool alias_of(const struct view *v, int i, int j)
 {
     BUG_ON(i < 0 || i >= v->n_nodes || j < 0 || j >= v->n_nodes);

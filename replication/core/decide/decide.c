@@ -7,8 +7,6 @@
 #include "decide_private.h"
 #include "replication/core/failover/failover.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 void decide_policy_default(struct decide_policy *p)
 {
     *p = (struct decide_policy){

@@ -3,8 +3,6 @@
 
 #include "alias.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* Configured nodes come first. */
 static bool has_only_found(const struct view *v)
 {

@@ -6,8 +6,6 @@
 #include "replication/base/bug.h"
 #include "replication/core/failover/failover.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* We told it to promote, and did not hear what became of that. */
 static bool is_target(const struct scene *s, int i)
 {

@@ -6,8 +6,6 @@
 #include "replication/base/str.h"
 #include "rejoin.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static const uint64_t SECRET_MASK = UINT64_C(0xffffffffffff);
 /* After a longer pause between two looks it is not known whether commits have waited all the time. */
 static const usec_t LOOK_GAP = 2 * USEC_PER_SEC;

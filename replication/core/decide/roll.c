@@ -3,8 +3,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* Other members read the state in etcd within this time. */
 #define MEMBERS_FOLLOW (200 * USEC_PER_MS)
 

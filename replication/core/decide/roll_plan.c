@@ -5,8 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static const char *const limit_names[OBSERVE_LIMITS] = {
     "max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions",
     "max_locks_per_transaction"};

@@ -5,8 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 uint64_t slots_standbys(const struct slots_look *l)
 {
     BUG_ON(l->primary < 0);

@@ -4,8 +4,6 @@
 
 #include "replication/base/bug.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 static uint64_t nodes_in(const struct view *v, const char *zone)
 {
     uint64_t bits = 0;

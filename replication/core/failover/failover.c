@@ -6,8 +6,6 @@
 #include "replication/base/str.h"
 #include "failover_run.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 const struct sm_state failover_states[FAILOVER_STATE_NR] = {
     [FAILOVER_STEADY] = {"steady", SM_TO(FAILOVER_HOLDING), true, true},
     [FAILOVER_HOLDING] = {"holding", SM_TO(FAILOVER_REVOKING) | SM_TO(FAILOVER_ABORTING), false,

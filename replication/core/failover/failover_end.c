@@ -5,8 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 void failover_end_slots(const struct failover_ctx *c, uint64_t nodes, int to)
 {
     struct failover *f = c->f;

@@ -5,8 +5,6 @@
 
 #include "replication/base/bug.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 /* Phases of CATCHUP with a source. */
 enum { FETCH_BEGIN = 0, FETCH_POINT, FETCH_RECEIVE, FETCH_DETACH };
 

@@ -5,8 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i) (UINT64_C(1) << (i))
-
 enum {
     STALLS_MAX =
         3 /* probes in a row with the same replay position: only a partial record is left */

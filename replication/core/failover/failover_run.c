@@ -5,8 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-#define BIT(i)      (UINT64_C(1) << (i))
-
 #define OTHERS_WAIT (300 * USEC_PER_MS)
 
 enum {
