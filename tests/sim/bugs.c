@@ -152,6 +152,8 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_STALE_POST] = "stale-post",
         [SIM_BUG_MAJORITY_CONFIRMS] = "majority-confirms",
         [SIM_BUG_NO_FAILSAFE] = "no-failsafe",
+        [SIM_BUG_SHARE_UNANNOUNCED] = "share-unannounced",
+        [SIM_BUG_SHARE_NO_DEMAND] = "share-no-demand",
         [SIM_BUG_UNEQUAL_LEADER] = "unequal-leader",
         [SIM_BUG_OWN_LEASE] = "own-lease",
         [SIM_BUG_TRUSTS_BACKUP] = "trusts-backup",

@@ -97,6 +97,7 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
         sim_node_repair_tick(s);
         sim_pg_stream(s);
         sim_slots_step(s);
+        sim_shares_step(s);
         sim_proxy_synced(s);
         sim_layout_tick(s);
         sim_push(s, STREAM_EVERY, *ev);
@@ -205,6 +206,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_layout_init(s);
     sim_roll_init(s);
     sim_slots_init(s);
+    sim_shares_init(s);
     sim_node_repair_init(s);
     if (s->store.on)
         sim_store_init(s);

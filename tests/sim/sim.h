@@ -18,6 +18,7 @@
 #include "replication/core/decide/slots.h"
 #include "replication/core/observe/term.h"
 #include "event.h"
+#include "shares.h"
 #include "slotmodel.h"
 #include "store.h"
 
@@ -162,6 +163,8 @@ enum sim_bug {
     SIM_BUG_STALE_POST,        /* a post whose counter stands still confirms */
     SIM_BUG_MAJORITY_CONFIRMS, /* more than half of the roster renew a lease */
     SIM_BUG_NO_FAILSAFE,       /* confirmations renew no lease */
+    SIM_BUG_SHARE_UNANNOUNCED, /* a daemon takes connections before it has claimed them */
+    SIM_BUG_SHARE_NO_DEMAND,   /* a claim does not tell of clients that wait */
     SIM_BUG_UNEQUAL_LEADER,    /* a daemon whose file differs decides all the same */
     SIM_BUG_OWN_LEASE,         /* its permit follows its own file, not the recorded settings */
     SIM_BUG_TRUSTS_BACKUP,     /* a daemon that starts believes whatever the store shows */
@@ -442,6 +445,7 @@ struct sim {
     struct view names; /* of the nodes: nothing was ever seen in it */
     struct sim_store store;
     struct sim_slots slot_model;
+    struct sim_shares shares;
     int who;     /* whose event it is, for the trace */
     int decider; /* the daemon that took the office last */
     int n_daemons;

@@ -1,4 +1,4 @@
-/* The division of a node's connections among processes: tables, and seeded runs of many members. */
+/* The division of a node's connections among processes: tables and short stories. tests/sim/shares.c has the random runs. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -7,9 +7,8 @@
 
 #include "proxy/core/node_share.h"
 #include "replication/base/attrs.h"
-#include "replication/base/prng.h"
 
-enum { MEMBERS = 8, SEEDS = 300, EVENTS = 600, SETTLE_ROUNDS = 30 };
+enum { MEMBERS = 3, SETTLE_ROUNDS = 30 };
 
 static void test_capacity(void **state)
 {
@@ -82,7 +81,6 @@ struct member {
 };
 
 struct model {
-    struct prng prng;
     int connections_max, headroom, unpooled;
     struct member members[MEMBERS];
 };
@@ -123,28 +121,6 @@ static void run_pools(struct member *k)
     k->open = k->open > k->share.limit ? k->share.limit : k->open;
 }
 
-static void random_event(struct model *m)
-{
-    struct member *k = &m->members[prng_below(&m->prng, MEMBERS)];
-    const uint32_t what = prng_below(&m->prng, 100);
-    if (k->phase == ABSENT) {
-        if (what < 5) {
-            *k = (struct member){.phase = ANNOUNCES, .share = node_share_begin(0)};
-            exchange(m, k);
-        }
-    } else if (what < 2) {
-        *k = (struct member){.phase = ABSENT};
-    } else if (what < 6) {
-        k->wanted = 0;
-    } else if (what < 14) {
-        k->wanted = (int)prng_below(&m->prng, (uint32_t)m->connections_max);
-    } else if (what < 35) {
-        run_pools(k);
-    } else {
-        exchange(m, k);
-    }
-}
-
 /* A member may always have one connection, so only what exceeds that is counted. */
 static void check_sum(const struct model *m)
 {
@@ -168,45 +144,6 @@ static void run_rounds(struct model *m, int rounds)
             run_pools(k);
             check_sum(m);
         }
-}
-
-static void check_settled(const struct model *m)
-{
-    const struct node_census c = census_of(m, NULL);
-    const int capacity = node_share_capacity(&c, m->unpooled);
-    int sum = 0;
-    bool short_of = false;
-    for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
-        if (k->phase == ABSENT)
-            continue;
-        const struct node_claim now = node_share_claim(&k->share, k->open, k->wanted);
-        assert_true(k->open >= k->wanted || k->open >= capacity / c.n_claims);
-        assert_false(node_share_is_urgent(&k->share, &k->claim, &now));
-        sum += k->share.limit;
-        short_of |= k->open < k->wanted;
-    }
-    assert_in_range(sum, short_of ? capacity : 0, capacity);
-}
-
-static void test_members_converge(void **state)
-{
-    (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct model m = {.headroom = 5};
-        prng_init(&m.prng, seed);
-        m.connections_max = 40 + (int)prng_below(&m.prng, 200);
-        m.unpooled = (int)prng_below(&m.prng, 20);
-        for (int i = 0; i < EVENTS; i++) {
-            random_event(&m);
-            check_sum(&m);
-        }
-        run_rounds(&m, SETTLE_ROUNDS);
-        check_settled(&m);
-        /* Direct clients come or go. */
-        m.unpooled = (int)prng_below(&m.prng, 25);
-        run_rounds(&m, SETTLE_ROUNDS);
-        check_settled(&m);
-    }
 }
 
 static void test_busy_member_gives_back(void **state)
@@ -245,7 +182,6 @@ int main(void)
         cmocka_unit_test(test_capacity),
         cmocka_unit_test(test_divide),
         cmocka_unit_test(test_one_wrong_count_changes_nothing),
-        cmocka_unit_test(test_members_converge),
         cmocka_unit_test(test_newcomer_need_not_wait),
         cmocka_unit_test(test_busy_member_gives_back),
     };
