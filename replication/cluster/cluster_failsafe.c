@@ -18,27 +18,31 @@ static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
 
 enum { FILE_PATH_MAX = 1024, PARAMETER_MAX = 32 };
 
+/* Members may have different monitoring roles while one replaces the other. */
+#define IS_MONITOR(role)                                                                   \
+    "(pg_catalog.pg_get_userbyid(" role ") = SESSION_USER OR pg_catalog.pg_has_role(" role \
+    ", 'pg_monitor', 'MEMBER'))"
 /* A revoked roster is marked by an empty large object with the OID $1. It is durable, and needs neither a table nor a privilege. */
 #define IS_REVOKED                                                                           \
     "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = $1::pg_catalog.oid " \
-    "AND pg_catalog.pg_get_userbyid(lomowner) = SESSION_USER)"
-/* Any role may set an application_name, so only sessions of the monitoring role count. */
-#define IS_MEMBER \
-    "a.usename = SESSION_USER AND a.application_name LIKE '" FAILSAFE_MESSAGE_PREFIX "%'"
+    "AND " IS_MONITOR("lomowner") ")"
+#define IS_MESSAGE "a.application_name LIKE '" FAILSAFE_MESSAGE_PREFIX "%'"
 
-/* Both queries fail on a replica, which has no flush position. This one returns no row if the roster is revoked. */
+/* Both queries fail on a replica, which has no flush position. This one returns no row if the roster is revoked. Any role may set an
+ * application_name, so only sessions of our own role confirm a lease. */
 static const char MESSAGE_SQL[] =
     "SELECT pg_catalog.pg_current_wal_flush_lsn(), a.pid, a.application_name "
     "FROM pg_catalog.set_config('application_name', $2, false) "
-    "LEFT JOIN pg_catalog.pg_stat_activity a ON " IS_MEMBER
+    "LEFT JOIN pg_catalog.pg_stat_activity a ON a.usename = SESSION_USER AND " IS_MESSAGE
     " AND a.pid <> pg_catalog.pg_backend_pid() WHERE NOT " IS_REVOKED;
 /* The first column is NULL while members send messages: a revocation would stop their writes. */
 static const char REVOKE_SQL[] =
     "SELECT CASE WHEN " IS_REVOKED " THEN $1 "
-    "WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MEMBER
-    " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval) "
-    "THEN pg_catalog.lo_create($1) END, pg_catalog.pg_current_wal_flush_lsn(), "
-    "pg_catalog.set_config('synchronous_commit', 'local', true)";
+    "WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MESSAGE
+    " AND " IS_MONITOR(
+        "a.usesysid") " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval) "
+                      "THEN pg_catalog.lo_create($1) END, pg_catalog.pg_current_wal_flush_lsn(), "
+                      "pg_catalog.set_config('synchronous_commit', 'local', true)";
 
 /* ---- the file ---- */
 

@@ -21,6 +21,7 @@ my $relay  = Relay->new(port => $etcd->member('m1')->{client});
 my $far    = 'http://127.0.0.1:' . $relay->port;
 my $c      = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+$c->sql('pg1', "CREATE ROLE heir LOGIN SUPERUSER PASSWORD 'secret'");
 
 sub member
 {
@@ -128,6 +129,8 @@ subtest 'all members crash, and a new one replaces them' => sub {
     $_->stop(signal => 'KILL', check => 0) for @t, $new;
     $relay->set(mode => 'refuse');
     my $heir = member('heir', $etcd->urls);
+    # The old members must honour its revocation although it has another monitoring role.
+    $heir->set('cluster prod', monitor => "'user=heir password=secret dbname=postgres'");
     $heir->start(topology => 0);
     ok($heir->wait_for_event('failsafe.revoked', 0), 'it revokes the roster');
     ok($heir->wait_for_event('office.taken',     0), 'and leads');
