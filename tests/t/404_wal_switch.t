@@ -20,7 +20,8 @@ my $receiver = $c->sql('pg2', 'SELECT pid FROM pg_stat_wal_receiver');
 my $sender = $c->sql('pg1', 'SELECT pid FROM pg_stat_replication');
 TestEnv::suspend($receiver);
 my $switch = $c->sql('pg1', 'SELECT pg_switch_wal()');
-$c->poll_sql('pg1', "SELECT sent_lsn >= '$switch' FROM pg_stat_replication");
+# sent_lsn is ahead of the socket by one message of 128 kB at most.
+$c->poll_sql('pg1', "SELECT sent_lsn - '$switch'::pg_lsn > 131072 FROM pg_stat_replication");
 TestEnv::suspend($sender);
 kill 'CONT', $receiver;
 $c->poll_sql('pg2', 'SELECT pg_last_wal_replay_lsn() > pg_last_wal_receive_lsn()');

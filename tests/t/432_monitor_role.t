@@ -59,7 +59,7 @@ for my $round (1, 2) {
     my @holders = map { hold_lock($_, $round == 1 ? 'app' : 'guard') } grep { $_ ne $old && $c->running($_) } $c->names;
     $c->kill9($old);
     if ($round == 2) {
-        eventually_ok(sub { grep { $_->{took_ms} > 1500 } $t->events('failover.action.failed', $mark, action => 'stop-receiver') },
+        eventually_ok(sub { my %tries; grep { $tries{ $_->{node} }++ && $_->{took_ms} > 1500 } $t->events('failover.action.failed', $mark, action => 'stop-receiver') },
             'a later try to stop a receiver has more time');
         is($_->value('SELECT 1'), 1, "a session of tanist's role is not ended") for @holders;
         $_->close for @holders;
