@@ -45,8 +45,14 @@ void sim_failsafe_replace(struct sim *s, struct sim_daemon *d)
 static bool needs_operator(const struct sim *s)
 {
     const int w = view_find(&s->names, s->store.state.writer);
-    return s->healed && s->store.outage == OUTAGE_REPLACED &&
-           (w < 0 || !s->nodes[w].up || s->nodes[w].recovery);
+    if (!s->healed || s->store.outage != OUTAGE_REPLACED)
+        return false;
+    if (w < 0 || !s->nodes[w].up || s->nodes[w].recovery)
+        return true;
+    for (int i = 0; i < s->n_nodes; i++)
+        if (s->nodes[i].timeline > s->nodes[w].timeline)
+            return true;
+    return false;
 }
 
 void sim_failsafe_save(struct sim *s, struct sim_daemon *d)
