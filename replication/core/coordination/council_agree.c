@@ -99,7 +99,7 @@ const char *council_dissenter(const struct council *c, usec_t now)
 bool council_may_lead(const struct council *c, usec_t now)
 {
     const struct council_agreement *a = &c->agreement;
-    if (a->claim != COUNCIL_CLAIM_OURS || !roster_may_lead(c))
+    if (a->claim != COUNCIL_CLAIM_OURS)
         return false;
     /* The answer to our own announcement has shown the members as they are now. */
     return !a->differs || (a->said == council_announcement(c) && !council_dissenter(c, now));

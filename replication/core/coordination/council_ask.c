@@ -188,7 +188,8 @@ static void fill_record(struct council *c, struct register_txn *t, usec_t now, u
 static bool may_take(const struct council *c, usec_t now)
 {
     const struct council_policy *p = &c->policy;
-    if (!p->decides || c->leaving || holds_office(c, now) || !council_may_lead(c, now))
+    if (!p->decides || c->leaving || holds_office(c, now) || !council_may_lead(c, now) ||
+        !roster_may_lead(c))
         return false;
     if (!c->decider_revision || !c->decider[0] || c->decider_boot == c->self.boot)
         return true;

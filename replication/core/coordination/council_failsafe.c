@@ -65,7 +65,7 @@ static bool is_abandoned(const struct council *c, usec_t now)
     for (int i = 0; i < r->n; i++)
         if (renews_in_etcd(c, r->members[i].id, now))
             return false;
-    return !roster_may_lead(c) && c->policy.decides && !c->trouble && !council_difference(c) &&
+    return !roster_may_lead(c) && c->policy.decides && !c->trouble && council_may_lead(c, now) &&
            !renewal_late(c, now);
 }
 
