@@ -143,7 +143,7 @@ subtest 'code is changed directly on the primary' => sub {
     my %pairs = map { $_ => [ $t->wire($_), $t->wire($_) ] } keys %cases;
     my %leaks;
     my $turn = sub {
-        for my $db (keys %cases) {
+        for my $db (@_ ? @_ : keys %cases) {
             $pairs{$db}[0]->query($cases{$db}[0]);
             $leaks{$db} = 1 if $pairs{$db}[1]->value('SELECT name FROM place') ne 'here';
         }
@@ -152,9 +152,11 @@ subtest 'code is changed directly on the primary' => sub {
     eventually_ok(sub { max(map { $n_kept->() } 1 .. 3) == 2 }, 'two databases are checked at the default node_headroom');
     $t->set('tanist', node_headroom => 20);
     $t->reload;
-    eventually_ok(sub { resets('pg1', sub { $turn->() for 1 .. 20 }) == 0 }, 'there are no resets before');
+    eventually_ok(sub { $n_kept->() == keys %cases }, 'all are checked with a larger one');
     my $mark = $t->log_offset;
-    for my $db (keys %cases) {
+    for my $db (sort keys %cases) {
+        # A late check rightly causes resets, and on a busy machine one of so many is nearly always late.
+        eventually_ok(sub { $turn->(); resets('pg1', sub { $turn->(($db) x 20) }) == 0 }, "$db: there are no resets before");
         $c->sql('pg1', $cases{$db}[1], $db);
         $turn->() for 1 .. 10;
     }
