@@ -37,7 +37,8 @@ enum auth_method {
     METHOD_MD5,
     METHOD_PASSWORD,
     METHOD_TRUST,
-    METHOD_TRUST_LISTED
+    METHOD_TRUST_LISTED,
+    METHOD_SERVER /* a login to a node judges the password */
 };
 
 struct tanist_conf { /* [tanist] */

@@ -388,7 +388,7 @@ static bool make_verifier(const struct client *c, const char *password, struct k
     struct scram_verifier v;
     const struct crypto_key *key = &c->w->proxy->mock_key;
     char md5[MD5AUTH_ROOM];
-    if (c->w->conf->auth.method == METHOD_MD5)
+    if (c->login->method == METHOD_MD5)
         return md5auth_hash(c->user, password, md5) == 0 &&
                str_copy(k->verifier, sizeof(k->verifier), md5);
     if (scram_verifier_mock(key, c->user, &v) < 0)
@@ -416,7 +416,7 @@ static bool judge_by_file(struct client *c)
         return true;
     }
     struct known *k = known_at(c->w, -1, c->user);
-    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)conf->auth.method;
+    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method;
     if (k->secret != hash || strcmp(k->user, c->user) != 0) {
         *k = (struct known){.cluster = -1, .secret = hash};
         /* As in PostgreSQL and pgbouncer, an empty password never matches. */

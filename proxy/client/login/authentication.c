@@ -2,8 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replication/base/base64.h"
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "auth.h"
 #include "proxy/conf/auth_file.h"
@@ -20,13 +18,10 @@ static void refuse(struct client *c)
 {
     char text[160];
     snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
-    LOG_AT(LOG_WARNING, "client.auth.failed",
-           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", text);
-    client_fatal(c, ERRRESP_INVALID_PASSWORD, text, NULL);
+    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, NULL);
 }
 
-/* It does not fit the verifier that we have, which may be an older one. */
-static void doubt_verifier(struct client *c)
+void client_auth_on_mismatch(struct client *c)
 {
     struct login *l = c->login;
     if (l->judged) {
@@ -35,17 +30,6 @@ static void doubt_verifier(struct client *c)
     }
     l->judged = true;
     auth_fetch_fresh(c, l->cluster);
-}
-
-static void ask_scram(struct client *c)
-{
-    static const char *const mechanisms[] = {SCRAM_MECHANISM};
-    uint8_t out[64];
-    struct writer w = writer_of(out, sizeof(out));
-    scram_server_init(&c->login->scram, &c->login->verifier, c->login->mock);
-    encode_auth_sasl(&w, mechanisms, 1);
-    c->login->expect = EXPECT_SASL_INITIAL;
-    client_login_send(c, &w);
 }
 
 static void ask_md5(struct client *c)
@@ -127,60 +111,12 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
     }
     if (!take_verifier(c, verifier))
         return;
-    if (c->w->conf->auth.method == METHOD_PASSWORD)
+    if (c->login->method == METHOD_PASSWORD)
         ask_password(c);
     else if (l->md5[0])
         ask_md5(c);
     else
-        ask_scram(c);
-}
-
-static void on_sasl(struct client *c, const uint8_t *body, size_t n)
-{
-    struct login *l = c->login;
-    struct msg_sasl_initial m;
-    struct err e = {0};
-    uint8_t raw[SCRAM_NONCE_RAW], text[SCRAM_MSG_MAX], out[SCRAM_MSG_MAX + 64];
-    char nonce[BASE64_ROOM(SCRAM_NONCE_RAW)];
-    struct writer wt = writer_of(text, sizeof(text)), w = writer_of(out, sizeof(out));
-    if (decode_sasl_initial(body, n, &m) < 0 || !slice_eq(m.mechanism, SCRAM_MECHANISM) ||
-        crypto_random(raw, sizeof(raw)) < 0) {
-        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION,
-                     "client selected an invalid SASL authentication mechanism", NULL);
-        return;
-    }
-    base64_encode(raw, sizeof(raw), nonce);
-    if (scram_server_first(&l->scram, m.data, nonce, &wt, &e) < 0) {
-        client_fatal(c, e.code == ERR_AUTH ? ERRRESP_INVALID_PASSWORD : ERRRESP_PROTOCOL_VIOLATION,
-                     e.text, NULL);
-        return;
-    }
-    encode_auth(&w, AUTH_SASL_CONTINUE, (struct slice){(const char *)text, wt.n});
-    l->expect = EXPECT_SASL_RESPONSE;
-    client_login_send(c, &w);
-}
-
-static void on_sasl_response(struct client *c, const uint8_t *body, size_t n)
-{
-    struct login *l = c->login;
-    struct err e = {0};
-    uint8_t text[SCRAM_MSG_MAX], out[SCRAM_MSG_MAX + 64];
-    struct writer wt = writer_of(text, sizeof(text)), w = writer_of(out, sizeof(out));
-    const int rc = scram_server_final(&l->scram, (struct slice){(const char *)body, n}, &wt, &e);
-    if (rc == ERR_PROTO) {
-        client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, e.text, NULL);
-        return;
-    }
-    if (rc < 0) {
-        doubt_verifier(c);
-        return;
-    }
-    l->creds.kind = CRED_SCRAM;
-    scram_server_keys(&l->scram, &l->creds.scram);
-    encode_auth(&w, AUTH_SASL_FINAL, (struct slice){(const char *)text, wt.n});
-    BUG_ON(w.bad);
-    stream_send_ahead(&c->st, w.p, w.n);
-    client_login_enter(c);
+        client_sasl_begin(c);
 }
 
 /* The answer is in l->password. */
@@ -204,7 +140,7 @@ static void check_password(struct client *c)
         l->creds.kind = CRED_SCRAM;
     }
     if (rc < 0 || l->mock)
-        doubt_verifier(c);
+        client_auth_on_mismatch(c);
     else
         client_login_enter(c);
 }
@@ -241,12 +177,11 @@ static void admit_if_listed(struct client *c)
 void client_auth_begin(struct client *c)
 {
     c->state = CLIENT_AUTH;
-    if ((c->login->console && c->rights == RIGHTS_ADMIN) ||
-        c->w->conf->auth.method == METHOD_TRUST) {
+    if ((c->login->console && c->rights == RIGHTS_ADMIN) || c->login->method == METHOD_TRUST) {
         client_login_enter(c);
         return;
     }
-    if (c->w->conf->auth.method == METHOD_TRUST_LISTED)
+    if (c->login->method == METHOD_TRUST_LISTED)
         admit_if_listed(c);
     else
         auth_fetch(c, c->login->cluster);
@@ -268,10 +203,10 @@ size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)
     const uint8_t *body = p + FRAME_HEADER;
     switch (c->login->judged ? EXPECT_NOTHING : c->login->expect) {
     case EXPECT_SASL_INITIAL:
-        on_sasl(c, body, f.body_len);
+        client_sasl_on_initial(c, body, f.body_len);
         break;
     case EXPECT_SASL_RESPONSE:
-        on_sasl_response(c, body, f.body_len);
+        client_sasl_on_response(c, body, f.body_len);
         break;
     case EXPECT_MD5:
     case EXPECT_PASSWORD:

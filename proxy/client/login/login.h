@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proxy/conf/proxy_conf.h"
 #include "proxy/core/session/params.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/encode.h"
@@ -32,6 +33,7 @@ struct login {
     char md5[MD5AUTH_ROOM];
     char *password;            /* or the answer to md5; owned */
     struct scram_server scram; /* the messages that it ends with were on the wire */
+    enum auth_method method;
     enum login_expect expect;
     bool console, mock;
     bool judged;    /* it did not fit the cached verifier; a fresh one decides */
@@ -40,6 +42,20 @@ struct login {
     uint8_t salt[MD5AUTH_SALT];
     struct params params; /* not zeroed: params_init */
 };
+
+/* login_rules.c: sets login.method and begins the authentication, or refuses the client. */
+void client_rules_apply(struct client *c);
+
+/* sasl.c: the SCRAM exchange against login.verifier. The last two take the body of the client's message. */
+void client_sasl_begin(struct client *c);
+void client_sasl_on_initial(struct client *c, const uint8_t *body, size_t n);
+void client_sasl_on_response(struct client *c, const uint8_t *body, size_t n);
+
+/* refusal.c: ends a failed authentication. The client gets the SQLSTATE and text; reason, which may be NULL, is only logged. */
+void client_auth_refuse(struct client *c, int code, const char *text, const char *reason);
+
+/* authentication.c: the client's answer does not fit the verifier. A cached one may be outdated, so a fresh one decides. */
+void client_auth_on_mismatch(struct client *c);
 
 /* authentication.c: asks for a password, or lets the client in at once. */
 void client_auth_begin(struct client *c);

@@ -60,7 +60,7 @@ static void find_database(struct client *c)
 {
     if (strcmp(c->database, "tanist") == 0 || strcmp(c->database, "pgbouncer") == 0) {
         c->login->console = true;
-        client_auth_begin(c);
+        client_rules_apply(c);
         return;
     }
     const struct database_conf *db = client_login_database(c);
@@ -72,7 +72,7 @@ static void find_database(struct client *c)
     }
     c->login->cluster = config_database_cluster(c->w->conf, db);
     if (!refuse_unready(c))
-        client_auth_begin(c);
+        client_rules_apply(c);
 }
 
 static void on_startup(struct client *c, const struct startup *s)
