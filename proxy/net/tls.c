@@ -1,231 +1,34 @@
 #include "tls.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <errno.h>
 #include <limits.h>
-#include <stdatomic.h>
-
-/* OpenSSL has a type of the name of one of our error codes; we need neither the type nor the clash. */
-#define ERR_STATE OPENSSL_ERR_STATE
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-#include <openssl/x509v3.h>
-#undef ERR_STATE
+#include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/conf/proxy_conf.h"
-
-/* A client that reads once for each readiness of its socket must get a whole record: the rest of it would wait inside of its TLS, and the
- * socket would say nothing. libpq has room for so much at least. Source: pqReadData in fe-misc.c. */
-enum { RECORD_MAX = 8192 };
-
-struct tls_ctx {
-    _Atomic uint32_t refs; /* acq_rel on the last drop */
-    SSL_CTX *ssl_ctx;
-    bool verify_name;
-};
+#include "tls_context.h"
 
 struct tls {
     SSL *ssl;
-    struct tls_ctx *ctx;
     bool established;
     bool needs_alpn;
     bool broken;  /* after a fatal error OpenSSL forbids SSL_shutdown */
     bool starved; /* the last read consumed all that was there */
 };
 
-/* The oldest queued error is the cause; the queue belongs to the thread, so it must be left empty. */
-static int tls_error(struct err *e, int code, const char *what)
-{
-    unsigned long first = ERR_get_error();
-    char text[160] = "no further detail";
-    if (first)
-        ERR_error_string_n(first, text, sizeof text);
-    const char *reason = first ? ERR_reason_error_string(first) : NULL;
-    ERR_clear_error();
-    return err_set(e, code, "%s: %s", what, reason ? reason : text);
-}
-
-static int tls_error_file(struct err *e, const char *what, const char *file)
-{
-    char text[ERR_TEXT_MAX];
-    snprintf(text, sizeof text, "%s \"%.150s\"", what, file);
-    return tls_error(e, ERR_INVALID, text);
-}
-
-/* libpq 17 offers ALPN "postgresql"; others offer nothing. Anything else is not for us. */
-static int tls_on_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_n,
-                       const unsigned char *in, unsigned in_n, void *arg)
-{
-    static const unsigned char ours[] = "\012postgresql";
-    (void)ssl;
-    (void)arg;
-    unsigned char *picked = NULL;
-    if (SSL_select_next_proto(&picked, out_n, ours, sizeof ours - 1, in, in_n) !=
-        OPENSSL_NPN_NEGOTIATED)
-        return SSL_TLSEXT_ERR_ALERT_FATAL;
-    *out = picked;
-    return SSL_TLSEXT_ERR_OK;
-}
-
-static struct tls_ctx *tls_ctx_new(const SSL_METHOD *method, struct err *e)
-{
-    struct tls_ctx *ctx = calloc(1, sizeof *ctx);
-    SSL_CTX *s = SSL_CTX_new(method);
-    if (!ctx || !s) {
-        free(ctx);
-        SSL_CTX_free(s);
-        tls_error(e, ERR_NOMEM, "cannot make a TLS context");
-        return NULL;
-    }
-    atomic_init(&ctx->refs, 1);
-    ctx->ssl_ctx = s;
-    SSL_CTX_set_min_proto_version(s, TLS1_2_VERSION);
-    /* No resumption: a ticket would tie connections together for no gain with long-lived sessions. A peer that just
-     * closes its socket ends the stream as in plain text; the protocol above has its own lengths. */
-    SSL_CTX_set_options(s, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
-                               SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_CIPHER_SERVER_PREFERENCE);
-    SSL_CTX_set_num_tickets(s, 0);
-    SSL_CTX_set_session_cache_mode(s, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_mode(s, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                            SSL_MODE_RELEASE_BUFFERS);
-    /* One recv takes a record's header and body together. */
-    SSL_CTX_set_read_ahead(s, 1);
-    return ctx;
-}
-
-/* OpenSSL would ask on the terminal, and the daemon would wait for ever. */
-static int on_passphrase(char *buf, int size, int writing, void *arg)
-{
-    (void)buf;
-    (void)size;
-    (void)writing;
-    *(bool *)arg = true;
-    return -1;
-}
-
-static int tls_load_key(SSL_CTX *s, const char *key, struct err *e)
-{
-    bool asked = false;
-    SSL_CTX_set_default_passwd_cb(s, on_passphrase);
-    SSL_CTX_set_default_passwd_cb_userdata(s, &asked);
-    const int rc = SSL_CTX_use_PrivateKey_file(s, key, SSL_FILETYPE_PEM);
-    SSL_CTX_set_default_passwd_cb_userdata(s, NULL);
-    SSL_CTX_set_default_passwd_cb(s, NULL);
-    if (rc == 1)
-        return 0;
-    if (!asked)
-        return tls_error_file(e, "cannot load private key file", key);
-    ERR_clear_error();
-    return err_set(
-        e, ERR_INVALID,
-        "private key file \"%.100s\" has a passphrase, which a daemon cannot ask for: store it "
-        "without one (openssl pkey -in FILE -out NEW), readable only to tanist's user",
-        key);
-}
-
-static int tls_load_pair(SSL_CTX *s, const char *cert, const char *key, struct err *e)
-{
-    if (SSL_CTX_use_certificate_chain_file(s, cert) != 1)
-        return tls_error_file(e, "cannot load certificate file", cert);
-    if (tls_load_key(s, key, e) != 0)
-        return e->code;
-    if (SSL_CTX_check_private_key(s) != 1)
-        return tls_error_file(e, "the private key does not belong to certificate", cert);
-    return 0;
-}
-
-static int tls_load_ca(SSL_CTX *s, const char *ca, struct err *e)
-{
-    if (!*ca) {
-        if (SSL_CTX_set_default_verify_paths(s) != 1)
-            return tls_error(e, ERR_INVALID, "cannot load the system's CA certificates");
-        return 0;
-    }
-    if (SSL_CTX_load_verify_locations(s, ca, NULL) != 1)
-        return tls_error_file(e, "cannot load CA file", ca);
-    return 0;
-}
-
-/* Its making ended with rc. */
-static int tls_ctx_give(struct tls_ctx *ctx, int rc, struct tls_ctx **out)
-{
-    if (rc == 0)
-        *out = ctx;
-    else
-        tls_ctx_unref(ctx);
-    return rc;
-}
-
-int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct err *e)
-{
-    *out = NULL;
-    if (conf->tls == TLS_OFF)
-        return 0;
-    struct tls_ctx *ctx = tls_ctx_new(TLS_server_method(), e);
-    if (!ctx)
-        return ERR_NOMEM;
-    SSL_CTX_set_alpn_select_cb(ctx->ssl_ctx, tls_on_alpn, NULL);
-    SSL_CTX_set_max_send_fragment(ctx->ssl_ctx, RECORD_MAX);
-    int rc = tls_load_pair(ctx->ssl_ctx, conf->tls_cert_file, conf->tls_key_file, e);
-    if (rc == 0 && conf->tls >= TLS_VERIFY_CA) {
-        SSL_CTX_set_verify(ctx->ssl_ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-        rc = tls_load_ca(ctx->ssl_ctx, conf->tls_ca_file, e);
-        /* Clients choose their certificate by the CA names that we announce. */
-        if (rc == 0 && *conf->tls_ca_file)
-            SSL_CTX_set_client_CA_list(ctx->ssl_ctx, SSL_load_client_CA_file(conf->tls_ca_file));
-    }
-    return tls_ctx_give(ctx, rc, out);
-}
-
-int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
-{
-    *out = NULL;
-    if (conf->mode == TLS_OFF)
-        return 0;
-    struct tls_ctx *ctx = tls_ctx_new(TLS_client_method(), e);
-    if (!ctx)
-        return ERR_NOMEM;
-    int rc = 0;
-    if (*conf->cert_file)
-        rc = tls_load_pair(ctx->ssl_ctx, conf->cert_file,
-                           *conf->key_file ? conf->key_file : conf->cert_file, e);
-    if (rc == 0 && conf->mode >= TLS_VERIFY_CA) {
-        SSL_CTX_set_verify(ctx->ssl_ctx, SSL_VERIFY_PEER, NULL);
-        rc = tls_load_ca(ctx->ssl_ctx, conf->ca_file, e);
-        ctx->verify_name = conf->mode == TLS_VERIFY_FULL;
-    }
-    return tls_ctx_give(ctx, rc, out);
-}
-
-void tls_ctx_ref(struct tls_ctx *ctx)
-{
-    if (ctx)
-        atomic_fetch_add_explicit(&ctx->refs, 1, memory_order_relaxed);
-}
-
-void tls_ctx_unref(struct tls_ctx *ctx)
-{
-    if (!ctx || atomic_fetch_sub_explicit(&ctx->refs, 1, memory_order_acq_rel) != 1)
-        return;
-    SSL_CTX_free(ctx->ssl_ctx);
-    free(ctx);
-}
-
 static struct tls *tls_new(struct tls_ctx *ctx, int fd)
 {
     struct tls *t = calloc(1, sizeof *t);
     if (!t)
         return NULL;
-    t->ssl = SSL_new(ctx->ssl_ctx);
+    t->ssl = tls_ctx_new_ssl(ctx);
     if (!t->ssl || SSL_set_fd(t->ssl, fd) != 1) {
         SSL_free(t->ssl);
         free(t);
         ERR_clear_error();
         return NULL;
     }
-    tls_ctx_ref(ctx);
-    t->ctx = ctx;
     return t;
 }
 
@@ -244,14 +47,14 @@ static bool tls_is_ip(const char *host)
 }
 
 /* RFC 6066 forbids addresses in SNI; verification compares them with the certificate's iPAddress names. */
-static bool tls_set_name(struct tls *t, const char *hostname)
+static bool tls_set_name(struct tls *t, const char *hostname, bool verify)
 {
     bool ip = tls_is_ip(hostname);
     /* The macro SSL_set_tlsext_host_name drops const; the call only copies. */
     if (!ip && SSL_ctrl(t->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                         (void *)(uintptr_t)hostname) != 1)
         return false;
-    if (!t->ctx->verify_name)
+    if (!verify)
         return true;
     X509_VERIFY_PARAM *param = SSL_get0_param(t->ssl);
     if (ip)
@@ -266,7 +69,7 @@ struct tls *tls_connect_new(struct tls_ctx *ctx, int fd, const char *hostname)
     if (!t)
         return NULL;
     SSL_set_connect_state(t->ssl);
-    if (hostname && *hostname && !tls_set_name(t, hostname)) {
+    if (hostname && *hostname && !tls_set_name(t, hostname, tls_ctx_verifies_name(ctx))) {
         ERR_clear_error();
         tls_free(t);
         return NULL;
@@ -376,7 +179,6 @@ void tls_free(struct tls *t)
     if (!t)
         return;
     SSL_free(t->ssl);
-    tls_ctx_unref(t->ctx);
     free(t);
 }
 
@@ -389,4 +191,87 @@ const char *tls_cipher_name(const struct tls *t)
 {
     const char *name = SSL_get_cipher_name(t->ssl);
     return name ? name : "";
+}
+
+bool tls_requests_certificate(const struct tls *t)
+{
+    return (SSL_get_verify_mode(t->ssl) & SSL_VERIFY_PEER) != 0;
+}
+
+/* Like PostgreSQL, this takes the bytes of the first CN as they are. Source: be_tls_open_server in be-secure-openssl.c. */
+static int tls_common_name(const X509_NAME *subject, char *out, struct err *e)
+{
+    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    *out = '\0';
+    if (at < 0)
+        return 0;
+    const ASN1_STRING *cn = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    const size_t n = (size_t)ASN1_STRING_length(cn);
+    if (n >= TLS_NAME_MAX)
+        return err_set(e, ERR_INVALID, "the common name of the client certificate is too long");
+    if (n > 0)
+        memcpy(out, ASN1_STRING_get0_data(cn), n);
+    out[n] = '\0';
+    if (strlen(out) != n)
+        return err_set(e, ERR_INVALID, "the common name of the client certificate contains a NUL");
+    return 0;
+}
+
+/* The RFC 2253 form escapes every control character, so the text has no NUL. */
+static int tls_distinguished_name(const X509_NAME *subject, char *out, struct err *e)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    int rc = 0;
+    if (!text || X509_NAME_print_ex(text, subject, 0, XN_FLAG_RFC2253) < 0) {
+        rc = tls_error(e, ERR_INVALID, "cannot read the subject of the client certificate");
+    } else if (BIO_ctrl_pending(text) >= TLS_NAME_MAX) {
+        rc = err_set(e, ERR_INVALID, "the subject of the client certificate is too long");
+    } else {
+        const int n = BIO_read(text, out, TLS_NAME_MAX - 1);
+        out[n > 0 ? n : 0] = '\0';
+    }
+    BIO_free(text);
+    return rc;
+}
+
+bool tls_peer_verified(const struct tls *t)
+{
+    /* OpenSSL's result is X509_V_OK also if no certificate was sent. */
+    return t->established && tls_requests_certificate(t) && SSL_get0_peer_certificate(t->ssl) &&
+           SSL_get_verify_result(t->ssl) == X509_V_OK;
+}
+
+int tls_peer_names(const struct tls *t, struct tls_names *out, struct err *e)
+{
+    int rc = 0;
+    if (!tls_peer_verified(t))
+        rc = err_set(e, ERR_NOTFOUND, "the client has no verified certificate");
+    const X509_NAME *subject = rc ? NULL : X509_get_subject_name(SSL_get0_peer_certificate(t->ssl));
+    if (rc == 0)
+        rc = tls_common_name(subject, out->cn, e);
+    if (rc == 0)
+        rc = tls_distinguished_name(subject, out->dn, e);
+    if (rc != 0)
+        out->cn[0] = out->dn[0] = '\0';
+    return rc;
+}
+
+size_t tls_server_end_point(const struct tls *t, uint8_t *hash)
+{
+    static_assert(TLS_HASH_MAX >= EVP_MAX_MD_SIZE, "every digest fits");
+    BUG_ON(!t->established);
+    X509 *cert =
+        SSL_is_server(t->ssl) ? SSL_get_certificate(t->ssl) : SSL_get0_peer_certificate(t->ssl);
+    int nid = NID_undef;
+    unsigned n = 0;
+    if (cert && X509_get_signature_info(cert, &nid, NULL, NULL, NULL) != 1)
+        nid = NID_undef;
+    /* The hash is that of the certificate's signature, but SHA-256 replaces MD5 and SHA-1. Source: RFC 5929, section 4.1. */
+    if (nid == NID_md5 || nid == NID_sha1)
+        nid = NID_sha256;
+    const EVP_MD *md = nid == NID_undef ? NULL : EVP_get_digestbynid(nid);
+    if (!md || X509_digest(cert, md, hash, &n) != 1)
+        n = 0;
+    ERR_clear_error();
+    return n;
 }

@@ -1,9 +1,9 @@
-/* TLS on a non-blocking descriptor that the caller owns. The only file besides wire/crypto.c that includes OpenSSL.
+/* TLS on a non-blocking descriptor that the caller owns. Only this module and wire/crypto.c include OpenSSL.
  *
- * A context is immutable and refcounted: any thread may hold it and start connections from it; a reload makes a new one
- * and old connections keep theirs. A connection (struct tls) belongs to one thread at a time and has no tie to a loop: it
- * may move with its descriptor to another thread while no call on it is running. Nothing blocks. SIGPIPE must be ignored
- * by the process. */
+ * A context is refcounted: any thread may hold it and start connections from it. Its settings never change; a reload makes a new one.
+ * A connection keeps the certificates that it began with. A connection (struct tls) belongs to one thread at a time and has no tie to
+ * a loop: it may move with its descriptor to another thread while no call on it is running. No call on a connection blocks. SIGPIPE
+ * must be ignored by the process. */
 #ifndef TANIST_PROXY_TLS_H
 #define TANIST_PROXY_TLS_H
 
@@ -29,7 +29,12 @@ int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, str
 void tls_ctx_ref(struct tls_ctx *ctx); /* NULL (TLS is off) is fine, here too: */
 void tls_ctx_unref(struct tls_ctx *ctx);
 
-/* Takes a reference on ctx, lends fd until tls_free. NULL when out of memory. hostname is the node's host as configured:
+/* Reads the context's files again if they have changed, and have then stood still since the previous call. One thread calls this
+ * at intervals, never a worker. Returns 1 if new connections now get the new files, else 0. Files that cannot be used leave the old
+ * ones in service and are tried at each call; the error is returned once for each change. */
+int tls_ctx_renew(struct tls_ctx *ctx, struct err *e) MUST_CHECK;
+
+/* Borrows fd until tls_free. NULL when out of memory. hostname is the node's host as configured:
  * for SNI and for verify-full; an IP address is compared with the certificate's addresses. */
 struct tls *tls_accept_new(struct tls_ctx *ctx, int fd) MUST_CHECK;
 struct tls *tls_connect_new(struct tls_ctx *ctx, int fd, const char *hostname) MUST_CHECK;
@@ -56,5 +61,30 @@ void tls_free(struct tls *t); /* NULL is fine; does not close the descriptor */
 
 const char *tls_version_name(const struct tls *t); /* "TLSv1.3" */
 const char *tls_cipher_name(const struct tls *t);
+
+enum { TLS_NAME_MAX = 1024, TLS_HASH_MAX = 64 };
+
+/* The subject of a certificate, as PostgreSQL compares it with user names. */
+struct tls_names {
+    /* The first common name; empty if there is none. */
+    char cn[TLS_NAME_MAX];
+    /* The distinguished name in the form of RFC 2253, such as "CN=app,O=Example". */
+    char dn[TLS_NAME_MAX];
+};
+
+/* Does this side ask its peer for a certificate? A listener does so with tls = verify-ca or verify-full, or with tls_ca_file and
+ * listen_conf.has_login_rules. A certificate that cannot be verified then fails the handshake, as in PostgreSQL. */
+bool tls_requests_certificate(const struct tls *t);
+
+/* Did the peer present a certificate that the CA file verifies? */
+bool tls_peer_verified(const struct tls *t);
+
+/* Gives the names of that certificate. Returns 0, ERR_NOTFOUND if there is no verified one, or ERR_INVALID if a name has an embedded
+ * NUL or is too long. After an error both names are empty. */
+int tls_peer_names(const struct tls *t, struct tls_names *out, struct err *e) MUST_CHECK;
+
+/* After the handshake, on either side: writes the channel binding tls-server-end-point (RFC 5929) to hash, which has TLS_HASH_MAX
+ * bytes, and returns its length. Returns 0 if none is defined for the server's certificate, as with a signature by Ed25519. */
+size_t tls_server_end_point(const struct tls *t, uint8_t *hash);
 
 #endif

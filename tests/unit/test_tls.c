@@ -25,6 +25,8 @@
 /* Files of this run: a CA, a server's certificate for db.example and 127.0.0.1, and another CA. */
 static char dir[] = "/tmp/tanist-test-tls-XXXXXX";
 static char ca_file[64], other_ca_file[64], cert_file[64], key_file[64];
+/* Tests write their own certificates here. */
+static char own_file[64];
 
 static X509 *make_cert(EVP_PKEY *key, const char *name, X509 *issuer, EVP_PKEY *issuer_key)
 {
@@ -66,6 +68,7 @@ static int make_files(void **state)
     snprintf(other_ca_file, sizeof other_ca_file, "%s/other", dir);
     snprintf(cert_file, sizeof cert_file, "%s/cert", dir);
     snprintf(key_file, sizeof key_file, "%s/key", dir);
+    snprintf(own_file, sizeof own_file, "%s/own", dir);
     EVP_PKEY *ca_key = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");
     X509 *ca = make_cert(ca_key, "ca", NULL, NULL), *other = make_cert(key, "other", NULL, NULL);
     X509 *cert = make_cert(key, "server", ca, ca_key);
@@ -90,6 +93,7 @@ static int remove_files(void **state)
     (void)unlink(other_ca_file);
     (void)unlink(cert_file);
     (void)unlink(key_file);
+    (void)unlink(own_file);
     return rmdir(dir);
 }
 
@@ -205,6 +209,233 @@ static void test_modes(void **state)
         }
         pair_close(&p);
     }
+}
+
+/* ---- Certificates of a test's own ---- */
+
+static EVP_PKEY *read_key(const char *path)
+{
+    FILE *f = fopen(path, "r");
+    assert_non_null(f);
+    EVP_PKEY *key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
+    fclose(f);
+    return key;
+}
+
+static void add_name(X509 *x, const char *field, const char *value, int n)
+{
+    assert_int_equal(X509_NAME_add_entry_by_txt(X509_get_subject_name(x), field, V_ASN1_UTF8STRING,
+                                                (const unsigned char *)value, n, -1, 0),
+                     1);
+}
+
+/* Returns a certificate for key_file that the other CA has issued, without a subject and a signature. */
+static X509 *begin_cert(void)
+{
+    EVP_PKEY *key = read_key(key_file);
+    X509 *issuer = make_cert(key, "other", NULL, NULL), *x = make_cert(key, "x", issuer, key);
+    X509_NAME_ENTRY_free(X509_NAME_delete_entry(X509_get_subject_name(x), 0));
+    X509_free(issuer);
+    EVP_PKEY_free(key);
+    return x;
+}
+
+/* Takes x. The other CA's key is key_file. */
+static void write_own(X509 *x)
+{
+    EVP_PKEY *key = read_key(key_file);
+    assert_true(X509_sign(x, key, EVP_sha256()) > 0);
+    write_cert(own_file, x);
+    X509_free(x);
+    EVP_PKEY_free(key);
+}
+
+static struct listen_conf listen_with(const char *cert, const char *ca)
+{
+    struct listen_conf l = {.tls = TLS_REQUIRE};
+    snprintf(l.tls_cert_file, sizeof l.tls_cert_file, "%s", cert);
+    snprintf(l.tls_key_file, sizeof l.tls_key_file, "%s", key_file);
+    snprintf(l.tls_ca_file, sizeof l.tls_ca_file, "%s", ca);
+    return l;
+}
+
+/* Shakes hands with a client that has this certificate, or none if it is empty. */
+static int shake_as(struct pair *p, const struct listen_conf *l, const char *cert)
+{
+    struct server_tls_conf s = {.mode = TLS_REQUIRE};
+    struct tls_ctx *listener = NULL, *connector = NULL;
+    struct err e = {0};
+    snprintf(s.cert_file, sizeof s.cert_file, "%s", cert);
+    snprintf(s.key_file, sizeof s.key_file, "%s", *cert ? key_file : "");
+    if (tls_ctx_listen(l, &listener, &e) != 0 || tls_ctx_server(&s, &connector, &e) != 0)
+        fail_msg("%s", e.text);
+    return shake(p, listener, connector, "h");
+}
+
+static void test_certificate_request(void **state)
+{
+    const struct {
+        enum tls_mode mode;
+        bool rules;
+        const char *ca, *cert;
+        int result;
+        bool requested, verified;
+    } rows[] = {
+        {TLS_REQUIRE, false, ca_file, cert_file, 1, false, false},
+        {TLS_REQUIRE, false, other_ca_file, cert_file, 1, false, false},
+        {TLS_REQUIRE, true, "", cert_file, 1, false, false},
+        {TLS_REQUIRE, true, ca_file, cert_file, 1, true, true},
+        {TLS_ALLOW, true, ca_file, cert_file, 1, true, true},
+        {TLS_REQUIRE, true, ca_file, "", 1, true, false},
+        {TLS_REQUIRE, true, other_ca_file, cert_file, ERR_AUTH, true, false},
+        {TLS_VERIFY_CA, false, ca_file, cert_file, 1, true, true},
+        {TLS_VERIFY_CA, true, ca_file, "", ERR_TLS, true, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct pair p;
+        struct tls_names names;
+        struct listen_conf l = listen_with(cert_file, rows[i].ca);
+        l.tls = (int)rows[i].mode;
+        l.has_login_rules = rows[i].rules;
+        assert_int_equal(shake_as(&p, &l, rows[i].cert), rows[i].result);
+        assert_int_equal(tls_requests_certificate(p.server), rows[i].requested);
+        assert_int_equal(tls_peer_verified(p.server), rows[i].verified);
+        assert_int_equal(tls_peer_names(p.server, &names, &p.error),
+                         rows[i].verified ? 0 : ERR_NOTFOUND);
+        assert_string_equal(names.cn, rows[i].verified ? "server" : "");
+        pair_close(&p);
+    }
+}
+
+/* Takes x. */
+static void expect_names(X509 *x, int result, const char *cn, const char *dn)
+{
+    struct pair p;
+    struct tls_names names;
+    struct listen_conf l = listen_with(cert_file, other_ca_file);
+    l.has_login_rules = true;
+    write_own(x);
+    assert_int_equal(shake_as(&p, &l, own_file), 1);
+    assert_int_equal(tls_peer_names(p.server, &names, &p.error), result);
+    assert_string_equal(names.cn, cn);
+    assert_string_equal(names.dn, dn);
+    pair_close(&p);
+}
+
+static void test_names(void **state)
+{
+    char long_name[TLS_NAME_MAX];
+    (void)state;
+    X509 *x = begin_cert();
+    add_name(x, "O", "Example, Inc.", -1);
+    add_name(x, "CN", "j\xc3\xb6rg", -1);
+    add_name(x, "CN", "second", -1);
+    expect_names(x, 0, "j\xc3\xb6rg", "CN=second,CN=j\\C3\\B6rg,O=Example\\, Inc.");
+    x = begin_cert();
+    add_name(x, "O", "a\0b", 3);
+    expect_names(x, 0, "", "O=a\\00b");
+    x = begin_cert();
+    add_name(x, "CN", "postgres\0.example", 17);
+    expect_names(x, ERR_INVALID, "", "");
+    memset(long_name, 'n', sizeof long_name);
+    for (int n = TLS_NAME_MAX - 3; n <= TLS_NAME_MAX; n += 3) {
+        x = begin_cert();
+        add_name(x, "CN", long_name, n);
+        expect_names(x, ERR_INVALID, "", "");
+    }
+}
+
+static void test_server_end_point(void **state)
+{
+    EVP_PKEY *ec = EVP_EC_gen("P-256"), *ed = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    const struct {
+        EVP_PKEY *signer;
+        const EVP_MD *signed_with, *bound_with;
+    } rows[] = {{ec, EVP_sha256(), EVP_sha256()},
+                {ec, EVP_sha384(), EVP_sha384()},
+                {ec, EVP_sha512(), EVP_sha512()},
+                {ed, NULL, NULL}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct pair p;
+        uint8_t want[TLS_HASH_MAX], got[TLS_HASH_MAX];
+        unsigned n = 0;
+        X509 *x = begin_cert();
+        add_name(x, "CN", "own", -1);
+        assert_true(X509_sign(x, rows[i].signer, rows[i].signed_with) > 0);
+        write_cert(own_file, x);
+        if (rows[i].bound_with)
+            assert_int_equal(X509_digest(x, rows[i].bound_with, want, &n), 1);
+        const struct listen_conf l = listen_with(own_file, "");
+        assert_int_equal(shake_as(&p, &l, cert_file), 1);
+        assert_int_equal(tls_server_end_point(p.server, got), n);
+        assert_memory_equal(got, want, n);
+        assert_int_equal(tls_server_end_point(p.client, got), n);
+        assert_memory_equal(got, want, n);
+        pair_close(&p);
+        X509_free(x);
+    }
+    EVP_PKEY_free(ec);
+    EVP_PKEY_free(ed);
+}
+
+/* The length of the name makes the files differ in size, even within one tick of the file system's clock. */
+static void write_named(const char *name)
+{
+    X509 *x = begin_cert();
+    add_name(x, "CN", name, -1);
+    write_own(x);
+}
+
+static void expect_served(struct tls_ctx *listener, const char *name)
+{
+    struct pair p;
+    struct tls_names names;
+    tls_ctx_ref(listener);
+    assert_int_equal(shake(&p, listener, server_ctx(TLS_VERIFY_CA, other_ca_file, false), "h"), 1);
+    assert_int_equal(tls_peer_names(p.client, &names, &p.error), 0);
+    assert_string_equal(names.cn, name);
+    pair_close(&p);
+}
+
+static void test_renew(void **state)
+{
+    struct tls_ctx *ctx = NULL;
+    struct err e = {0};
+    struct pair before;
+    uint8_t ours[TLS_HASH_MAX], theirs[TLS_HASH_MAX];
+    const struct listen_conf l = listen_with(own_file, "");
+    (void)state;
+    write_named("first");
+    assert_int_equal(tls_ctx_listen(&l, &ctx, &e), 0);
+    assert_int_equal(tls_ctx_renew(ctx, &e), 0);
+    assert_int_equal(tls_ctx_renew(ctx, &e), 0);
+    tls_ctx_ref(ctx);
+    assert_int_equal(shake(&before, ctx, server_ctx(TLS_REQUIRE, "", false), "h"), 1);
+
+    /* A half-written file is reported once, and so is a missing one. */
+    assert_int_equal(truncate(own_file, 200), 0);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(tls_ctx_renew(ctx, &e), i == 1 ? ERR_INVALID : 0);
+    assert_int_equal(unlink(own_file), 0);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(tls_ctx_renew(ctx, &e), i == 1 ? ERR_INVALID : 0);
+    expect_served(ctx, "first");
+
+    write_named("the second certificate");
+    assert_int_equal(tls_ctx_renew(ctx, &e), 0);
+    expect_served(ctx, "first");
+    assert_int_equal(tls_ctx_renew(ctx, &e), 1);
+    assert_int_equal(tls_ctx_renew(ctx, &e), 0);
+    expect_served(ctx, "the second certificate");
+
+    /* An older connection binds to the certificate of its own handshake. */
+    assert_int_equal(tls_server_end_point(before.server, ours), 32);
+    assert_int_equal(tls_server_end_point(before.client, theirs), 32);
+    assert_memory_equal(ours, theirs, 32);
+    pair_close(&before);
+    tls_ctx_unref(ctx);
 }
 
 static void test_off_and_bad_files(void **state)
@@ -494,11 +725,20 @@ static void test_garbage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_modes),      cmocka_unit_test(test_off_and_bad_files),
-        cmocka_unit_test(test_bulk),       cmocka_unit_test(test_one_read),
-        cmocka_unit_test(test_pending),    cmocka_unit_test(test_stream_pending),
-        cmocka_unit_test(test_close),      cmocka_unit_test(test_garbage),
-        cmocka_unit_test(test_passphrase), cmocka_unit_test(test_alpn),
+        cmocka_unit_test(test_modes),
+        cmocka_unit_test(test_off_and_bad_files),
+        cmocka_unit_test(test_bulk),
+        cmocka_unit_test(test_one_read),
+        cmocka_unit_test(test_pending),
+        cmocka_unit_test(test_stream_pending),
+        cmocka_unit_test(test_close),
+        cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_passphrase),
+        cmocka_unit_test(test_alpn),
+        cmocka_unit_test(test_certificate_request),
+        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_server_end_point),
+        cmocka_unit_test(test_renew),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

@@ -1,0 +1,304 @@
+/* TLS contexts: settings and files become OpenSSL's context, and are read again when the files change. */
+#include "tls_context.h"
+
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <uv.h>
+
+#include "replication/base/str.h"
+#include "proxy/conf/proxy_conf.h"
+#include "tls.h"
+
+/* A client that reads once for each readiness of its socket must get a whole record: the rest of it would wait inside of its TLS, and the
+ * socket would say nothing. libpq has room for so much at least. Source: pqReadData in fe-misc.c. */
+enum { RECORD_MAX = 8192 };
+
+enum tls_file { FILE_CERT, FILE_KEY, FILE_CA, FILE_NR };
+
+struct tls_settings {
+    bool listener;
+    bool verify_name;
+    /* SSL_VERIFY_ flags. */
+    int verify;
+    enum tls_version min_version;
+    /* A path is empty if the file is not read. */
+    char files[FILE_NR][CONF_PATH_MAX];
+};
+
+struct tls_ctx {
+    _Atomic uint32_t refs; /* acq_rel on the last drop */
+    struct tls_settings settings;
+    /* The mutex guards the pointer. OpenSSL's context behind it is never changed. */
+    uv_mutex_t mutex;
+    SSL_CTX *in_service;
+    /* The rest belongs to the caller of tls_ctx_renew. The stamps are those of the files in service, and of the last look. */
+    uint64_t loaded_stamp, seen_stamp;
+    bool failure_reported;
+};
+
+/* The oldest queued error is the cause; the queue belongs to the thread, so it must be left empty. */
+int tls_error(struct err *e, int code, const char *what)
+{
+    unsigned long first = ERR_get_error();
+    char text[160] = "no further detail";
+    if (first)
+        ERR_error_string_n(first, text, sizeof text);
+    const char *reason = first ? ERR_reason_error_string(first) : NULL;
+    ERR_clear_error();
+    return err_set(e, code, "%s: %s", what, reason ? reason : text);
+}
+
+static int tls_error_file(struct err *e, const char *what, const char *file)
+{
+    char text[ERR_TEXT_MAX];
+    snprintf(text, sizeof text, "%s \"%.150s\"", what, file);
+    return tls_error(e, ERR_INVALID, text);
+}
+
+/* libpq 17 offers ALPN "postgresql"; others offer nothing. Anything else is not for us. */
+static int tls_on_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_n,
+                       const unsigned char *in, unsigned in_n, void *arg)
+{
+    static const unsigned char ours[] = "\012postgresql";
+    (void)ssl;
+    (void)arg;
+    unsigned char *picked = NULL;
+    if (SSL_select_next_proto(&picked, out_n, ours, sizeof ours - 1, in, in_n) !=
+        OPENSSL_NPN_NEGOTIATED)
+        return SSL_TLSEXT_ERR_ALERT_FATAL;
+    *out = picked;
+    return SSL_TLSEXT_ERR_OK;
+}
+
+static void tls_set_options(SSL_CTX *s, const struct tls_settings *set)
+{
+    SSL_CTX_set_min_proto_version(s,
+                                  set->min_version == TLS_V1_3 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    /* No resumption: a ticket would tie connections together for no gain with long-lived sessions. A peer that just
+     * closes its socket ends the stream as in plain text; the protocol above has its own lengths. */
+    SSL_CTX_set_options(s, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
+                               SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_CIPHER_SERVER_PREFERENCE);
+    SSL_CTX_set_num_tickets(s, 0);
+    SSL_CTX_set_session_cache_mode(s, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_mode(s, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                            SSL_MODE_RELEASE_BUFFERS);
+    /* One recv takes a record's header and body together. */
+    SSL_CTX_set_read_ahead(s, 1);
+    SSL_CTX_set_verify(s, set->verify, NULL);
+    if (set->listener) {
+        SSL_CTX_set_alpn_select_cb(s, tls_on_alpn, NULL);
+        SSL_CTX_set_max_send_fragment(s, RECORD_MAX);
+    }
+}
+
+/* OpenSSL would ask on the terminal, and the daemon would wait for ever. */
+static int on_passphrase(char *buf, int size, int writing, void *arg)
+{
+    (void)buf;
+    (void)size;
+    (void)writing;
+    *(bool *)arg = true;
+    return -1;
+}
+
+static int tls_load_key(SSL_CTX *s, const char *key, struct err *e)
+{
+    bool asked = false;
+    SSL_CTX_set_default_passwd_cb(s, on_passphrase);
+    SSL_CTX_set_default_passwd_cb_userdata(s, &asked);
+    const int rc = SSL_CTX_use_PrivateKey_file(s, key, SSL_FILETYPE_PEM);
+    SSL_CTX_set_default_passwd_cb_userdata(s, NULL);
+    SSL_CTX_set_default_passwd_cb(s, NULL);
+    if (rc == 1)
+        return 0;
+    if (!asked)
+        return tls_error_file(e, "cannot load private key file", key);
+    ERR_clear_error();
+    return err_set(
+        e, ERR_INVALID,
+        "private key file \"%.100s\" has a passphrase, which a daemon cannot ask for: store it "
+        "without one (openssl pkey -in FILE -out NEW), readable only to tanist's user",
+        key);
+}
+
+static int tls_load_pair(SSL_CTX *s, const char *cert, const char *key, struct err *e)
+{
+    if (SSL_CTX_use_certificate_chain_file(s, cert) != 1)
+        return tls_error_file(e, "cannot load certificate file", cert);
+    if (tls_load_key(s, key, e) != 0)
+        return e->code;
+    if (SSL_CTX_check_private_key(s) != 1)
+        return tls_error_file(e, "the private key does not belong to certificate", cert);
+    return 0;
+}
+
+static int tls_load_ca(SSL_CTX *s, const char *ca, struct err *e)
+{
+    if (!*ca) {
+        if (SSL_CTX_set_default_verify_paths(s) != 1)
+            return tls_error(e, ERR_INVALID, "cannot load the system's CA certificates");
+        return 0;
+    }
+    if (SSL_CTX_load_verify_locations(s, ca, NULL) != 1)
+        return tls_error_file(e, "cannot load CA file", ca);
+    return 0;
+}
+
+/* Returns an owned context, or NULL with e set. */
+static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
+{
+    const char *ca = set->files[FILE_CA];
+    SSL_CTX *s = SSL_CTX_new(set->listener ? TLS_server_method() : TLS_client_method());
+    if (!s) {
+        tls_error(e, ERR_NOMEM, "cannot make a TLS context");
+        return NULL;
+    }
+    tls_set_options(s, set);
+    int rc = 0;
+    if (set->listener || *set->files[FILE_CERT])
+        rc = tls_load_pair(s, set->files[FILE_CERT], set->files[FILE_KEY], e);
+    if (rc == 0 && set->verify != SSL_VERIFY_NONE)
+        rc = tls_load_ca(s, ca, e);
+    if (rc != 0) {
+        SSL_CTX_free(s);
+        return NULL;
+    }
+    /* Clients choose their certificate by the CA names that we announce. */
+    if (set->listener && *ca)
+        SSL_CTX_set_client_CA_list(s, SSL_load_client_CA_file(ca));
+    return s;
+}
+
+/* The stamp changes when a file is written, replaced or removed. stat() follows symbolic links, which certbot and Kubernetes swap. */
+static uint64_t tls_stamp(const struct tls_settings *set)
+{
+    uint64_t facts[FILE_NR][5] = {{0}};
+    for (int i = 0; i < FILE_NR; i++) {
+        struct stat st;
+        if (!*set->files[i] || stat(set->files[i], &st) != 0)
+            continue;
+        facts[i][0] = st.st_dev;
+        facts[i][1] = st.st_ino;
+        facts[i][2] = (uint64_t)st.st_size;
+        facts[i][3] = (uint64_t)st.st_ctim.tv_sec;
+        facts[i][4] = (uint64_t)st.st_ctim.tv_nsec;
+    }
+    return slice_hash((struct slice){(const char *)facts, sizeof(facts)});
+}
+
+static int tls_ctx_new(const struct tls_settings *set, struct tls_ctx **out, struct err *e)
+{
+    /* The stamp comes first, so that a change during the reading is seen later. */
+    const uint64_t stamp = tls_stamp(set);
+    SSL_CTX *s = tls_load(set, e);
+    if (!s)
+        return e->code;
+    struct tls_ctx *ctx = calloc(1, sizeof(*ctx));
+    if (!ctx || uv_mutex_init(&ctx->mutex) != 0) {
+        free(ctx);
+        SSL_CTX_free(s);
+        return err_set(e, ERR_NOMEM, "no memory for a TLS context");
+    }
+    atomic_init(&ctx->refs, 1);
+    ctx->settings = *set;
+    ctx->in_service = s;
+    ctx->loaded_stamp = ctx->seen_stamp = stamp;
+    *out = ctx;
+    return 0;
+}
+
+int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct err *e)
+{
+    struct tls_settings set = {.listener = true, .min_version = conf->tls_min_version};
+    *out = NULL;
+    if (conf->tls == TLS_OFF)
+        return 0;
+    if (conf->tls >= TLS_VERIFY_CA)
+        set.verify = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    else if (conf->has_login_rules && *conf->tls_ca_file)
+        set.verify = SSL_VERIFY_PEER;
+    str_copy(set.files[FILE_CERT], CONF_PATH_MAX, conf->tls_cert_file);
+    str_copy(set.files[FILE_KEY], CONF_PATH_MAX, conf->tls_key_file);
+    if (set.verify != SSL_VERIFY_NONE)
+        str_copy(set.files[FILE_CA], CONF_PATH_MAX, conf->tls_ca_file);
+    return tls_ctx_new(&set, out, e);
+}
+
+int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
+{
+    struct tls_settings set = {.min_version = conf->min_version,
+                               .verify_name = conf->mode == TLS_VERIFY_FULL};
+    *out = NULL;
+    if (conf->mode == TLS_OFF)
+        return 0;
+    str_copy(set.files[FILE_CERT], CONF_PATH_MAX, conf->cert_file);
+    str_copy(set.files[FILE_KEY], CONF_PATH_MAX,
+             *conf->key_file ? conf->key_file : conf->cert_file);
+    if (conf->mode >= TLS_VERIFY_CA) {
+        set.verify = SSL_VERIFY_PEER;
+        str_copy(set.files[FILE_CA], CONF_PATH_MAX, conf->ca_file);
+    }
+    return tls_ctx_new(&set, out, e);
+}
+
+int tls_ctx_renew(struct tls_ctx *ctx, struct err *e)
+{
+    const uint64_t stamp = tls_stamp(&ctx->settings);
+    /* A file that is being written may be valid and still lack a part of its chain, so the files must stand still first. */
+    if (stamp != ctx->seen_stamp) {
+        ctx->seen_stamp = stamp;
+        ctx->failure_reported = false;
+        return 0;
+    }
+    if (stamp == ctx->loaded_stamp)
+        return 0;
+    SSL_CTX *s = tls_load(&ctx->settings, e);
+    if (tls_stamp(&ctx->settings) != stamp || (!s && ctx->failure_reported)) {
+        SSL_CTX_free(s);
+        return 0;
+    }
+    if (!s) {
+        ctx->failure_reported = true;
+        return e->code;
+    }
+    uv_mutex_lock(&ctx->mutex);
+    SSL_CTX *old = ctx->in_service;
+    ctx->in_service = s;
+    uv_mutex_unlock(&ctx->mutex);
+    SSL_CTX_free(old);
+    ctx->loaded_stamp = stamp;
+    return 1;
+}
+
+SSL *tls_ctx_new_ssl(struct tls_ctx *ctx)
+{
+    uv_mutex_lock(&ctx->mutex);
+    SSL_CTX *s = ctx->in_service;
+    const bool held = SSL_CTX_up_ref(s) == 1;
+    uv_mutex_unlock(&ctx->mutex);
+    if (!held)
+        return NULL;
+    SSL *ssl = SSL_new(s);
+    SSL_CTX_free(s);
+    return ssl;
+}
+
+bool tls_ctx_verifies_name(const struct tls_ctx *ctx)
+{
+    return ctx->settings.verify_name;
+}
+
+void tls_ctx_ref(struct tls_ctx *ctx)
+{
+    if (ctx)
+        atomic_fetch_add_explicit(&ctx->refs, 1, memory_order_relaxed);
+}
+
+void tls_ctx_unref(struct tls_ctx *ctx)
+{
+    if (!ctx || atomic_fetch_sub_explicit(&ctx->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    SSL_CTX_free(ctx->in_service);
+    uv_mutex_destroy(&ctx->mutex);
+    free(ctx);
+}
