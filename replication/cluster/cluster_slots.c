@@ -190,25 +190,17 @@ static void on_plan_done(void *arg, const struct err *e)
 static void start_plan(struct cluster *c, int node, const struct slots_plan *plan)
 {
     struct err e = {0};
-    struct action *a = calloc(1, sizeof(*a));
+    struct action *a = cluster_new_action(c, FX_SLOTS, node, PLAN_TIMEOUT);
     struct slots_run *run = calloc(1, sizeof(*run));
-    BUG_ON(!a || !run);
-    a->kind = FX_SLOTS;
-    a->timeout = PLAN_TIMEOUT;
-    a->term = cluster_term(c);
+    BUG_ON(!run);
     a->slots = *plan;
-    str_copy(a->cluster, sizeof(a->cluster), c->conf.name);
-    cluster_place(c, node, &a->node);
     run->c = c;
     run->started_at = clock_now(c->clock);
     run->plan = *plan;
     str_copy(run->node, sizeof(run->node), cluster_node_name(c, node));
     c->nodes[node]->slot_work.busy = true;
-    if (c->actions->start(c->actions, a, on_plan_done, run, &e) != 0)
+    if (cluster_start_action(c, a, on_plan_done, run, &e) != 0)
         on_plan_done(run, &e);
-    /* The conninfo may hold a password. */
-    explicit_bzero(a, sizeof(*a));
-    free(a);
 }
 
 static uint64_t plan_digest(const struct slots_plan *plan)

@@ -117,7 +117,7 @@ $t->wait_ready(replicas => [$first]);
 
 is(($t->cli('roll', '--yes'))[0], 0, 'the roll can be run again');
 is(drained(), $second, "the operator's drain outlasts a roll");
-$_->_update_pid(1) for $c->nodes;
+$nodes->find_servers;
 
 $t->stop;
 done_testing();

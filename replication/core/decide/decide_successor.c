@@ -6,7 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/core/failover/failover.h"
 
-/* We told it to promote, and did not hear what became of that. */
+/* The node was sent a promotion whose result is unknown. */
 static bool is_target(const struct scene *s, int i)
 {
     return s->m->step >= FAILOVER_PROMOTING && !strcmp(s->m->target, s->v->nodes[i].name);
@@ -31,7 +31,7 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
     return tie ? -2 : best;
 }
 
-/* Quorum mode: a node that we told to promote has all that was acknowledged. Nothing is known of any other. */
+/* Quorum mode: only a node that tanist has promoted is known to have every acknowledged commit. */
 static bool titled(const struct scene *s, const struct decide_policy *p, int i)
 {
     return !p->quorum.k || !s->m->quorum.n || is_target(s, i);
@@ -56,8 +56,8 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
     return view_followers(s->v, w) > 0 || alone ? w : -1;
 }
 
-/* A newer timeline is no title by itself: a node that was promoted while the announced writer went on serving, or that
- * lacks more than failover may lose, has forked off and would take the writes since then away. In follow mode the
+/* A newer timeline alone does not make a successor. A node has diverged if it was promoted while the announced primary
+ * still served, or lacks more WAL than a failover may lose. In follow mode the
  * other tool decides. */
 static bool forked_off(const struct scene *s, const struct decide_policy *p, int i)
 {
@@ -72,9 +72,8 @@ static bool forked_off(const struct scene *s, const struct decide_policy *p, int
            s->m->writer_lsn - n->obs.flush_lsn > p->failover_max_lag;
 }
 
-/* The primary that the announced writer itself streams from, by somebody's will and with its history, while nobody follows
- * another one; -1 none. Its timeline may be the announced one or an older one: somebody promoted two nodes and took one of
- * them back. */
+/* Returns the primary that the announced one now streams from, or -1, also if a replica follows another primary. Its timeline need not
+ * be newer: an operator may have promoted two nodes and demoted one of them. */
 static int followed_by(const struct scene *s, const struct decide_policy *p)
 {
     const int w = view_upstream(s->v, s->announced);

@@ -1,8 +1,8 @@
-/* Whether a replica or a client still hears a primary that probes do not reach. */
+/* Whether a replica or a client still receives from a primary that probes do not reach. */
 #include "decide_private.h"
 
-/* Node i is a replica whose receiver hears the writer, not another replica (a cascade). A writer that was never seen (a
- * restart while it is out of reach) has no timeline to compare: then its replica must name it. */
+/* Node i is a replica that streams directly from the primary. A primary that has not answered since tanist started has no known
+ * timeline, so the replica's primary_conninfo must name it. */
 static bool follows(const struct view *v, int writer, int i)
 {
     const struct view_node *n = &v->nodes[i];
@@ -20,7 +20,7 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
     if (writer < 0 || !v->nodes[writer].health.suspect_at ||
         v->nodes[writer].health.reason == HEALTH_STALLED)
         return -1;
-    /* The last words before it refused to be asked do not count. */
+    /* Answers from before the primary refused a connection do not count. */
     if (v->heard_at > v->nodes[writer].health.suspect_at &&
         v->heard_at > v->nodes[writer].health.refused_at && now - v->heard_at <= p->veto_fresh)
         return writer;
@@ -28,8 +28,8 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
         const struct view_node *n = &v->nodes[i];
         if (!follows(v, writer, i) || n->obs.role != ROLE_REPLICA || !n->obs.message_age_known)
             continue;
-        /* Heard after the trouble began, and not long ago: a stopped primary leaves receivers that still say
-         * "streaming", and its last words do not count. */
+        /* The message must be recent, and later than the first failed probe: receivers of a stopped primary still report
+         * "streaming". */
         usec_t heard = n->obs.received_at - n->obs.message_age;
         if (heard > v->nodes[writer].health.suspect_at && now - heard <= p->veto_fresh)
             return i;
@@ -37,9 +37,8 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
     return -1;
 }
 
-/* A replica whose receiver was at work may still speak for the writer: wait until it was asked after the trouble began,
- * and, while its receiver goes on, for a message of the writer as long as a veto would be fresh. A receiver that ended
- * (the postmaster is gone) closes the question at once; a replica that does not answer is no witness. */
+/* A streaming replica may yet receive a message from the primary, so the failover waits for up to veto_fresh. A receiver that has
+ * ended, as after a crash of the postmaster, or a replica that does not answer causes no wait. */
 bool decide_veto_pending(const struct view *v, int writer, const struct decide_policy *p,
                          usec_t now)
 {
