@@ -43,6 +43,9 @@ The daemon\.
 *log_routes* (on or off; default off)
 	Log where each request goes and why\. SQL text is not logged\.
 
+*core_dumps* (on or off; default off)
+	Allow core dumps, up to the hard limit of the process\. They contain passwords and keys\.
+
 *unix_socket_dir* (text)
 	Folder of Unix sockets for clients: one for each listener, named like PostgreSQL's after its port\. Empty: none\.
 
@@ -588,6 +591,9 @@ Authentication of clients\.
 
 *auth_cache_ttl* (duration, at most 1d, or off; default 30s)
 	How long the result of auth\_query is cached, if no role changes meanwhile; longer only while no node can be queried\.
+
+*auth_failure_delay* (duration, at most 1h, or off; default 5s)
+	The longest wait of a login after repeated failures from its address; then it is refused (53300)\. Within this time, 5 wrong passwords of one user are checked, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.
 
 ## [admin]
 

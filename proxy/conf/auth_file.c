@@ -14,6 +14,7 @@ static const char section[] = "auth", setting[] = "auth_file";
 
 struct auth_file {
     size_t n;
+    const char *first_secret;
     struct map *users; /* to the place of the secret in the text */
     char text[];
 };
@@ -33,11 +34,19 @@ const char *auth_file_secret(const struct auth_file *f, const char *user)
     return at < 0 ? NULL : f->text + at;
 }
 
+const char *auth_file_first_secret(const struct auth_file *f)
+{
+    return f ? f->first_secret : NULL;
+}
+
 static struct auth_file *read_text(const char *path, struct conf_diags *diags)
 {
     FILE *in = fopen(path, "r");
     struct stat st = {0};
     struct auth_file *f = NULL;
+    /* A buffer of stdio would be freed without being wiped. */
+    if (in)
+        (void)setvbuf(in, NULL, _IONBF, 0);
     if (!in || fstat(fileno(in), &st) != 0)
         conf_diag_add(diags, false, section, setting, "cannot read \"%.150s\": %s", path,
                       strerror(errno));
@@ -86,6 +95,8 @@ static bool take_line(struct auth_file *f, char *line, int number, const char *p
                       path, number);
         return false;
     }
+    if (!f->first_secret)
+        f->first_secret = secret;
     if (map_put(&f->users, user, strlen(user), (int)(secret - f->text)))
         return true;
     conf_diag_add(diags, false, section, setting, "out of memory");

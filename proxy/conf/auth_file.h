@@ -13,5 +13,7 @@ void auth_file_free(struct auth_file *f); /* NULL is fine */
 
 /* Borrowed; NULL: the user is not there, or there is no file. */
 const char *auth_file_secret(const struct auth_file *f, const char *user);
+/* The same for the first user of the file. */
+const char *auth_file_first_secret(const struct auth_file *f);
 
 #endif

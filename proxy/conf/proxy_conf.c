@@ -108,6 +108,9 @@ static const struct conf_setting tanist_rows[] = {
      .flags = CONF_RELOAD, .doc = "Log each client login and logout."},
     {ROW(struct tanist_conf, log_routes), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
      .doc = "Log where each request goes and why. SQL text is not logged."},
+    {ROW(struct tanist_conf, core_dumps), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
+     .doc = "Allow core dumps, up to the hard limit of the process. They contain passwords and "
+            "keys."},
     {ROW(struct tanist_conf, unix_socket_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Folder of Unix sockets for clients: one for each listener, named like PostgreSQL's "
             "after its port. Empty: none."},
@@ -484,6 +487,12 @@ static const struct conf_setting auth_rows[] = {
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
      .doc = "How long the result of auth_query is cached, if no role changes meanwhile; longer "
             "only while no node can be queried."},
+    {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
+     .doc = "The longest wait of a login after repeated failures from its address; then it is "
+            "refused (53300). Within this time, 5 wrong passwords of one user are checked, and 20 "
+            "of all users at the address. The first 10 and 40 are not delayed. off: no delay, and "
+            "every failure is logged."},
 };
 
 static const struct conf_setting admin_rows[] = {

@@ -61,6 +61,7 @@ struct tanist_conf { /* [tanist] */
     int64_t node_headroom; /* connections of each node that are left to others */
     uint64_t max_prepared_memory;
     bool log_routes;
+    bool core_dumps;
 };
 
 struct listen_conf { /* [listen NAME] */
@@ -147,6 +148,7 @@ struct auth_conf { /* [auth] */
     char auth_file[CONF_PATH_MAX];
     char auth_query[1024];
     usec_t auth_cache_ttl;
+    usec_t auth_failure_delay; /* 0: off */
 };
 
 struct admin_conf { /* [admin] */

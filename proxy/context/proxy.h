@@ -21,6 +21,7 @@ struct auth_store;
 struct catalogs;
 struct console;
 struct control;
+struct failure_delay;
 struct http;
 struct inherited;
 struct last_writes_registry;
@@ -28,6 +29,7 @@ struct limits;
 struct listeners;
 struct manager;
 struct members;
+struct mock_verifiers;
 struct publish;
 struct roles;
 struct shares;
@@ -51,6 +53,8 @@ struct proxy {
     const struct console_ops *console_ops;
     struct auth_store *auth;
     struct roles *roles; /* made and freed with auth */
+    struct failure_delay *failure_delay;
+    struct mock_verifiers *mock_verifiers;
     struct catalogs *catalogs;
     struct failed_checks failed_checks;
     struct hub *hub; /* listen.c */

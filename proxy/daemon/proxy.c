@@ -13,6 +13,8 @@
 #include "proxy/admin/console.h"
 #include "proxy/admin/console_client.h"
 #include "proxy/client/login/auth.h"
+#include "proxy/client/login/failure_delay.h"
+#include "proxy/client/login/mock_verifier.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/admin/control.h"
 #include "proxy/http/http.h"
@@ -170,12 +172,14 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->control = control_new(p);
     p->successor = successor_new(p);
     p->auth = auth_new(p);
+    p->failure_delay = failure_delay_new();
+    p->mock_verifiers = mock_verifiers_new();
     p->catalogs = catalogs_new(p);
     p->console = console_new(p, &daemon_ops);
     p->console_ops = &console_client_ops;
     p->members = members_new(&p->loop, members_rows, p);
     if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
-        !p->catalogs || !p->console || !p->members ||
+        !p->catalogs || !p->console || !p->members || !p->failure_delay || !p->mock_verifiers ||
         crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
         return err_set(e, ERR_NOMEM, "no memory to start");
     if (p->takeover && (rc = takeover_decide(p->takeover, e)) < 0)
@@ -234,6 +238,8 @@ static void proxy_fini(struct proxy *p)
     catalogs_free(p->catalogs);
     hub_free(p->hub);
     auth_free(p->auth);
+    failure_delay_free(p->failure_delay);
+    mock_verifiers_free(p->mock_verifiers);
     shares_free(p->shares);
     limits_free(p->limits);
     last_writes_registry_free(p->last_writes);

@@ -10,6 +10,7 @@
 #include "replication/manager.h"
 #include "proxy/admin/control.h"
 #include "proxy/http/http.h"
+#include "core_dumps.h"
 #include "listener.h"
 #include "proxy/context/proxy.h"
 #include "service.h"
@@ -129,6 +130,7 @@ static int apply(struct proxy *p, struct config *c, struct err *e)
     config_unref(p->conf);
     p->conf = c;
     control_reloaded(p->control);
+    core_dumps_allow(c->tanist.core_dumps);
     log_set_level((enum log_level)c->tanist.log_level);
     log_set_format((enum log_format)c->tanist.log_format);
     for (int i = 0; i < p->n_workers; i++) {

@@ -46,6 +46,8 @@ int token_read(const char *file, struct token *out, struct err *e)
     FILE *in = fopen(file, "re");
     if (!in)
         return err_errno(e, errno, "cannot read http.token_file %.120s", file);
+    /* A buffer of stdio would be freed without being wiped. */
+    (void)setvbuf(in, NULL, _IONBF, 0);
     const int rc = token_take(file, in, out, e);
     fclose(in);
     return rc;

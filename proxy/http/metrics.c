@@ -7,6 +7,7 @@
 #include "proxy/admin/rule_counts.h"
 #include "proxy/admin/show.h"
 #include "proxy/admin/control.h"
+#include "proxy/client/login/failure_delay.h"
 #include "proxy/context/proxy.h"
 #include "proxy/admin/stats.h"
 #include "proxy/version.h"
@@ -38,9 +39,10 @@ struct scrape {
 static struct table *metrics_daemon(const struct proxy *p)
 {
     static const char *const columns[] = {
-        "version",          "one",       "clients",     "clients_max", "paused",
-        "databases_paused", "reload_ok", "reloaded_at", "cpu",         "fds",
-        "fds_max",          "resident",  "virtual",     "started_at"};
+        "version",   "one",         "clients",       "clients_max",   "paused",  "databases_paused",
+        "reload_ok", "reloaded_at", "cpu",           "fds",           "fds_max", "resident",
+        "virtual",   "started_at",  "logins_failed", "logins_delayed"};
+    const struct failure_counts logins = failure_delay_counts(p->failure_delay);
     const struct control_gates *gates = control_gates(p->control);
     const usec_t age = clock_now(clock_real()) - p->started_at;
     struct process_figures f;
@@ -65,6 +67,8 @@ static struct table *metrics_daemon(const struct proxy *p)
     table_cell_u64(t, f.resident);
     table_cell_u64(t, f.virtual);
     table_cell_f64(t, (double)(clock_wall() - age) / USEC_PER_SEC, 3);
+    table_cell_u64(t, logins.failed);
+    table_cell_u64(t, logins.delayed);
     return t;
 }
 

@@ -310,6 +310,7 @@ bool ini_file_is_empty(const char *path)
         return false;
     while (blanks < n && ini_is_blank(text[blanks]))
         blanks++;
+    explicit_bzero(text, n);
     free(text);
     return blanks == n;
 }
@@ -342,6 +343,8 @@ static void read_file(const struct ini_source *parent, struct ini_where at, cons
     read_text(&s);
     if (s.depth > 1)
         s.sink->on_include(s.sink->arg, false);
+    /* Settings may be passwords. */
+    explicit_bzero(whole, n);
     free(whole);
 }
 

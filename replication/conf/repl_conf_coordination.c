@@ -136,6 +136,8 @@ int coordination_password(const struct coordination_conf *c,
     FILE *f = fopen(c->password_file, "re");
     if (!f)
         return err_errno(e, errno, "cannot be read: \"%.150s\"", c->password_file);
+    /* A buffer of stdio would be freed without being wiped. */
+    (void)setvbuf(f, NULL, _IONBF, 0);
     if (!fgets(line, sizeof(line), f))
         line[0] = '\0';
     (void)fclose(f);

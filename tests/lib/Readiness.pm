@@ -21,6 +21,8 @@ sub daemon
     my $t = Tanist->new(%options);
     $t->{http}  = Http->new(port => PostgreSQL::Test::Cluster::get_free_port());
     $t->{reads} = PostgreSQL::Test::Cluster::get_free_port();
+    # login() polls with a wrong password.
+    $t->set(auth => auth_failure_delay => 'off');
     $t->set(http => port => $t->{http}{port});
     $t->set('listen reads', address => '127.0.0.1', port => $t->{reads}, route => 'replica');
     return $t;

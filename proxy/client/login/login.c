@@ -38,6 +38,7 @@ void client_login_free(struct client *c)
 {
     if (!c->login)
         return;
+    failure_delay_end(c);
     if (c->login->password)
         crypto_wipe(c->login->password, strlen(c->login->password));
     free(c->login->password);
@@ -112,6 +113,7 @@ static bool is_crowded(struct client *c)
 void client_login_enter(struct client *c)
 {
     struct login *l = c->login;
+    failure_delay_on_success(c);
     if (l->console) {
         enter_console(c);
         return;

@@ -12,6 +12,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
+#include "failure_delay.h"
 
 struct client;
 struct database_conf;
@@ -40,6 +41,8 @@ struct login {
     uint64_t known; /* hash of the verifier that it was asked by */
     int cluster;    /* whose roles count */
     uint8_t salt[MD5AUTH_SALT];
+    char rule[96]; /* "FILE:LINE" of the rule that chose the method, for the log; empty: none */
+    struct login_delay delay;
     struct params params; /* not zeroed: params_init */
 };
 

@@ -1,0 +1,234 @@
+#include "failure_delay.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "replication/base/log.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "login.h"
+
+/* Waiting logins are at most this fraction of max_client_conn. */
+enum { HELD_SHARE = 4, ORIGIN_MAX = 64 };
+
+struct failure_delay {
+    struct crypto_key seed;
+    /* Guards all that follows. */
+    uv_mutex_t lock;
+    struct failure_counts counts;
+    uint64_t left_out;
+    struct throttle table;
+};
+
+struct failure_delay *failure_delay_new(void)
+{
+    struct failure_delay *d = calloc(1, sizeof(*d));
+    if (d && crypto_random(&d->seed, sizeof(d->seed)) == 0 && uv_mutex_init(&d->lock) == 0)
+        return d;
+    free(d);
+    return NULL;
+}
+
+void failure_delay_free(struct failure_delay *d)
+{
+    if (!d)
+        return;
+    uv_mutex_destroy(&d->lock);
+    free(d);
+}
+
+static struct failure_delay *lock_table(const struct client *c)
+{
+    struct failure_delay *d = c->w->proxy->failure_delay;
+    uv_mutex_lock(&d->lock);
+    return d;
+}
+
+/* Writes what counts as one address into the zeroed `out`: an IPv4 address, an IPv6 /64, or a user of the Unix socket. */
+static void write_origin(const struct client *c, char out[ORIGIN_MAX])
+{
+    const char *port = strrchr(c->peer, ':');
+    char text[ORIGIN_MAX];
+    struct in6_addr ip;
+    struct ucred peer;
+    socklen_t size = sizeof(peer);
+    if (!port) {
+        if (getsockopt(c->st.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0)
+            snprintf(out, ORIGIN_MAX, "uid %u", (unsigned)peer.uid);
+        return;
+    }
+    const int brackets = c->peer[0] == '[';
+    snprintf(text, sizeof(text), "%.*s", (int)(port - c->peer) - 2 * brackets, c->peer + brackets);
+    if (!brackets || inet_pton(AF_INET6, text, &ip) != 1) {
+        (void)str_copy(out, ORIGIN_MAX, text);
+    } else if (IN6_IS_ADDR_V4MAPPED(&ip)) {
+        inet_ntop(AF_INET, &ip.s6_addr[12], out, ORIGIN_MAX);
+    } else {
+        memset(&ip.s6_addr[8], 0, 8);
+        inet_ntop(AF_INET6, &ip, out, ORIGIN_MAX);
+    }
+}
+
+/* If hashing fails, the keys are 0: such clients share one bucket, and are never known. */
+static struct throttle_keys make_keys(const struct client *c)
+{
+    struct {
+        struct crypto_key seed;
+        char origin[ORIGIN_MAX];
+        int cluster;
+        char user[CONF_NAME_MAX];
+    } in = {.seed = c->w->proxy->failure_delay->seed, .cluster = c->login ? c->login->cluster : 0};
+    uint8_t address[CRYPTO_KEY], user[CRYPTO_KEY];
+    struct throttle_keys keys = {0};
+    write_origin(c, in.origin);
+    (void)str_copy(in.user, sizeof(in.user), c->user);
+    if (crypto_sha256(&in, sizeof(in.seed) + sizeof(in.origin), address) == 0 &&
+        crypto_sha256(&in, sizeof(in), user) == 0) {
+        memcpy(&keys.address, address, sizeof(keys.address));
+        memcpy(&keys.user, user, sizeof(keys.user));
+    }
+    return keys;
+}
+
+static struct throttle_keys keys_of(struct client *c)
+{
+    if (!c->login)
+        return make_keys(c);
+    struct login_delay *l = &c->login->delay;
+    if (!l->keys.user)
+        l->keys = make_keys(c);
+    return l->keys;
+}
+
+/* Under the lock. Returns the next state; DELAY_NONE: the login can wait no longer, or has no place to wait. */
+static enum delay_state next_state(struct failure_delay *d, struct client *c, usec_t now)
+{
+    struct login_delay *l = &c->login->delay;
+    const struct config *conf = c->w->conf;
+    const struct throttle_request r = {.keys = l->keys,
+                                       .delay = conf->auth.auth_failure_delay,
+                                       .waited = l->state == DELAY_HELD ? now - l->held_at : 0,
+                                       .now = now};
+    l->turn = (struct throttle_turn){0};
+    const enum throttle_verdict verdict =
+        r.delay ? throttle_take(&d->table, &r, &l->turn) : THROTTLE_GO;
+    if (verdict == THROTTLE_GO)
+        return DELAY_CHECKING;
+    if (l->state == DELAY_HELD)
+        return r.waited < r.delay ? DELAY_HELD : DELAY_NONE;
+    if (verdict == THROTTLE_BUSY)
+        return DELAY_QUEUED;
+    const uint32_t places = (uint32_t)(conf->tanist.max_client_conn + HELD_SHARE - 1) / HELD_SHARE;
+    return throttle_hold(&d->table, l->keys, places) ? DELAY_HELD : DELAY_NONE;
+}
+
+bool failure_delay_admits(struct client *c)
+{
+    struct login_delay *l = &c->login->delay;
+    /* A second password of one login needs a turn of its own. */
+    if (l->state == DELAY_CHECKING)
+        failure_delay_end(c);
+    const enum delay_state was = l->state;
+    const struct throttle_keys keys = keys_of(c);
+    const usec_t now = worker_now();
+    struct failure_delay *d = lock_table(c);
+    l->state = next_state(d, c, now);
+    if (was == DELAY_HELD && l->state != DELAY_HELD)
+        throttle_release(&d->table, keys);
+    const bool delayed = was != DELAY_HELD && l->state == DELAY_HELD;
+    const bool logs = delayed && throttle_logs_delay(&d->table, keys.address, now);
+    d->counts.delayed += delayed;
+    uv_mutex_unlock(&d->lock);
+    if (delayed)
+        l->held_at = now;
+    if (logs)
+        LOG_AT(LOG_WARNING, "client.auth.delayed",
+               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
+               "logins from this address are delayed after repeated failures (auth_failure_delay)");
+    if (l->state == DELAY_NONE)
+        client_auth_refuse(c, ERRRESP_TOO_MANY_CONNECTIONS,
+                           "too many failed logins from this address, try again later",
+                           "the password was not checked (auth_failure_delay)");
+    return l->state == DELAY_CHECKING;
+}
+
+bool failure_delay_holds(const struct client *c)
+{
+    return c->login &&
+           (c->login->delay.state == DELAY_QUEUED || c->login->delay.state == DELAY_HELD);
+}
+
+enum outcome { OUTCOME_RIGHT, OUTCOME_WRONG, OUTCOME_UNKNOWN };
+
+static void settle_turn(struct client *c, enum outcome outcome)
+{
+    struct login_delay *l = &c->login->delay;
+    const enum delay_state was = l->state;
+    l->state = DELAY_NONE;
+    if (was == DELAY_NONE || was == DELAY_QUEUED)
+        return;
+    const usec_t now = worker_now();
+    struct failure_delay *d = lock_table(c);
+    if (was == DELAY_HELD)
+        throttle_release(&d->table, l->keys);
+    else if (outcome == OUTCOME_WRONG)
+        throttle_fail(&d->table, l->keys, l->turn, now);
+    else
+        throttle_refund(&d->table, l->keys, l->turn);
+    if (was == DELAY_CHECKING && outcome == OUTCOME_RIGHT && l->keys.user)
+        throttle_remember(&d->table, l->keys, now);
+    uv_mutex_unlock(&d->lock);
+}
+
+void failure_delay_on_success(struct client *c)
+{
+    settle_turn(c, OUTCOME_RIGHT);
+}
+
+void failure_delay_refund(struct client *c)
+{
+    settle_turn(c, OUTCOME_UNKNOWN);
+}
+
+void failure_delay_end(struct client *c)
+{
+    settle_turn(c, OUTCOME_WRONG);
+}
+
+bool failure_delay_knows(struct client *c)
+{
+    const struct throttle_keys keys = keys_of(c);
+    const usec_t now = worker_now();
+    struct failure_delay *d = lock_table(c);
+    const bool known = throttle_knows(&d->table, keys, now);
+    uv_mutex_unlock(&d->lock);
+    return known;
+}
+
+bool failure_delay_on_refusal(struct client *c, uint64_t *left_out)
+{
+    const struct throttle_keys keys = keys_of(c);
+    const usec_t now = worker_now();
+    if (c->login)
+        failure_delay_end(c);
+    struct failure_delay *d = lock_table(c);
+    const bool logs =
+        !c->w->conf->auth.auth_failure_delay || throttle_logs_refusal(&d->table, keys.address, now);
+    d->counts.failed++;
+    *left_out = d->left_out;
+    d->left_out = logs ? 0 : d->left_out + 1;
+    uv_mutex_unlock(&d->lock);
+    return logs;
+}
+
+struct failure_counts failure_delay_counts(struct failure_delay *d)
+{
+    uv_mutex_lock(&d->lock);
+    const struct failure_counts counts = d->counts;
+    uv_mutex_unlock(&d->lock);
+    return counts;
+}

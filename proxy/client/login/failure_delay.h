@@ -1,0 +1,59 @@
+/* auth_failure_delay: a client's password is checked only when core/throttle.h gives it a turn. One table serves all workers, under
+ * a mutex. Functions that take a client are for its worker's thread, and need client.login. */
+#ifndef TANIST_CLIENT_FAILURE_DELAY_H
+#define TANIST_CLIENT_FAILURE_DELAY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proxy/core/throttle.h"
+
+struct client;
+struct failure_delay;
+
+enum delay_state {
+    DELAY_NONE = 0, /* no password has come, or the login has settled its turn */
+    DELAY_QUEUED,   /* the password waits behind checks that are still running */
+    DELAY_HELD,     /* the password waits because of failures; the login is counted as waiting */
+    DELAY_CHECKING  /* the login has its turn, and has failed unless it says otherwise */
+};
+
+/* A login's part; zero at first. */
+struct login_delay {
+    enum delay_state state;
+    struct throttle_keys keys;
+    usec_t held_at;
+    struct throttle_turn turn;
+};
+
+/* Returns NULL without memory or random numbers. */
+struct failure_delay *failure_delay_new(void);
+/* After the last client was freed. NULL is fine. */
+void failure_delay_free(struct failure_delay *d);
+
+/* To be called before a message that proves a password is used. False: the client was refused, or the message must stay in
+ * client.in; the janitor then offers it again while failure_delay_holds(). */
+bool failure_delay_admits(struct client *c);
+/* Returns whether the client's password waits for its turn. client.login may be NULL. */
+bool failure_delay_holds(const struct client *c);
+/* The client is authenticated. */
+void failure_delay_on_success(struct client *c);
+/* The login ends without a verdict on its password, by no fault of the client. */
+void failure_delay_refund(struct client *c);
+/* The login is about to be freed. A turn that was not given back counts as a failure. */
+void failure_delay_end(struct client *c);
+
+/* Returns whether this user's password has recently been right at the client's address. Only such a client may learn that the
+ * role exists, for instance from a cache that answers faster. */
+bool failure_delay_knows(struct client *c);
+
+/* Counts a refusal, and returns whether to log it. *left_out: the refusals that were not logged since the last one that was. */
+bool failure_delay_on_refusal(struct client *c, uint64_t *left_out);
+
+struct failure_counts {
+    uint64_t failed, delayed;
+};
+/* Any thread. */
+struct failure_counts failure_delay_counts(struct failure_delay *d);
+
+#endif

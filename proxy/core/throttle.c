@@ -1,0 +1,163 @@
+#include "throttle.h"
+
+#include <assert.h>
+#include <stddef.h>
+
+#include "replication/base/bug.h"
+
+static_assert(THROTTLE_ADDRESS_BURST > THROTTLE_USER_BURST + THROTTLE_ADDRESS_TURNS &&
+                  THROTTLE_ADDRESS_TURNS > THROTTLE_USER_TURNS,
+              "one user cannot empty the bucket of its address");
+
+/* A bucket holds `burst` turns, and gains one in each `interval`. */
+struct rate {
+    int burst;
+    usec_t interval;
+};
+
+static struct throttle_bucket *find_bucket(struct throttle_table *t, uint64_t key)
+{
+    struct throttle_bucket *set = t->sets[key % THROTTLE_SETS];
+    for (int i = 0; i < THROTTLE_WAYS; i++)
+        if (set[i].key == key)
+            return &set[i];
+    return NULL;
+}
+
+static struct throttle_bucket *make_bucket(struct throttle_table *t, uint64_t key)
+{
+    struct throttle_bucket *b = find_bucket(t, key), *set = t->sets[key % THROTTLE_SETS];
+    if (b)
+        return b;
+    b = set;
+    for (int i = 1; i < THROTTLE_WAYS; i++)
+        if (set[i].due < b->due)
+            b = &set[i];
+    *b = (struct throttle_bucket){.key = key};
+    return b;
+}
+
+static bool has_turn(usec_t due, struct rate rate, usec_t now)
+{
+    return due - now <= (rate.burst - 1) * rate.interval;
+}
+
+static void add_turn(usec_t *due, usec_t interval, usec_t now)
+{
+    *due = (*due > now ? *due : now) + interval;
+}
+
+static enum throttle_verdict judge_bucket(struct throttle_bucket *b, struct rate rate,
+                                          const struct throttle_request *r)
+{
+    if (!b)
+        return THROTTLE_GO;
+    /* The head start lets the longest waiting login win, whichever worker asks first. */
+    const usec_t head_start = (r->waited < r->delay ? r->waited : r->delay) / THROTTLE_USER_TURNS;
+    /* The bucket may have been emptied under a longer delay, before a reload. */
+    const usec_t latest = r->now + rate.burst * rate.interval + r->delay / THROTTLE_USER_TURNS;
+    if (b->due > latest)
+        b->due = latest;
+    if (b->failed_due > latest)
+        b->failed_due = latest;
+    if (has_turn(b->due, rate, r->now + head_start))
+        return THROTTLE_GO;
+    return b->failed_due > r->now ? THROTTLE_FAILED : THROTTLE_BUSY;
+}
+
+enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
+                                    struct throttle_turn *turn)
+{
+    BUG_ON(r->delay <= 0);
+    const struct rate user = {THROTTLE_USER_BURST, r->delay / THROTTLE_USER_TURNS},
+                      address = {THROTTLE_ADDRESS_BURST, r->delay / THROTTLE_ADDRESS_TURNS};
+    const bool known = throttle_knows(t, r->keys, r->now);
+    const enum throttle_verdict of_user =
+                                    judge_bucket(find_bucket(&t->users, r->keys.user), user, r),
+                                of_address = judge_bucket(
+                                    find_bucket(&t->addresses, r->keys.address), address, r);
+    if (of_user != THROTTLE_GO)
+        return of_user;
+    if (of_address != THROTTLE_GO && !known)
+        return of_address;
+    *turn = (struct throttle_turn){.user = user.interval, .address = known ? 0 : address.interval};
+    add_turn(&make_bucket(&t->users, r->keys.user)->due, turn->user, r->now);
+    if (!known)
+        add_turn(&make_bucket(&t->addresses, r->keys.address)->due, turn->address, r->now);
+    return THROTTLE_GO;
+}
+
+void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn)
+{
+    struct throttle_bucket *user = find_bucket(&t->users, keys.user),
+                           *address = find_bucket(&t->addresses, keys.address);
+    if (user)
+        user->due -= turn.user;
+    if (address)
+        address->due -= turn.address;
+}
+
+void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn,
+                   usec_t now)
+{
+    struct throttle_bucket *user = find_bucket(&t->users, keys.user),
+                           *address = find_bucket(&t->addresses, keys.address);
+    if (user)
+        add_turn(&user->failed_due, turn.user, now);
+    if (address)
+        add_turn(&address->failed_due, turn.address, now);
+}
+
+void throttle_remember(struct throttle *t, struct throttle_keys keys, usec_t now)
+{
+    make_bucket(&t->known, keys.user)->due = now + THROTTLE_KNOWN_SEC * USEC_PER_SEC;
+}
+
+bool throttle_knows(struct throttle *t, struct throttle_keys keys, usec_t now)
+{
+    const struct throttle_bucket *b = find_bucket(&t->known, keys.user);
+    return b && b->due > now;
+}
+
+bool throttle_hold(struct throttle *t, struct throttle_keys keys, uint32_t places)
+{
+    uint32_t *own = &t->held[keys.address % THROTTLE_SETS];
+    if (t->n_held >= places || *own >= (places + 1) / 2)
+        return false;
+    t->n_held++;
+    (*own)++;
+    return true;
+}
+
+void throttle_release(struct throttle *t, struct throttle_keys keys)
+{
+    uint32_t *own = &t->held[keys.address % THROTTLE_SETS];
+    BUG_ON(*own == 0);
+    t->n_held--;
+    (*own)--;
+}
+
+static bool take_line(struct throttle *t, uint64_t key, struct rate own, usec_t now)
+{
+    const struct rate all = {THROTTLE_LINES, USEC_PER_SEC / THROTTLE_LINES_PER_SEC};
+    if (!has_turn(t->lines_due, all, now))
+        return false;
+    struct throttle_bucket *b = make_bucket(&t->lines, key);
+    if (!has_turn(b->due, own, now))
+        return false;
+    add_turn(&b->due, own.interval, now);
+    add_turn(&t->lines_due, all.interval, now);
+    return true;
+}
+
+bool throttle_logs_refusal(struct throttle *t, uint64_t address, usec_t now)
+{
+    const struct rate own = {THROTTLE_ADDRESS_LINES, USEC_PER_SEC / THROTTLE_ADDRESS_LINES_PER_SEC};
+    return take_line(t, address, own, now);
+}
+
+bool throttle_logs_delay(struct throttle *t, uint64_t address, usec_t now)
+{
+    /* The inverted key has a bucket of its own. */
+    return take_line(t, ~address, (struct rate){1, 60 * USEC_PER_SEC}, now);
+}
