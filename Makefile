@@ -33,7 +33,7 @@ HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong $(call cc-option,-fstack-
 	$(call cc-option,-fcf-protection) -fPIE
 LDHARDEN := -pie -Wl,-z,relro,-z,now
 
-PKGS := libuv libpq openssl inih libmicrohttpd jansson libcurl libsystemd
+PKGS := libuv libpq openssl inih libmicrohttpd jansson libcurl libsystemd libpcre2-8
 PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PKGS) 2>/dev/null)
 
@@ -112,7 +112,7 @@ $(B)/sysconfdir: have-tools
 
 # ---- Packages --------------------------------------------------------------------------------------------------
 
-DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev uthash-dev scdoc
+DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev libpcre2-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
 DEPS_RUN := postgresql-15 postgresql-client-15 perl util-linux
 # What `make check` needs, and what all other tests need.

@@ -586,6 +586,15 @@ Authentication of clients\.
 *method* (scram-sha-256 \| md5 \| password \| trust \| trust-listed; default scram-sha-256)
 	Authentication method for clients\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust checks nothing: any client that reaches the port can log in as any role\. trust-listed is the same for the users in auth\_file, and refuses all others\.
 
+*auth_hba* (off \| server; default off)
+	server: apply the primary's pg\_hba\.conf and pg\_ident\.conf to the client's address\. The matching line then sets the method\.
+
+*auth_hba_file* (text)
+	File in the format of pg\_hba\.conf, instead of auth\_hba = server\. A line that tanist cannot honour refuses its logins\. A reload reads it again\.
+
+*auth_ident_file* (text)
+	File in the format of pg\_ident\.conf, for the option map in auth\_hba\_file\.
+
 *auth_query* (text; default SELECT rolname, rolpassword FROM pg\_authid WHERE rolname = $1 AND rolcanlogin)
 	Query over the monitor connection for a role's name and stored password; $1 is the role\. Passwords live in PostgreSQL only\.
 

@@ -32,6 +32,7 @@ static const char *const own_transaction_reads[] = {"auto", "primary", "replica"
 static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
 static const char *const own_no_replicas[] = {"auto", "primary", "wait", "error", NULL};
 static const char *const http_readings[] = {"open", "token", NULL};
+static const char *const hba_sources[] = {"off", "server", NULL};
 static const char *const auth_methods[] = {"scram-sha-256", "md5",          "password",
                                            "trust",         "trust-listed", NULL};
 
@@ -477,6 +478,15 @@ static const struct conf_setting auth_rows[] = {
             "stored password is md5. trust checks nothing: any client that reaches the port can "
             "log in as any role. trust-listed is the same for the users in auth_file, and refuses "
             "all others."},
+    {ROW(struct auth_conf, auth_hba), .type = CONF_ENUM, .def = "off", .values = hba_sources,
+     .flags = CONF_RELOAD,
+     .doc = "server: apply the primary's pg_hba.conf and pg_ident.conf to the client's address. "
+            "The matching line then sets the method."},
+    {ROW(struct auth_conf, auth_hba_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "File in the format of pg_hba.conf, instead of auth_hba = server. A line that tanist "
+            "cannot honour refuses its logins. A reload reads it again."},
+    {ROW(struct auth_conf, auth_ident_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "File in the format of pg_ident.conf, for the option map in auth_hba_file."},
     {ROW(struct auth_conf, auth_query), .type = CONF_STRING,
      .def = "SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolcanlogin",
      .flags = CONF_RELOAD,

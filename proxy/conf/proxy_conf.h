@@ -43,6 +43,8 @@ enum auth_method {
     METHOD_SERVER /* a login to a node judges the password */
 };
 
+enum auth_hba { AUTH_HBA_OFF = 1, AUTH_HBA_SERVER };
+
 struct tanist_conf { /* [tanist] */
     int64_t workers; /* -1: auto, one for two cores */
     int64_t max_client_conn;
@@ -146,6 +148,8 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
 struct auth_conf { /* [auth] */
     int method;    /* enum auth_method */
     char auth_file[CONF_PATH_MAX];
+    int auth_hba; /* enum auth_hba */
+    char auth_hba_file[CONF_PATH_MAX], auth_ident_file[CONF_PATH_MAX];
     char auth_query[1024];
     usec_t auth_cache_ttl;
     usec_t auth_failure_delay; /* 0: off */
@@ -167,6 +171,7 @@ struct http_conf { /* [http] */
 };
 
 struct auth_file;
+struct hba;
 struct map;
 
 struct config {
@@ -190,6 +195,7 @@ struct config {
     struct routing_conf routing;
     struct auth_conf auth;
     struct auth_file *secrets; /* of auth.auth_file; NULL: none */
+    struct hba *hba;           /* of auth.auth_hba_file and auth_ident_file; NULL: none */
     struct admin_conf admin;
     struct http_conf http;
     struct catalog functions; /* read_functions and write_functions, sealed */

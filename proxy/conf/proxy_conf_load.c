@@ -17,6 +17,7 @@
 #include "replication/conf/repl_conf_discover.h"
 #include "auth_file.h"
 #include "foreign.h"
+#include "hba_files.h"
 #include "routing_rules.h"
 #include "proxy/version.h"
 
@@ -339,6 +340,7 @@ static void config_free(struct config *c)
 {
     free(c->functions_mem);
     auth_file_free(c->secrets);
+    hba_unref(c->hba);
     for (int i = 0; c->databases && i < c->n_databases; i++)
         explicit_bzero(c->databases[i].password, sizeof(c->databases[i].password));
     free(c->databases);
@@ -460,6 +462,7 @@ static int config_load_all(const struct conf_source *src, const char *conninfo, 
     config_check(c, diags);
     config_build_functions(c, diags);
     routing_rules_build(c, diags);
+    hba_files_load(c, diags);
     return config_finish(c, rc, out, diags);
 }
 

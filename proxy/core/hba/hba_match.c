@@ -1,0 +1,256 @@
+/* Matches a login against the rules, and a system user against a map, as src/backend/libpq/hba.c of PostgreSQL does. */
+#include "hba.h"
+
+#include "replication/base/bug.h"
+#include "hba_set.h"
+
+/* The answer for a list is the highest answer of its items. */
+enum answer { ANSWER_NO, ANSWER_UNDECIDED, ANSWER_NEEDS_ROLES, ANSWER_YES };
+
+struct matching {
+    const struct hba_login *login;
+    struct hba_regex_memory memory;
+    const char *why_undecided;
+};
+
+static enum answer answer_of(bool yes)
+{
+    return yes ? ANSWER_YES : ANSWER_NO;
+}
+
+static enum answer answer_undecided(struct matching *m, const char *why)
+{
+    m->why_undecided = why;
+    return ANSWER_UNDECIDED;
+}
+
+static enum answer match_member(const struct hba_login *login, const char *role)
+{
+    if (!login->roles)
+        return ANSWER_NEEDS_ROLES;
+    for (int i = 0; i < login->roles->n; i++)
+        if (strcmp(login->roles->names[i], role) == 0)
+            return ANSWER_YES;
+    return ANSWER_NO;
+}
+
+static enum answer answer_of_regex(struct matching *m, int rc)
+{
+    if (rc < 0)
+        return answer_undecided(m, "the regular expression gives no clear result for this name "
+                                   "within the limit of steps; simplify it");
+    return answer_of(rc > 0);
+}
+
+static enum answer match_kind(struct matching *m, const struct hba_name *name, const char *value)
+{
+    switch (name->kind) {
+    case HBA_NAME_LITERAL:
+        return answer_of(strcmp(name->text, value) == 0);
+    case HBA_NAME_ALL:
+        return ANSWER_YES;
+    case HBA_NAME_SAMEUSER:
+        return answer_of(strcmp(m->login->user, value) == 0);
+    case HBA_NAME_SAMEROLE:
+        return match_member(m->login, value);
+    case HBA_NAME_REPLICATION:
+        return ANSWER_NO;
+    case HBA_NAME_GROUP:
+        return match_member(m->login, name->text + 1);
+    case HBA_NAME_REGEX:
+        return answer_of_regex(m, hba_regex_test(name->regex, value, &m->memory));
+    case HBA_NAME_UNKNOWN:
+        return ANSWER_UNDECIDED;
+    }
+    BUG("unknown kind of name");
+}
+
+/* A value of NULL is the database of a physical replication connection, which only the keyword matches. */
+static enum answer match_name(struct matching *m, const struct hba_name *name, const char *value)
+{
+    const enum answer a =
+        value ? match_kind(m, name, value) : answer_of(name->kind == HBA_NAME_REPLICATION);
+    if (!name->maybe_literal || a == ANSWER_NEEDS_ROLES ||
+        a == answer_of(value && strcmp(name->text, value) == 0))
+        return a;
+    return answer_undecided(m, "a database or role is named like a keyword of this line, and the "
+                               "server's view hides quotes; rename it, or use auth_hba_file");
+}
+
+static enum answer match_names(struct matching *m, const struct hba_names *names, const char *value)
+{
+    enum answer best = ANSWER_NO;
+    for (int i = 0; i < names->n && best != ANSWER_YES; i++) {
+        const enum answer a = match_name(m, &names->all[i], value);
+        best = a > best ? a : best;
+    }
+    return best;
+}
+
+static bool is_loopback(const struct hba_address *a)
+{
+    static const uint8_t v6[16] = {[15] = 1};
+    return a->family == HBA_IPV4 ? a->bytes[0] == 127 : memcmp(a->bytes, v6, sizeof(v6)) == 0;
+}
+
+static bool interface_has(const struct hba_interface *i, const struct hba_address *a, bool network)
+{
+    const size_t n = a->family == HBA_IPV4 ? 4 : 16;
+    if (i->address.family != a->family)
+        return false;
+    for (size_t k = 0; k < n; k++)
+        if ((i->address.bytes[k] ^ a->bytes[k]) & (network ? i->mask.bytes[k] : 0xff))
+            return false;
+    return true;
+}
+
+static enum answer match_hosts(struct matching *m, enum hba_hosts hosts)
+{
+    const struct hba_login *login = m->login;
+    if (hosts == HBA_HOSTS_FILTER)
+        return ANSWER_YES;
+    if (hosts == HBA_HOSTS_LOOPBACK)
+        return answer_of(is_loopback(&login->address));
+    if (!login->interfaces)
+        return answer_undecided(m, "the network interfaces for samehost and samenet are not "
+                                   "known; write the addresses");
+    for (int i = 0; i < login->n_interfaces; i++)
+        if (interface_has(&login->interfaces[i], &login->address, hosts == HBA_HOSTS_SAMENET))
+            return ANSWER_YES;
+    return ANSWER_NO;
+}
+
+/* An undecided part may still be overruled by the roles, so they are asked for first. */
+static enum answer answer_all(enum answer a, enum answer b)
+{
+    const enum answer lowest = a < b ? a : b;
+    const bool needs_roles = a == ANSWER_NEEDS_ROLES || b == ANSWER_NEEDS_ROLES;
+    return lowest == ANSWER_UNDECIDED && needs_roles ? ANSWER_NEEDS_ROLES : lowest;
+}
+
+static enum answer match_entry(struct matching *m, const struct hba_entry *entry)
+{
+    const char *database = m->login->physical_replication ? NULL : m->login->database;
+    enum answer a = match_hosts(m, entry->hosts);
+    if (a != ANSWER_NO)
+        a = answer_all(a, match_names(m, &entry->databases, database));
+    if (a != ANSWER_NO)
+        a = answer_all(a, match_names(m, &entry->users, m->login->user));
+    return a;
+}
+
+/* The bits of a login, to compare with those of the rules; mask is not used. */
+static struct hba_filter filter_of_login(const struct hba_login *login)
+{
+    struct hba_filter f = {.users = hba_user_bit(login->user),
+                           .databases = hba_database_bit(login->database),
+                           .via = HBA_VIA_UNIX};
+    if (login->address.family != HBA_UNIX)
+        f.via = (uint32_t)(login->address.family == HBA_IPV4 ? HBA_VIA_IPV4 : HBA_VIA_IPV6) &
+                (uint32_t)(login->tls ? HBA_VIA_TLS : HBA_VIA_PLAIN);
+    if (!login->roles)
+        f.users |= HBA_ANY_GROUP;
+    for (int i = 0; login->roles && i < login->roles->n; i++)
+        f.users |= hba_user_bit(login->roles->names[i]);
+    memcpy(f.network, login->address.bytes, sizeof(f.network));
+    return f;
+}
+
+static bool passes_filter(const struct hba_filter *rule, const struct hba_filter *login)
+{
+    return (rule->users & login->users) && (rule->databases & login->databases) &&
+           !((rule->network[0] ^ login->network[0]) & rule->mask[0]) &&
+           !((rule->network[1] ^ login->network[1]) & rule->mask[1]) && (rule->via & login->via);
+}
+
+/* Completes the result for a line whose answer is not ANSWER_NO. */
+static void set_outcome(struct hba_result *r, const struct matching *m, enum answer a,
+                        const char *unsupported)
+{
+    if (a == ANSWER_NEEDS_ROLES) {
+        r->outcome = HBA_NEEDS_ROLES;
+    } else if (a == ANSWER_YES && !unsupported) {
+        r->outcome = HBA_MATCH;
+    } else {
+        r->outcome = HBA_UNSUPPORTED;
+        r->reason = unsupported ? unsupported : m->why_undecided;
+        BUG_ON(!r->reason);
+    }
+}
+
+struct hba_result hba_match(const struct hba *h, const struct hba_login *login)
+{
+    BUG_ON(!login->user);
+    BUG_ON(!login->database && !login->physical_replication);
+    const struct hba_filter bits = filter_of_login(login);
+    struct matching m = {.login = login};
+    struct hba_result r = {.outcome = HBA_NO_MATCH};
+    for (int i = 0; i < h->n_entries; i++) {
+        if (LIKELY(!passes_filter(&h->filters[i], &bits)))
+            continue;
+        const enum answer a = match_entry(&m, &h->entries[i]);
+        if (a == ANSWER_NO)
+            continue;
+        const struct hba_rule *rule = &h->entries[i].rule;
+        r = (struct hba_result){.file = rule->file, .line = rule->line, .rule = rule};
+        set_outcome(&r, &m, a, rule->unsupported);
+        break;
+    }
+    hba_regex_memory_fini(&m.memory);
+    return r;
+}
+
+/* The user must be the mapped name with the captured text in place of its \1. The result is never a keyword. */
+static enum answer match_substitution(struct matching *m, const struct hba_map_entry *entry,
+                                      const char *system_user)
+{
+    struct slice group;
+    const int rc = hba_regex_capture(entry->system_user.regex, system_user, &m->memory, &group);
+    if (rc == ERR_NOTFOUND)
+        return answer_undecided(m, "the regular expression captured nothing for \\1; put "
+                                   "parentheses around the user's name");
+    if (rc <= 0)
+        return answer_of_regex(m, rc);
+    const char *user = m->login->user;
+    const size_t before = (size_t)(entry->backreference - entry->user.text);
+    return answer_of(strncmp(user, entry->user.text, before) == 0 &&
+                     strncmp(user + before, group.p, group.n) == 0 &&
+                     strcmp(user + before + group.n, entry->backreference + 2) == 0);
+}
+
+static enum answer match_mapping(struct matching *m, const struct hba_map_entry *entry,
+                                 const char *system_user)
+{
+    if (entry->backreference && entry->system_user.kind == HBA_NAME_REGEX)
+        return match_substitution(m, entry, system_user);
+    const enum answer a = match_name(m, &entry->system_user, system_user);
+    if (a == ANSWER_NO || entry->backreference)
+        return a;
+    return answer_all(a, match_name(m, &entry->user, m->login->user));
+}
+
+struct hba_result hba_map_user(const struct hba *h, const char *map, const char *system_user,
+                               const struct hba_login *login)
+{
+    BUG_ON(!system_user);
+    BUG_ON(!login->user);
+    struct matching m = {.login = login};
+    struct hba_result r = {.outcome = HBA_NO_MATCH};
+    if (!map) {
+        r.outcome = strcmp(system_user, login->user) == 0 ? HBA_MATCH : HBA_NO_MATCH;
+        return r;
+    }
+    for (int i = 0; i < h->n_maps; i++) {
+        const struct hba_map_entry *entry = &h->maps[i];
+        if (entry->map && strcmp(entry->map, map) != 0)
+            continue;
+        const enum answer a = match_mapping(&m, entry, system_user);
+        if (a == ANSWER_NO)
+            continue;
+        r = (struct hba_result){.file = entry->mapping.file, .line = entry->mapping.line};
+        set_outcome(&r, &m, a, entry->mapping.unsupported);
+        break;
+    }
+    hba_regex_memory_fini(&m.memory);
+    return r;
+}

@@ -1,0 +1,43 @@
+/* Builds a set of hba.h from the rows of a server's pg_hba_file_rules and pg_ident_file_mappings. One thread, before the set is shared.
+ *
+ * The views drop quotes, so "all" and all look alike. A word is taken for the keyword, unless a database or role has that name; then
+ * the line refuses the logins for which the two readings differ. The views also lack the option clientname. */
+#ifndef TANIST_CORE_HBA_ROWS_H
+#define TANIST_CORE_HBA_ROWS_H
+
+#include "replication/base/err.h"
+#include "hba.h"
+
+/* Arrays are in PostgreSQL's text form, {a,"b c"}, here and in the rows. NULL is SQL's null. */
+struct hba_server {
+    int version; /* server_version_num */
+    const char
+        *keyword_databases;    /* those named all, sameuser, samerole, samegroup or replication */
+    const char *keyword_roles; /* those named all, or +anything */
+};
+
+/* A row whose type is null is a line that the server could not parse: it refuses every login that reaches it. The column error is not
+ * needed: it is also set for valid lines (hostssl with ssl = off), and it may quote a secret. */
+struct hba_row {
+    const char *file; /* NULL: pg_hba.conf */
+    int line;
+    const char *type, *database, *user_name, *address, *netmask, *auth_method;
+    const char
+        *options; /* only map, clientcert and clientname are read, and nothing else is kept */
+};
+
+/* A row whose map_name is null could not be parsed: it refuses in every map. */
+struct hba_ident_row {
+    const char *file; /* NULL: pg_ident.conf */
+    int line;
+    const char *map_name, *sys_name, *pg_username;
+};
+
+/* Each appends one line, and copies what it keeps. A row that is not understood becomes an unsupported line. After an error
+ * (ERR_NOMEM, ERR_LIMIT) the set is incomplete and must be dropped. */
+int hba_add_row(struct hba *h, const struct hba_server *server, const struct hba_row *row,
+                struct err *e) MUST_CHECK;
+int hba_add_ident_row(struct hba *h, const struct hba_server *server,
+                      const struct hba_ident_row *row, struct err *e) MUST_CHECK;
+
+#endif
