@@ -90,13 +90,16 @@ A port for clients; several may be given\. The first one is also the port of the
 	TLS towards clients: off, allow or prefer (if the client asks), require (refuse clients without), verify-ca or verify-full (also ask for a client certificate signed by tls\_ca\_file)\.
 
 *tls_cert_file* (text)
-	Certificate chain in PEM; needed with TLS\. A reload reads it again\.
+	Certificate chain in PEM; needed with TLS\. Changed files are read again\.
 
 *tls_key_file* (text)
 	Private key in PEM; needed with TLS\.
 
 *tls_ca_file* (text)
-	CA certificates in PEM that client certificates must be signed by; for verify-ca and verify-full\.
+	CA certificates in PEM that client certificates must be signed by; for verify-ca and verify-full, and for login rules with cert or clientcert\.
+
+*tls_min_version* (TLSv1\.2 \| TLSv1\.3; default TLSv1\.2)
+	Oldest TLS version that clients may use\.
 
 *proxy_protocol_from* (text)
 	Addresses of proxies such as HAProxy, as a list of addresses and networks (10\.0\.0\.0/8)\. Their connections must begin with a header of the PROXY protocol (version 1 or 2), which carries the client's own address\. Empty: none\.
@@ -313,6 +316,12 @@ TLS towards the nodes\.
 
 *key_file* (text)
 	Its private key\. Empty: it is in cert\_file\.
+
+*min_version* (TLSv1\.2 \| TLSv1\.3; default TLSv1\.2)
+	Oldest TLS version that the nodes may use\.
+
+*channel_binding* (disable \| prefer \| require; default prefer)
+	SCRAM-SHA-256-PLUS towards the nodes\. prefer: logins are bound unless the node does not offer or refuses that\. require: a node without TLS or with any other method is refused\.
 
 ## [routing]
 

@@ -18,6 +18,8 @@ static const char *const log_levels[] = {"debug", "info",  "notice", "warning",
 static const char *const log_formats[] = {"logfmt", "json", "text", NULL};
 static const char *const tls_modes[] = {"off",       "allow",       "prefer", "require",
                                         "verify-ca", "verify-full", NULL};
+static const char *const tls_versions[] = {"TLSv1.2", "TLSv1.3", NULL};
+static const char *const channel_bindings[] = {"disable", "prefer", "require", NULL};
 static const char *const route_modes[] = {"auto", "primary", "replica", NULL};
 static const char *const pool_modes[] = {"session", "transaction", "statement", NULL};
 static const char *const backend_pids[] = {"virtual", "server", NULL};
@@ -172,12 +174,15 @@ static const struct conf_setting listen_rows[] = {
             "clients without), verify-ca or "
             "verify-full (also ask for a client certificate signed by tls_ca_file)."},
     {ROW(struct listen_conf, tls_cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Certificate chain in PEM; needed with TLS. A reload reads it again."},
+     .doc = "Certificate chain in PEM; needed with TLS. Changed files are read again."},
     {ROW(struct listen_conf, tls_key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Private key in PEM; needed with TLS."},
     {ROW(struct listen_conf, tls_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "CA certificates in PEM that client certificates must be signed by; for verify-ca and "
-            "verify-full."},
+            "verify-full, and for login rules with cert or clientcert."},
+    {ROW(struct listen_conf, tls_min_version), .type = CONF_ENUM, .def = "TLSv1.2",
+     .values = tls_versions, .flags = CONF_RELOAD,
+     .doc = "Oldest TLS version that clients may use."},
     {ROW(struct listen_conf, proxy_protocol_from), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Addresses of proxies such as HAProxy, as a list of addresses and networks "
             "(10.0.0.0/8). Their connections must begin with a header of the PROXY protocol "
@@ -321,6 +326,14 @@ static const struct conf_setting server_tls_rows[] = {
      .doc = "Client certificate in PEM that tanist presents to the nodes."},
     {ROW(struct server_tls_conf, key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Its private key. Empty: it is in cert_file."},
+    {ROW(struct server_tls_conf, min_version), .type = CONF_ENUM, .def = "TLSv1.2",
+     .values = tls_versions, .flags = CONF_RELOAD,
+     .doc = "Oldest TLS version that the nodes may use."},
+    {ROW(struct server_tls_conf, channel_binding), .type = CONF_ENUM, .def = "prefer",
+     .values = channel_bindings, .flags = CONF_RELOAD,
+     .doc = "SCRAM-SHA-256-PLUS towards the nodes. prefer: logins are bound unless the node does "
+            "not offer "
+            "or refuses that. require: a node without TLS or with any other method is refused."},
 };
 
 static const struct conf_setting routing_rows[] = {

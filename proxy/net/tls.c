@@ -35,9 +35,16 @@ static struct tls *tls_new(struct tls_ctx *ctx, int fd)
 struct tls *tls_accept_new(struct tls_ctx *ctx, int fd)
 {
     struct tls *t = tls_new(ctx, fd);
-    if (t)
-        SSL_set_accept_state(t->ssl);
+    if (!t)
+        return NULL;
+    SSL_set_accept_state(t->ssl);
+    SSL_set_options(t->ssl, SSL_OP_CLEANSE_PLAINTEXT);
     return t;
+}
+
+void tls_end_login(struct tls *t)
+{
+    SSL_clear_options(t->ssl, SSL_OP_CLEANSE_PLAINTEXT);
 }
 
 static bool tls_is_ip(const char *host)
@@ -112,6 +119,14 @@ void tls_need_alpn(struct tls *t)
     t->needs_alpn = true;
 }
 
+/* Did the handshake fail because TLS 1.3 is the minimum and the peer lacks it? Call before the error queue is emptied. */
+static bool tls_below_minimum(const struct tls *t)
+{
+    const int reason = ERR_GET_REASON(ERR_peek_error());
+    return SSL_get_min_proto_version(t->ssl) == TLS1_3_VERSION &&
+           (reason == SSL_R_TLSV1_ALERT_PROTOCOL_VERSION || reason == SSL_R_UNSUPPORTED_PROTOCOL);
+}
+
 int tls_handshake(struct tls *t, struct err *e)
 {
     tls_begin();
@@ -127,7 +142,13 @@ int tls_handshake(struct tls *t, struct err *e)
         return 1;
     }
     long verify = SSL_get_verify_result(t->ssl);
+    const bool too_old = tls_below_minimum(t);
     int code = tls_failure(t, rc, "TLS handshake", e);
+    /* A broken handshake is retried, in mode prefer without TLS. A raised minimum must not lead there. */
+    if (code == ERR_TLS && too_old)
+        return err_set(e, ERR_AUTH,
+                       "TLS handshake: the peer's protocol version is older than the configured "
+                       "minimum, TLSv1.3");
     /* "certificate verify failed" alone does not tell an operator what to mend. Trying again would not mend it either, so it
      * is told from handshakes that broke. */
     if (code == ERR_TLS && verify != X509_V_OK)

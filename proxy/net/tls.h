@@ -43,7 +43,10 @@ struct tls *tls_connect_new(struct tls_ctx *ctx, int fd, const char *hostname) M
  * protocol, or a browser could be made to send it requests. */
 void tls_need_alpn(struct tls *t);
 
-/* 1 done, TLS_WANT_*, or ERR_TLS / ERR_EOF / ERR_IO with text. */
+/* An accepted connection wipes OpenSSL's copy of what was read, which may be a password, until this call. */
+void tls_end_login(struct tls *t);
+
+/* 1 done, TLS_WANT_*, or ERR_TLS / ERR_EOF / ERR_IO with text. ERR_AUTH: the settings refuse the peer's certificate or version. */
 int tls_handshake(struct tls *t, struct err *e) MUST_CHECK;
 
 /* Bytes moved (at least 1), 0 when the peer closed (read only), TLS_WANT_*, or an error. cap and n are at least 1.

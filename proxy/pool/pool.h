@@ -107,6 +107,8 @@ struct pool {
     uv_timer_t recheck;
     uint32_t n_homes; /* servers that are some session's home (home.h) */
     usec_t retry_at;  /* no new logins before, after one failed */
+    /* Logins before this time do not prefer channel binding, because the node has refused it. */
+    usec_t unbound_until;
     uint32_t grants;
     /* Its part of the demand in the limit of its node. */
     int demand;

@@ -215,12 +215,21 @@ struct server *server_open(struct pool *p, struct err *e)
     return s;
 }
 
+static void free_scram(struct server *s)
+{
+    if (s->scram)
+        scram_client_wipe(s->scram);
+    free(s->scram);
+    s->scram = NULL;
+}
+
 int server_open_again(struct server *s, struct err *e)
 {
     struct sockaddr_storage addr;
     const socklen_t len = server_address(s->pool, &addr);
     stream_close(&s->st);
     inbuf_free(&s->in);
+    free_scram(s);
     s->state = SERVER_CONNECTING;
     if (len == 0)
         return err_set(e, ERR_NOTFOUND, "address of node %s is not known", s->pool->name);
@@ -273,11 +282,7 @@ static void release_all(struct server *s)
     free(s->strays);
     s->look = NULL;
     s->strays = NULL;
-    if (s->scram) {
-        scram_client_wipe(s->scram);
-        free(s->scram);
-        s->scram = NULL;
-    }
+    free_scram(s);
     limit_give(s->limit);
 }
 

@@ -9,6 +9,7 @@
 #include "replication/base/log.h"
 #include "replication/manager.h"
 #include "lease.h"
+#include "node_binding.h"
 #include "pool.h"
 #include "reports.h"
 #include "server.h"
@@ -22,12 +23,23 @@
 
 enum { OUT_MAX = 16 * 1024, REPLICA_MISSES_MAX = 8 };
 
+/* A node that has refused the channel binding is asked again after this time. */
+static const usec_t UNBOUND_TIME = 600 * USEC_PER_SEC;
+
+static enum channel_binding binding_setting(const struct server *s)
+{
+    const enum channel_binding setting = s->w->conf->server_tls.channel_binding;
+    return setting == BINDING_PREFER && worker_now() < s->pool->unbound_until ? BINDING_DISABLE
+                                                                              : setting;
+}
+
 static int node_tls_mode(const struct server *s)
 {
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
     if (!s->w->server_tls || !t || t->nodes[s->pool->node].host[0] == '/')
         return TLS_OFF;
-    return s->w->conf->server_tls.mode;
+    const int mode = s->w->conf->server_tls.mode;
+    return mode < TLS_REQUIRE && binding_setting(s) == BINDING_REQUIRE ? TLS_REQUIRE : mode;
 }
 
 static void send_startup(struct server *s)
@@ -72,6 +84,23 @@ static bool try_other_way(struct server *s, const struct err *e)
     return server_open_again(s, &again) == 0;
 }
 
+/* Returns true if the login is tried again without channel binding. */
+static bool try_unbound(struct server *s, const struct err *e)
+{
+    struct pool *p = s->pool;
+    struct err again = {0};
+    if (!node_binding_may_drop(s->w->conf->server_tls.channel_binding, s->scram, e))
+        return false;
+    if (worker_now() >= p->unbound_until)
+        LOG_AT(
+            LOG_WARNING, "server.binding.refused", LOG_KV({"node", p->name}),
+            "%s; logging in without channel binding. Something ends TLS before the node: if that "
+            "is your proxy, set [server_tls] channel_binding = disable, else require",
+            e->text);
+    p->unbound_until = worker_now() + UNBOUND_TIME;
+    return server_open_again(s, &again) == 0;
+}
+
 void server_login_begin(struct server *s)
 {
     if (s->state == SERVER_CONNECTING && wants_tls(s)) {
@@ -87,7 +116,7 @@ void server_login_begin(struct server *s)
 
 void server_login_fail(struct server *s, const struct err *e)
 {
-    if (try_other_way(s, e))
+    if (try_unbound(s, e) || try_other_way(s, e))
         return;
     struct pool *p = s->pool;
     struct err copy = *e;
@@ -203,11 +232,17 @@ static void on_auth_sasl(struct server *s, const struct msg_auth *a)
         scram_client_init_keys(s->scram, &k->scram);
     else
         scram_client_init_password(s->scram, slice_of(k->password));
+    struct err e = {0};
+    if (node_binding_choose(binding_setting(s), a, s->st.tls, s->scram, &e) < 0) {
+        server_login_fail(s, &e);
+        return;
+    }
     if (scram_client_first(s->scram, nonce, &wf) < 0) {
         fail(s, ERR_AUTH, "28000", "cannot begin SCRAM");
         return;
     }
-    encode_sasl_initial(&w, SCRAM_MECHANISM, (struct slice){(const char *)first, wf.n});
+    encode_sasl_initial(&w, scram_client_mechanism(s->scram),
+                        (struct slice){(const char *)first, wf.n});
     stream_send(&s->st, out, w.n);
 }
 
@@ -241,6 +276,11 @@ static void on_auth(struct server *s, const uint8_t *body, size_t n)
     struct msg_auth a;
     if (decode_auth(body, n, &a) < 0) {
         fail(s, ERR_PROTO, "08P01", "node sent a malformed authentication request");
+        return;
+    }
+    struct err e = {0};
+    if (node_binding_check(binding_setting(s), &a, s->scram, &e) < 0) {
+        server_login_fail(s, &e);
         return;
     }
     if (a.code != AUTH_OK && a.code != AUTH_SASL_CONTINUE && a.code != AUTH_SASL_FINAL)

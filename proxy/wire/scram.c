@@ -66,6 +66,28 @@ void scram_text_add_base64(struct scram_auth_message *a, const uint8_t *p, size_
     scram_text_add(a, text, len);
 }
 
+const char *scram_text_gs2(enum scram_gs2 gs2)
+{
+    static const char *const headers[SCRAM_GS2_NR] = {[SCRAM_GS2_UNBOUND] = "n,,",
+                                                      [SCRAM_GS2_NOT_OFFERED] = "y,,",
+                                                      [SCRAM_GS2_BOUND] = SCRAM_GS2_PLUS};
+    BUG_ON(gs2 >= SCRAM_GS2_NR);
+    return headers[gs2];
+}
+
+void scram_text_cbind(enum scram_gs2 gs2, const struct scram_binding *b, char *out)
+{
+    uint8_t raw[sizeof(SCRAM_GS2_PLUS) + SCRAM_BINDING_MAX];
+    struct writer w = writer_of(raw, sizeof(raw));
+    const struct slice header = slice_of(scram_text_gs2(gs2));
+    write_bytes(&w, header.p, header.n);
+    if (gs2 == SCRAM_GS2_BOUND) {
+        BUG_ON(b->n == 0 || b->n > SCRAM_BINDING_MAX);
+        write_bytes(&w, b->hash, b->n);
+    }
+    base64_encode(raw, w.n, out);
+}
+
 int scram_text_sign(const struct scram_auth_message *a, const struct crypto_key *key,
                     struct crypto_key *out)
 {

@@ -1,8 +1,9 @@
-/* SCRAM-SHA-256 (RFC 5802, RFC 7677) without channel binding, as PostgreSQL speaks it; both roles. Pure step machines.
+/* SCRAM-SHA-256 (RFC 5802, RFC 7677) and SCRAM-SHA-256-PLUS with the channel binding tls-server-end-point (RFC 5929), as
+ * PostgreSQL speaks them; both roles. Pure step machines.
  *
- * Server role, towards a client: init -> first -> final. Success yields the client's own key, with which the client
+ * Server role, towards a client: init -> [offer_binding -> select] -> first -> final. Success yields the client's own key, with which the client
  * role can log in to every node that has the same verifier: no password is ever known.
- * Client role, towards a node: init -> first -> final -> verify.
+ * Client role, towards a node: init -> [bind] -> first -> final -> verify.
  *
  * Each step is called once, in order; after an error the object can only be wiped. Nonces come from the caller
  * (SCRAM_NONCE_RAW random bytes in base64). Passwords are used as the bytes they are: SASLprep is the identity for
@@ -10,7 +11,8 @@
  * never fails from keys).
  *
  * Codes: ERR_PROTO the peer's message is malformed; ERR_AUTH the proof or signature is wrong; ERR_REFUSED asked for
- * something not offered; ERR_STATE keys do not fit this server; ERR_LIMIT a bound. */
+ * something not offered; ERR_STATE keys do not fit this server; ERR_LIMIT a bound; ERR_TLS the channel binding is wrong or
+ * was downgraded. */
 #ifndef TANIST_WIRE_SCRAM_H
 #define TANIST_WIRE_SCRAM_H
 
@@ -24,11 +26,13 @@
 #include "replication/base/str.h"
 #include "crypto.h"
 
-#define SCRAM_MECHANISM "SCRAM-SHA-256"
+#define SCRAM_MECHANISM      "SCRAM-SHA-256"
+#define SCRAM_MECHANISM_PLUS "SCRAM-SHA-256-PLUS"
 
 enum {
     SCRAM_MSG_MAX = 1024, /* of any single message, as in PostgreSQL */
     SCRAM_SALT_MAX = 64,
+    SCRAM_BINDING_MAX = 64,
     SCRAM_SALT_DEFAULT = 16,
     SCRAM_NONCE_RAW = 18,
     SCRAM_NONCE_MAX = 128, /* of one side's nonce, in characters */
@@ -74,6 +78,23 @@ struct scram_auth_message {
     char text[3 * SCRAM_MSG_MAX];
 };
 
+/* The hash of the server's certificate. n is 0 if there is none. */
+struct scram_binding {
+    size_t n;
+    uint8_t hash[SCRAM_BINDING_MAX];
+};
+
+/* What a client says about channel binding at the start of its first message. */
+enum scram_gs2 {
+    /* "n": the client does not bind. */
+    SCRAM_GS2_UNBOUND = 0,
+    /* "y": the client would bind, but saw no offer. */
+    SCRAM_GS2_NOT_OFFERED,
+    /* "p": the client binds. */
+    SCRAM_GS2_BOUND,
+    SCRAM_GS2_NR
+};
+
 enum scram_state {
     SCRAM_NONE = 0,
     SCRAM_INIT,
@@ -86,8 +107,10 @@ enum scram_state {
 
 struct scram_server {
     enum scram_state state;
-    bool mock;                    /* the verifier is made up: do all the work, then say no */
-    char gs2;                     /* 'n' or 'y', as the client sent it */
+    bool mock; /* the verifier is made up: do all the work, then say no */
+    bool plus; /* the client selected SCRAM-SHA-256-PLUS */
+    enum scram_gs2 gs2;
+    struct scram_binding binding;
     uint32_t nonce_at, nonce_len; /* of both nonces together, in auth.text */
     struct scram_verifier verifier;
     struct crypto_key client_key; /* once DONE */
@@ -96,6 +119,10 @@ struct scram_server {
 
 /* Copies the verifier. */
 void scram_server_init(struct scram_server *s, const struct scram_verifier *v, bool mock);
+/* Offers SCRAM-SHA-256-PLUS as well, unless the binding is empty. Copies it. */
+void scram_server_offer_binding(struct scram_server *s, const struct scram_binding *b);
+/* Takes the client's choice of a mechanism. Returns false if that was not offered. Without this call it is SCRAM-SHA-256. */
+MUST_CHECK bool scram_server_select(struct scram_server *s, struct slice mechanism);
 /* Takes client-first, appends server-first to out. nonce is ours: printable ASCII without comma. */
 MUST_CHECK int scram_server_first(struct scram_server *s, struct slice in, const char *nonce,
                                   struct writer *out, struct err *e);
@@ -109,6 +136,8 @@ void scram_server_wipe(struct scram_server *s);
 struct scram_client {
     enum scram_state state;
     bool from_keys;
+    enum scram_gs2 gs2;
+    struct scram_binding binding;
     struct slice password;        /* borrowed until scram_client_final returns */
     struct scram_keys keys;       /* given, or computed by scram_client_final */
     uint32_t nonce_at, nonce_len; /* ours, in auth.text */
@@ -119,6 +148,11 @@ struct scram_client {
 void scram_client_init_password(struct scram_client *c, struct slice password);
 /* Copies the keys. */
 void scram_client_init_keys(struct scram_client *c, const struct scram_keys *keys);
+/* Binds the exchange if the server has offered SCRAM-SHA-256-PLUS, and otherwise tells the server that no offer arrived. Copies the
+ * binding, which is not empty. Without this call the exchange is unbound. */
+void scram_client_bind(struct scram_client *c, const struct scram_binding *b, bool offered);
+/* Returns the mechanism to select. */
+const char *scram_client_mechanism(const struct scram_client *c);
 /* Appends client-first to out. */
 MUST_CHECK int scram_client_first(struct scram_client *c, const char *nonce, struct writer *out);
 /* Takes server-first, appends client-final to out. */

@@ -22,6 +22,19 @@ void scram_client_init_keys(struct scram_client *c, const struct scram_keys *key
     *c = (struct scram_client){.state = SCRAM_INIT, .from_keys = true, .keys = *keys};
 }
 
+void scram_client_bind(struct scram_client *c, const struct scram_binding *b, bool offered)
+{
+    BUG_ON(c->state != SCRAM_INIT);
+    BUG_ON(b->n == 0 || b->n > SCRAM_BINDING_MAX);
+    c->gs2 = offered ? SCRAM_GS2_BOUND : SCRAM_GS2_NOT_OFFERED;
+    c->binding = *b;
+}
+
+const char *scram_client_mechanism(const struct scram_client *c)
+{
+    return c->gs2 == SCRAM_GS2_BOUND ? SCRAM_MECHANISM_PLUS : SCRAM_MECHANISM;
+}
+
 int scram_client_first(struct scram_client *c, const char *nonce, struct writer *out)
 {
     BUG_ON(c->state != SCRAM_INIT);
@@ -31,7 +44,8 @@ int scram_client_first(struct scram_client *c, const char *nonce, struct writer 
     c->nonce_at = (uint32_t)c->auth.n;
     scram_text_adds(&c->auth, nonce);
     c->nonce_len = (uint32_t)c->auth.n - c->nonce_at;
-    write_bytes(out, "n,,", 3);
+    const struct slice header = slice_of(scram_text_gs2(c->gs2));
+    write_bytes(out, header.p, header.n);
     write_bytes(out, c->auth.text, c->auth.n);
     if (out->bad) {
         c->state = SCRAM_FAILED;
@@ -127,7 +141,11 @@ int scram_client_final(struct scram_client *c, struct slice in, struct writer *o
     scram_text_add(&c->auth, in.p, in.n);
     scram_text_adds(&c->auth, ",");
     const size_t at = c->auth.n;
-    scram_text_adds(&c->auth, "c=biws,r=");
+    char cbind[SCRAM_CBIND_ROOM];
+    scram_text_cbind(c->gs2, &c->binding, cbind);
+    scram_text_adds(&c->auth, "c=");
+    scram_text_adds(&c->auth, cbind);
+    scram_text_adds(&c->auth, ",r=");
     scram_text_add(&c->auth, first.nonce.p, first.nonce.n);
     struct crypto_key proof;
     rc = scram_client_proof(c, &proof);

@@ -19,25 +19,66 @@ void scram_server_init(struct scram_server *s, const struct scram_verifier *v, b
     *s = (struct scram_server){.state = SCRAM_INIT, .mock = mock, .verifier = *v};
 }
 
-/* gs2-header = gs2-cbind-flag "," [authzid] ",". Leaves *bare behind it. Returns why not, or NULL. */
-static const char *scram_server_gs2(struct slice in, char *flag, struct slice *bare, int *code)
+void scram_server_offer_binding(struct scram_server *s, const struct scram_binding *b)
 {
-    *code = ERR_REFUSED;
-    *flag = in.p[0];
-    if (in.p[0] == 'p')
-        return "client requires channel binding, which was not offered";
+    BUG_ON(s->state != SCRAM_INIT);
+    BUG_ON(b->n > SCRAM_BINDING_MAX);
+    s->binding = *b;
+}
+
+bool scram_server_select(struct scram_server *s, struct slice mechanism)
+{
+    BUG_ON(s->state != SCRAM_INIT);
+    s->plus = s->binding.n > 0 && slice_eq(mechanism, SCRAM_MECHANISM_PLUS);
+    return s->plus || slice_eq(mechanism, SCRAM_MECHANISM);
+}
+
+/* gs2-cbind-flag = "n" / "y" / "p=" cb-name. Sets s->gs2. Returns why the flag does not fit the mechanism, or NULL. */
+static const char *scram_server_flag(struct scram_server *s, struct slice flag, int *code)
+{
     *code = ERR_PROTO;
-    if (in.p[0] != 'n' && in.p[0] != 'y')
+    if (slice_starts(flag, "p=")) {
+        *code = ERR_REFUSED;
+        s->gs2 = SCRAM_GS2_BOUND;
+        if (s->binding.n == 0)
+            return "client requires channel binding, which was not offered";
+        if (!s->plus)
+            return "malformed SCRAM message: channel binding without SCRAM-SHA-256-PLUS";
+        return slice_eq(flag, "p=tls-server-end-point") ? NULL
+                                                        : "unsupported SCRAM channel-binding type";
+    }
+    if (!slice_eq(flag, "n") && !slice_eq(flag, "y"))
         return "malformed SCRAM message: unexpected channel-binding flag";
-    if (in.n < 3 || in.p[1] != ',')
+    if (s->plus)
+        return "malformed SCRAM message: SCRAM-SHA-256-PLUS without channel binding";
+    s->gs2 = flag.p[0] == 'y' ? SCRAM_GS2_NOT_OFFERED : SCRAM_GS2_UNBOUND;
+    /* The client saw no offer although there was one, so somebody has removed it on the way. */
+    if (s->gs2 == SCRAM_GS2_NOT_OFFERED && s->binding.n > 0) {
+        *code = ERR_TLS;
+        return "SCRAM channel binding negotiation error";
+    }
+    return NULL;
+}
+
+/* gs2-header = gs2-cbind-flag "," [authzid] ",". Leaves *bare behind it. Returns why not, or NULL. */
+static const char *scram_server_gs2(struct scram_server *s, struct slice in, struct slice *bare,
+                                    int *code)
+{
+    const char *comma = memchr(in.p, ',', in.n);
+    const size_t n = comma ? (size_t)(comma - in.p) : in.n;
+    const char *why = scram_server_flag(s, (struct slice){in.p, n}, code);
+    if (why)
+        return why;
+    *code = ERR_PROTO;
+    if (in.n < n + 2)
         return "malformed SCRAM message: no comma after the channel-binding flag";
-    if (in.p[2] == 'a') {
+    if (in.p[n + 1] == 'a') {
         *code = ERR_REFUSED;
         return "client uses an authorization identity, which is not supported";
     }
-    if (in.p[2] != ',')
+    if (in.p[n + 1] != ',')
         return "malformed SCRAM message: unexpected attribute in its first part";
-    *bare = (struct slice){in.p + 3, in.n - 3};
+    *bare = (struct slice){in.p + n + 2, in.n - n - 2};
     return NULL;
 }
 
@@ -70,7 +111,7 @@ int scram_server_first(struct scram_server *s, struct slice in, const char *nonc
         return scram_server_fail(s, e, ERR_PROTO, "malformed SCRAM message: impossible length");
     int code;
     struct slice bare = {0}, client_nonce = {0};
-    const char *why = scram_server_gs2(in, &s->gs2, &bare, &code);
+    const char *why = scram_server_gs2(s, in, &bare, &code);
     if (!why)
         why = scram_server_bare(bare, &client_nonce, &code);
     if (why)
@@ -99,12 +140,21 @@ int scram_server_first(struct scram_server *s, struct slice in, const char *nonc
 
 /* client-final-message = "c=" base64 "," "r=" nonce [extensions] "," "p=" proof. *without is all before the proof. */
 static const char *scram_server_parse_final(const struct scram_server *s, struct slice in,
-                                            struct slice *without, struct crypto_key *proof)
+                                            struct slice *without, struct crypto_key *proof,
+                                            int *code)
 {
     struct slice at = in, value;
+    char cbind[SCRAM_CBIND_ROOM];
+    scram_text_cbind(s->gs2, &s->binding, cbind);
+    *code = ERR_PROTO;
+    const bool has_cbind = scram_text_attr(&at, 'c', &value);
+    /* The client has seen another certificate than ours. */
+    if (has_cbind && s->plus && !slice_eq(value, cbind)) {
+        *code = ERR_TLS;
+        return "SCRAM channel binding check failed";
+    }
     /* The client repeats its gs2 header; a difference means that somebody changed the first message. */
-    const char *header = s->gs2 == 'n' ? "biws" : "eSws";
-    if (!scram_text_attr(&at, 'c', &value) || !slice_eq(value, header))
+    if (!has_cbind || !slice_eq(value, cbind))
         return "malformed SCRAM message: unexpected channel binding data";
     if (!scram_text_attr(&at, 'r', &value) || value.n != s->nonce_len ||
         memcmp(value.p, s->auth.text + s->nonce_at, value.n) != 0)
@@ -150,9 +200,10 @@ int scram_server_final(struct scram_server *s, struct slice in, struct writer *o
         return scram_server_fail(s, e, ERR_PROTO, "malformed SCRAM message: impossible length");
     struct slice without = {0};
     struct crypto_key proof;
-    const char *why = scram_server_parse_final(s, in, &without, &proof);
+    int code;
+    const char *why = scram_server_parse_final(s, in, &without, &proof, &code);
     if (why)
-        return scram_server_fail(s, e, ERR_PROTO, why);
+        return scram_server_fail(s, e, code, why);
 
     scram_text_adds(&s->auth, ",");
     scram_text_add(&s->auth, without.p, without.n);

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/base64.h"
 #include "replication/base/str.h"
 #include "scram.h"
 
@@ -28,6 +29,16 @@ void scram_text_add(struct scram_auth_message *a, const char *p, size_t n);
 void scram_text_adds(struct scram_auth_message *a, const char *cstr);
 /* Base64 without a copy in between. n <= SCRAM_SALT_MAX. */
 void scram_text_add_base64(struct scram_auth_message *a, const uint8_t *p, size_t n);
+
+#define SCRAM_GS2_PLUS "p=tls-server-end-point,,"
+
+enum { SCRAM_CBIND_ROOM = BASE64_ROOM(sizeof(SCRAM_GS2_PLUS) + SCRAM_BINDING_MAX) };
+
+/* Returns the gs2 header, with which client-first begins. */
+const char *scram_text_gs2(enum scram_gs2 gs2);
+
+/* Writes the value of attribute c of client-final: the gs2 header, then the binding if it is used. out has SCRAM_CBIND_ROOM bytes. */
+void scram_text_cbind(enum scram_gs2 gs2, const struct scram_binding *b, char *out);
 
 /* out = HMAC(key, signed text) */
 MUST_CHECK int scram_text_sign(const struct scram_auth_message *a, const struct crypto_key *key,

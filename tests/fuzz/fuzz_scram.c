@@ -1,5 +1,5 @@
-/* SCRAM: no message of a peer without the keys makes either role succeed. First byte: what to feed; the rest: the
- * message. Nonces, salt and keys are fixed, so that the corpus reaches the proofs. */
+/* SCRAM: no message of a peer without the keys makes either role succeed. First byte: what to feed, and how the
+ * exchange is bound; the rest: the message. Nonces, salt and keys are fixed, so that the corpus reaches the proofs. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,32 +32,56 @@ static struct scram_verifier verifier(void)
     return v;
 }
 
-static void feed_server_first(struct slice in)
+/* The server offers no binding, offers one that the client does not select, or both use it. */
+enum plus { PLUS_NONE, PLUS_OFFERED, PLUS_SELECTED, PLUS_NR };
+
+static const struct scram_binding binding = {.n = SCRAM_BINDING_MAX, .hash = "certificate"};
+
+static void begin_server(struct scram_server *s, enum plus plus)
 {
     const struct scram_verifier v = verifier();
+    scram_server_init(s, &v, false);
+    if (plus != PLUS_NONE)
+        scram_server_offer_binding(s, &binding);
+    MUST(scram_server_select(
+        s, slice_of(plus == PLUS_SELECTED ? SCRAM_MECHANISM_PLUS : SCRAM_MECHANISM)));
+}
+
+static void feed_server_first(struct slice in, enum plus plus)
+{
     struct scram_server s;
     struct err e;
     struct writer w = out();
-    scram_server_init(&s, &v, false);
-    if (scram_server_first(&s, in, "servernonce", &w, &e) == 0)
-        MUST(s.state == SCRAM_WAIT_FINAL && !w.bad && w.n > 0 && w.n < SCRAM_MSG_MAX);
-    else
+    begin_server(&s, plus);
+    if (scram_server_first(&s, in, "servernonce", &w, &e) != 0) {
         MUST(s.state == SCRAM_FAILED && w.n == 0);
+        return;
+    }
+    MUST(s.state == SCRAM_WAIT_FINAL && !w.bad && w.n > 0 && w.n < SCRAM_MSG_MAX);
+    /* No downgrade gets through. */
+    MUST(slice_starts(in, plus == PLUS_SELECTED ? "p=tls-server-end-point,," : "n,,") ||
+         (plus == PLUS_NONE && slice_starts(in, "y,,")));
 }
 
-static void feed_server_final(struct slice in)
+static void feed_server_final(struct slice in, enum plus plus)
 {
-    const struct scram_verifier v = verifier();
     struct scram_server s;
     struct err e;
     struct writer w = out();
-    scram_server_init(&s, &v, false);
-    MUST(scram_server_first(&s, slice_of("n,,n=,r=clientnonce"), "servernonce", &w, &e) == 0);
+    const char *first =
+        plus == PLUS_SELECTED ? "p=tls-server-end-point,,n=,r=clientnonce" : "n,,n=,r=clientnonce";
+    begin_server(&s, plus);
+    MUST(scram_server_first(&s, slice_of(first), "servernonce", &w, &e) == 0);
     w = out();
-    MUST(scram_server_final(&s, in, &w, &e) != 0 && s.state == SCRAM_FAILED && w.n == 0);
+    const int rc = scram_server_final(&s, in, &w, &e);
+    MUST(rc != 0 && s.state == SCRAM_FAILED && w.n == 0);
+    /* The proof is looked at only behind the right binding. */
+    MUST(rc != ERR_AUTH ||
+         slice_starts(in, plus == PLUS_SELECTED ? "c=cD10bHMtc2VydmVyLWVuZC1wb2ludCwsY2VydGlmaWNh"
+                                                : "c=biws,"));
 }
 
-static void feed_client(struct slice in, bool final)
+static void feed_client(struct slice in, bool final, enum plus plus)
 {
     struct scram_keys k = {.iterations = 4096, .salt_len = 16};
     memcpy(k.salt, "0123456789abcdef", 16);
@@ -65,6 +89,8 @@ static void feed_client(struct slice in, bool final)
     struct err e;
     struct writer w = out();
     scram_client_init_keys(&c, &k);
+    if (plus != PLUS_NONE)
+        scram_client_bind(&c, &binding, plus == PLUS_SELECTED);
     MUST(scram_client_first(&c, "clientnonce", &w) == 0);
     w = out();
     if (!final) {
@@ -108,18 +134,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     const struct slice in = {(const char *)data + 1, size - 1};
+    const enum plus plus = data[0] / 5 % PLUS_NR;
     switch (data[0] % 5) {
     case 0:
-        feed_server_first(in);
+        feed_server_first(in, plus);
         break;
     case 1:
-        feed_server_final(in);
+        feed_server_final(in, plus);
         break;
     case 2:
-        feed_client(in, false);
+        feed_client(in, false, plus);
         break;
     case 3:
-        feed_client(in, true);
+        feed_client(in, true, plus);
         break;
     default:
         feed_texts(in);

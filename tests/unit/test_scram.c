@@ -536,6 +536,134 @@ static void test_no_room_and_wipe(void **state)
     assert_memory_equal(&s, &zero, sizeof(s));
 }
 
+/* ---- Channel binding ---- */
+
+static struct scram_binding binding_of(char fill, size_t n)
+{
+    struct scram_binding b = {.n = n};
+    memset(b.hash, fill, n);
+    return b;
+}
+
+static void offer(struct scram_server *s, const struct scram_binding *b, bool mock)
+{
+    const struct scram_verifier v = verifier_of("pw");
+    scram_server_init(s, &v, mock);
+    scram_server_offer_binding(s, b);
+}
+
+static void test_binding_flags(void **state)
+{
+    static const struct {
+        bool offered, plus;
+        const char *first;
+        int rc;
+    } rows[] = {
+        {true, true, "p=tls-server-end-point,,n=,r=abc", 0},
+        {true, true, "p=tls-unique,,n=,r=abc", ERR_REFUSED},
+        {true, true, "p=tls-server-end-point2,,n=,r=abc", ERR_REFUSED},
+        {true, true, "p=tls-server-end-point,a=x,n=,r=abc", ERR_REFUSED},
+        {true, true, "p=tls-server-end-point", ERR_PROTO},
+        {true, true, "p=tls-server-end-point,", ERR_PROTO},
+        {true, true, "p,,n=,r=abc", ERR_PROTO},
+        {true, true, ",,n=,r=abc", ERR_PROTO},
+        {true, true, "n,,n=,r=abc", ERR_PROTO},
+        {true, true, "y,,n=,r=abc", ERR_PROTO},
+        {true, false, "p=tls-server-end-point,,n=,r=abc", ERR_REFUSED},
+        {true, false, "n,,n=,r=abc", 0},
+        {true, false, "y,,n=,r=abc", ERR_TLS},
+        {false, false, "y,,n=,r=abc", 0},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct scram_server s;
+        struct text in, out;
+        const struct scram_binding b = binding_of('a', rows[i].offered ? 32 : 0);
+        offer(&s, &b, false);
+        assert_false(scram_server_select(&s, slice_of("SCRAM-SHA-256-PLU")));
+        assert_int_equal(scram_server_select(&s, slice_of(SCRAM_MECHANISM_PLUS)), rows[i].offered);
+        assert_true(scram_server_select(
+            &s, slice_of(rows[i].plus ? SCRAM_MECHANISM_PLUS : SCRAM_MECHANISM)));
+        in.n = (size_t)snprintf(in.p, sizeof(in.p), "%s", rows[i].first);
+        if (server_first(&s, &in, &out) != rows[i].rc)
+            fail_msg("row %zu", i);
+    }
+}
+
+static void test_binding_exchange(void **state)
+{
+    static const struct {
+        /* Lengths of the hashes; 0: that side does not bind. */
+        size_t server_n, client_n;
+        char client_fill;
+        bool offer_arrives, mock;
+        const char *password;
+        int rc;
+    } rows[] = {
+        {32, 32, 'a', true, false, "pw", 0},
+        {64, 64, 'a', true, false, "pw", 0},
+        {32, 0, 'a', true, false, "pw", 0},
+        {0, 32, 'a', false, false, "pw", 0},
+        {32, 32, 'a', false, false, "pw", ERR_TLS},
+        {32, 32, 'b', true, false, "pw", ERR_TLS},
+        {48, 32, 'a', true, false, "pw", ERR_TLS},
+        {32, 32, 'a', true, false, "wrong", ERR_AUTH},
+        /* The binding's verdict tells nothing about the user or the password. */
+        {32, 32, 'b', true, false, "wrong", ERR_TLS},
+        {32, 32, 'b', true, true, "pw", ERR_TLS},
+        {32, 32, 'a', true, true, "pw", ERR_AUTH},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct scram_server s;
+        struct scram_client c;
+        const struct scram_binding ours = binding_of('a', rows[i].server_n),
+                                   theirs = binding_of(rows[i].client_fill, rows[i].client_n);
+        offer(&s, &ours, rows[i].mock);
+        scram_client_init_password(&c, slice_of(rows[i].password));
+        if (theirs.n > 0)
+            scram_client_bind(&c, &theirs, rows[i].offer_arrives);
+        assert_true(scram_server_select(&s, slice_of(scram_client_mechanism(&c))));
+        if (exchange(&c, &s) != rows[i].rc)
+            fail_msg("row %zu", i);
+    }
+}
+
+/* The keys of a bound login serve a login with another binding. The proof covers the binding. */
+static void test_binding_pass_through(void **state)
+{
+    struct scram_server s;
+    struct scram_client c;
+    struct scram_keys keys;
+    struct text first, challenge, final, out;
+    const struct scram_binding ours = binding_of('a', 3), node = binding_of('b', 3);
+    (void)state;
+    offer(&s, &ours, false);
+    assert_true(scram_server_select(&s, slice_of(SCRAM_MECHANISM_PLUS)));
+    scram_client_init_password(&c, slice_of("pw"));
+    scram_client_bind(&c, &ours, true);
+    assert_int_equal(exchange(&c, &s), 0);
+    scram_server_keys(&s, &keys);
+
+    offer(&s, &node, false);
+    assert_true(scram_server_select(&s, slice_of(SCRAM_MECHANISM_PLUS)));
+    const struct scram_server fresh = s;
+    scram_client_init_keys(&c, &keys);
+    scram_client_bind(&c, &node, true);
+    assert_int_equal(exchange(&c, &s), 0);
+
+    s = fresh;
+    scram_client_init_keys(&c, &keys);
+    scram_client_bind(&c, &ours, true);
+    assert_int_equal(client_first(&c, &first), 0);
+    assert_string_equal(first.p, "p=tls-server-end-point,,n=,r=clientnonce");
+    assert_int_equal(server_first(&s, &first, &challenge), 0);
+    assert_int_equal(client_final(&c, &challenge, &final, NULL), 0);
+    assert_memory_equal(final.p, "c=cD10bHMtc2VydmVyLWVuZC1wb2ludCwsYWFh,r=", 41);
+    memcpy(final.p + 34, "YmJi", 4);
+    assert_int_equal(server_final(&s, &final, &out), ERR_AUTH);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -549,6 +677,9 @@ int main(void)
         cmocka_unit_test(test_nonce_bounds),
         cmocka_unit_test(test_client_final_refused),
         cmocka_unit_test(test_y_flag),
+        cmocka_unit_test(test_binding_flags),
+        cmocka_unit_test(test_binding_exchange),
+        cmocka_unit_test(test_binding_pass_through),
         cmocka_unit_test(test_server_first_refused),
         cmocka_unit_test(test_server_final_refused),
         cmocka_unit_test(test_no_room_and_wipe),

@@ -7,6 +7,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "proxy/net/tls.h"
 #include "proxy/pool/home.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -39,6 +40,8 @@ void client_login_free(struct client *c)
     if (!c->login)
         return;
     failure_delay_end(c);
+    if (c->st.tls)
+        tls_end_login(c->st.tls);
     if (c->login->password)
         crypto_wipe(c->login->password, strlen(c->login->password));
     free(c->login->password);
