@@ -500,8 +500,7 @@ static const struct conf_setting auth_rows[] = {
             "cannot honour refuses its logins. A reload reads it again."},
     {ROW(struct auth_conf, auth_ident_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File in the format of pg_ident.conf, for the option map in auth_hba_file."},
-    {ROW(struct auth_conf, auth_query), .type = CONF_STRING,
-     .def = "SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolcanlogin",
+    {ROW(struct auth_conf, auth_query), .type = CONF_STRING, .def = CONF_AUTH_QUERY,
      .flags = CONF_RELOAD,
      .doc = "Query over the monitor connection for a role's name and stored password; $1 is the "
             "role. Passwords live in "

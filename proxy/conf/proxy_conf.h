@@ -145,6 +145,9 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
     char write_functions[1024], read_functions[1024]; /* comma-separated names */
 };
 
+#define CONF_AUTH_QUERY \
+    "SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolcanlogin"
+
 struct auth_conf { /* [auth] */
     int method;    /* enum auth_method */
     char auth_file[CONF_PATH_MAX];

@@ -38,7 +38,7 @@ for my $n ($c->nodes) {
 }
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { auth => { method => 'scram-sha-256', auth_cache_ttl => '1h' }, tanist => { log_connections => 'on' } });
+    settings => { auth => { method => 'scram-sha-256', auth_cache_ttl => '1h', auth_failure_delay => 'off' }, tanist => { log_connections => 'on' } });
 $t->start;
 
 # The error of a login, or the session.
@@ -68,12 +68,13 @@ my $w = try_login('app');
 ok($w->{auth}{10} && $w->{auth}{11} && $w->{auth}{12}, 'SCRAM, and the port proves that it knows the verifier');
 is($w->value('SELECT session_user || current_user'), 'appapp', 'the session on the node is of the same role');
 $w->terminate;
-my $denied = qr/^password authentication failed for user "(?:app|nobody|nologin_role|nopass|later\d)"$/;
+my $denied = qr/^password authentication failed for user "(?:app|nobody|nologin_role|nopass|expired|later\d)"$/;
 my @out = (
     is_out(try_login('app', password => 'wrong'), '28P01', $denied, 'a wrong password'),
     is_out(try_login('app', password => ''), '28P01', $denied, 'an empty password'),
     is_out(try_login('app', user => 'nobody'), '28P01', $denied, 'an unknown role'),
-    is_out(try_login('app', user => 'nologin_role'), '28P01', $denied, 'a role that may not log in'),
+    is_out(try_login('app', user => 'nologin_role', password => 'wrong'), '28P01', $denied, 'a role that may not log in, with a wrong password'),
+    is_out(try_login('app', user => 'expired'), '28P01', $denied, 'an expired password'),
     is_out(try_login('app', user => 'nopass'), '28P01', $denied, 'a role without a password'));
 for my $w (@out[ 1 .. $#out ]) {
     is(join(',', sort keys %{ $w->{auth} }), join(',', sort keys %{ $out[0]{auth} }), 'the same steps as for a wrong password');
@@ -98,8 +99,10 @@ is(length salt_of('nobody'), length salt_of('app'), 'and look like real ones');
 
 is_in(try_login('app', user => "Mixed Case\"\xc3\xa9", password => "p w\"'\\\xc3\xa9"), 'a role and a password that need quoting');
 is_in(try_login('da"ta base'), 'so does a database');
-$w = try_login('app', user => 'expired');
-is_out($w, '28P01', qr/./, 'an expired password, which the node refuses');
+is_out(try_login('app', user => 'nologin_role'), '28000', qr/^role "nologin_role" is not permitted to log in$/, 'NOLOGIN with the right password');
+is_out(try_login('tanist', user => 'nologin_role'), '28000', qr/not permitted to log in/, 'NOLOGIN at the console');
+is_out(try_login('tanist', user => 'expired'), '28P01', $denied, 'an expired password at the console, where no node sees it');
+like($t->find_event('client.auth.failed', 0, user => 'expired')->{line}, qr/the password has expired/, 'the log has the reason');
 is_in(try_login('app', parameters => { replication => 'false' }), 'replication=false is an ordinary session');
 is_out(try_login('app', parameters => { replication => 'database' }), '42501', qr/to start (?:walsender|WAL sender)/, 'a replication connection of a role that may not');
 

@@ -86,7 +86,7 @@ becomes(sub { once('SELECT 1', 'short') }, $pw, 'once it is over, nobody logs in
 is($w{short}->value($_), '1', "who is connected goes on: $_") for 'SELECT 1', 'SELECT 1 FROM txid_current()';
 
 $c->sql('pg1', 'ALTER ROLE fired NOLOGIN; REVOKE CONNECT ON DATABASE rented FROM PUBLIC');
-becomes(sub { once('SELECT 1', 'fired') }, $pw, 'NOLOGIN');
+becomes(sub { once('SELECT 1', 'fired') }, qr/^28000 role "fired" is not permitted to log in$/, 'NOLOGIN');
 becomes(sub { once('SELECT 1', 'tenant', db => 'rented') }, qr/^42501 permission denied for database "rented"$/, 'REVOKE CONNECT');
 is(told($w{fired}->result), '28000 role "fired" is not permitted to log in', 'a session of the role ends');
 is(told($w{tenant}->result), '42501 permission denied for database "rented"', 'so does one in the database');

@@ -17,7 +17,9 @@
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "failure_delay.h"
 #include "login.h"
+#include "mock_verifier.h"
 
 enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
 
@@ -25,12 +27,17 @@ enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
  * next login. */
 enum { RECHECK_EVERY_MS = 250 };
 
+/* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. */
+static const char STANDING_SQL[] = "SELECT rolname, rolpassword, rolcanlogin, rolvaliduntil < now()"
+                                   " FROM pg_authid WHERE rolname = $1";
+
 /* An answer. Workers keep the last ones, by a hash of the user, so that most logins need nobody else's thread. */
 struct known {
     usec_t until;               /* no longer; 0: for this login only */
     uint64_t defaults, changes; /* of the proxy and the store, when it was given */
     int cluster;
     bool found;
+    enum role_standing standing;
     uint64_t
         secret; /* hash of the password in auth_file that the verifier was made of; 0: of none */
     char user[64];
@@ -46,6 +53,8 @@ struct question {
     uint32_t slot;
     uint64_t serial;
     bool forget;
+    /* The client has not recently logged in as this user from its address. */
+    bool stranger;
     /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
     usec_t since;
     struct err err;
@@ -65,6 +74,9 @@ struct entry {
     int cluster;
     uint64_t defaults; /* proxy->defaults then: an ALTER ROLE since may have changed the password */
     bool fetching, found;
+    /* The last query was STANDING_SQL. */
+    bool is_default_query;
+    enum role_standing standing;
     struct question *waiting;
     char verifier[SCRAM_VERIFIER_TEXT_MAX];
     char key[KEY_MAX];
@@ -99,13 +111,19 @@ struct auth_store *auth_new(struct proxy *p)
     return a;
 }
 
+static void question_free(struct question *q)
+{
+    crypto_wipe(&q->known, sizeof(q->known));
+    free(q);
+}
+
 static void entry_free(struct auth_store *a, struct entry *e)
 {
     HASH_DEL(a->all, e);
     while (e->waiting) {
         struct question *q = e->waiting;
         e->waiting = q->next;
-        free(q);
+        question_free(q);
     }
     crypto_wipe(e->verifier, sizeof(e->verifier));
     free(e);
@@ -146,6 +164,14 @@ static bool is_known(const struct known *k, const struct worker *w, int cluster,
            k->changes == atomic_load_explicit(&p->auth->changes, memory_order_relaxed);
 }
 
+static void tell_client(struct client *c, const struct known *k, const struct err *e)
+{
+    if (!c->login)
+        return;
+    c->login->standing = k->standing;
+    client_auth_on_verifier(c, k->found ? k->verifier : NULL, e);
+}
+
 static void on_answer(struct loop_msg *m, struct loop *on)
 {
     struct question *q = CONTAINER_OF(m, struct question, msg);
@@ -154,9 +180,8 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     if (q->known.until)
         *known_at(w, q->cluster, q->user) = q->known;
     if (c)
-        client_auth_on_verifier(c, q->known.found ? q->known.verifier : NULL, &q->err);
-    crypto_wipe(&q->known, sizeof(q->known));
-    free(q);
+        tell_client(c, &q->known, &q->err);
+    question_free(q);
 }
 
 /* -- on the manager's thread ------------------------------------------------------------------------------------------ */
@@ -168,8 +193,8 @@ static usec_t current_until(const struct entry *e)
     const usec_t watched = roles_watched(p->roles, e->cluster),
                  expires = e->fetched_at + p->conf->auth.auth_cache_ttl,
                  until = watched < expires ? watched : expires;
-    /* A role that is not there may be made at any moment, and its first login shall succeed. */
-    const bool current = e->found && e->fetched_at &&
+    /* A role that is not there may be made at any moment, and its first login shall succeed. So shall that after a grant of LOGIN. */
+    const bool current = e->found && e->standing != STANDING_NO_LOGIN && e->fetched_at &&
                          e->asked_at > e->store->changed_at[e->cluster] &&
                          e->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed);
     return current && worker_now() < until ? until : 0;
@@ -183,6 +208,7 @@ static void answer(struct question *q, const struct entry *e, const struct err *
     if (e) {
         k->until = e->suspect ? 0 : current_until(e);
         k->defaults = e->defaults;
+        k->standing = e->standing;
         k->changes = atomic_load_explicit(&e->store->changes, memory_order_relaxed);
     }
     str_copy(k->user, sizeof(k->user), q->user);
@@ -190,25 +216,46 @@ static void answer(struct question *q, const struct entry *e, const struct err *
         str_copy(k->verifier, sizeof(k->verifier), e->verifier);
     q->msg.run = on_answer;
     if (!loop_post(&q->w->loop, &q->msg))
-        free(q); /* the client's login times out */
+        question_free(q); /* the client's login times out */
 }
 
 static void recheck(struct entry *e);
 
+static bool has_default_query(const struct proxy *p)
+{
+    return strcmp(p->conf->auth.auth_query, CONF_AUTH_QUERY) == 0;
+}
+
+static bool is_true(const struct query_result *r, int col)
+{
+    return slice_eq(slice_of(query_text(r, 0, col)), "t");
+}
+
+static void take_row(struct entry *e, const struct query_result *r)
+{
+    const bool has_row = query_n_rows(r) > 0 && query_n_cols(r) > 1;
+    const char *verifier = has_row ? query_text(r, 0, 1) : NULL;
+    if (!verifier)
+        e->standing = has_row ? STANDING_NO_PASSWORD : STANDING_UNKNOWN;
+    else if (e->is_default_query && is_true(r, 3))
+        e->standing = STANDING_EXPIRED;
+    else
+        e->standing = e->is_default_query && !is_true(r, 2) ? STANDING_NO_LOGIN : STANDING_GOOD;
+    crypto_wipe(e->verifier, sizeof(e->verifier));
+    e->found = verifier && e->standing != STANDING_EXPIRED &&
+               str_copy(e->verifier, sizeof(e->verifier), verifier);
+    e->fetched_at = worker_now();
+}
+
 static void on_result(void *arg, const struct query_result *r, const struct err *err)
 {
     struct entry *e = arg;
-    const char *verifier = NULL;
     static const struct err none;
     e->fetching = false;
-    if (err->code == 0) {
-        if (query_n_rows(r) > 0 && query_n_cols(r) > 1)
-            verifier = query_text(r, 0, 1);
-        e->found = verifier && str_copy(e->verifier, sizeof(e->verifier), verifier);
-        e->fetched_at = worker_now();
-    } else {
+    if (err->code == 0)
+        take_row(e, r);
+    else
         log_warning("auth.query.failed", "auth_query for user %s: %s", e->user, err->text);
-    }
     /* A data exception is about this user's name, which any client can choose. */
     const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = e->cluster};
     if (slice_starts(slice_of(err->sqlstate), "22") ||
@@ -271,8 +318,10 @@ static void fetch(struct entry *e)
 {
     struct proxy *p = e->store->proxy;
     struct err err = {0};
+    e->is_default_query = has_default_query(p);
     const struct query_spec spec = {.cluster = e->cluster,
-                                    .sql = p->conf->auth.auth_query,
+                                    .sql = e->is_default_query ? STANDING_SQL
+                                                               : p->conf->auth.auth_query,
                                     .params = {e->user},
                                     .n_params = 1,
                                     .timeout = 10 * USEC_PER_SEC};
@@ -280,6 +329,7 @@ static void fetch(struct entry *e)
     e->fetching = true;
     e->asked_at = worker_now();
     e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    mock_verifier_refresh(p, e->cluster);
     if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
         on_result(e, NULL, &err);
 }
@@ -330,6 +380,14 @@ static void on_misfit(struct entry *e, struct question *q)
 
 static void on_login(struct entry *e, struct question *q)
 {
+    /* A cached answer would tell a stranger that the role exists. */
+    if (q->stranger) {
+        q->next = e->waiting;
+        e->waiting = q;
+        if (!e->fetching)
+            fetch(e);
+        return;
+    }
     const bool refreshes = e->suspect && !e->fetching && take_turn(&e->refreshed_at);
     if (refreshes)
         e->suspect = false;
@@ -386,12 +444,11 @@ static void ask(struct worker *w, int cluster, const char *user, struct question
 static bool make_verifier(const struct client *c, const char *password, struct known *k)
 {
     struct scram_verifier v;
-    const struct crypto_key *key = &c->w->proxy->mock_key;
     char md5[MD5AUTH_ROOM];
     if (c->login->method == METHOD_MD5)
         return md5auth_hash(c->user, password, md5) == 0 &&
                str_copy(k->verifier, sizeof(k->verifier), md5);
-    if (scram_verifier_mock(key, c->user, &v) < 0)
+    if (mock_verifier_scram(c, &v) < 0)
         return false;
     const struct slice salt = {(const char *)v.salt, v.salt_len};
     struct scram_verifier made;
@@ -403,20 +460,24 @@ static bool make_verifier(const struct client *c, const char *password, struct k
     return done;
 }
 
-/* True: the user is in auth_file, and was judged by what is there. */
+/* True: the user is in auth_file, or that file has all users; the client was judged by what is there. */
 static bool judge_by_file(struct client *c)
 {
     static const struct err none;
     const struct config *conf = c->w->conf;
     const char *secret = auth_file_secret(conf->secrets, c->user);
-    if (!secret)
+    if (!secret && *conf->auth.auth_query)
         return false;
-    if (md5auth_is_hash(secret) || scram_is_verifier(secret)) {
+    c->login->standing = !secret   ? STANDING_UNKNOWN
+                         : *secret ? STANDING_GOOD
+                                   : STANDING_NO_PASSWORD;
+    if (!secret || md5auth_is_hash(secret) || scram_is_verifier(secret)) {
         client_auth_on_verifier(c, secret, &none);
         return true;
     }
     struct known *k = known_at(c->w, -1, c->user);
-    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method;
+    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method +
+                          ((uint64_t)c->login->cluster << 8);
     if (k->secret != hash || strcmp(k->user, c->user) != 0) {
         *k = (struct known){.cluster = -1, .secret = hash};
         /* As in PostgreSQL and pgbouncer, an empty password never matches. */
@@ -433,11 +494,12 @@ void auth_fetch(struct client *c, int cluster)
     if (judge_by_file(c))
         return;
     const struct known *k = known_at(c->w, cluster, c->user);
-    if (is_known(k, c->w, cluster, c->user))
-        client_auth_on_verifier(c, k->found ? k->verifier : NULL, &none);
+    const bool stranger = !failure_delay_knows(c);
+    if (!stranger && is_known(k, c->w, cluster, c->user))
+        tell_client(c, k, &none);
     else
         ask(c->w, cluster, c->user,
-            (struct question){.slot = c->slot, .serial = c->session.serial});
+            (struct question){.slot = c->slot, .serial = c->session.serial, .stranger = stranger});
 }
 
 void auth_fetch_fresh(struct client *c, int cluster)

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replication/base/log.h"
 #include "auth.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/wire/decode.h"
@@ -11,14 +10,27 @@
 #include "proxy/wire/frame.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "failure_delay.h"
 #include "login.h"
+#include "mock_verifier.h"
 #include "proxy/client/own/own_answers.h"
+
+static const char *mismatch_reason(const struct login *l)
+{
+    static const char *const without_verifier[STANDING_NR] = {
+        [STANDING_GOOD] = "the method cannot use the role's stored password",
+        [STANDING_NO_LOGIN] = "the method cannot use the role's stored password",
+        [STANDING_UNKNOWN] = "no such role",
+        [STANDING_NO_PASSWORD] = "the role has no password",
+        [STANDING_EXPIRED] = "the password has expired"};
+    return l->mock ? without_verifier[l->standing] : "wrong password";
+}
 
 static void refuse(struct client *c)
 {
     char text[160];
     snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
-    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, NULL);
+    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, mismatch_reason(c->login));
 }
 
 void client_auth_on_mismatch(struct client *c)
@@ -54,21 +66,26 @@ static void ask_password(struct client *c)
     client_login_send(c, &w);
 }
 
+/* As in PostgreSQL, a rule with scram-sha-256 does not fall back to md5. */
+static bool use_verifier(struct login *l, const char *verifier)
+{
+    if (!md5auth_is_hash(verifier))
+        return scram_verifier_parse(verifier, &l->verifier) == 0;
+    return !(l->by_rule && l->method == METHOD_SCRAM) && str_copy(l->md5, sizeof(l->md5), verifier);
+}
+
 /* NULL, or one that is no verifier: a made-up one, so that the exchange looks the same. */
 static bool take_verifier(struct client *c, const char *verifier)
 {
     struct login *l = c->login;
+    char made[SCRAM_VERIFIER_TEXT_MAX];
     l->known = slice_hash(slice_of(verifier));
     l->md5[0] = 0;
-    l->mock = false;
-    if (verifier && md5auth_is_hash(verifier)) {
-        str_copy(l->md5, sizeof(l->md5), verifier);
-    } else if (!verifier || scram_verifier_parse(verifier, &l->verifier) < 0) {
-        l->mock = true;
-        if (scram_verifier_mock(&c->w->proxy->mock_key, c->user, &l->verifier) < 0) {
-            client_fatal(c, ERRRESP_INTERNAL_ERROR, "authentication is not possible", NULL);
-            return false;
-        }
+    l->mock = !verifier || !use_verifier(l, verifier);
+    if (l->mock && !(mock_verifier_text(c, made) && use_verifier(l, made)) &&
+        mock_verifier_scram(c, &l->verifier) < 0) {
+        client_fatal(c, ERRRESP_INTERNAL_ERROR, "authentication is not possible", NULL);
+        return false;
     }
     return true;
 }
@@ -80,14 +97,16 @@ static void judge_anew(struct client *c, const char *verifier)
 {
     struct login *l = c->login;
     const bool is_md5 = verifier && md5auth_is_hash(verifier);
-    if (slice_hash(slice_of(verifier)) == l->known)
+    if (slice_hash(slice_of(verifier)) == l->known) {
         refuse(c);
-    else if (l->expect == EXPECT_PASSWORD || (l->expect == EXPECT_MD5 && is_md5)) {
+    } else if (l->expect == EXPECT_PASSWORD || (l->expect == EXPECT_MD5 && is_md5)) {
         if (take_verifier(c, verifier))
             check_password(c);
-    } else
+    } else {
+        failure_delay_refund(c);
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "the role's password has just been changed",
                      "Connect again.");
+    }
 }
 
 void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e)
@@ -139,6 +158,7 @@ static void check_password(struct client *c)
         rc = scram_verifier_check(&l->verifier, pw, &l->creds.scram);
         l->creds.kind = CRED_SCRAM;
     }
+    crypto_wipe(hash, sizeof(hash));
     if (rc < 0 || l->mock)
         client_auth_on_mismatch(c);
     else
@@ -169,9 +189,7 @@ static void admit_if_listed(struct client *c)
         return;
     }
     snprintf(text, sizeof(text), "trust authentication failed for user \"%s\"", c->user);
-    LOG_AT(LOG_WARNING, "client.auth.failed",
-           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", text);
-    client_fatal(c, ERRRESP_INVALID_AUTHORIZATION, text, "Add the user to auth_file.");
+    client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION, text, "add the user to auth_file");
 }
 
 void client_auth_begin(struct client *c)
@@ -201,7 +219,11 @@ size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)
     if (r == FRAME_MORE || f.total > n || !c->login)
         return 0;
     const uint8_t *body = p + FRAME_HEADER;
-    switch (c->login->judged ? EXPECT_NOTHING : c->login->expect) {
+    const enum login_expect expect = c->login->judged ? EXPECT_NOTHING : c->login->expect;
+    const bool proves = expect != EXPECT_NOTHING && expect != EXPECT_SASL_INITIAL;
+    if (proves && !failure_delay_admits(c))
+        return 0;
+    switch (expect) {
     case EXPECT_SASL_INITIAL:
         client_sasl_on_initial(c, body, f.body_len);
         break;

@@ -113,9 +113,21 @@ static bool is_crowded(struct client *c)
     return true;
 }
 
+/* As in PostgreSQL, only a client with the right password learns this. */
+static void refuse_no_login(struct client *c)
+{
+    char text[160];
+    snprintf(text, sizeof(text), "role \"%s\" is not permitted to log in", c->user);
+    client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION, text, NULL);
+}
+
 void client_login_enter(struct client *c)
 {
     struct login *l = c->login;
+    if (l->standing == STANDING_NO_LOGIN) {
+        refuse_no_login(c);
+        return;
+    }
     failure_delay_on_success(c);
     if (l->console) {
         enter_console(c);

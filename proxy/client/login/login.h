@@ -27,6 +27,16 @@ enum login_expect {
     EXPECT_PASSWORD
 };
 
+/* What auth_query says about a role. Only the last two have a verifier. */
+enum role_standing {
+    STANDING_UNKNOWN = 0,
+    STANDING_NO_PASSWORD,
+    STANDING_EXPIRED,
+    STANDING_NO_LOGIN,
+    STANDING_GOOD,
+    STANDING_NR
+};
+
 /* What is needed only until the client is in. It begins with what is secret, and only that is wiped. */
 struct login {
     struct creds creds;
@@ -35,7 +45,10 @@ struct login {
     char *password;            /* or the answer to md5; owned */
     struct scram_server scram; /* the messages that it ends with were on the wire */
     enum auth_method method;
+    /* A rule has chosen the method, not [auth] method. */
+    bool by_rule;
     enum login_expect expect;
+    enum role_standing standing;
     bool console, mock;
     bool judged;    /* it did not fit the cached verifier; a fresh one decides */
     uint64_t known; /* hash of the verifier that it was asked by */
