@@ -231,6 +231,12 @@ bench-cpu: bench ## the rows of bench that compare CPU in each protocol (ROUNDS=
 bench-rules: all ## CPU for a statement with one rule and with a thousand (ROUNDS=5 COUNT=20000)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/rules.pl
 
+bench-logins: all ## CPU for a login without rules and with a thousand in auth_hba_file (ROUNDS=7 COUNT=1000 OLD=path of an older binary)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) BENCH_OLD='$(abspath $(OLD))' prove -I tests/lib --timer -v tests/bench/logins.pl
+
+bench-bad-input: all ## p99 of a good client beside bad input, under a limit on memory (ROUNDS=3 SECONDS=3 RATE=1000)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_RATE=$(RATE) prove -I tests/lib --timer -v tests/bench/bad_input.pl
+
 bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
 	BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/http.pl
 
@@ -287,5 +293,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

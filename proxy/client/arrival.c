@@ -77,7 +77,7 @@ bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n)
 {
     struct carried k;
     struct reader r = reader_of(session, n);
-    struct client *c = client_new(w, fd, &(struct client_entry){.route_mode = 0});
+    struct client *c = client_new(w, fd, &(struct client_entry){.exempt = true});
     if (!c)
         return false;
     carried_read(&r, &k);

@@ -14,6 +14,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/own/admit.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
@@ -31,6 +32,7 @@
 #include "proxy/client/own/setting_values.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/recovery/termination.h"
+#include "proxy/client/transaction/transaction_replay.h"
 
 enum { SLOTS_MIN = 4096 };
 
@@ -171,9 +173,17 @@ static void writable(struct lease *l, struct server *s)
     client_wake(client_of(l));
 }
 
+/* Returns true if the client has got the beginning of a message from this server connection, and not its end. */
+static bool is_within_message(const struct client *c, const struct server *s)
+{
+    return s->forward_left > 0 && s->rest == REST_PASSES && c->batch->delivered &&
+           c->batch->error < BATCH_MUTED && !client_replay_runs(c);
+}
+
 static void lost(struct lease *l, struct server *s, const struct err *e, bool aborted)
 {
     struct client *c = client_of(l);
+    const bool cut_off = is_within_message(c, s);
     char why[ERR_TEXT_MAX];
     str_copy(why, sizeof(why), e->text);
     client_doubt_owed(s, &c->w->owed);
@@ -181,7 +191,10 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
         shared_abandon(c);
     session_give_up(&c->session, why);
     phase_rewind(c);
-    if (l->homing == HOMING) /* the login goes on without a home */
+    /* The client would take an error for the rest of that message. */
+    if (cut_off)
+        client_close(c, why);
+    else if (l->homing == HOMING) /* the login goes on without a home */
         client_wake(c);
     else if (!termination_awaits(c, aborted))
         client_on_server_lost(c, aborted, why);
@@ -289,7 +302,6 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
     c->tls_ctx = entry->tls;
     c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
     c->needs_tls = entry->needs_tls;
-    c->crowded = entry->crowded;
     c->route_mode = entry->route_mode;
     c->state = entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP;
     c->session.lease.ops = &lease_ops;
@@ -314,5 +326,6 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
         return NULL;
     }
     list_push_back(&w->clients, &c->all);
+    admit_connection(c, entry->exempt);
     return c;
 }

@@ -15,6 +15,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
+#include "proxy/client/login/login.h"
 #include "proxy/client/own/hangup.h"
 #include "proxy/client/request/idle_move.h"
 #include "proxy/client/own/own_answers.h"
@@ -185,6 +186,10 @@ static void look(struct client *c, usec_t now)
     if (c->state < CLIENT_READY && c->deadline && now > c->deadline) {
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "login took longer than client_login_timeout",
                      NULL);
+        return;
+    }
+    if (UNLIKELY(c->state == CLIENT_AUTH) && failure_delay_holds(c)) {
+        client_startup_resume(c);
         return;
     }
     if (!c->group || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ||

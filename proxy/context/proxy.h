@@ -37,8 +37,13 @@ struct successor;
 struct takeover;
 struct worker;
 
-/* CROWD: so many that come when the house is full are told so at a time in the way that their start-up needs. */
-enum { PROXY_WORKERS_MAX = 64, PROXY_CROWD_MAX = 256 };
+enum { PROXY_WORKERS_MAX = 64 };
+
+/* What the limits of the process left at the last measurement (daemon/resources.h). Relaxed; any thread reads it. */
+struct proxy_room {
+    _Atomic int64_t descriptors, memory_bytes;
+    _Atomic int64_t sessions; /* n_sessions at that time */
+};
 
 struct proxy {
     struct loop loop; /* the manager's */
@@ -72,8 +77,9 @@ struct proxy {
     int n_workers;
     struct worker *workers[PROXY_WORKERS_MAX];
     struct crypto_key mock_key; /* for users that do not exist */
-    _Atomic int64_t n_clients;  /* relaxed; admission against max_client_conn */
-    _Atomic int64_t n_crowd;    /* relaxed; came when these were there, and are about to be told */
+    _Atomic int64_t n_clients;  /* relaxed; all client connections */
+    _Atomic int64_t n_sessions; /* relaxed; those that count against max_client_conn */
+    struct proxy_room room;
     _Atomic uint64_t
         defaults; /* relaxed; counts ALTER ROLE, DATABASE and SYSTEM: older servers wait for the news (roles.h) */
     /* Tests only, before the workers start: reads share a connection without a history of short calls. */
@@ -99,9 +105,9 @@ struct proxy {
 };
 
 /* Any thread. */
-static inline void proxy_count_client(struct proxy *p, bool crowded, int by)
+static inline void proxy_count_client(struct proxy *p, int by)
 {
-    atomic_fetch_add_explicit(crowded ? &p->n_crowd : &p->n_clients, by, memory_order_relaxed);
+    atomic_fetch_add_explicit(&p->n_clients, by, memory_order_relaxed);
 }
 
 /* Runs fn on every worker's thread to fill a table of these columns. Then runs done on the manager's

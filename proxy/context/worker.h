@@ -86,9 +86,13 @@ struct worker {
     usec_t fresh_due;
     struct prng prng;
     struct list clients;
-    struct list terminated; /* clients that wait for a decision of termination.h */
-    struct list cancels;    /* cancel requests under way to nodes (cancel.c) */
-    struct client **slots;  /* by cancel-key slot */
+    /* Clients that have not authenticated, the longest silent first (client/own/admit.h). */
+    struct list logins;
+    uint64_t logins_dropped; /* since the last log line */
+    usec_t logins_log_at;    /* no further line before this time */
+    struct list terminated;  /* clients that wait for a decision of termination.h */
+    struct list cancels;     /* cancel requests under way to nodes (cancel.c) */
+    struct client **slots;   /* by cancel-key slot */
     uint32_t n_slots, next_slot;
     uint64_t serial;     /* of the last client or server; see worker_serial */
     uint64_t statements; /* prepared on servers so far */

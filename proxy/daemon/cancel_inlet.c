@@ -27,7 +27,7 @@ static void on_message(uv_poll_t *h, int status, int events)
     if (rc == ERR_EOF || rc == ERR_IO)
         uv_poll_stop(h);
     for (int i = 0; rc == 0 && i < m.n_fds; i++) {
-        proxy_count_client(in->proxy, false, 1);
+        proxy_count_client(in->proxy, 1);
         worker_give_client(in->proxy->workers[0], m.fds[i], &(struct client_entry){0});
     }
 }

@@ -28,6 +28,7 @@ enum {
     SOCKETS_MAX = 64,
     BACKLOG = 1024,
     ACCEPT_MAX = 64,
+    DESCRIPTORS_KEPT = 16,
     WANTS_MAX = 2 * CONF_LISTENS_MAX + 1,
     PLACE_MAX = TOPO_HOST_MAX + 16
 };
@@ -112,17 +113,23 @@ static struct worker *least_loaded(const struct proxy *p)
     return best;
 }
 
-/* One by one it is told to each who comes when the house is full, once it can hear it (startup_packet.c). To a crowd it is said at
- * once, which a client that asks for TLS first does not understand. */
+/* The kernel gives out the lowest free descriptor. The last ones are kept for server connections, probes and accept() itself. */
+static bool lacks_descriptors(const struct proxy *p, int fd)
+{
+    return fd >=
+           atomic_load_explicit(&p->room.descriptors, memory_order_relaxed) - DESCRIPTORS_KEPT;
+}
+
+/* A client that asks for TLS first does not understand this answer. All other refusals wait for the start-up packet. */
 static void refuse(int fd)
 {
     uint8_t out[ERRRESP_SIZE_MAX];
     struct writer w = writer_of(out, sizeof(out));
-    errresp_write(&w,
-                  &(struct errresp){
-                      .code = ERRRESP_TOO_MANY_CONNECTIONS,
-                      .message = "no more connections allowed (max_client_conn)",
-                      .hint = "Raise max_client_conn, or close connections that are not needed."});
+    errresp_write(
+        &w, &(struct errresp){
+                .code = ERRRESP_TOO_MANY_CONNECTIONS,
+                .message = "no more connections allowed (open files)",
+                .hint = "Raise LimitNOFILE of tanist, or close connections that are not needed."});
     (void)!send(fd, out, w.n, MSG_NOSIGNAL | MSG_DONTWAIT);
     close(fd);
 }
@@ -150,14 +157,12 @@ static bool accept_one(struct sock *s)
     }
     const bool admin = is_local_admin(s, fd);
     /* The control socket stays open to its owner when the house is full. */
-    const bool full = atomic_load_explicit(&p->n_clients, memory_order_relaxed) >=
-                          s->w->conf->tanist.max_client_conn &&
-                      !(admin && s->door.control);
-    if (full && atomic_load_explicit(&p->n_crowd, memory_order_relaxed) >= PROXY_CROWD_MAX) {
+    const bool exempt = admin && s->door.control;
+    if (!exempt && lacks_descriptors(p, fd)) {
         refuse(fd);
         return true;
     }
-    proxy_count_client(p, full, 1);
+    proxy_count_client(p, 1);
     worker_give_client(least_loaded(p), fd,
                        &(struct client_entry){
                            .tls = s->door.tls,
@@ -165,7 +170,7 @@ static bool accept_one(struct sock *s)
                            .needs_tls = s->door.needs_tls,
                            .local_admin = admin,
                            .forwarded = networks_have(s->door.proxies, (struct sockaddr *)&from),
-                           .crowded = full});
+                           .exempt = exempt});
     return true;
 }
 

@@ -26,6 +26,7 @@
 #include "listener.h"
 #include "proxy/client/request/members.h"
 #include "reload.h"
+#include "resources.h"
 #include "service.h"
 #include "stop.h"
 #include "successor.h"
@@ -98,6 +99,7 @@ static void on_tick(uv_timer_t *t)
     struct proxy *p = t->data;
     manager_check_writes(p->manager);
     catalogs_tick(p->catalogs);
+    resources_measure(p);
     test_switches_tick(p);
 }
 
@@ -275,6 +277,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
     p->reloaded_at = clock_wall();
     log_set_level((enum log_level)c->tanist.log_level);
     log_set_format((enum log_format)c->tanist.log_format);
+    resources_init(p);
     if (proxy_init(p, &e) < 0) {
         /* Half a daemon has nothing to hand back in order: the process ends here. */
         log_error("daemon.failed", "cannot start: %s", e.text);
@@ -283,6 +286,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
     drop_heritage(p);
     watch_signals(p);
     manager_start(p->manager);
+    resources_measure(p);
     if (p->takeover)
         takeover_start(p->takeover, p);
     else

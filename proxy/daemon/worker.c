@@ -7,6 +7,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/admin/control.h"
+#include "proxy/core/admission.h"
+#include "proxy/client/own/admit.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/pool/cancel.h"
@@ -126,6 +128,7 @@ static void on_janitor(uv_timer_t *t)
         permit_tick(w, i, now);
     }
     client_timeouts_tick(w, now);
+    admit_tick(w);
     spread_tick(w);
     vacate_tick(w, now);
     if (now - w->last_budgets > USEC_PER_SEC) {
@@ -150,7 +153,7 @@ struct arrival {
 static void forget_arrival(struct worker *w, const struct arrival *a)
 {
     atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
-    proxy_count_client(w->proxy, a->entry.crowded, -1);
+    proxy_count_client(w->proxy, -1);
     tls_ctx_unref(a->entry.tls);
 }
 
@@ -212,7 +215,7 @@ void worker_give_client(struct worker *w, int fd, const struct client_entry *ent
 
 void worker_give_session(struct worker *w, int fd, uint8_t *session, size_t n)
 {
-    proxy_count_client(w->proxy, false, 1);
+    proxy_count_client(w->proxy, 1);
     give(w, &(struct arrival){.fd = fd, .session = session, .n = n});
 }
 
@@ -258,6 +261,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     config_ref(w->conf);
     prng_init(&w->prng, seed);
     list_init(&w->clients);
+    list_init(&w->logins);
     list_init(&w->terminated);
     list_init(&w->pools);
     list_init(&w->vacates);
@@ -270,8 +274,9 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
         list_init(&w->fresh[i]);
     spread_init(w);
     rule_states_init(w);
+    /* Logins that were closed for new ones keep their objects until the loop next waits. */
     slab_init(&w->client_slab, "clients", sizeof(struct client),
-              (size_t)p->conf->tanist.max_client_conn + PROXY_CROWD_MAX);
+              2 * ((size_t)p->conf->tanist.max_client_conn + ADMISSION_LOGINS_EXTRA));
     slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
     slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->client_slab.max);
     slab_init(&w->begin_slab, "transactions", sizeof(struct begin_text), w->client_slab.max);

@@ -12,6 +12,7 @@
 #include "proxy/core/session/signature.h"
 #include "proxy/net/inbuf.h"
 #include "prepared.h"
+#include "proxy/core/login_order.h"
 #include "server_identity.h"
 #include "proxy/net/stream.h"
 #include "proxy/wire/startup.h"
@@ -87,8 +88,9 @@ struct server {
     int64_t server;      /* likewise: topo_node.server */
     usec_t fresh_at;     /* likewise, of a replica; USEC_NEVER: it was the primary */
     enum server_identity identity;
-    uint8_t misses;  /* logins that reached another server */
-    uint32_t key_no; /* of the key that it logged in with: struct group_role */
+    enum login_order order; /* of the messages of its login */
+    uint8_t misses;         /* logins that reached another server */
+    uint32_t key_no;        /* of the key that it logged in with: struct group_role */
     uint64_t
         written_by; /* serial of the client that wrote last, so whose currval() it has; 0: none */
     uint64_t noted_by; /* serial of the client whose notifications may be under way; 0: anybody's */

@@ -42,6 +42,15 @@ static int node_tls_mode(const struct server *s)
     return mode < TLS_REQUIRE && binding_setting(s) == BINDING_REQUIRE ? TLS_REQUIRE : mode;
 }
 
+static void forget_scram(struct server *s)
+{
+    if (!s->scram)
+        return;
+    scram_client_wipe(s->scram);
+    free(s->scram);
+    s->scram = NULL;
+}
+
 static void send_startup(struct server *s)
 {
     uint8_t out[OUT_MAX];
@@ -54,6 +63,10 @@ static void send_startup(struct server *s)
         startup_write(&w, STARTUP_MINOR, pairs, 2);
     BUG_ON(w.bad);
     s->state = SERVER_LOGIN;
+    /* This may be a second attempt on a new connection. */
+    forget_scram(s);
+    s->identity = IDENTITY_NOT_ASKED;
+    s->order = ORDER_STARTED;
     s->key_no = s->pool->group->role.key_no;
     stream_send(&s->st, out, w.n);
 }
@@ -179,6 +192,9 @@ static void on_tls_answer(struct server *s, uint8_t answer)
         stream_start_tls(&s->st, tls);
     } else if (answer == 'N' && mode <= TLS_PREFER) {
         send_startup(s);
+    } else if (answer != 'N') {
+        /* The text of an error is not read: before TLS, anybody could have sent it. */
+        fail(s, ERR_AUTH, "08001", "node answered the request for TLS with an error; see its log");
     } else {
         fail(s, ERR_AUTH, "08001", "node does not offer TLS, which server_tls requires");
     }
@@ -251,10 +267,7 @@ static void on_auth_scram(struct server *s, const struct msg_auth *a)
     uint8_t final[SCRAM_MSG_MAX], out[OUT_MAX];
     struct writer wf = writer_of(final, sizeof(final)), w = writer_of(out, sizeof(out));
     struct err e = {0};
-    if (!s->scram) {
-        fail(s, ERR_PROTO, "08P01", "node sent SCRAM out of order");
-        return;
-    }
+    BUG_ON(!s->scram);
     int rc;
     if (a->code == AUTH_SASL_CONTINUE)
         rc = scram_client_final(s->scram, a->rest, &wf, &e);
@@ -374,11 +387,7 @@ static void on_other_server(struct server *s)
 static void on_ready_for_query(struct server *s)
 {
     inbuf_free(&s->in);
-    if (s->scram) {
-        scram_client_wipe(s->scram);
-        free(s->scram);
-        s->scram = NULL;
-    }
+    forget_scram(s);
     if (s->identity == IDENTITY_NOT_ASKED)
         server_identity_ask(s);
     else if (s->identity == IDENTITY_CONFIRMED)
@@ -454,6 +463,12 @@ void server_login_on_bytes(struct server *s)
         }
         if (r == FRAME_MORE || n - at < f.total)
             break;
+        s->order = login_order_next(s->order, f.type, buf + at + FRAME_HEADER, f.body_len);
+        /* A node that reads nothing could make the answers to its requests pile up. */
+        if (s->order == ORDER_VIOLATED || stream_kept(&s->st) > STREAM_HIGH) {
+            fail(s, ERR_PROTO, "08P01", "node sent an unexpected message during login");
+            return;
+        }
         if (f.type == 'Z') {
             on_ready_for_query(s); /* it may belong to another worker now */
             return;

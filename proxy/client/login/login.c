@@ -20,6 +20,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/session/listen/listen.h"
+#include "proxy/client/own/admit.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "home_server.h"
@@ -129,6 +130,8 @@ void client_login_enter(struct client *c)
         return;
     }
     failure_delay_on_success(c);
+    if (!admit_session(c))
+        return;
     if (l->console) {
         enter_console(c);
         return;

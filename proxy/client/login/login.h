@@ -56,7 +56,7 @@ struct login {
     uint8_t salt[MD5AUTH_SALT];
     char rule[96]; /* "FILE:LINE" of the rule that chose the method, for the log; empty: none */
     struct login_delay delay;
-    struct params params; /* not zeroed: params_init */
+    struct params params; /* allocated only as far as its len */
 };
 
 /* login_rules.c: sets login.method and begins the authentication, or refuses the client. */
@@ -86,6 +86,9 @@ const struct database_conf *client_login_database(const struct client *c);
 
 /* startup_packet.c: reads from the socket of a client that has not logged in. */
 void client_startup_on_bytes(struct client *c);
+/* startup_packet.c: handles the input that the login has kept, without reading. It uses the worker's buffer, so no other read may
+ * be in progress. */
+void client_startup_resume(struct client *c);
 
 /* authentication.c: the answer to auth_fetch. verifier is NULL if there is no such role. */
 void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e);

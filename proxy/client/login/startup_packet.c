@@ -1,4 +1,5 @@
 /* From the first byte: SSLRequest, cancel requests, the start-up packet. */
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -6,6 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/net/forwarded.h"
 #include "proxy/net/tls.h"
@@ -15,33 +17,55 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/startup.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/own/admit.h"
 #include "proxy/client/request/cancel_request.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/hangup.h"
 #include "login.h"
 #include "proxy/client/own/own_answers.h"
 
-enum { OUT_MAX = 12 * 1024 };
+/* INPUT_MAX bounds what a client may send ahead while its login waits. */
+enum { OUT_MAX = 12 * 1024, INPUT_MAX = 2 * LOGIN_MESSAGE_MAX };
+static_assert(INPUT_MAX + LOGIN_MESSAGE_MAX <= WORKER_BUF, "kept input and one read fit");
 
 /* What a parameter says itself counts for more than "options". */
-static bool take_params(struct client *c, const struct startup *s)
+static bool take_params(struct client *c, const struct startup *s, struct params *params)
 {
     struct err e = {0};
     uint32_t at = 0;
     const char *name, *value, *options = startup_get(s, "options");
-    params_init(&c->login->params);
-    int rc = options ? params_set_options(&c->login->params, options, &e) : 0;
+    params_init(params);
+    int rc = options ? params_set_options(params, options, &e) : 0;
     while (rc == 0 && startup_next(s, &at, &name, &value)) {
         if (strcmp(name, "user") == 0 || strcmp(name, "database") == 0 ||
             startup_is_pq_option(name) || strcmp(name, "replication") == 0 ||
             strcmp(name, "options") == 0)
             continue;
-        rc = params_set(&c->login->params, name, value, &e);
+        rc = params_set(params, name, value, &e);
     }
     if (rc < 0)
         client_fatal(c, rc == ERR_INVALID ? ERRRESP_SYNTAX_ERROR : ERRRESP_INVALID_PARAMETER_VALUE,
                      e.text, NULL);
     return rc == 0;
+}
+
+/* Makes client.login. Returns false if the client was refused. */
+static bool make_login(struct client *c, const struct startup *s)
+{
+    struct params params;
+    if (!take_params(c, s, &params))
+        return false;
+    const char *app = params_get(&params, "application_name");
+    /* Most of a set of parameters is unused, and thousands of logins may be unfinished. */
+    const size_t head = offsetof(struct login, params),
+                 used = offsetof(struct params, kv) + params.len;
+    c->login = calloc(1, head + used + 1);
+    if (!c->login || (app && !client_set_names(c, c->user, c->database, app))) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+        return false;
+    }
+    memcpy(&c->login->params, &params, used);
+    return true;
 }
 
 /* Returns true if the login was refused, because another member may serve the client better.
@@ -79,12 +103,8 @@ static void on_startup(struct client *c, const struct startup *s)
 {
     const char *user = startup_get(s, "user"), *database = startup_get(s, "database"),
                *replication = startup_get(s, "replication");
-    if (c->crowded) {
-        client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS,
-                     "no more connections allowed (max_client_conn)",
-                     "Raise max_client_conn, or close connections that are not needed.");
+    if (!admit_check(c))
         return;
-    }
     if (c->needs_tls && !c->st.tls) {
         client_fatal(c, ERRRESP_INVALID_AUTHORIZATION, "this port requires TLS",
                      "Connect with sslmode=require.");
@@ -115,19 +135,8 @@ static void on_startup(struct client *c, const struct startup *s)
         return;
     }
     c->replication = (uint8_t)kind;
-    c->login = malloc(sizeof(*c->login));
-    if (!c->login) {
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+    if (!make_login(c, s))
         return;
-    }
-    memset(c->login, 0, offsetof(struct login, params));
-    if (!take_params(c, s))
-        return;
-    const char *app = params_get(&c->login->params, "application_name");
-    if (app && !client_set_names(c, c->user, c->database, app)) {
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
-        return;
-    }
     c->minor = (uint8_t)(s->minor < STARTUP_MINOR ? s->minor : STARTUP_MINOR);
     if (c->minor >= 2)
         c->key_len = CLIENT_KEY_MAX;
@@ -282,6 +291,41 @@ static bool read_forwarded(struct client *c)
     return false;
 }
 
+/* Handles the complete messages at p. Returns the bytes used. The client may be closed afterwards. */
+static size_t use_messages(struct client *c, const uint8_t *p, size_t n)
+{
+    size_t used = 0;
+    while (used < n && (c->state == CLIENT_STARTUP || c->state == CLIENT_AUTH)) {
+        const size_t one = c->state == CLIENT_STARTUP ? on_first_packet(c, p + used, n - used)
+                                                      : client_auth_message(c, p + used, n - used);
+        if (one == 0)
+            break;
+        used += one;
+        admit_progress(c);
+    }
+    return used;
+}
+
+/* The worker's buffer has `got` new bytes behind room for client.in. A login keeps only the bytes that it has not used yet. */
+static void use_input(struct client *c, size_t got)
+{
+    uint8_t *buf = c->w->buf;
+    const size_t had = c->in.n;
+    if (had > 0) {
+        memcpy(buf, c->in.p, had);
+        crypto_wipe(c->in.p, had);
+        c->in.n = 0;
+    }
+    const size_t n = had + got, used = use_messages(c, buf, n);
+    const bool kept = c->state == CLIENT_CLOSED || inbuf_keep(&c->in, buf + used, n - used);
+    /* The input may hold a password. */
+    crypto_wipe(buf, n);
+    if (!kept)
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+    else if (c->state >= CLIENT_READY && c->in.n > 0)
+        client_wake(c);
+}
+
 void client_startup_on_bytes(struct client *c)
 {
     struct err e = {0};
@@ -291,36 +335,22 @@ void client_startup_on_bytes(struct client *c)
         begin_tls(c, true);
         return;
     }
-    uint8_t *at = inbuf_room(&c->in, LOGIN_MESSAGE_MAX);
-    const long got = at && c->in.n < 2 * LOGIN_MESSAGE_MAX
-                         ? stream_recv(&c->st, at, LOGIN_MESSAGE_MAX, &e)
-                         : ERR_LIMIT;
-    if (got == ERR_AGAIN)
-        return;
-    if (got == ERR_LIMIT) {
+    if (c->in.n >= INPUT_MAX) {
         client_close(c, "too much data before the login ended");
         return;
     }
+    const long got = stream_recv(&c->st, c->w->buf + c->in.n, LOGIN_MESSAGE_MAX, &e);
+    if (got == ERR_AGAIN)
+        return;
     if (got <= 0) {
         hangup_notice(c, "client closed the connection during login");
         return;
     }
-    c->in.n += (size_t)got;
-    size_t used = 0;
-    while (c->in.n > used) {
-        size_t n = 0;
-        if (c->state == CLIENT_STARTUP)
-            n = on_first_packet(c, c->in.p + used, c->in.n - used);
-        else if (c->state == CLIENT_AUTH)
-            n = client_auth_message(c, c->in.p + used, c->in.n - used);
-        if (c->state == CLIENT_CLOSED)
-            return;
-        if (n == 0)
-            break;
-        used += n;
-    }
-    if (!inbuf_keep(&c->in, c->in.p ? c->in.p + used : NULL, c->in.n - used))
-        client_close(c, "no memory");
-    else if (c->state >= CLIENT_READY && c->in.n > 0)
-        client_wake(c);
+    use_input(c, (size_t)got);
+}
+
+void client_startup_resume(struct client *c)
+{
+    BUG_ON(c->state >= CLIENT_READY || c->in.n > WORKER_BUF);
+    use_input(c, 0);
 }

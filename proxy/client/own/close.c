@@ -68,6 +68,9 @@ void client_close(struct client *c, const char *why)
     client_request_end(c);
     inbuf_free(&c->notes);
     session_free(&c->session);
+    /* The input of a login may hold a password. */
+    if (c->login && c->in.n > 0)
+        crypto_wipe(c->in.p, c->in.n);
     inbuf_free(&c->in);
     client_begin_forget(c);
     free(c->doubt);
@@ -83,6 +86,10 @@ void client_close(struct client *c, const char *why)
     list_remove(&w->clients, &c->all);
     w->slots[c->slot] = NULL;
     atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
-    proxy_count_client(w->proxy, c->crowded, -1);
+    if (list_linked(&c->in_logins))
+        list_remove(&w->logins, &c->in_logins);
+    else
+        atomic_fetch_sub_explicit(&w->proxy->n_sessions, 1, memory_order_relaxed);
+    proxy_count_client(w->proxy, -1);
     loop_defer_free(&w->loop, &c->grave);
 }

@@ -479,6 +479,7 @@ static void after_scan(struct chunk *k)
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
     struct chunk k = {.s = c->session.server, .c = c, .g = &c->w->gather, .p = p, .n = n};
+    k.continues = k.s->forward_left > 0;
     gather_begin(k.g, &c->st);
     scan(&k);
     if (!k.dead && ends_share(&k))

@@ -28,6 +28,8 @@ struct chunk {
     bool unsynced; /* ready, but its commit was not waited for */
     bool changed;  /* a statement prepared again has another result than the client was told */
     bool dead;     /* the server is gone; nothing may be touched */
+    /* It begins with the rest of a message. */
+    bool continues;
 };
 
 /* The batch runs again elsewhere. */

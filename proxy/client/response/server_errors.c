@@ -286,6 +286,9 @@ void reply_out_of_step(struct chunk *k, uint8_t type)
     struct err e;
     err_set(&e, ERR_PROTO, "server sent message '%c' out of order", type);
     log_error("server.protocol", "node %s: %s", k->s->pool->name, e.text);
+    /* The client needs the end of the message that it has begun to read. */
+    if (k->continues)
+        gather_flush(k->g);
     gather_drop(k->g);
     k->dead = true;
     batch_failed(k->c->batch); /* whatever was dropped with it */

@@ -183,7 +183,6 @@ struct client {
     uint8_t replication;      /* enum relay_kind */
     uint8_t encryption_asked; /* so often */
     bool needs_tls;           /* the listener's port takes no others */
-    bool crowded;             /* there were max_client_conn clients already */
     bool async_counted;       /* among proxy->async_sessions */
     bool console_busy;        /* a command of it is being answered */
     char *names;              /* what these point into */
@@ -197,6 +196,7 @@ struct client {
     struct termination termination;
     struct hangup hangup;
     struct list_node all;
+    struct list_node in_logins; /* linked until it counts as a session */
     struct loop_free grave;
 };
 

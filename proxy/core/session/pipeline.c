@@ -151,7 +151,8 @@ static enum pl_verdict reply_setup(struct pipeline *p, uint8_t type, struct pl_e
 enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry *done)
 {
     done->kind = PL_NONE;
-    if (p->n == 0)
+    /* The messages of a login answer no request. A driver might answer one with its password. */
+    if (p->n == 0 || type == 'R' || type == 'K' || type == 'v')
         return PL_BROKEN;
     const uint8_t head = at(p, 0)->kind;
     if (p->skipping && (type != 'Z' || !is_sync(head)))

@@ -1,0 +1,36 @@
+#include "admission.h"
+
+#include "replication/base/bug.h"
+
+static int64_t lesser(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Sessions and logins may each use half of the memory above the reserve. */
+static int64_t fitting_memory(const struct admission *a, int64_t bytes_each)
+{
+    const int64_t spare = a->memory_bytes - ADMISSION_RESERVE_BYTES;
+    return spare > 0 ? spare / 2 / bytes_each : 0;
+}
+
+enum admission_verdict admission_of_session(const struct admission *a)
+{
+    if (a->sessions >= a->max_client_conn)
+        return ADMISSION_FULL;
+    const int64_t more = fitting_memory(a, ADMISSION_SESSION_BYTES);
+    return more > 0 && a->sessions < a->sessions_measured + more ? ADMISSION_OK
+                                                                 : ADMISSION_NO_MEMORY;
+}
+
+bool admission_drops_login(const struct admission *a, int64_t own_logins)
+{
+    BUG_ON(a->workers < 1);
+    const int64_t by_setting = a->max_client_conn + ADMISSION_LOGINS_EXTRA - a->sessions;
+    /* The other half is for server connections and the manager. */
+    const int64_t by_descriptors = (a->descriptors - a->sessions) / 2;
+    const int64_t room =
+        lesser(lesser(by_setting, by_descriptors), fitting_memory(a, ADMISSION_LOGIN_BYTES));
+    /* A worker below its share keeps its logins: they are newer than those of the workers above it. */
+    return a->logins > room && own_logins > room / a->workers && own_logins > ADMISSION_LOGINS_MIN;
+}

@@ -1,0 +1,43 @@
+/* How many sessions and unfinished logins the process has room for. Pure.
+ *
+ * A connection is a login until it has authenticated, and a session from then on. Only sessions count against max_client_conn, so
+ * connections that never authenticate cannot keep others out. Logins share what the sessions leave. */
+#ifndef TANIST_CORE_ADMISSION_H
+#define TANIST_CORE_ADMISSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    /* Logins beyond max_client_conn. A client can read its refusal only after its start-up packet, and cancel requests are logins. */
+    ADMISSION_LOGINS_EXTRA = 256,
+    /* Logins that each worker keeps when descriptors or memory are short, for the same reasons. */
+    ADMISSION_LOGINS_MIN = 8,
+    /* Memory that no connection gets: libuv, uthash and the manager end the process when an allocation fails. */
+    ADMISSION_RESERVE_BYTES = 16 * 1024 * 1024,
+    /* The worst case of a login is a TLS handshake with the longest messages that OpenSSL accepts. */
+    ADMISSION_LOGIN_BYTES = 256 * 1024,
+    ADMISSION_SESSION_BYTES = 64 * 1024
+};
+
+/* The value of a resource without a limit. */
+#define ADMISSION_UNLIMITED (INT64_MAX / 2)
+
+struct admission {
+    int64_t max_client_conn;
+    int64_t workers;
+    int64_t sessions, logins; /* of the process, now */
+    int64_t descriptors;      /* RLIMIT_NOFILE */
+    /* Bytes that could still be allocated at the last measurement, and the sessions at that time. */
+    int64_t memory_bytes, sessions_measured;
+};
+
+enum admission_verdict { ADMISSION_OK = 0, ADMISSION_FULL, ADMISSION_NO_MEMORY };
+
+/* Returns whether one more session fits, or why not. */
+enum admission_verdict admission_of_session(const struct admission *a);
+
+/* Returns true if a worker that has own_logins of all logins must close one of them. */
+bool admission_drops_login(const struct admission *a, int64_t own_logins);
+
+#endif
