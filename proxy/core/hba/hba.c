@@ -31,7 +31,7 @@ void hba_unref(struct hba *h)
         free(b);
     }
     hba_regex_free(h->regexes);
-    free(h->filters);
+    free(h->indexes);
     free(h->entries);
     free(h->maps);
     free(h);
@@ -65,21 +65,23 @@ static const char *copy_file_name(struct hba *h, const char *file, const char *p
     return previous && strcmp(file, previous) == 0 ? previous : hba_copy(h, file);
 }
 
-int hba_append_rule(struct hba *h, const struct hba_entry *entry, const struct hba_filter *filter,
-                    struct err *e)
+int hba_append_rule(struct hba *h, const struct hba_entry *entry, struct err *e)
 {
-    const int n = h->n_entries;
+    const int n = h->n_entries, position = n % HBA_INDEX_RULES;
     BUG_ON(!entry->rule.file);
     if (n == HBA_LINES_MAX)
         return err_set(e, ERR_LIMIT, "there are more than %d rules", HBA_LINES_MAX);
     const char *file = copy_file_name(h, entry->rule.file, n ? h->entries[n - 1].rule.file : NULL);
-    struct hba_filter *filters = with_room(h->filters, n, sizeof(*filters));
     struct hba_entry *entries = with_room(h->entries, n, sizeof(*entries));
-    h->filters = filters ? filters : h->filters;
+    struct hba_index *indexes =
+        position ? h->indexes : with_room(h->indexes, n / HBA_INDEX_RULES, sizeof(*indexes));
     h->entries = entries ? entries : h->entries;
-    if (!file || !filters || !entries)
+    h->indexes = indexes ? indexes : h->indexes;
+    if (!file || !entries || !indexes)
         return err_set(e, ERR_NOMEM, "out of memory");
-    filters[n] = *filter;
+    if (position == 0)
+        memset(&indexes[n / HBA_INDEX_RULES], 0, sizeof(*indexes));
+    hba_index_add(&indexes[n / HBA_INDEX_RULES], position, entry);
     entries[n] = *entry;
     entries[n].rule.file = file;
     h->n_entries++;

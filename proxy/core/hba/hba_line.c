@@ -68,7 +68,6 @@ struct reading {
     const char *unsupported;
     struct strbuf text;
     struct hba_entry entry;
-    struct hba_filter filter;
 };
 
 static void free_word(struct hba_word *w)
@@ -202,16 +201,6 @@ static int compile_name(struct reading *r, struct hba_name *name, bool capture)
     return 0;
 }
 
-static void add_to_filter(struct hba_filter *f, const struct hba_name *name, enum column column)
-{
-    if (column == COLUMN_DATABASE)
-        f->databases |= name->kind == HBA_NAME_LITERAL ? hba_database_bit(name->text) : UINT32_MAX;
-    else if (name->kind == HBA_NAME_GROUP && !name->maybe_literal)
-        f->users |= hba_user_bit(name->text + 1) | HBA_ANY_GROUP;
-    else
-        f->users |= name->kind == HBA_NAME_LITERAL ? hba_user_bit(name->text) : UINT64_MAX;
-}
-
 static int read_names(struct reading *r, enum column column, struct hba_names *out)
 {
     const int n = next_field(r, column == COLUMN_DATABASE ? "database" : "user");
@@ -225,7 +214,6 @@ static int read_names(struct reading *r, enum column column, struct hba_names *o
         int rc = read_name(r, &words[i], column, &names[i]);
         if (rc != 0 || (rc = compile_name(r, &names[i], false)) != 0)
             return rc;
-        add_to_filter(&r->filter, &names[i], column);
     }
     *out = (struct hba_names){names, n};
     return 0;
@@ -241,7 +229,7 @@ static int read_type(struct reading *r)
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
         if (strcmp(w->text, types[i].name) == 0) {
             r->type = types[i].name;
-            r->filter.via = types[i].via;
+            r->entry.via = types[i].via;
             return 0;
         }
     return line_invalid(r, "invalid connection type; write local, host, hostssl or hostnossl");
@@ -269,8 +257,8 @@ static int read_mask(struct reading *r, enum hba_family family, const char *bits
 
 static int read_address(struct reading *r)
 {
-    struct hba_filter *f = &r->filter;
-    struct hba_address network, mask = {0};
+    static const uint8_t no_bits[sizeof(r->entry.mask.bytes)];
+    struct hba_address network;
     const struct hba_word *w = next_word(r, "address");
     if (!w)
         return ERR_INVALID;
@@ -292,11 +280,10 @@ static int read_address(struct reading *r)
         r->unsupported = "host names are not supported; write the address, as in 192.0.2.7/32";
         return 0;
     }
-    const int rc = read_mask(r, network.family, *slash ? slash + 1 : NULL, &mask);
-    f->via &= network.family == HBA_IPV4 ? HBA_VIA_IPV4 : HBA_VIA_IPV6;
-    memcpy(f->network, network.bytes, sizeof(f->network));
-    memcpy(f->mask, mask.bytes, sizeof(f->mask));
-    r->entry.rule.by_address = (f->mask[0] | f->mask[1]) != 0;
+    const int rc = read_mask(r, network.family, *slash ? slash + 1 : NULL, &r->entry.mask);
+    r->entry.network = network;
+    r->entry.via &= network.family == HBA_IPV4 ? HBA_VIA_IPV4 : HBA_VIA_IPV6;
+    r->entry.rule.by_address = memcmp(r->entry.mask.bytes, no_bits, sizeof(no_bits)) != 0;
     return rc;
 }
 
@@ -420,8 +407,8 @@ int hba_line_add_rule(struct hba *h, struct hba_line *l, struct err *e)
         return rc;
     rule->file = l->file;
     rule->line = l->line;
-    rule->unsupported = r.filter.via ? r.unsupported : NULL;
-    return hba_append_rule(h, &r.entry, &r.filter, e);
+    rule->unsupported = r.entry.via ? r.unsupported : NULL;
+    return hba_append_rule(h, &r.entry, e);
 }
 
 int hba_line_add_mapping(struct hba *h, struct hba_line *l, struct err *e)

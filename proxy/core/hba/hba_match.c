@@ -107,7 +107,7 @@ static bool interface_has(const struct hba_interface *i, const struct hba_addres
 static enum answer match_hosts(struct matching *m, enum hba_hosts hosts)
 {
     const struct hba_login *login = m->login;
-    if (hosts == HBA_HOSTS_FILTER)
+    if (hosts == HBA_HOSTS_ANY)
         return ANSWER_YES;
     if (hosts == HBA_HOSTS_LOOPBACK)
         return answer_of(is_loopback(&login->address));
@@ -139,30 +139,6 @@ static enum answer match_entry(struct matching *m, const struct hba_entry *entry
     return a;
 }
 
-/* The bits of a login, to compare with those of the rules; mask is not used. */
-static struct hba_filter filter_of_login(const struct hba_login *login)
-{
-    struct hba_filter f = {.users = hba_user_bit(login->user),
-                           .databases = hba_database_bit(login->database),
-                           .via = HBA_VIA_UNIX};
-    if (login->address.family != HBA_UNIX)
-        f.via = (uint32_t)(login->address.family == HBA_IPV4 ? HBA_VIA_IPV4 : HBA_VIA_IPV6) &
-                (uint32_t)(login->tls ? HBA_VIA_TLS : HBA_VIA_PLAIN);
-    if (!login->roles)
-        f.users |= HBA_ANY_GROUP;
-    for (int i = 0; login->roles && i < login->roles->n; i++)
-        f.users |= hba_user_bit(login->roles->names[i]);
-    memcpy(f.network, login->address.bytes, sizeof(f.network));
-    return f;
-}
-
-static bool passes_filter(const struct hba_filter *rule, const struct hba_filter *login)
-{
-    return (rule->users & login->users) && (rule->databases & login->databases) &&
-           !((rule->network[0] ^ login->network[0]) & rule->mask[0]) &&
-           !((rule->network[1] ^ login->network[1]) & rule->mask[1]) && (rule->via & login->via);
-}
-
 /* Completes the result for a line whose answer is not ANSWER_NO. */
 static void set_outcome(struct hba_result *r, const struct matching *m, enum answer a,
                         const char *unsupported)
@@ -182,19 +158,21 @@ struct hba_result hba_match(const struct hba *h, const struct hba_login *login)
 {
     BUG_ON(!login->user);
     BUG_ON(!login->database && !login->physical_replication);
-    const struct hba_filter bits = filter_of_login(login);
     struct matching m = {.login = login};
     struct hba_result r = {.outcome = HBA_NO_MATCH};
-    for (int i = 0; i < h->n_entries; i++) {
-        if (LIKELY(!passes_filter(&h->filters[i], &bits)))
-            continue;
-        const enum answer a = match_entry(&m, &h->entries[i]);
-        if (a == ANSWER_NO)
-            continue;
-        const struct hba_rule *rule = &h->entries[i].rule;
-        r = (struct hba_result){.file = rule->file, .line = rule->line, .rule = rule};
-        set_outcome(&r, &m, a, rule->unsupported);
-        break;
+    struct hba_index_key key;
+    hba_index_key_init(&key, login);
+    for (int first = 0; first < h->n_entries && !r.rule; first += HBA_INDEX_RULES) {
+        uint64_t candidates = hba_index_candidates(&h->indexes[first / HBA_INDEX_RULES], &key);
+        for (; candidates && !r.rule; candidates &= candidates - 1) {
+            const struct hba_entry *entry = &h->entries[first + __builtin_ctzll(candidates)];
+            const struct hba_rule *rule = &entry->rule;
+            const enum answer a = match_entry(&m, entry);
+            if (a == ANSWER_NO)
+                continue;
+            r = (struct hba_result){.file = rule->file, .line = rule->line, .rule = rule};
+            set_outcome(&r, &m, a, rule->unsupported);
+        }
     }
     hba_regex_memory_fini(&m.memory);
     return r;

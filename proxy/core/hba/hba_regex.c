@@ -9,16 +9,15 @@ enum {
     PATTERN_BYTES_MAX = 4096,
     /* The longest translation of an escape has four times its bytes. */
     TRANSLATED_BYTES_MAX = 4 * PATTERN_BYTES_MAX + 32,
-    PREFIX_BYTES_MAX = 32,
+    LITERAL_BYTES_MAX = 32,
     /* A client chooses the name, so one run must end within a fraction of a millisecond. */
     STEPS_MAX = 20000,
     HEAP_KB_MAX = 1024
 };
 
 struct hba_regex {
-    /* Every name that matches begins with the prefix, which is much cheaper to compare than a run. */
-    char prefix[PREFIX_BYTES_MAX];
-    size_t prefix_bytes;
+    /* Every name that matches contains this text. To search for it is much cheaper than a run. */
+    char required[LITERAL_BYTES_MAX];
     pcre2_code *code;
     pcre2_match_context *limits;
     struct hba_regex *next;
@@ -29,7 +28,10 @@ struct translation {
     struct strbuf out;
     int depth;
     int lookahead_depth; /* that of the outermost open lookahead; 0: none */
-    bool has_choice;     /* an alternative, or a quantifier that is not greedy */
+    bool has_choice;     /* an alternative, or a quantifier that is not greedy or follows a group */
+    /* The ordinary characters outside parentheses that came last, and the longest such text. */
+    char literal[LITERAL_BYTES_MAX], longest[LITERAL_BYTES_MAX];
+    size_t literal_bytes;
 };
 
 static bool is_digit(char c)
@@ -127,9 +129,34 @@ static bool translate_quantifier(struct translation *t)
     return *t->p != '+';
 }
 
+static void end_literal(struct translation *t)
+{
+    t->literal[t->literal_bytes] = '\0';
+    if (t->literal_bytes > strlen(t->longest))
+        memcpy(t->longest, t->literal, sizeof(t->longest));
+    t->literal_bytes = 0;
+}
+
+/* Looks at the part of the pattern that is about to be translated. */
+static void track_literal(struct translation *t)
+{
+    const bool escaped = *t->p == '\\';
+    const char c = t->p[escaped];
+    if (t->depth == 0 && (escaped ? !is_alnum(c) : !is_one_of(c, "^$.[()|*+?{"))) {
+        if (t->literal_bytes < LITERAL_BYTES_MAX - 1)
+            t->literal[t->literal_bytes++] = c;
+        return;
+    }
+    /* A quantifier makes the character before it optional. */
+    if (t->literal_bytes > 0 && is_one_of(c, "*?{"))
+        t->literal_bytes--;
+    end_literal(t);
+}
+
 static bool translate_next(struct translation *t)
 {
     const char c = *t->p;
+    track_literal(t);
     if (c == '\\')
         return translate_escape(t, false);
     if (c == '[')
@@ -140,7 +167,7 @@ static bool translate_next(struct translation *t)
         return translate_quantifier(t);
     if (c == ')' && t->depth-- == t->lookahead_depth)
         t->lookahead_depth = 0;
-    if (c == '|')
+    if (c == '|' || (c == ')' && is_one_of(t->p[1], "*+?{")))
         t->has_choice = true;
     if (c == '{')
         strbuf_addc(&t->out, '\\');
@@ -153,7 +180,7 @@ static int translate(struct translation *t, bool capture, struct err *e)
     if (strlen(t->p) > PATTERN_BYTES_MAX || strncmp(t->p, "***", 3) == 0)
         return ERR_REFUSED;
     strbuf_adds(&t->out, "(?:");
-    (void)copy_if_next(t, "(?i)");
+    const bool ignores_case = copy_if_next(t, "(?i)"), has_alternative = strchr(t->p, '|');
     while (*t->p && t->depth >= 0)
         if (!translate_next(t))
             return ERR_REFUSED;
@@ -161,18 +188,10 @@ static int translate(struct translation *t, bool capture, struct err *e)
         return err_set(e, ERR_INVALID, "invalid regular expression: parentheses are not balanced");
     strbuf_adds(&t->out, capture && t->has_choice ? ")(?C)" : ")");
     BUG_ON(t->out.truncated);
+    end_literal(t);
+    if (ignores_case || has_alternative)
+        t->longest[0] = '\0';
     return 0;
-}
-
-static void find_prefix(struct hba_regex *r, const char *pattern)
-{
-    if (*pattern != '^' || strchr(pattern, '|'))
-        return;
-    size_t n = strcspn(++pattern, "\\^$.[()*+?{");
-    if (n > 0 && is_one_of(pattern[n], "*?{"))
-        n--;
-    r->prefix_bytes = n < PREFIX_BYTES_MAX ? n : PREFIX_BYTES_MAX;
-    memcpy(r->prefix, pattern, r->prefix_bytes);
 }
 
 int hba_regex_compile(struct hba_regex **list, const char *pattern, bool capture, struct err *e)
@@ -201,7 +220,7 @@ int hba_regex_compile(struct hba_regex **list, const char *pattern, bool capture
         hba_regex_free(r);
         return err_set(e, ERR_INVALID, "invalid regular expression: %s", (const char *)message);
     }
-    find_prefix(r, pattern);
+    memcpy(r->required, t.longest, sizeof(r->required));
     r->next = *list;
     *list = r;
     return 0;
@@ -232,7 +251,7 @@ static int run_regex(const struct hba_regex *r, const char *name, struct hba_reg
 
 int hba_regex_test(const struct hba_regex *r, const char *name, struct hba_regex_memory *m)
 {
-    if (strncmp(name, r->prefix, r->prefix_bytes) != 0)
+    if (!strstr(name, r->required))
         return 0;
     return run_regex(r, name, m, r->limits);
 }
@@ -263,6 +282,8 @@ int hba_regex_capture(const struct hba_regex *r, const char *name, struct hba_re
 {
     uint32_t n_groups = 0;
     struct first_match first = {0};
+    if (!strstr(name, r->required))
+        return 0;
     pcre2_match_context *context = pcre2_match_context_copy(r->limits);
     if (!context)
         return ERR_NOMEM;

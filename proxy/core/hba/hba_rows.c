@@ -110,17 +110,16 @@ static int push_row(struct hba_line *l, const struct hba_server *server, const s
 static int add_unreadable_rule(struct hba *h, const struct hba_line *l, struct err *e)
 {
     static const struct hba_name any[] = {{.kind = HBA_NAME_ALL}, {.kind = HBA_NAME_REPLICATION}};
-    static const struct hba_filter everything = {
-        .users = UINT64_MAX, .databases = UINT32_MAX, .via = HBA_VIA_UNIX | HBA_VIA_TCP};
     const struct hba_entry entry = {.databases = {any, 2},
                                     .users = {any, 1},
+                                    .via = HBA_VIA_UNIX | HBA_VIA_TCP,
                                     .rule = {.file = l->file,
                                              .line = l->line,
                                              .text = "",
                                              .method = HBA_OTHER,
                                              .method_name = "unknown",
                                              .unsupported = unreadable}};
-    return hba_append_rule(h, &entry, &everything, e);
+    return hba_append_rule(h, &entry, e);
 }
 
 int hba_add_row(struct hba *h, const struct hba_server *server, const struct hba_row *row,
