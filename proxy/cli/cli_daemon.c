@@ -16,6 +16,7 @@
 #include "replication/service/node_check.h"
 #include "replication/service/store_check.h"
 #include "cli_ask.h"
+#include "cli_check_tls.h"
 #include "cli_conn.h"
 #include "cli_slots.h"
 #include "proxy/conf/system_paths.h"
@@ -207,7 +208,7 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version, whether a replica has its password in a setting, and whether pg_rewind can work; one row. */
+/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, and ssl; one row. */
 static const char live_sql[] =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
     " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
@@ -216,7 +217,7 @@ static const char live_sql[] =
     " pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_settings"
     " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
     " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
-    " pg_catalog.current_setting('data_checksums'))";
+    " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl')";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
@@ -279,7 +280,7 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
 }
 
 static int check_node(const struct config *c, const struct node_conf *n, int timeout_s,
-                      struct table *out)
+                      struct table *out, bool *any_tls)
 {
     struct err e = {0};
     struct table *facts = NULL;
@@ -300,13 +301,14 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
                 "warning: pg_rewind cannot work on node %s, so it will need a new copy after a "
                 "failover: set wal_log_hints = on, and restart it\n",
                 n->name);
+    *any_tls |= facts && strcmp(table_get(facts, 0, 6), "on") == 0;
     table_free(facts);
     return rc != 0;
 }
 
 /* A name without an address gets the row of its section, with libpq's reason. */
 static int check_section(const struct config *c, const struct node_conf *section, int timeout_s,
-                         struct table *out)
+                         struct table *out, bool *any_tls)
 {
     struct resolver_answer answer = {0};
     int bad = 0;
@@ -315,9 +317,9 @@ static int check_section(const struct config *c, const struct node_conf *section
     for (int i = 0; i < answer.n; i++) {
         struct node_conf found;
         repl_conf_found_node(section, answer.addrs[i], &found);
-        bad += check_node(c, &found, timeout_s, out);
+        bad += check_node(c, &found, timeout_s, out, any_tls);
     }
-    return answer.n > 0 ? bad : check_node(c, section, timeout_s, out);
+    return answer.n > 0 ? bad : check_node(c, section, timeout_s, out, any_tls);
 }
 
 /* Nodes of one cluster are copies of one system. */
@@ -346,8 +348,12 @@ static int check_live(const struct cli *cli, const struct config *c)
     if (!t)
         return 1;
     int bad = 0;
+    bool any_tls = false;
     for (int i = 0; i < c->repl.n_nodes; i++)
-        bad += check_section(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t);
+        bad +=
+            check_section(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t, &any_tls);
+    if (any_tls)
+        cli_check_plain_listeners(c);
     bad += check_same_system(t);
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);

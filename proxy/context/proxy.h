@@ -35,6 +35,7 @@ struct roles;
 struct shares;
 struct successor;
 struct takeover;
+struct tls_ctx;
 struct worker;
 
 enum { PROXY_WORKERS_MAX = 64 };
@@ -70,6 +71,8 @@ struct proxy {
     struct read_locks read_locks;
     struct control *control;
     struct listeners *listeners;
+    /* The context of conf->server_tls, which the workers share; NULL if TLS is off. */
+    struct tls_ctx *server_tls;
     struct inherited *inherited; /* sockets that we were given, until they are used */
     struct takeover *takeover;   /* NULL: we have not taken over from anybody */
     struct successor *successor;

@@ -543,6 +543,14 @@ int listeners_fds(const struct listeners *l, int *fds, int max)
     return n;
 }
 
+struct tls_ctx *listeners_tls(const struct listeners *l, int index)
+{
+    for (int i = 0; i < l->now.n; i++)
+        if (l->now.s[i].door.listen_index == index && l->now.s[i].door.tls)
+            return l->now.s[i].door.tls;
+    return NULL;
+}
+
 int listeners_close_held(struct listeners *l)
 {
     if (l->next.n > 0) /* a takeover: nothing is accepted yet */

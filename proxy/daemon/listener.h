@@ -10,6 +10,7 @@
 struct config;
 struct listeners;
 struct proxy;
+struct tls_ctx;
 
 /* Opens everything of p->conf, and the control socket in state_dir. ERR_IO says which address and why. Nobody is let in before
  * listeners_commit. */
@@ -23,6 +24,9 @@ void listeners_abort(struct listeners *l);
 
 /* Those that are open, for another process: so many, max at most. */
 int listeners_fds(const struct listeners *l, int *fds, int max);
+
+/* Returns the TLS context that [listen] number index has in service, borrowed until the next commit; NULL if it has none. */
+struct tls_ctx *listeners_tls(const struct listeners *l, int index);
 
 /* Closes the sockets that systemd keeps open, except the control socket: their clients wait in the
  * queue for the next process. Returns how many. */

@@ -19,6 +19,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/http/http.h"
 #include "proxy/net/inherited.h"
+#include "proxy/net/tls.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/limits.h"
@@ -32,6 +33,7 @@
 #include "successor.h"
 #include "takeover.h"
 #include "proxy/context/test_switches.h"
+#include "tls_renewal.h"
 #include "worker.h"
 
 enum { TICK_MS = 1000 };
@@ -100,6 +102,7 @@ static void on_tick(uv_timer_t *t)
     manager_check_writes(p->manager);
     catalogs_tick(p->catalogs);
     resources_measure(p);
+    tls_renewal_tick(p);
     test_switches_tick(p);
 }
 
@@ -194,7 +197,9 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->shares = shares_new(p);
     if (!p->hub || !p->shares)
         return err_set(e, ERR_NOMEM, "no memory to start");
-    rc = start_workers(p, e);
+    rc = tls_ctx_server(&p->conf->server_tls, &p->server_tls, e);
+    if (rc == 0)
+        rc = start_workers(p, e);
     if (rc < 0)
         return rc;
     rc = http_new(p, &p->http, e);
@@ -231,6 +236,7 @@ static void proxy_fini(struct proxy *p)
         manager_free(p->manager);
     publish_free(p->publish);
     listeners_free(p->listeners);
+    tls_ctx_unref(p->server_tls);
     console_free(p->console);
     control_free(p->control);
     members_free(p->members);

@@ -17,7 +17,7 @@
 #include "successor.h"
 #include "takeover.h"
 #include "proxy/net/tls.h"
-#include "proxy/context/worker.h"
+#include "worker.h"
 
 /* The diagnostics go to the log, the first one to whoever asked. */
 static int refuse(const struct conf_diags *diags, struct err *e)
@@ -102,19 +102,11 @@ static int keep_for_restart(const struct config *old, struct config *new, struct
 
 /* -- taking over --------------------------------------------------------------------------------------------------------- */
 
-/* Files may not belong together although each can be read. Workers load them themselves. */
-static int check_server_tls(const struct config *c, struct err *e)
-{
-    struct tls_ctx *server = NULL;
-    const int rc = tls_ctx_server(&c->server_tls, &server, e);
-    tls_ctx_unref(server);
-    return rc;
-}
-
 /* Takes c, if nobody refuses it. */
 static int apply(struct proxy *p, struct config *c, struct err *e)
 {
-    int rc = check_server_tls(c, e);
+    struct tls_ctx *server_tls = NULL;
+    int rc = tls_ctx_server(&c->server_tls, &server_tls, e);
     if (rc == 0)
         rc = http_prepare(p->http, c, e);
     if (rc == 0)
@@ -123,20 +115,21 @@ static int apply(struct proxy *p, struct config *c, struct err *e)
         listeners_abort(p->listeners);
     if (rc < 0) {
         http_abort(p->http);
+        tls_ctx_unref(server_tls);
         return rc;
     }
     listeners_commit(p->listeners);
     http_commit(p->http);
     config_unref(p->conf);
     p->conf = c;
+    tls_ctx_unref(p->server_tls);
+    p->server_tls = server_tls;
     control_reloaded(p->control);
     core_dumps_allow(c->tanist.core_dumps);
     log_set_level((enum log_level)c->tanist.log_level);
     log_set_format((enum log_format)c->tanist.log_format);
-    for (int i = 0; i < p->n_workers; i++) {
-        config_ref(c);
-        config_unref(loop_mail(&p->workers[i]->loop, WORKER_SLOT_CONFIG, c));
-    }
+    for (int i = 0; i < p->n_workers; i++)
+        worker_configure(p->workers[i]);
     return 0;
 }
 

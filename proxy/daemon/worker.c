@@ -62,13 +62,40 @@ static void end_moved(struct worker *w)
     end_moved_clients(w);
 }
 
-static void adopt_config(struct worker *w, struct config *c)
+/* A configuration travels with its TLS context, so that no login uses the mode of one and the certificates of another. */
+struct config_mail {
+    struct config *conf;
+    struct tls_ctx *server_tls;
+};
+
+static void config_mail_free(struct config_mail *m)
 {
-    struct err e = {0};
+    if (!m)
+        return;
+    config_unref(m->conf);
+    tls_ctx_unref(m->server_tls);
+    free(m);
+}
+
+void worker_configure(struct worker *w)
+{
+    struct config_mail *m = malloc(sizeof(*m));
+    BUG_ON(!m);
+    *m = (struct config_mail){.conf = w->proxy->conf, .server_tls = w->proxy->server_tls};
+    config_ref(m->conf);
+    tls_ctx_ref(m->server_tls);
+    config_mail_free(loop_mail(&w->loop, WORKER_SLOT_CONFIG, m));
+}
+
+static void adopt_config(struct worker *w, struct config_mail *m)
+{
+    struct config *c = m->conf;
     struct pool_group *g, *tmp;
-    struct tls_ctx *tls = NULL;
     config_unref(w->conf);
     w->conf = c;
+    tls_ctx_unref(w->server_tls);
+    w->server_tls = m->server_tls;
+    free(m);
     w->weak = client_weak_policy(c);
     rule_states_configure(w);
     HASH_ITER(hh, w->groups, g, tmp)
@@ -76,12 +103,6 @@ static void adopt_config(struct worker *w, struct config *c)
     spread_configure(w);
     end_moved(w);
     rule_states_wake(w);
-    if (tls_ctx_server(&c->server_tls, &tls, &e) < 0) {
-        log_error("tls.failed", "server_tls: %s", e.text);
-        return; /* the old context goes on */
-    }
-    tls_ctx_unref(w->server_tls);
-    w->server_tls = tls;
 }
 
 static void on_mail(struct loop *l, int slot, void *item)
@@ -244,9 +265,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
         err_set(e, ERR_NOMEM, "no memory for a worker");
         return NULL;
     }
-    if (loop_init(&w->loop, "worker", id, e) < 0 ||
-        tls_ctx_server(&p->conf->server_tls, &w->server_tls, e) < 0 ||
-        crypto_random(&seed, sizeof(seed)) < 0) {
+    if (loop_init(&w->loop, "worker", id, e) < 0 || crypto_random(&seed, sizeof(seed)) < 0) {
         free(w);
         return NULL;
     }
@@ -259,6 +278,8 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->heir = -1;
     w->weak = client_weak_policy(p->conf);
     config_ref(w->conf);
+    w->server_tls = p->server_tls;
+    tls_ctx_ref(w->server_tls);
     prng_init(&w->prng, seed);
     list_init(&w->clients);
     list_init(&w->logins);
@@ -428,7 +449,7 @@ void worker_free(struct worker *w)
 {
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         topo_snapshot_unref(loop_take_mail(&w->loop, PUBLISH_SLOT(i)));
-    config_unref(loop_take_mail(&w->loop, WORKER_SLOT_CONFIG));
+    config_mail_free(loop_take_mail(&w->loop, WORKER_SLOT_CONFIG));
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         topo_snapshot_unref(w->topo[i]);
     pstmt_cache_fini(&w->pstmts);

@@ -17,6 +17,9 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e) MUST_CHECK;
 /* Starts its thread. */
 int worker_start(struct worker *w, struct err *e) MUST_CHECK;
 
+/* Sends it the proxy's present configuration, which it adopts before any later message. */
+void worker_configure(struct worker *w);
+
 /* Ends idle sessions now, and the others with their transactions. The caller repeats it, because a
  * login may be under way. Any thread. */
 void worker_leave(struct worker *w);

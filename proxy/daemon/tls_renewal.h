@@ -1,0 +1,10 @@
+/* Certificates, keys and CA files are read again when they change. The configuration file is not. Manager's thread. */
+#ifndef TANIST_PROXY_TLS_RENEWAL_H
+#define TANIST_PROXY_TLS_RENEWAL_H
+
+struct proxy;
+
+/* Looks at the files of each listener and of [server_tls], and logs a renewal or its failure. Call once a second. */
+void tls_renewal_tick(struct proxy *p);
+
+#endif
