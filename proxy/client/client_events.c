@@ -89,6 +89,8 @@ static void on_woken(struct loop_task *t)
     struct client *c = CONTAINER_OF(t, struct client, task);
     if (c->state >= CLIENT_READY)
         client_process(c);
+    else if (c->state == CLIENT_RULES)
+        client_rules_apply(c);
     else
         client_login_on_woken(c);
 }

@@ -232,6 +232,9 @@ void config_unref(struct config *c);
 
 /* The rule for a client's database; NULL when none matches. Borrowed. */
 const struct database_conf *config_database(const struct config *c, const char *database);
+/* The same for a login. What a physical replication client calls its database means nothing, so any will do to find its cluster. */
+const struct database_conf *config_login_database(const struct config *c, const char *database,
+                                                  bool physical_replication);
 /* Index in c->repl.clusters; -1: there is none of that name. */
 int config_cluster_index(const struct config *c, const char *name);
 /* That of its cluster. */

@@ -23,6 +23,13 @@ const struct database_conf *config_database(const struct config *c, const char *
     return i < 0 ? NULL : &c->databases[i];
 }
 
+const struct database_conf *config_login_database(const struct config *c, const char *database,
+                                                  bool physical_replication)
+{
+    const struct database_conf *db = config_database(c, database);
+    return !db && physical_replication && c->n_databases > 0 ? &c->databases[0] : db;
+}
+
 int config_database_cluster(const struct config *c, const struct database_conf *d)
 {
     int i = config_cluster_index(c, d->cluster);

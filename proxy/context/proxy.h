@@ -27,11 +27,13 @@ struct inherited;
 struct last_writes_registry;
 struct limits;
 struct listeners;
+struct lookups;
 struct manager;
 struct members;
 struct mock_verifiers;
 struct publish;
 struct roles;
+struct server_hba;
 struct shares;
 struct successor;
 struct takeover;
@@ -61,6 +63,8 @@ struct proxy {
     struct roles *roles; /* made and freed with auth */
     struct failure_delay *failure_delay;
     struct mock_verifiers *mock_verifiers;
+    struct server_hba *server_hba;
+    struct lookups *lookups;
     struct catalogs *catalogs;
     struct failed_checks failed_checks;
     struct hub *hub; /* listen.c */

@@ -13,6 +13,8 @@
 #include "proxy/admin/console.h"
 #include "proxy/admin/console_client.h"
 #include "proxy/client/login/auth.h"
+#include "proxy/client/login/lookups.h"
+#include "proxy/client/login/server_hba.h"
 #include "proxy/client/login/failure_delay.h"
 #include "proxy/client/login/mock_verifier.h"
 #include "proxy/pool/catalogs.h"
@@ -69,6 +71,7 @@ void proxy_shutdown(struct proxy *p)
     takeover_close(p->takeover);
     shares_close(p->shares);
     control_stop(p->control);
+    lookups_close(p->lookups);
     for (int i = 0; i < p->n_workers; i++)
         worker_stop(p->workers[i]);
     for (int i = 0; i < p->n_workers; i++)
@@ -179,12 +182,15 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->auth = auth_new(p);
     p->failure_delay = failure_delay_new();
     p->mock_verifiers = mock_verifiers_new();
+    p->server_hba = server_hba_new(p);
+    p->lookups = lookups_new();
     p->catalogs = catalogs_new(p);
     p->console = console_new(p, &daemon_ops);
     p->console_ops = &console_client_ops;
     p->members = members_new(&p->loop, members_rows, p);
     if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
-        !p->catalogs || !p->console || !p->members || !p->failure_delay || !p->mock_verifiers ||
+        !p->server_hba || !p->lookups || !p->catalogs || !p->console || !p->members ||
+        !p->failure_delay || !p->mock_verifiers ||
         crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
         return err_set(e, ERR_NOMEM, "no memory to start");
     if (p->takeover && (rc = takeover_decide(p->takeover, e)) < 0)
@@ -246,6 +252,8 @@ static void proxy_fini(struct proxy *p)
     catalogs_free(p->catalogs);
     hub_free(p->hub);
     auth_free(p->auth);
+    server_hba_free(p->server_hba);
+    lookups_free(p->lookups);
     failure_delay_free(p->failure_delay);
     mock_verifiers_free(p->mock_verifiers);
     shares_free(p->shares);

@@ -27,12 +27,15 @@ static const struct {
     [BACKGROUND_LOCKS] = {"locks",
                           "a pool whose connections all wait for locks does not use its reserve"},
     [BACKGROUND_CODE] = {"code", "server connections are reset at every change of session"},
+    [BACKGROUND_HBA] = {"hba", "logins are refused"},
+    [BACKGROUND_HBA_FILES] = {"hba_files", "the lines that were read last stay in use"},
+    [BACKGROUND_MEMBERS] = {"memberships", "logins that need it are refused"},
 };
 
 static const char *effect_of(const struct failed_check *f)
 {
     /* A check of code expires, whatever the reason of its failure. */
-    return f->verdict == CHECK_BROKEN || f->kind == BACKGROUND_CODE
+    return f->verdict == CHECK_BROKEN || f->no_result || f->kind == BACKGROUND_CODE
                ? kinds[f->kind].effect
                : "the last result stays in use";
 }
@@ -117,6 +120,7 @@ enum check_verdict failed_checks_record(struct proxy *p, struct background_check
     const enum check_verdict before = f->verdict;
     f->last_at = now;
     f->error = *e;
+    f->no_result = check.no_result;
     f->verdict = check_verdict_of(e, primary_is_up(p, check.cluster), now - f->since);
     if (f->verdict != before && f->verdict != CHECK_TOLERATED)
         LOG_AT(LOG_WARNING, "check.failed",

@@ -17,6 +17,9 @@ enum background_kind {
     BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
     BACKGROUND_LOCKS,     /* stuck.c: whether all connections of a pool wait for locks */
     BACKGROUND_CODE,      /* code_checks.c: whether the code of one database has changed */
+    BACKGROUND_HBA,       /* server_hba.c: the primary's pg_hba.conf */
+    BACKGROUND_HBA_FILES, /* server_hba.c: the primary has not loaded its files as they are */
+    BACKGROUND_MEMBERS,   /* lookup_sources.c: a role and its groups, for a rule */
     BACKGROUND_NR
 };
 
@@ -25,6 +28,8 @@ struct background_check {
     int cluster;
     /* For BACKGROUND_CATALOG and BACKGROUND_CODE; NULL otherwise. */
     const char *database;
+    /* There is no earlier result that could stay in use. */
+    bool no_result;
 };
 
 struct failed_check {
@@ -33,6 +38,7 @@ struct failed_check {
     int cluster;
     char database[RAW_NAME_MAX + 1];
     enum check_verdict verdict;
+    bool no_result;
     usec_t since, last_at;
     struct err error;
 };

@@ -60,6 +60,9 @@ usec_t roles_watched(const struct roles *r, int cluster);
 /* Worker's thread, like all that follows. May the group's clients log in, as it is known who they are? Else the manager is
  * asked, and those that wait for the welcome go on when it has answered. */
 bool roles_known(struct pool_group *g);
+/* Returns a moment after which no role or membership of the cluster has changed, as far as a node could be asked. USEC_NEVER: they
+ * are not being watched. */
+usec_t roles_unchanged_since(const struct worker *w, int cluster);
 /* Some command may have changed a role, and proxy->defaults was counted up for it. */
 void roles_changed(struct worker *w, int cluster);
 /* Does an answer cover all such commands? One relaxed load. */

@@ -33,6 +33,12 @@ bool roles_known(struct pool_group *g)
     return false;
 }
 
+usec_t roles_unchanged_since(const struct worker *w, int cluster)
+{
+    const struct roles_look *l = roles_look_of(w, cluster);
+    return worker_now() < l->fresh_until && !l->distrusted_at ? l->moved_at : USEC_NEVER;
+}
+
 void roles_changed(struct worker *w, int cluster)
 {
     want(w, cluster, NULL);

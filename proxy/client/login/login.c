@@ -87,14 +87,9 @@ static void enter_console(struct client *c)
     client_login_free(c);
 }
 
-/* What a physical replication client calls its database means nothing, so any will do to find its cluster. */
 const struct database_conf *client_login_database(const struct client *c)
 {
-    const struct config *conf = c->w->conf;
-    const struct database_conf *db = config_database(conf, c->database);
-    if (!db && c->replication == RELAY_PHYSICAL && conf->n_databases > 0)
-        db = &conf->databases[0];
-    return db;
+    return config_login_database(c->w->conf, c->database, c->replication == RELAY_PHYSICAL);
 }
 
 /* There are so many clients of its database or user that it is refused; else it is counted. */

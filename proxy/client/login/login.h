@@ -59,7 +59,8 @@ struct login {
     struct params params; /* allocated only as far as its len */
 };
 
-/* login_rules.c: sets login.method and begins the authentication, or refuses the client. */
+/* login_rules.c: sets login.method and begins the authentication, or refuses the client. Called again when a client in
+ * CLIENT_RULES is woken. */
 void client_rules_apply(struct client *c);
 
 /* sasl.c: the SCRAM exchange against login.verifier. The last two take the body of the client's message. */

@@ -1,10 +1,322 @@
-/* The step of a login that chooses its authentication method. Worker's thread. */
+/* The step of a login that chooses its authentication method, and checks what needs no password: a certificate, or the peer of a
+ * Unix socket. Worker's thread.
+ *
+ * The step keeps no state. If it has to wait for the rules or for a lookup, it runs again from its beginning. Refusals have the
+ * SQLSTATE and the words of ClientAuthentication() in PostgreSQL's auth.c. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "replication/base/bug.h"
+#include "proxy/conf/auth_file.h"
+#include "proxy/net/tls.h"
+#include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/own/own_answers.h"
+#include "hba_choice.h"
 #include "login.h"
+#include "lookups.h"
+#include "server_hba.h"
+
+enum { TEXT_MAX = 384 };
+
+/* One run of the step. Its functions return false or NULL if the client was refused, or waits. */
+struct attempt {
+    struct client *c;
+    const struct hba *rules;
+    struct hba_request request;
+    struct hba_choice choice;
+    /* The client's address without its port, as PostgreSQL writes it. */
+    char host[64];
+};
+
+/* -- refusals --------------------------------------------------------------------------------------------------------- */
+
+/* The text has the names that the client sent, so it tells nothing of the configuration. */
+static void refuse_by_line(const struct attempt *a)
+{
+    /* For a normal connection, and for replication. */
+    static const char *const beginnings[][2] = {
+        [HBA_NO_MATCH] = {"no pg_hba.conf entry for host",
+                          "no pg_hba.conf entry for replication connection from host"},
+        [HBA_MATCH] = {"pg_hba.conf rejects connection for host",
+                       "pg_hba.conf rejects replication connection for host"},
+        [HBA_UNSUPPORTED] = {"tanist cannot apply the pg_hba.conf entry for host",
+                             "tanist cannot apply the pg_hba.conf entry for replication "
+                             "connection from host"}};
+    const struct hba_result *r = &a->choice.result;
+    const bool replication = a->choice.physical_replication;
+    char text[TEXT_MAX];
+    struct strbuf b;
+    BUG_ON(r->outcome == HBA_NEEDS_ROLES);
+    strbuf_init(&b, text, sizeof(text));
+    strbuf_addf(&b, "%s \"%s\", user \"%s\"", beginnings[r->outcome][replication], a->host,
+                a->c->user);
+    if (!replication)
+        strbuf_addf(&b, ", database \"%s\"", a->c->database);
+    strbuf_adds(&b, a->request.tls ? ", SSL encryption" : ", no encryption");
+    client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text,
+                       r->outcome == HBA_UNSUPPORTED ? r->reason
+                       : a->choice.forced            ? "this applies to the user of [database]"
+                                                     : NULL);
+}
+
+/* PostgreSQL names the line's method, also if only the certificate's name is wrong. */
+static void refuse_identity(const struct attempt *a, const char *reason)
+{
+    static const struct {
+        const char *method, *words;
+    } names[] = {{"trust", "\"trust\""}, {"cert", "certificate"}, {"peer", "Peer"},
+                 {"ldap", "LDAP"},       {"pam", "PAM"},          {"radius", "RADIUS"},
+                 {"bsd", "BSD"}};
+    const struct hba_rule *rule = a->choice.result.rule;
+    const char *method = rule->method == HBA_PEER ? "peer" : rule->method_name, *words = NULL;
+    char text[TEXT_MAX];
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(names[i].method, method) == 0)
+            words = names[i].words;
+    snprintf(text, sizeof(text), "%s authentication failed for user \"%s\"",
+             words ? words : "password", a->c->user);
+    client_auth_refuse(a->c, words ? ERRRESP_INVALID_AUTHORIZATION : ERRRESP_INVALID_PASSWORD, text,
+                       reason);
+}
+
+/* -- the line --------------------------------------------------------------------------------------------------------- */
+
+/* client.peer is "ADDRESS:PORT" or "[ADDRESS]:PORT", after a PROXY header too. It is "unix" also for a TCP connection that was reset
+ * before it had a name, so only the socket can say that it is local. */
+static bool read_address(struct attempt *a)
+{
+    const char *peer = a->c->peer, *port = strrchr(peer, ':');
+    if (!port) {
+        int domain = 0;
+        socklen_t n = sizeof(domain);
+        str_copy(a->host, sizeof(a->host), "[local]");
+        a->request.address = (struct hba_address){.family = HBA_UNIX};
+        return getsockopt(a->c->st.fd, SOL_SOCKET, SO_DOMAIN, &domain, &n) == 0 &&
+               domain == AF_UNIX;
+    }
+    const int bracket = peer[0] == '[';
+    snprintf(a->host, sizeof(a->host), "%.*s", (int)(port - peer) - 2 * bracket, peer + bracket);
+    return hba_address_parse(a->host, &a->request.address);
+}
+
+static const struct hba *find_rules(struct client *c)
+{
+    const char *hint = NULL;
+    if (c->w->conf->auth.auth_hba != AUTH_HBA_SERVER)
+        return c->w->conf->hba;
+    const struct hba *rules = server_hba_of(c, c->login->cluster, &hint);
+    if (!rules && hint)
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "the rules of the primary's pg_hba.conf are not known", hint);
+    return rules;
+}
+
+static const struct looked_up *find_role(const struct attempt *a, const char *user, bool fresh)
+{
+    struct err e;
+    const struct lookup what = {
+        .kind = LOOKUP_ROLE, .cluster = a->c->login->cluster, .user = user, .fresh = fresh};
+    const struct looked_up *role = lookups_get(a->c, &what, &e);
+    if (!role && e.code)
+        client_fatal(a->c, ERRRESP_CANNOT_CONNECT_NOW, "the roles cannot be looked up now",
+                     "Run \"tanist status\" to see why.");
+    return role;
+}
+
+static bool find_line(struct attempt *a)
+{
+    struct client *c = a->c;
+    struct hba_lookups lookups = {0};
+    if (hba_needs_interfaces(a->rules) && a->request.address.family != HBA_UNIX) {
+        struct err e;
+        const struct looked_up *host =
+            lookups_get(c, &(struct lookup){.kind = LOOKUP_INTERFACES}, &e);
+        if (!host && e.code == 0)
+            return false;
+        /* After a failure, only the lines that need the interfaces refuse. */
+        lookups.interfaces = host ? host->interfaces : NULL;
+        lookups.n_interfaces = host ? host->n_interfaces : 0;
+    }
+    /* There are at most three turns: each adds the roles of one of two users. */
+    while ((a->choice = hba_choose(a->rules, c->w->conf, &a->request, &lookups)).result.outcome ==
+           HBA_NEEDS_ROLES) {
+        const struct hba_roles **roles = a->choice.forced ? &lookups.forced_roles : &lookups.roles;
+        const struct looked_up *role = find_role(a, a->choice.user, false);
+        BUG_ON(*roles != NULL);
+        if (!role)
+            return false;
+        *roles = &role->roles;
+    }
+    const struct hba_result *r = &a->choice.result;
+    if (r->file) {
+        const char *slash = strrchr(r->file, '/');
+        snprintf(c->login->rule, sizeof(c->login->rule), "%.80s:%d", slash ? slash + 1 : r->file,
+                 r->line);
+    }
+    if (r->outcome == HBA_MATCH && r->rule->method != HBA_REJECT)
+        return true;
+    refuse_by_line(a);
+    return false;
+}
+
+/* -- who the client is ------------------------------------------------------------------------------------------------ */
+
+/* May the holder of this name log in as the client's user? */
+static bool check_name(const struct attempt *a, const char *name)
+{
+    const char *map = a->choice.result.rule->map;
+    struct hba_login login = {.user = a->c->user};
+    struct hba_result r = hba_map_user(a->rules, map, name, &login);
+    char reason[TEXT_MAX];
+    if (r.outcome == HBA_NEEDS_ROLES) {
+        const struct looked_up *role = find_role(a, login.user, false);
+        if (!role)
+            return false;
+        login.roles = &role->roles;
+        r = hba_map_user(a->rules, map, name, &login);
+    }
+    if (r.outcome == HBA_MATCH)
+        return true;
+    if (r.outcome == HBA_UNSUPPORTED)
+        snprintf(reason, sizeof(reason), "%s:%d: %s", r.file ? r.file : map, r.line, r.reason);
+    else if (map)
+        snprintf(reason, sizeof(reason), "no match in usermap \"%.64s\" for \"%.256s\"", map, name);
+    else
+        snprintf(reason, sizeof(reason), "the authenticated name is \"%.256s\"", name);
+    refuse_identity(a, reason);
+    return false;
+}
+
+static bool check_certificate(const struct attempt *a)
+{
+    const struct hba_rule *rule = a->choice.result.rule;
+    const struct tls *tls = a->c->st.tls;
+    struct tls_names names;
+    struct err e = {0};
+    if (rule->clientcert == HBA_CLIENTCERT_OFF && rule->method != HBA_CERT)
+        return true;
+    if (!tls || !tls_requests_certificate(tls)) {
+        client_auth_refuse(a->c, ERRRESP_CONFIG_FILE_ERROR,
+                           "client certificates can only be checked if a root certificate store is "
+                           "available",
+                           "set tls_ca_file in [listen]");
+        return false;
+    }
+    if (!tls_peer_verified(tls)) {
+        client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION,
+                           "connection requires a valid client certificate", NULL);
+        return false;
+    }
+    if (rule->clientcert == HBA_CLIENTCERT_VERIFY_CA && rule->method != HBA_CERT)
+        return true;
+    const char *name = rule->clientname_dn ? names.dn : names.cn;
+    if (tls_peer_names(tls, &names, &e) == 0 && name[0])
+        return check_name(a, name);
+    refuse_identity(a, e.code ? e.text : "the client certificate contains no user name");
+    return false;
+}
+
+static bool check_peer(const struct attempt *a)
+{
+    struct ucred peer;
+    socklen_t n = sizeof(peer);
+    struct err e;
+    if (a->choice.result.rule->method != HBA_PEER)
+        return true;
+    if (a->request.address.family != HBA_UNIX ||
+        getsockopt(a->c->st.fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) < 0) {
+        refuse_identity(a, "could not get peer credentials");
+        return false;
+    }
+    const struct looked_up *user =
+        lookups_get(a->c, &(struct lookup){.kind = LOOKUP_SYSTEM_USER, .uid = peer.uid}, &e);
+    if (user)
+        return check_name(a, user->system_user);
+    if (e.code)
+        refuse_identity(a, e.text);
+    return false;
+}
+
+/* Without a password, nothing else has looked at the role yet. The console and a forced user log in to no node by this name, so there
+ * auth_file may stand for the role. */
+static bool check_role(const struct attempt *a)
+{
+    struct client *c = a->c;
+    const struct database_conf *db = c->login->console ? NULL : client_login_database(c);
+    char text[TEXT_MAX];
+    if ((!db || db->user[0]) && auth_file_secret(c->w->conf->secrets, c->user))
+        return true;
+    const struct looked_up *role = find_role(a, c->user, false);
+    /* A role that was made a moment ago must be able to log in. */
+    if (role && !role->can_login)
+        role = find_role(a, c->user, true);
+    if (!role || role->can_login)
+        return role != NULL;
+    snprintf(text, sizeof(text), "role \"%s\" %s", c->user,
+             role->exists ? "is not permitted to log in" : "does not exist");
+    client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text, NULL);
+    return false;
+}
+
+/* -- the step --------------------------------------------------------------------------------------------------------- */
+
+static bool pass_rules(struct attempt *a)
+{
+    struct client *c = a->c;
+    if (!read_address(a)) {
+        client_close(c, "the client's address is not known");
+        return false;
+    }
+    a->rules = find_rules(c);
+    if (!a->rules || !find_line(a) || !check_certificate(a) || !check_peer(a))
+        return false;
+    const struct hba_rule *rule = a->choice.result.rule;
+    c->login->method = hba_choice_method(c->w->conf, rule);
+    /* With [auth] method = server, a line for passwords is judged as that method is. */
+    c->login->by_rule = c->login->method != METHOD_SERVER || rule->method == HBA_SERVER;
+    return (c->login->method != METHOD_TRUST && c->login->method != METHOD_TRUST_LISTED) ||
+           check_role(a);
+}
+
+/* Only a client that the rules admit may learn whether its database is configured. */
+static bool is_served(struct client *c)
+{
+    char text[160];
+    if (!client_login_database(c)) {
+        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->database);
+        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
+        return false;
+    }
+    const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
+    if (!reason || c->route_mode == ROUTE_REPLICA)
+        return true;
+    /* Another member may serve the client better, and 57P03 makes drivers try their next host. */
+    client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
+                 "Connect to another tanist. \"tanist status\" on this one says what to repair.");
+    return false;
+}
 
 void client_rules_apply(struct client *c)
 {
-    c->login->method = c->w->conf->auth.method;
-    client_auth_begin(c);
+    const struct config *conf = c->w->conf;
+    struct login *l = c->login;
+    struct attempt a = {.c = c,
+                        .request = {.user = c->user,
+                                    .database = c->database,
+                                    .tls = c->st.tls != NULL,
+                                    .replication = (enum relay_kind)c->replication}};
+    c->state = CLIENT_RULES;
+    l->console = hba_choice_is_console(c->database);
+    l->cluster = hba_choice_cluster(conf, &a.request);
+    l->method = conf->auth.method;
+    l->by_rule = false;
+    l->rule[0] = '\0';
+    const bool local_admin = l->console && c->rights == RIGHTS_ADMIN;
+    if (hba_choice_applies(conf) && !local_admin && !pass_rules(&a))
+        return;
+    if (l->console || is_served(c))
+        client_auth_begin(c);
 }

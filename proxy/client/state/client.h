@@ -47,6 +47,7 @@ enum client_state {
     CLIENT_FORWARDED, /* it comes through a proxy, which is to tell its address first */
     CLIENT_STARTUP,   /* nothing or an SSLRequest came */
     CLIENT_TLS,
+    CLIENT_RULES,     /* it waits for the rules, or for something that they need */
     CLIENT_AUTH,      /* the verifier is being fetched, or the exchange is under way */
     CLIENT_WELCOME,   /* authenticated; waits for a server that tells the welcome */
     CLIENT_ARRIVING,  /* from another process, with a session; waits for the same (moves_on.h) */

@@ -1,0 +1,110 @@
+#include "hba_explain.h"
+
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "proxy/context/proxy.h"
+#include "proxy/core/raw_name.h"
+#include "lookup_sources.h"
+#include "server_hba.h"
+
+/* The rules and the configuration are those of the moment of the request. */
+struct explanation {
+    struct proxy *proxy;
+    struct config *conf;
+    struct hba *rules;
+    struct hba_request request;
+    char user[RAW_NAME_MAX + 1], database[RAW_NAME_MAX + 1];
+    struct looked_up *interfaces, *role, *forced_role;
+    /* Where the role that is being read goes. */
+    struct looked_up **awaited;
+    hba_explain_cb done;
+    void *arg;
+};
+
+static void finish(struct explanation *x, const struct hba_choice *choice, const struct err *e)
+{
+    x->done(x->arg, choice, e);
+    free(x->interfaces);
+    free(x->role);
+    free(x->forced_role);
+    hba_unref(x->rules);
+    config_unref(x->conf);
+    free(x);
+}
+
+static void choose(struct explanation *x);
+
+static void on_role(void *arg, struct looked_up *value, const struct err *e, bool broken)
+{
+    struct explanation *x = arg;
+    struct err failure = {0};
+    (void)broken;
+    *x->awaited = value;
+    if (value) {
+        choose(x);
+        return;
+    }
+    err_set(&failure, ERR_STATE, "cannot look up the memberships: %s", e->text);
+    finish(x, NULL, &failure);
+}
+
+static void choose(struct explanation *x)
+{
+    const struct hba_lookups lookups = {
+        .roles = x->role ? &x->role->roles : NULL,
+        .forced_roles = x->forced_role ? &x->forced_role->roles : NULL,
+        .interfaces = x->interfaces ? x->interfaces->interfaces : NULL,
+        .n_interfaces = x->interfaces ? x->interfaces->n_interfaces : 0};
+    const struct hba_choice choice = hba_choose(x->rules, x->conf, &x->request, &lookups);
+    if (choice.result.outcome != HBA_NEEDS_ROLES) {
+        finish(x, &choice, &(struct err){0});
+        return;
+    }
+    x->awaited = choice.forced ? &x->forced_role : &x->role;
+    BUG_ON(*x->awaited != NULL);
+    lookup_role(x->proxy, hba_choice_cluster(x->conf, &x->request), choice.user, on_role, x);
+}
+
+static struct hba *rules_for(const struct proxy *p, const struct hba_request *request,
+                             struct err *e)
+{
+    const char *hint = NULL;
+    if (!hba_choice_applies(p->conf)) {
+        err_set(e, ERR_NOTFOUND, "neither auth_hba nor auth_hba_file is set");
+        return NULL;
+    }
+    if (p->conf->auth.auth_hba != AUTH_HBA_SERVER)
+        return p->conf->hba;
+    struct hba *rules =
+        server_hba_current(p->server_hba, hba_choice_cluster(p->conf, request), &hint);
+    if (!rules)
+        err_set(e, ERR_STATE, "the primary's rules are not known. %s", hint);
+    return rules;
+}
+
+void hba_explain(struct proxy *p, const struct hba_request *request, hba_explain_cb done, void *arg)
+{
+    struct err e = {0};
+    struct hba *rules = rules_for(p, request, &e);
+    struct explanation *x = rules ? malloc(sizeof(*x)) : NULL;
+    if (!x) {
+        if (rules)
+            err_set(&e, ERR_NOMEM, "out of memory");
+        done(arg, NULL, &e);
+        return;
+    }
+    *x = (struct explanation){
+        .proxy = p, .conf = p->conf, .rules = rules, .request = *request, .done = done, .arg = arg};
+    config_ref(x->conf);
+    hba_ref(rules);
+    str_copy(x->user, sizeof(x->user), request->user);
+    str_copy(x->database, sizeof(x->database), request->database);
+    x->request.user = x->user;
+    x->request.database = x->database;
+    /* A failure leaves them unknown, as at a login. */
+    if (hba_needs_interfaces(rules))
+        x->interfaces = lookup_interfaces(&e);
+    choose(x);
+}

@@ -1,0 +1,280 @@
+#include "server_hba_sql.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/core/topology.h"
+#include "proxy/core/hba/hba_rows.h"
+#include "proxy/core/raw_name.h"
+
+enum { VERSION_WITH_MAPS = 150000, VERSION_WITH_INCLUDES = 160000 };
+
+/* Both queries have these four values side by side. */
+enum { LOAD_SERVER, LOAD_PID, LOAD_TIME, LOAD_RECOVERY, LOAD_NR };
+#define LOAD_SQL                                                                    \
+    TOPO_SERVER_SQL "::text, pg_backend_pid()::text,"                               \
+                    " (date_part('epoch', pg_conf_load_time()) * 1e6)::int8::text," \
+                    " pg_is_in_recovery()::text"
+
+enum {
+    STATE_VERSION = LOAD_NR,
+    STATE_SUPERUSER,
+    STATE_DENIED,
+    STATE_ROLE,
+    STATE_DATABASE,
+    STATE_NR
+};
+
+/* The files' rows have a kind, a file, a line and up to seven values. */
+enum { COL_KIND, COL_FILE, COL_LINE, COL_VALUES };
+/* The row of the server has its version as the line, and these values. */
+enum { COL_EDITED = COL_VALUES + LOAD_NR, COL_KEYWORD_DATABASES, COL_KEYWORD_ROLES };
+
+/* The functions behind the views are called directly: the views need a right of their own. */
+const char server_hba_state_sql[] =
+    "SELECT " LOAD_SQL ", current_setting('server_version_num'),"
+    " current_setting('is_superuser')::bool::text,"
+    " (SELECT string_agg(proname || '()', ', ' ORDER BY proname) FROM pg_proc"
+    "  WHERE proname IN ('pg_hba_file_rules', 'pg_ident_file_mappings')"
+    "  AND pronamespace = 'pg_catalog'::regnamespace AND NOT has_function_privilege(oid, "
+    "'EXECUTE')),"
+    " quote_ident(current_user), quote_ident(current_database())";
+
+static bool is_true(const char *text)
+{
+    return slice_eq(slice_of(text), "true");
+}
+
+static bool read_number(const struct table *t, int row, int column, int64_t *out)
+{
+    const char *text = table_get(t, row, column);
+    return text && str_to_i64(text, out);
+}
+
+static bool read_load(const struct table *t, int first, struct server_hba_load *out)
+{
+    out->in_recovery = is_true(table_get(t, 0, first + LOAD_RECOVERY));
+    return read_number(t, 0, first + LOAD_SERVER, &out->server) &&
+           read_number(t, 0, first + LOAD_PID, &out->pid) &&
+           read_number(t, 0, first + LOAD_TIME, &out->loaded_at);
+}
+
+bool server_hba_state_parse(const struct table *rows, struct server_hba_state *out)
+{
+    *out = (struct server_hba_state){0};
+    if (table_n_rows(rows) != 1 || table_n_cols(rows) != STATE_NR ||
+        !read_load(rows, 0, &out->load))
+        return false;
+    out->version = (int)table_number(rows, 0, STATE_VERSION);
+    out->superuser = is_true(table_get(rows, 0, STATE_SUPERUSER));
+    const char *denied = table_get(rows, 0, STATE_DENIED);
+    if (denied) {
+        err_set(&out->denied, ERR_SERVER,
+                "the monitoring role may not read the rules; in database %s, run GRANT EXECUTE ON "
+                "FUNCTION %s TO %s",
+                table_get(rows, 0, STATE_DATABASE), denied, table_get(rows, 0, STATE_ROLE));
+        str_copy(out->denied.sqlstate, sizeof(out->denied.sqlstate), "42501");
+    }
+    return true;
+}
+
+/* A session begins with the postmaster's time, and notes its own, later time when it follows a reload. So an earlier time in another
+ * session is no reload. */
+bool server_hba_reloaded(const struct server_hba_load *seen, const struct server_hba_load *now)
+{
+    if (seen->server != now->server)
+        return true;
+    return seen->pid == now->pid ? now->loaded_at != seen->loaded_at
+                                 : now->loaded_at > seen->loaded_at;
+}
+
+#define EDITED_SQL(setting) \
+    "(pg_stat_file(current_setting('" setting "'), true)).modification > pg_conf_load_time()"
+
+/* Options may hold passwords, so only three of them leave the server. The maps are read only if a rule uses one: PostgreSQL runs
+ * without the file, but the function fails. */
+void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_HBA_SQL_MAX])
+{
+    const char *file = state->version >= VERSION_WITH_INCLUDES ? "file_name" : "NULL";
+    struct strbuf b;
+    strbuf_init(&b, sql, SERVER_HBA_SQL_MAX);
+    strbuf_addf(
+        &b,
+        "WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY),"
+        " mapped AS (SELECT FROM rules, unnest(options) o WHERE starts_with(o, 'map=')),"
+        " lines(n, kind, file, line, v1, v2, v3, v4, v5, v6, v7) AS ("
+        "SELECT 0::int8, 'server', NULL::text, "
+        "current_setting('server_version_num')::int, " LOAD_SQL
+        ", %s, ARRAY(SELECT datname FROM pg_database"
+        "  WHERE datname IN ('all', 'sameuser', 'samerole', 'samegroup', 'replication'))::text,"
+        " ARRAY(SELECT rolname FROM pg_roles WHERE rolname = 'all' OR starts_with(rolname, "
+        "'+'))::text"
+        " UNION ALL SELECT ordinality, 'rule', %s, line_number, type, database::text,"
+        " user_name::text, address, netmask, auth_method, ARRAY(SELECT o FROM unnest(options) o"
+        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert', 'clientname'))::text FROM rules",
+        state->superuser
+            ? "concat(CASE WHEN " EDITED_SQL("hba_file") " THEN 'r' END, CASE WHEN"
+                                                         " EXISTS (TABLE mapped) AND " EDITED_SQL(
+                                                             "ident_file") " THEN 'm' END)"
+            : "''",
+        file);
+    if (state->version >= VERSION_WITH_MAPS)
+        strbuf_addf(&b,
+                    " UNION ALL SELECT ordinality, 'map', %s, line_number, map_name, sys_name,"
+                    " pg_username, NULL, NULL, NULL, NULL"
+                    " FROM pg_ident_file_mappings() WITH ORDINALITY WHERE EXISTS (TABLE mapped)",
+                    file);
+    /* The files hold bytes in no particular encoding, and a converted name would match nobody. */
+    static const char *const columns[SERVER_HBA_COLUMNS] = {"kind", "file", "line", "v1", "v2",
+                                                            "v3",   "v4",   "v5",   "v6", "v7"};
+    for (int i = 0; i < SERVER_HBA_COLUMNS; i++)
+        strbuf_addf(&b, "%s" RAW_NAME_SQL("%s"), i ? ", " : ") SELECT ", columns[i]);
+    strbuf_adds(&b, " FROM lines ORDER BY n, kind");
+    BUG_ON(b.truncated);
+}
+
+static bool add_decoded(struct table *t, const char *hex)
+{
+    if (!hex) {
+        table_cell(t, NULL);
+        return true;
+    }
+    const size_t n = strlen(hex) / 2;
+    char *text = calloc(1, n + 1);
+    bool valid = text && hex[2 * n] == '\0';
+    for (size_t i = 0; valid && i < n; i++) {
+        const int high = str_hex_digit(hex[2 * i]), low = str_hex_digit(hex[2 * i + 1]);
+        valid = high >= 0 && low >= 0 && high + low > 0;
+        text[i] = (char)(high * 16 + low);
+    }
+    if (valid)
+        table_cell(t, text);
+    free(text);
+    return valid;
+}
+
+static bool is_kind(const struct table *t, int row, const char *kind)
+{
+    return slice_eq(slice_of(table_get(t, row, COL_KIND)), kind);
+}
+
+/* Returns owned; NULL if the rows are incomplete or no result of the query. */
+static struct table *decode_rows(const struct table *rows)
+{
+    static const char *const names[SERVER_HBA_COLUMNS] = {"", "", "", "", "", "", "", "", "", ""};
+    struct table *t = table_new(names, SERVER_HBA_COLUMNS);
+    bool valid = t && table_n_cols(rows) == SERVER_HBA_COLUMNS && !table_truncated(rows);
+    for (int row = 0; valid && row < table_n_rows(rows); row++)
+        for (int column = 0; valid && column < SERVER_HBA_COLUMNS; column++)
+            valid = add_decoded(t, table_get(rows, row, column));
+    if (valid && !table_truncated(t) && table_n_rows(t) > 0 && is_kind(t, 0, "server"))
+        return t;
+    table_free(t);
+    return NULL;
+}
+
+/* A line without its first value could not be parsed. The column error cannot tell that: it also has warnings. */
+static void check_file(const struct table *t, const char *kind, const char *name, struct err *e)
+{
+    for (int row = 1; row < table_n_rows(t); row++) {
+        if (!is_kind(t, row, kind) || table_get(t, row, COL_VALUES))
+            continue;
+        const char *file = table_get(t, row, COL_FILE), *slash = file ? strrchr(file, '/') : NULL;
+        err_set(e, ERR_INVALID,
+                "line %d of %s on the primary is invalid; correct it, then run SELECT "
+                "pg_reload_conf()",
+                (int)table_number(t, row, COL_LINE), slash ? slash + 1 : name);
+        return;
+    }
+    const char *edited = table_get(t, 0, COL_EDITED);
+    if (edited && strchr(edited, kind[0]))
+        err_set(e, ERR_INVALID,
+                "%s on the primary was changed after the last reload; run SELECT pg_reload_conf()",
+                name);
+}
+
+bool server_hba_files_parse(const struct table *rows, struct server_hba_files *out)
+{
+    *out = (struct server_hba_files){0};
+    struct table *t = decode_rows(rows);
+    const bool valid = t && read_load(t, COL_VALUES, &out->load);
+    if (valid) {
+        check_file(t, "rule", "pg_hba.conf", &out->rules);
+        check_file(t, "map", "pg_ident.conf", &out->maps);
+    }
+    for (int row = 1; valid && row < table_n_rows(t); row++)
+        out->has_maps |= is_kind(t, row, "map");
+    if (valid && table_n_rows(t) == 1)
+        err_set(&out->rules, ERR_INVALID,
+                "pg_hba.conf on the primary has no entries; add some, then run SELECT "
+                "pg_reload_conf()");
+    table_free(t);
+    return valid;
+}
+
+static bool same_cell(const struct table *a, const struct table *b, int row, int column)
+{
+    const char *x = table_get(a, row, column), *y = table_get(b, row, column);
+    return x && y ? strcmp(x, y) == 0 : x == y;
+}
+
+bool server_hba_same_lines(const struct table *a, const struct table *b)
+{
+    bool same = table_n_rows(a) == table_n_rows(b) && table_n_cols(a) == table_n_cols(b);
+    for (int row = 1; same && row < table_n_rows(a); row++)
+        for (int column = 0; same && column < table_n_cols(a); column++)
+            same = column == COL_FILE || column == COL_LINE || same_cell(a, b, row, column);
+    return same;
+}
+
+static int add_line(struct hba *h, const struct table *t, int row, struct err *e)
+{
+    const struct hba_server server = {.version = (int)table_number(t, 0, COL_LINE),
+                                      .keyword_databases = table_get(t, 0, COL_KEYWORD_DATABASES),
+                                      .keyword_roles = table_get(t, 0, COL_KEYWORD_ROLES)};
+    const char *file = table_get(t, row, COL_FILE), *v[SERVER_HBA_COLUMNS - COL_VALUES];
+    const int line = (int)table_number(t, row, COL_LINE);
+    for (int i = 0; i < (int)ARRAY_LEN(v); i++)
+        v[i] = table_get(t, row, COL_VALUES + i);
+    if (is_kind(t, row, "map")) {
+        const struct hba_ident_row map = {
+            .file = file, .line = line, .map_name = v[0], .sys_name = v[1], .pg_username = v[2]};
+        return hba_add_ident_row(h, &server, &map, e);
+    }
+    const struct hba_row rule = {.file = file,
+                                 .line = line,
+                                 .type = v[0],
+                                 .database = v[1],
+                                 .user_name = v[2],
+                                 .address = v[3],
+                                 .netmask = v[4],
+                                 .auth_method = v[5],
+                                 .options = v[6]};
+    return hba_add_row(h, &server, &rule, e);
+}
+
+static int add_lines(struct hba *h, const struct table *rows, const char *kind, struct err *e)
+{
+    struct table *t = decode_rows(rows);
+    int rc = t ? 0 : err_set(e, ERR_PROTO, "the server's rules cannot be decoded");
+    for (int row = 1; rc == 0 && row < table_n_rows(t); row++)
+        if (is_kind(t, row, kind))
+            rc = add_line(h, t, row, e);
+    table_free(t);
+    return rc;
+}
+
+struct hba *server_hba_build(const struct table *rules, const struct table *maps, struct err *e)
+{
+    struct hba *h = hba_new();
+    int rc = h ? add_lines(h, rules, "rule", e) : err_set(e, ERR_NOMEM, "out of memory");
+    if (rc == 0 && maps)
+        rc = add_lines(h, maps, "map", e);
+    if (rc == 0)
+        return h;
+    hba_unref(h);
+    return NULL;
+}

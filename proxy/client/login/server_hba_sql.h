@@ -1,0 +1,61 @@
+/* The queries that read a server's pg_hba.conf and pg_ident.conf, and the rules that their rows give. No I/O; any thread.
+ * Results are tables of text with the columns in the order of the query. */
+#ifndef TANIST_CLIENT_SERVER_HBA_SQL_H
+#define TANIST_CLIENT_SERVER_HBA_SQL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/err.h"
+
+struct hba;
+struct table;
+
+enum { SERVER_HBA_SQL_MAX = 8192, SERVER_HBA_COLUMNS = 10 };
+
+/* When a server loaded its files, as one session sees it. */
+struct server_hba_load {
+    /* TOPO_SERVER_SQL; 0: none was seen. */
+    int64_t server;
+    int64_t pid, loaded_at;
+    bool in_recovery;
+};
+
+struct server_hba_state {
+    struct server_hba_load load;
+    int version;
+    bool superuser;
+    /* Code 0, or SQLSTATE 42501 and a text with the GRANT that the monitoring role lacks. */
+    struct err denied;
+};
+
+/* The first query. It is cheap, and every role may run it. */
+extern const char server_hba_state_sql[];
+/* Reads its result. False: it is not one. */
+bool server_hba_state_parse(const struct table *rows, struct server_hba_state *out) MUST_CHECK;
+
+/* Returns true if the server of `now` is another one than that of `seen`, or has reloaded since. */
+bool server_hba_reloaded(const struct server_hba_load *seen, const struct server_hba_load *now);
+
+/* Writes the second query, which reads the files from the server's disk. */
+void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_HBA_SQL_MAX]);
+
+/* What its rows say about the two files. An error means that the server does not use the file as it is on disk: it has an invalid
+ * line, or was edited after the last reload (which only a superuser can see). The text quotes no line and says what to do. */
+struct server_hba_files {
+    struct server_hba_load load;
+    struct err rules, maps;
+    /* The rows have a line of pg_ident.conf. That file is read only if a valid rule uses a map. */
+    bool has_maps;
+};
+/* False: the rows are not a complete result of that query. */
+bool server_hba_files_parse(const struct table *rows, struct server_hba_files *out) MUST_CHECK;
+
+/* Returns true if two such results have the same rules and maps, wherever their lines stand. */
+bool server_hba_same_lines(const struct table *a, const struct table *b);
+
+/* Builds a set from the rules of one such result and the maps of another, or of the same. maps may be NULL: none. Returns the set
+ * with one reference, or NULL and e. */
+struct hba *server_hba_build(const struct table *rules, const struct table *maps, struct err *e);
+
+#endif

@@ -1,0 +1,180 @@
+# auth_hba = server: logins follow the rules that the primary has loaded. Clients name their addresses in a PROXY header.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use TestEnv qw(eventually_ok);
+use PostgreSQL::Test::Cluster;
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', <<'SQL');
+CREATE ROLE watcher LOGIN PASSWORD 'watcher-secret' IN ROLE pg_monitor;
+GRANT SELECT ON pg_authid TO watcher;
+CREATE ROLE near LOGIN PASSWORD 'near-secret';
+CREATE ROLE staff;
+CREATE ROLE team NOINHERIT IN ROLE staff;
+GRANT team TO app;
+SQL
+
+# The first four lines are for the test, the replica and tanist. Returns the number of the last line.
+sub write_rules
+{
+    my ($node, @lines) = @_;
+    open my $out, '>', $c->node($node)->data_dir . '/pg_hba.conf' or die "$!\n";
+    print $out map { "$_\n" } 'local all postgres trust', 'local replication all trust', 'host all all 127.0.0.1/32 scram-sha-256',
+        'host replication all 127.0.0.1/32 scram-sha-256', @lines;
+    close $out or die "$!\n";
+    return 4 + @lines;
+}
+sub reload_node { my ($node) = @_; $c->sql($node, 'SELECT pg_reload_conf()') }
+
+my @rules = (
+    'host all other 192.0.2.1/32 reject',
+    'host all all 192.0.2.0/30 scram-sha-256',
+    'host all +staff 192.0.2.4/32 scram-sha-256',
+    'host app all 192.0.2.5/32 scram-sha-256',
+    'host replication all 192.0.2.6/32 trust',
+    'host all all 2001:db8::/32 scram-sha-256',
+    'hostssl all all 192.0.2.7/32 scram-sha-256',
+    'host all all 192.0.2.8/32 ident',
+    'host all near samehost reject',
+    'host all near samenet scram-sha-256');
+write_rules($_, @rules) for $c->names;
+reload_node($_) for $c->names;
+
+my $behind = PostgreSQL::Test::Cluster::get_free_port();
+my $t = Tanist->new(cluster => $c, settings => {
+        'cluster prod'    => { monitor => q('user=watcher password=watcher-secret dbname=postgres') },
+        'listen proxied'  => { address => '127.0.0.1', port => $behind, proxy_protocol_from => '127.0.0.1' },
+        'database app'    => { cluster => 'prod' },
+        'database alias'  => { cluster => 'prod', dbname => 'app' },
+        'database forced' => { cluster => 'prod', dbname => 'app', user => 'other', password => 'other-secret' },
+        auth              => { auth_hba => 'server' },
+        failover          => { mode => 'follow' },
+    });
+$t->drop_section('database *');
+$t->start;
+
+# Returns "ok", or the SQLSTATE, message and hint of the refusal.
+sub login
+{
+    my ($address, %o) = @_;
+    %o = (user => 'app', database => 'app', %o);
+    my $w = Wire->open('127.0.0.1', $behind);
+    $w->{user} = $o{user};
+    my $header = $address =~ /:/ ? "PROXY TCP6 $address ::1 1 2\r\n" : "PROXY TCP4 $address 127.0.0.1 1 2\r\n";
+    $w->send_raw($header . Wire::startup_packet(Wire::PROTOCOL_30(), %o));
+    my $ok = eval { $w->login("$o{user}-secret") };
+    $w->terminate;
+    return $ok ? 'ok' : join ' ', grep { defined } @{ $w->{error} // { M => $@ } }{qw(C M H)};
+}
+sub status { return ($t->cli('status'))[1] }
+
+subtest 'the monitoring role may not read the rules' => sub {
+    like(login('192.0.2.1'), qr/^57P03 .*GRANT EXECUTE ON FUNCTION pg_hba_file_rules/, 'logins are refused');
+    my ($grant) = status() =~ /check hba fails.*?run (GRANT .*? TO\s+watcher).*logins are refused/s;
+    ok($grant, 'status still works, and gives the command') or return;
+    $c->sql('pg1', $grant);
+    eventually_ok(sub { login('192.0.2.1') eq 'ok' }, 'that command is enough');
+    unlike(status(), qr/check hba/, 'status has recovered');
+};
+
+subtest 'addresses and names' => sub {
+    is(login('192.0.2.9'), '28000 no pg_hba.conf entry for host "192.0.2.9", user "app", database "app", no encryption', 'no entry');
+    is(login('192.0.2.1', user => 'other'),
+        '28000 pg_hba.conf rejects connection for host "192.0.2.1", user "other", database "app", no encryption', 'reject');
+    is(login('2001:db8::7'),      'ok', 'IPv6');
+    is(login('::ffff:192.0.2.1'), 'ok', 'IPv4 that reached the proxy over an IPv6 socket');
+    like(login('192.0.2.7'), qr/^28000 no pg_hba.conf entry/, 'hostssl, which the view calls an error on this server');
+    like(login('192.0.2.8'), qr/^28000 tanist cannot apply/, 'a method that tanist lacks');
+    is(login('127.0.0.9', user => 'near'), 'ok', 'samenet, but not samehost');
+    like(login('192.0.2.9', database => 'absent'), qr/^28000 no pg_hba.conf entry/, 'a refused address learns no database names');
+    like(login('192.0.2.1', database => 'absent'), qr/^3D000/, 'an admitted one does');
+    is(login('192.0.2.5', database => 'alias'), 'ok', 'an alias is matched by its name on the server');
+    is(login('192.0.2.2', database => 'forced'), 'ok', 'a forced user');
+    like(login('192.0.2.1', database => 'forced'), qr/^28000 pg_hba.conf rejects/, 'its own line rejects, too');
+    is(login('192.0.2.1', user => 'tanist', database => 'tanist'), 'ok', 'the console');
+    like(login('192.0.2.6', user => 'tanist', database => 'tanist', replication => 'true'), qr/^28000 no pg_hba.conf entry for host/,
+        'a line for replication does not open the console');
+    is(login('192.0.2.1', user => 'replicator', replication => 'true'),
+        '28000 no pg_hba.conf entry for replication connection from host "192.0.2.1", user "replicator", no encryption',
+        '"all" is not physical replication');
+};
+
+subtest 'groups' => sub {
+    is(login('192.0.2.4'), 'ok', 'a member through a role without INHERIT');
+    like(login('192.0.2.4', user => $_), qr/^28000 no pg_hba.conf entry/, "$_ is no member") for qw(other tanist nobody);
+    $c->sql('pg1', 'REVOKE staff FROM team; GRANT staff TO other');
+    eventually_ok(sub { login('192.0.2.4') =~ /^28000/ },               'REVOKE takes effect');
+    eventually_ok(sub { login('192.0.2.4', user => 'other') eq 'ok' }, 'GRANT takes effect');
+};
+
+my $new_rule = 'host all all 192.0.2.9/32 scram-sha-256';
+
+subtest 'an edited file counts after a reload' => sub {
+    write_rules('pg1', @rules, $new_rule);
+    my $asks = q(FROM pg_stat_activity WHERE usename = 'watcher' AND query LIKE '%pg_hba_file_rules%');
+    my $now = $c->sql('pg1', 'SELECT now()');
+    $c->poll_sql('pg1', "SELECT bool_or(pg_terminate_backend(pid)) $asks");
+    $t->reload;
+    $c->poll_sql('pg1', "SELECT count(*) > 0 $asks AND backend_start > '$now' AND query_start > backend_start + interval '400 ms'");
+    like(login('192.0.2.9'), qr/^28000/, 'not before, even in a new session of the monitor');
+    reload_node('pg1');
+    eventually_ok(sub { login('192.0.2.9') eq 'ok' }, 'afterwards');
+};
+
+subtest 'a file with an error' => sub {
+    my $mark = $t->log_offset;
+    my $line = write_rules('pg1', @rules, 'host all all 192.0.2.10/32 trust', 'host all all 192.0.2.11/32 secret');
+    reload_node('pg1');
+    like($t->wait_for_event('check.failed', $mark, check => 'hba_files')->{msg}, qr/line $line of pg_hba.conf/, 'is logged');
+    like(status(), qr/check hba_files fails/, 'and shown');
+    is(login('192.0.2.9'), 'ok', 'the last rules stay');
+    like(login('192.0.2.10'), qr/^28000/, 'its valid lines do not count');
+
+    $t->restart;
+    like(login('192.0.2.1'), qr/^57P03 .*line $line of pg_hba.conf/, 'without earlier rules, logins are refused');
+    write_rules('pg1', @rules, $new_rule);
+    reload_node('pg1');
+    eventually_ok(sub { login('192.0.2.9') eq 'ok' }, 'until it is corrected');
+};
+
+subtest 'a new process' => sub {
+    $t->set('cluster prod', monitor => q('user=tanist password=tanist-secret dbname=postgres'));
+    my $old = $t->takeover(topology => 0);
+    is(login('192.0.2.9'), 'ok', 'its first login succeeds');
+    is($t->ended($old), 0, 'the old one ends');
+
+    my $file = $c->node('pg1')->data_dir . '/pg_hba.conf';
+    utime time + 60, time + 60, $file or die "$!\n";
+    $t->restart(topology => 0);
+    like(login('192.0.2.9'), qr/^57P03 .*changed after the last reload/, 'a superuser sees that the file was edited since the reload');
+    utime undef, undef, $file or die "$!\n";
+    reload_node('pg1');
+    eventually_ok(sub { login('192.0.2.9') eq 'ok' }, 'a reload ends that');
+};
+
+subtest 'another primary' => sub {
+    $c->wait_catchup;
+    my $mark = $t->log_offset;
+    $c->node('pg1')->stop('fast');
+    $t->wait_for_event('node.down', $mark, node => 'pg1');
+    is(login('192.0.2.9', user => 'tanist', database => 'tanist'), 'ok', 'without a primary, the last rules hold');
+    $c->promote('pg2');
+    eventually_ok(sub { login('192.0.2.9') =~ /^28000/ }, 'the rules of the new primary count');
+    is(login('192.0.2.1'), 'ok', 'and admit');
+};
+
+subtest 'the setting' => sub {
+    $t->set('auth', auth_hba => undef)->reload;
+    is(login('192.0.2.9'), 'ok', 'off');
+    $t->set('auth', auth_hba => 'server')->reload;
+    like(login('192.0.2.9'), qr/^28000/, 'on again');
+};
+
+$t->stop;
+done_testing;
