@@ -215,7 +215,7 @@ struct server *server_open(struct pool *p, struct err *e)
     return s;
 }
 
-static void free_scram(struct server *s)
+void server_free_scram(struct server *s)
 {
     if (s->scram)
         scram_client_wipe(s->scram);
@@ -229,7 +229,7 @@ int server_open_again(struct server *s, struct err *e)
     const socklen_t len = server_address(s->pool, &addr);
     stream_close(&s->st);
     inbuf_free(&s->in);
-    free_scram(s);
+    server_free_scram(s);
     s->state = SERVER_CONNECTING;
     if (len == 0)
         return err_set(e, ERR_NOTFOUND, "address of node %s is not known", s->pool->name);
@@ -282,7 +282,7 @@ static void release_all(struct server *s)
     free(s->strays);
     s->look = NULL;
     s->strays = NULL;
-    free_scram(s);
+    server_free_scram(s);
     limit_give(s->limit);
 }
 

@@ -145,6 +145,8 @@ socklen_t server_address(const struct pool *p, struct sockaddr_storage *out);
 struct server *server_open(struct pool *p, struct err *e) MUST_CHECK;
 /* A new connection in place of one that has not logged in. ERR_*: it has none any more, and must be closed. */
 int server_open_again(struct server *s, struct err *e) MUST_CHECK;
+/* Wipes and frees server.scram, if there is one. */
+void server_free_scram(struct server *s);
 /* Closes at once, gives the token back, forgets it everywhere. Nobody has it any more, unless it was made for one lease, which
  * has ended then. why goes to the log. */
 COLD void server_close(struct server *s, const char *why);

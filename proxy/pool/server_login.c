@@ -42,15 +42,6 @@ static int node_tls_mode(const struct server *s)
     return mode < TLS_REQUIRE && binding_setting(s) == BINDING_REQUIRE ? TLS_REQUIRE : mode;
 }
 
-static void forget_scram(struct server *s)
-{
-    if (!s->scram)
-        return;
-    scram_client_wipe(s->scram);
-    free(s->scram);
-    s->scram = NULL;
-}
-
 static void send_startup(struct server *s)
 {
     uint8_t out[OUT_MAX];
@@ -64,7 +55,6 @@ static void send_startup(struct server *s)
     BUG_ON(w.bad);
     s->state = SERVER_LOGIN;
     /* This may be a second attempt on a new connection. */
-    forget_scram(s);
     s->identity = IDENTITY_NOT_ASKED;
     s->order = ORDER_STARTED;
     s->key_no = s->pool->group->role.key_no;
@@ -387,7 +377,7 @@ static void on_other_server(struct server *s)
 static void on_ready_for_query(struct server *s)
 {
     inbuf_free(&s->in);
-    forget_scram(s);
+    server_free_scram(s);
     if (s->identity == IDENTITY_NOT_ASKED)
         server_identity_ask(s);
     else if (s->identity == IDENTITY_CONFIRMED)

@@ -12,7 +12,6 @@ use Tanist;
 use Wire;
 use BadInput qw(@kinds unfinished startup tls_files raise_open_files memory_limit);
 use Bench qw(pgbench script median);
-use Routes qw(wait_catalog);
 use IO::Select;
 use List::Util qw(min);
 use POSIX ();
@@ -31,7 +30,7 @@ my $c = TanistCluster->new(replicas => 0);
 my $t = Tanist->new(cluster => $c, run => [ 'prlimit', '--as=' . 2**32, '--' ],
     settings => { tanist => { workers => 1, log_level => 'info' }, 'cluster prod' => { check_interval => undef }, 'listen main' => { tls_files() } });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_ready(catalog => 'app');
 memory_limit($t, 'as', $spare_mb);
 my @read = script($t, 'read', 'SELECT 1');
 

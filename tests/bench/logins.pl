@@ -11,7 +11,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Bench qw(cpu median);
-use Routes qw(wait_catalog);
 use PostgreSQL::Test::Utils qw(append_to_file);
 use Test::More;
 
@@ -31,7 +30,7 @@ sub daemon
         $t->set(auth => auth_hba_file => $file);
     }
     $t->start;
-    wait_catalog($t, 'app');
+    $t->wait_ready(catalog => 'app');
     is($t->wire('app', user => 'other', fail_ok => 1)->{error}{C}, '28000', "$what: the rules apply") if $o{rule};
     return { what => $what, tanist => $t, us => [] };
 }

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -68,37 +67,6 @@ static bool make_login(struct client *c, const struct startup *s)
     return true;
 }
 
-/* Returns true if the login was refused, because another member may serve the client better.
- * 57P03 makes libpq and other drivers try their next host. */
-static bool refuse_unready(struct client *c)
-{
-    const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
-    if (!reason || c->route_mode == ROUTE_REPLICA)
-        return false;
-    client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
-                 "Connect to another tanist. \"tanist status\" on this one says what to repair.");
-    return true;
-}
-
-static void find_database(struct client *c)
-{
-    if (strcmp(c->database, "tanist") == 0 || strcmp(c->database, "pgbouncer") == 0) {
-        c->login->console = true;
-        client_rules_apply(c);
-        return;
-    }
-    const struct database_conf *db = client_login_database(c);
-    if (!db) {
-        char text[160];
-        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->database);
-        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
-        return;
-    }
-    c->login->cluster = config_database_cluster(c->w->conf, db);
-    if (!refuse_unready(c))
-        client_rules_apply(c);
-}
-
 static void on_startup(struct client *c, const struct startup *s)
 {
     const char *user = startup_get(s, "user"), *database = startup_get(s, "database"),
@@ -147,7 +115,7 @@ static void on_startup(struct client *c, const struct startup *s)
         if (!o.bad)
             client_login_send(c, &o);
     }
-    find_database(c);
+    client_rules_apply(c);
 }
 
 static void begin_tls(struct client *c, bool direct)
