@@ -19,7 +19,7 @@ struct tls {
 
 static struct tls *tls_new(struct tls_ctx *ctx, int fd)
 {
-    struct tls *t = calloc(1, sizeof *t);
+    struct tls *t = ctx ? calloc(1, sizeof *t) : NULL;
     if (!t)
         return NULL;
     t->ssl = tls_ctx_new_ssl(ctx);

@@ -34,7 +34,8 @@ void tls_ctx_unref(struct tls_ctx *ctx);
  * ones in service and are tried at each call; the error is returned once for each change. */
 int tls_ctx_renew(struct tls_ctx *ctx, struct err *e) MUST_CHECK;
 
-/* Borrows fd until tls_free. NULL when out of memory. hostname is the node's host as configured:
+/* Borrows fd until tls_free. NULL when out of memory, or if ctx is NULL: a reload may turn TLS off after an SSLRequest was sent.
+ * hostname is the node's host as configured:
  * for SNI and for verify-full; an IP address is compared with the certificate's addresses. */
 struct tls *tls_accept_new(struct tls_ctx *ctx, int fd) MUST_CHECK;
 struct tls *tls_connect_new(struct tls_ctx *ctx, int fd, const char *hostname) MUST_CHECK;

@@ -175,7 +175,7 @@ static void on_tls_answer(struct server *s, uint8_t answer)
     if (answer == 'S') {
         struct tls *tls = tls_connect_new(s->w->server_tls, s->st.fd, t->nodes[s->pool->node].host);
         if (!tls) {
-            fail(s, ERR_TLS, "08001", "no memory for TLS");
+            fail(s, ERR_TLS, "08001", "cannot begin TLS: no memory, or a reload turned it off");
             return;
         }
         s->state = SERVER_TLS;

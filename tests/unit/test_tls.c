@@ -449,6 +449,7 @@ static void test_off_and_bad_files(void **state)
     assert_null(ctx);
     assert_int_equal(tls_ctx_server(&s, &ctx, &e), 0);
     assert_null(ctx);
+    assert_null(tls_connect_new(ctx, -1, "h"));
     tls_ctx_unref(ctx);
     l.tls = TLS_REQUIRE;
     snprintf(l.tls_cert_file, sizeof l.tls_cert_file, "%s/none", dir);
