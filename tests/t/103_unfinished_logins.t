@@ -117,9 +117,14 @@ for my $limit ($plain_build ? qw(as data) : ()) {
     $t->wait_for_event('daemon.memory.recovered');
     @open = flood($t, $limit eq 'as' ? $many : 750, $limit);
 
+    my @stalled = map { $t->wire } 1 .. 5;
+    $_->send_message('Q', "SELECT repeat('x', 10000) FROM generate_series(1, 20000)\0") for @stalled;
+    $_->fill(1) for @stalled;
+    is($t->wire->value('SELECT 1'), '1', "$limit: a new client works beside those that do not read their 200 MB");
+
     $old->send_raw(Wire::parse('', 'SELECT 1 --' . 'x' x 60_000_000) . Wire::sync());
     is($old->result->{error}{C}, '53200', "$limit: a request that does not fit is refused");
-    @open = ();
+    @open = @stalled = ();
     eventually_ok(sub { !$t->wire('app', fail_ok => 1)->{error} }, "$limit: new clients get in afterwards");
     $t->stop;
 }
