@@ -592,8 +592,11 @@ Authentication of clients\.
 *auth_file* (text)
 	File with lines of "user" "secret", as pgbouncer has it\. The secret is what pg\_authid\.rolpassword has (SCRAM or md5), or the password itself\. Users in it are not looked up by auth\_query\. A reload reads it again\.
 
-*method* (scram-sha-256 \| md5 \| password \| trust \| trust-listed; default scram-sha-256)
-	Authentication method for clients\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust checks nothing: any client that reaches the port can log in as any role\. trust-listed is the same for the users in auth\_file, and refuses all others\.
+*method* (scram-sha-256 \| md5 \| password \| trust \| trust-listed \| server; default scram-sha-256)
+	Authentication method for clients\. scram-sha-256 falls back to md5 for a role whose stored password is md5\. trust checks nothing: any client that reaches the port can log in as any role\. trust-listed is the same for the users in auth\_file, and refuses all others\. server asks for the password in clear, and a real login to a node decides: for managed services, LDAP, PAM and RADIUS\. password does the same where the default auth\_query is denied\.
+
+*cleartext_passwords* (tls-only \| allow; default tls-only)
+	Where a password that a node judges may travel in clear\. tls-only: over TLS, Unix sockets, and to nodes on the loopback\. allow: on every connection\.
 
 *auth_hba* (off \| server; default off)
 	server: apply the primary's pg\_hba\.conf and pg\_ident\.conf to the client's address\. The matching line then sets the method\.
@@ -608,7 +611,7 @@ Authentication of clients\.
 	Query over the monitor connection for a role's name and stored password; $1 is the role\. Passwords live in PostgreSQL only\.
 
 *auth_cache_ttl* (duration, at most 1d, or off; default 30s)
-	How long the result of auth\_query is cached, if no role changes meanwhile; longer only while no node can be queried\.
+	How long the result of auth\_query is cached, if no role changes meanwhile; longer only while no node can be queried\. Also how long a password that a node has accepted is believed, at most\.
 
 *auth_failure_delay* (duration, at most 1h, or off; default 5s)
 	The longest wait of a login after repeated failures from its address; then it is refused (53300)\. Within this time, 5 wrong passwords of one user are checked, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.

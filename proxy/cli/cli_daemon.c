@@ -208,7 +208,8 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, and ssl; one row. */
+/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, ssl, and whether
+ * pg_authid may be read; one row. */
 static const char live_sql[] =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
     " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
@@ -217,15 +218,14 @@ static const char live_sql[] =
     " pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_settings"
     " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
     " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
-    " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl')";
+    " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl'),"
+    " pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'select')";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
     "SELECT pg_catalog.concat_ws(', ',"                                                           \
     " CASE WHEN NOT pg_catalog.pg_has_role(current_user, 'pg_monitor', 'usage')"                  \
     " THEN 'membership in pg_monitor' END,"                                                       \
-    " CASE WHEN NOT pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'select')"             \
-    " THEN 'select on pg_authid (auth_query)' END,"                                               \
     " CASE WHEN NOT pg_catalog.has_function_privilege('pg_promote(boolean, integer)', 'execute')" \
     " THEN 'execute on pg_promote' END,"                                                          \
     " CASE WHEN NOT pg_catalog.has_function_privilege('pg_reload_conf()', 'execute')"             \
@@ -253,6 +253,13 @@ static bool may_change(const struct config *c, const struct node_conf *n)
     return c->repl.failover.mode != FAILOVER_FOLLOW && !n->discover;
 }
 
+/* Other methods read no verifiers, or let a node judge the password. */
+static bool lacks_verifiers(const struct config *c, const struct table *facts)
+{
+    return (c->auth.method == METHOD_SCRAM || c->auth.method == METHOD_MD5) &&
+           strstr(c->auth.auth_query, "pg_authid") && strcmp(table_get(facts, 0, 7), "t") != 0;
+}
+
 /* Asks one node; *facts (owned) has its row, and e the reason if it does not do. */
 static int ask_node(const struct config *c, const struct node_conf *n, int timeout_s,
                     struct table **facts, struct err *e)
@@ -266,8 +273,17 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
     if (rc == 0)
         rc = cli_conn_query(conn, strcmp(table_get(*facts, 0, 3), "t") == 0 ? sql : lacks_sql,
                             timeout_s, &lacks, e);
-    if (rc == 0 && may_change(c, n) && *table_get(lacks, 0, 0))
-        rc = err_set(e, ERR_AUTH, "the monitor's role lacks %s", table_get(lacks, 0, 0));
+    const char *rights = rc == 0 ? table_get(lacks, 0, 0) : "";
+    const bool no_verifiers = rc == 0 && lacks_verifiers(c, *facts);
+    if (may_change(c, n) && (*rights || no_verifiers))
+        rc = err_set(e, ERR_AUTH, "the monitor's role lacks %s%s%s",
+                     no_verifiers ? "select on pg_authid (auth_query)" : "",
+                     no_verifiers && *rights ? ", " : "", rights);
+    else if (no_verifiers)
+        fprintf(stderr,
+                "warning: auth_query cannot read pg_authid on node %s: set method = server in "
+                "section [auth]\n",
+                n->name);
     int peers = 0;
     for (int i = 0; i < c->repl.n_nodes; i++)
         peers += strcmp(c->repl.nodes[i].cluster, n->cluster) == 0;

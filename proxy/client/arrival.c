@@ -1,13 +1,12 @@
 #include "arrival.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "proxy/core/session/carried.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/roles.h"
+#include "proxy/pool/role_key.h"
 #include "proxy/session/carry.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -28,18 +27,6 @@ static bool take_names(struct client *c, const struct carried *k)
     return false;
 }
 
-static void take_secret(struct pool_group *g, struct slice secret)
-{
-    struct creds creds;
-    static_assert(sizeof(creds) <= CARRIED_SECRET_MAX, "it fits");
-    if (secret.n != sizeof(creds))
-        return;
-    memcpy(&creds, secret.p, sizeof(creds));
-    if (creds.kind != CRED_NONE)
-        role_key_set(g, &creds);
-    crypto_wipe(&creds, sizeof(creds));
-}
-
 /* The rest of a login. False: the configuration does not know its database any more. */
 static bool join(struct client *c, const struct carried *k)
 {
@@ -52,7 +39,7 @@ static bool join(struct client *c, const struct carried *k)
     c->group = g;
     (void)session_join(&c->session, g, NULL);
     g->n_clients++;
-    take_secret(g, k->secret);
+    role_key_import(g, k->secret);
     return true;
 }
 

@@ -35,8 +35,9 @@ static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
 static const char *const own_no_replicas[] = {"auto", "primary", "wait", "error", NULL};
 static const char *const http_readings[] = {"open", "token", NULL};
 static const char *const hba_sources[] = {"off", "server", NULL};
-static const char *const auth_methods[] = {"scram-sha-256", "md5",          "password",
-                                           "trust",         "trust-listed", NULL};
+static const char *const auth_methods[] = {"scram-sha-256", "md5",    "password", "trust",
+                                           "trust-listed",  "server", NULL};
+static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
 
 /* Rows of struct read_conf in a wider struct. */
 #define READ_ROW(type_, member)                              \
@@ -490,7 +491,13 @@ static const struct conf_setting auth_rows[] = {
      .doc = "Authentication method for clients. scram-sha-256 falls back to md5 for a role whose "
             "stored password is md5. trust checks nothing: any client that reaches the port can "
             "log in as any role. trust-listed is the same for the users in auth_file, and refuses "
-            "all others."},
+            "all others. server asks for the password in clear, and a real login to a node "
+            "decides: for managed services, LDAP, PAM and RADIUS. password does the same where "
+            "the default auth_query is denied."},
+    {ROW(struct auth_conf, cleartext_passwords), .type = CONF_ENUM, .def = "tls-only",
+     .values = cleartext_policies, .flags = CONF_RELOAD,
+     .doc = "Where a password that a node judges may travel in clear. tls-only: over TLS, Unix "
+            "sockets, and to nodes on the loopback. allow: on every connection."},
     {ROW(struct auth_conf, auth_hba), .type = CONF_ENUM, .def = "off", .values = hba_sources,
      .flags = CONF_RELOAD,
      .doc = "server: apply the primary's pg_hba.conf and pg_ident.conf to the client's address. "
@@ -508,7 +515,8 @@ static const struct conf_setting auth_rows[] = {
     {ROW(struct auth_conf, auth_cache_ttl), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
      .doc = "How long the result of auth_query is cached, if no role changes meanwhile; longer "
-            "only while no node can be queried."},
+            "only while no node can be queried. Also how long a password that a node has accepted "
+            "is believed, at most."},
     {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "The longest wait of a login after repeated failures from its address; then it is "

@@ -42,6 +42,7 @@ enum auth_method {
     METHOD_TRUST_LISTED,
     METHOD_SERVER /* a login to a node judges the password */
 };
+enum cleartext_passwords { CLEARTEXT_TLS_ONLY = 1, CLEARTEXT_ALLOW };
 
 enum auth_hba { AUTH_HBA_OFF = 1, AUTH_HBA_SERVER };
 
@@ -155,6 +156,7 @@ struct auth_conf { /* [auth] */
     char auth_hba_file[CONF_PATH_MAX], auth_ident_file[CONF_PATH_MAX];
     char auth_query[1024];
     usec_t auth_cache_ttl;
+    int cleartext_passwords;   /* enum cleartext_passwords */
     usec_t auth_failure_delay; /* 0: off */
 };
 

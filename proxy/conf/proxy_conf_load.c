@@ -270,7 +270,8 @@ static void config_check(struct config *c, struct conf_diags *diags)
     if (c->server_tls.mode == TLS_OFF && c->server_tls.channel_binding == BINDING_REQUIRE)
         conf_diag_add(diags, false, "server_tls", "channel_binding",
                       "require needs TLS, but mode is off");
-    if (c->auth.method != METHOD_TRUST && !*c->auth.auth_query && !*c->auth.auth_file)
+    if (c->auth.method != METHOD_TRUST && c->auth.method != METHOD_SERVER && !*c->auth.auth_query &&
+        !*c->auth.auth_file)
         conf_diag_add(diags, false, "auth", "auth_query",
                       "is needed unless method is trust or there is an auth_file");
     if (c->auth.method == METHOD_TRUST_LISTED && !*c->auth.auth_file)

@@ -32,6 +32,7 @@ struct pool_group;
 struct pool_watch;
 struct tls_ctx;
 struct topic;
+struct verdicts;
 
 /* Mailbox slots of a worker's loop above the topologies'. */
 enum { WORKER_SLOT_CONFIG = REPL_CLUSTERS_MAX, WORKER_SLOT_NR };
@@ -102,6 +103,8 @@ struct worker {
     struct pool_group *groups; /* uthash by key */
     struct list pools;         /* of all groups */
     const struct pool_watch *watch;
+    /* pool/verdicts.h; NULL unless this worker has been asked to judge a password. */
+    struct verdicts *verdicts;
     struct list vacates; /* commands of its clients that want a database for themselves */
     struct control_gates control;
     struct topic *topics; /* uthash by key: channels that sessions listen to (listen.c) */

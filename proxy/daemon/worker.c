@@ -30,6 +30,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/verdicts.h"
 #include "proxy/net/tls.h"
 #include "proxy/client/own/vacate.h"
 #include "proxy/wire/errresp.h"
@@ -143,6 +144,7 @@ static void on_janitor(uv_timer_t *t)
     struct worker *w = t->data;
     const usec_t now = worker_now();
     pool_groups_tick(w, now);
+    verdicts_tick(w, now);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
         expire_held(w, i, now);
         drain_check(w, i, now);
@@ -411,6 +413,7 @@ static void on_stop(struct loop_msg *m, struct loop *on)
                      "terminating connection because tanist is shutting down", NULL);
     }
     cancel_end_all(w);
+    verdicts_stop(w);
     vacate_fini(w);
     pool_groups_fini(w);
     uv_close((uv_handle_t *)&w->janitor, NULL);

@@ -11,6 +11,7 @@
 
 #include "replication/base/list.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/creds.h"
 #include "proxy/core/pool_window.h"
 #include "proxy/core/relay_kind.h"
 #include "proxy/core/route/route.h"
@@ -74,15 +75,6 @@ static inline void params_become(struct params_ref **at, struct params_ref *r)
     *at = params_take(r);
     params_unref(old);
 }
-
-enum cred_kind { CRED_NONE = 0, CRED_SCRAM, CRED_MD5, CRED_PASSWORD };
-
-struct creds {
-    enum cred_kind kind;
-    struct scram_keys scram;
-    char md5[MD5AUTH_ROOM];
-    char password[256];
-};
 
 /* What the window keeps from the waiters of a pool. Unless nothing, the pool's timer runs. */
 enum pool_withheld { WITHHELD_NOTHING = 0, WITHHELD_LOGIN, WITHHELD_IDLE };

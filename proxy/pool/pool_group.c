@@ -7,6 +7,7 @@
 #include "catalogs.h"
 #include "last_writes.h"
 #include "lease.h"
+#include "password.h"
 #include "pool_private.h"
 #include "server.h"
 #include "proxy/context/worker.h"
@@ -92,7 +93,7 @@ static void group_free(struct pool_group *g, const char *why)
     params_unref(g->welcome);
     catalog_unref(g->catalog);
     last_writes_put(g->last_writes);
-    crypto_wipe(&g->creds, sizeof(g->creds));
+    creds_clear(&g->creds);
     free(g);
 }
 

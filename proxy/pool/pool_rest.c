@@ -49,6 +49,7 @@ void pool_groups_rest(struct worker *w, usec_t now)
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->groups, g, tmp)
     {
+        role_key_rest(g);
         if (g->n_clients > 0 || g->stats.logins != g->logins_seen) {
             note_use(g, now);
         } else if (now - g->used_at > FORGOTTEN) {

@@ -1,12 +1,18 @@
-/* The key that a group's servers log in with: its clients' own, as the last of them brought it. */
+/* The key that a group's servers log in with: its clients' own, as the last of them brought it. Of keys that a node has accepted
+ * (verdicts.h), the newest serves. A client's password in clear is kept only while the group has clients and the primary takes it. */
+#include "role_key.h"
+
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/log.h"
+#include "password.h"
 #include "pool.h"
 #include "roles.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
+#include "proxy/core/session/carried.h"
 #include "proxy/context/worker.h"
 
 /* Clients of other workers may need it again within this time. */
@@ -21,21 +27,86 @@ void role_key_doubt(struct pool_group *g)
     params_become(&g->welcome, NULL);
 }
 
+bool role_key_is_password(const struct pool_group *g)
+{
+    return !g->key_given && g->creds.accepted_at &&
+           (g->creds.kind == CRED_PASSWORD || g->creds.kind == CRED_NONE);
+}
+
+static bool is_password_wiped(const struct pool_group *g)
+{
+    return role_key_is_password(g) && g->creds.kind == CRED_NONE;
+}
+
+/* accepted_at stays, as the sign that there was a password. */
+static void wipe_password(struct pool_group *g)
+{
+    const usec_t accepted_at = g->creds.accepted_at;
+    creds_clear(&g->creds);
+    g->creds.accepted_at = accepted_at;
+    g->role.due = false;
+}
+
+/* The pause after a refusal was about the key before this one. */
+static void end_back_off(struct pool_group *g)
+{
+    for (int i = 0; i < POOL_SLOTS; i++) {
+        struct pool *p = g->pools[i];
+        if (p && strncmp(p->last_error.sqlstate, "28", 2) == 0) {
+            p->retry_at = 0;
+            err_clear(&p->last_error);
+        }
+    }
+}
+
 static bool replace(struct pool_group *g, const struct creds *creds)
 {
-    if (memcmp(&g->creds, creds, sizeof(*creds)) == 0)
+    if (creds_equal(&g->creds, creds)) {
+        g->creds.accepted_at = creds->accepted_at;
         return false;
-    g->creds = *creds;
+    }
+    creds_copy(&g->creds, creds);
     g->role.key_no++;
+    if (creds->accepted_at)
+        end_back_off(g);
     if (g->role.key == ROLE_KEY_REFUSED)
         g->role.key = ROLE_KEY_DOUBTED;
     return true;
 }
 
+/* Several tokens may be valid at once, and the last one that a node has accepted lasts longest. A verifier's key is of no use
+ * while the node asks for the password. */
+static bool outranks(const struct pool_group *g, const struct creds *creds)
+{
+    if (g->creds.kind == CRED_NONE)
+        return true;
+    if (creds->accepted_at)
+        return creds->accepted_at > g->creds.accepted_at;
+    return !role_key_is_password(g) || g->role.key != ROLE_KEY_GOOD;
+}
+
+static void share(const struct pool_group *g);
+
 void role_key_set(struct pool_group *g, const struct creds *creds)
 {
-    if (!g->key_given)
-        g->role.key_new |= replace(g, creds);
+    if (g->key_given || !outranks(g, creds))
+        return;
+    g->role.key_new |= replace(g, creds);
+    /* A node has taken it already, and the sessions on other workers may have only an expired token. */
+    if (creds->accepted_at && !g->replication) {
+        g->role.key_new = false;
+        share(g);
+    }
+}
+
+void role_key_rest(struct pool_group *g)
+{
+    if (g->n_clients > 0 || g->creds.kind != CRED_PASSWORD || !role_key_is_password(g))
+        return;
+    for (int i = 0; i < POOL_SLOTS; i++)
+        if (g->pools[i] && !list_empty(&g->pools[i]->login))
+            return;
+    wipe_password(g);
 }
 
 /* A verifier alone logs nobody in: then it takes a client's key. */
@@ -46,8 +117,11 @@ static bool creds_of(const char *secret, struct creds *out)
         out->kind = CRED_MD5;
         return str_copy(out->md5, sizeof(out->md5), secret);
     }
+    if (scram_is_verifier(secret))
+        return false;
     out->kind = CRED_PASSWORD;
-    return !scram_is_verifier(secret) && str_copy(out->password, sizeof(out->password), secret);
+    out->password = password_new(slice_of(secret));
+    return out->password != NULL;
 }
 
 void role_key_configure(struct pool_group *g, const struct config *c)
@@ -61,7 +135,53 @@ void role_key_configure(struct pool_group *g, const struct config *c)
         (void)replace(g, &creds);
     /* Clients of a forced role have no key for it. */
     g->key_given = g->key_given || g->forced;
-    crypto_wipe(&creds, sizeof(creds));
+    creds_clear(&creds);
+}
+
+/* -- for the process that takes over ---------------------------------------------------------------------------------- */
+
+bool role_key_export(const struct pool_group *g, struct carried_key *out)
+{
+    static_assert(sizeof(*out) == 432, "the layout of the last release");
+    static_assert(sizeof(*out) <= CARRIED_SECRET_MAX, "it fits");
+    const struct creds *k = &g->creds;
+    *out = (struct carried_key){.kind = k->kind, .scram = k->scram};
+    memcpy(out->md5, k->md5, sizeof(out->md5));
+    return !k->password ||
+           str_copy(out->password, sizeof(out->password), password_text(k->password).p);
+}
+
+static bool creds_of_carried(const struct carried_key *k, struct creds *out)
+{
+    const size_t n = strnlen(k->password, sizeof(k->password));
+    if (k->kind == CRED_SCRAM && k->scram.salt_len <= SCRAM_SALT_MAX) {
+        *out = (struct creds){.kind = CRED_SCRAM, .scram = k->scram};
+        return true;
+    }
+    if (k->kind == CRED_MD5 && k->md5[MD5AUTH_TEXT] == '\0') {
+        *out = (struct creds){.kind = CRED_MD5};
+        return str_copy(out->md5, sizeof(out->md5), k->md5);
+    }
+    if (k->kind != CRED_PASSWORD || n == sizeof(k->password))
+        return false;
+    /* Any password that this process has seen accepted is newer. */
+    *out = (struct creds){.kind = CRED_PASSWORD,
+                          .password = password_new((struct slice){k->password, n}),
+                          .accepted_at = 1};
+    return out->password != NULL;
+}
+
+void role_key_import(struct pool_group *g, struct slice bytes)
+{
+    struct carried_key k;
+    struct creds creds = {.kind = CRED_NONE};
+    if (bytes.n != sizeof(k))
+        return;
+    memcpy(&k, bytes.p, sizeof(k));
+    if (creds_of_carried(&k, &creds))
+        role_key_set(g, &creds);
+    creds_clear(&creds);
+    crypto_wipe(&k, sizeof(k));
 }
 
 /* -- for the user's other groups: of other databases, and on other workers -------------------------------------------- */
@@ -69,9 +189,19 @@ void role_key_configure(struct pool_group *g, const struct config *c)
 struct key_note {
     struct loop_msg msg;
     int cluster;
-    char user[CONF_NAME_MAX];
+    char user[CONF_NAME_MAX], dbname[CONF_NAME_MAX];
     struct creds creds;
 };
+
+/* A node's verdict holds for one database: pg_hba.conf may check another password for the next one. */
+static bool takes_note(const struct pool_group *g, const struct key_note *n)
+{
+    if (g->cluster != n->cluster || g->replication || g->key_given || strcmp(g->user, n->user) != 0)
+        return false;
+    if ((n->creds.accepted_at || g->creds.accepted_at) && strcmp(g->dbname, n->dbname) != 0)
+        return false;
+    return (g->n_clients > 0 || n->creds.kind != CRED_PASSWORD) && outranks(g, &n->creds);
+}
 
 static void on_key(struct loop_msg *m, struct loop *on)
 {
@@ -79,10 +209,9 @@ static void on_key(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->groups, g, tmp)
-    if (g->cluster == n->cluster && !g->replication && !g->key_given &&
-        strcmp(g->user, n->user) == 0 && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
+    if (takes_note(g, n) && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
         g->role.due = true;
-    crypto_wipe(&n->creds, sizeof(n->creds));
+    creds_clear(&n->creds);
     free(n);
 }
 
@@ -95,10 +224,11 @@ static void share(const struct pool_group *g)
             return;
         n->msg.run = on_key;
         n->cluster = g->cluster;
-        n->creds = g->creds;
+        creds_copy(&n->creds, &g->creds);
+        str_copy(n->dbname, sizeof(n->dbname), g->dbname);
         str_copy(n->user, sizeof(n->user), g->user);
         if (!loop_post(&p->workers[i]->loop, &n->msg)) {
-            crypto_wipe(&n->creds, sizeof(n->creds));
+            creds_clear(&n->creds);
             free(n);
         }
     }
@@ -133,14 +263,38 @@ bool role_key_worked(const struct server *s)
     return true;
 }
 
+/* LDAP, PAM and RADIUS refuse a password with 28000. */
+static bool refuses_key(const struct pool_group *g, const struct err *e)
+{
+    return strcmp(e->sqlstate, "28P01") == 0 ||
+           (role_key_is_password(g) && strcmp(e->sqlstate, "28000") == 0);
+}
+
+/* A refused password is not offered again and again, which would lock an LDAP account. The primary says whether it is over. */
+static void on_password_refused(struct pool *p)
+{
+    struct pool_group *g = p->group;
+    g->w->watch->key_refused(g->w, g->cluster, g->user);
+    if (decides(p)) {
+        wipe_password(g);
+    } else if (!p->last_error.code && g->role.key == ROLE_KEY_GOOD) {
+        role_key_doubt(g);
+        g->role.due = true;
+    }
+}
+
 void role_key_failed(const struct server *s, struct err *e)
 {
     struct pool_group *g = s->pool->group;
     if (!pool_error_is_final(e) || g->replication)
         return;
-    if (s->key_no != g->role.key_no && strcmp(e->sqlstate, "28P01") == 0)
+    if (s->key_no != g->role.key_no && refuses_key(g, e)) {
         err_set(e, ERR_AGAIN, "the password was changed during the login");
-    else if (decides(s->pool)) {
+        return;
+    }
+    if (role_key_is_password(g) && !is_password_wiped(g) && refuses_key(g, e))
+        on_password_refused(s->pool);
+    if (decides(s->pool)) {
         if (g->role.key == ROLE_KEY_GOOD)
             role_key_doubt(g);
         g->welcome_at = s->pool;
@@ -157,6 +311,6 @@ bool role_spares(const struct server *s)
         return false;
     if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX)
         return false;
-    g->role.due |= g->role.key == ROLE_KEY_DOUBTED;
+    g->role.due |= g->role.key == ROLE_KEY_DOUBTED && !is_password_wiped(g);
     return true;
 }

@@ -72,6 +72,10 @@ bool roles_pending(const struct pool_group *g);
 
 /* role_key.c: a client has logged in with this key. */
 void role_key_set(struct pool_group *g, const struct creds *creds);
+/* Is the group's key a client's password in clear, or was it before it was wiped? */
+bool role_key_is_password(const struct pool_group *g);
+/* Every second: wipes such a password if the group has no clients. The next client brings it again. */
+void role_key_rest(struct pool_group *g);
 /* The settings may have a password for the group's user; then clients' keys are not used. */
 void role_key_configure(struct pool_group *g, const struct config *c);
 /* A server has logged in: does that tell the welcome? Or it could not (e: why; another error if it was about an older key). */

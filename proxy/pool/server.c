@@ -18,6 +18,7 @@
 #include "holds.h"
 #include "home.h"
 #include "lease.h"
+#include "node_auth.h"
 #include "pool.h"
 #include "reports.h"
 #include "roles.h"
@@ -138,8 +139,7 @@ static const struct stream_ops ops = {.on_ready = on_ready,
                                       .on_error = on_error,
                                       .last_words = true};
 
-/* The node's address as the manager resolved it. */
-static socklen_t node_address(const struct topo_node *n, struct sockaddr_storage *out)
+socklen_t server_node_address(const struct topo_node *n, struct sockaddr_storage *out)
 {
     memset(out, 0, sizeof(*out));
     if (n->host[0] == '/') {
@@ -170,7 +170,7 @@ static socklen_t node_address(const struct topo_node *n, struct sockaddr_storage
 socklen_t server_address(const struct pool *p, struct sockaddr_storage *out)
 {
     const struct topology *t = worker_topo(p->group->w, p->group->cluster);
-    return t && p->node < t->n_nodes ? node_address(&t->nodes[p->node], out) : 0;
+    return t && p->node < t->n_nodes ? server_node_address(&t->nodes[p->node], out) : 0;
 }
 
 struct server *server_open(struct pool *p, struct err *e)
@@ -215,21 +215,13 @@ struct server *server_open(struct pool *p, struct err *e)
     return s;
 }
 
-void server_free_scram(struct server *s)
-{
-    if (s->scram)
-        scram_client_wipe(s->scram);
-    free(s->scram);
-    s->scram = NULL;
-}
-
 int server_open_again(struct server *s, struct err *e)
 {
     struct sockaddr_storage addr;
     const socklen_t len = server_address(s->pool, &addr);
     stream_close(&s->st);
     inbuf_free(&s->in);
-    server_free_scram(s);
+    node_auth_end(&s->scram);
     s->state = SERVER_CONNECTING;
     if (len == 0)
         return err_set(e, ERR_NOTFOUND, "address of node %s is not known", s->pool->name);
@@ -282,7 +274,7 @@ static void release_all(struct server *s)
     free(s->strays);
     s->look = NULL;
     s->strays = NULL;
-    server_free_scram(s);
+    node_auth_end(&s->scram);
     limit_give(s->limit);
 }
 

@@ -24,6 +24,7 @@ struct look_seen;
 struct params_ref;
 struct pool;
 struct scram_client;
+struct topo_node;
 struct worker;
 
 enum server_state {
@@ -76,6 +77,8 @@ struct server {
     bool close_after; /* not to be used again */
     bool
         other_way; /* its login is tried again with TLS instead of without, or the other way round */
+    /* It has offered a client's password, so a refusal is not tried the other way. */
+    bool gave_password;
     enum server_copy copy;
     /* PL_SETUP entries that are unanswered, while it is linked. */
     uint8_t setups;
@@ -140,13 +143,12 @@ struct server {
 
 /* Where the pool's node listens, as the manager resolved it; 0 if that is not known. */
 socklen_t server_address(const struct pool *p, struct sockaddr_storage *out);
+socklen_t server_node_address(const struct topo_node *n, struct sockaddr_storage *out);
 
 /* Starts a connection for the pool, which holds a token for it. NULL (with e) if not even that works. */
 struct server *server_open(struct pool *p, struct err *e) MUST_CHECK;
 /* A new connection in place of one that has not logged in. ERR_*: it has none any more, and must be closed. */
 int server_open_again(struct server *s, struct err *e) MUST_CHECK;
-/* Wipes and frees server.scram, if there is one. */
-void server_free_scram(struct server *s);
 /* Closes at once, gives the token back, forgets it everywhere. Nobody has it any more, unless it was made for one lease, which
  * has ended then. why goes to the log. */
 COLD void server_close(struct server *s, const char *why);

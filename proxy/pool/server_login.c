@@ -1,14 +1,12 @@
 /* Logging in to a node: TLS, the start-up packet, the authentication exchange with the client's own key, then the
  * ParameterStatus messages that become the welcome of the group's clients. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "replication/base/base64.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
 #include "lease.h"
+#include "node_auth.h"
 #include "node_binding.h"
 #include "pool.h"
 #include "reports.h"
@@ -17,7 +15,6 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
-#include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
 
@@ -78,7 +75,7 @@ static bool try_other_way(struct server *s, const struct err *e)
         s->state == SERVER_LOGIN && e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
     const bool broken = s->state == SERVER_TLS && e->code == ERR_TLS;
     struct err again = {0};
-    if (s->other_way || !(refused || broken) ||
+    if (s->other_way || s->gave_password || !(refused || broken) ||
         !(mode == TLS_ALLOW || (mode == TLS_PREFER && s->st.tls)))
         return false;
     log_debug("server.other_way", "login to node %s is tried %s TLS: %s", s->pool->name,
@@ -158,15 +155,6 @@ static void fail(struct server *s, int code, const char *sqlstate, const char *t
     server_login_fail(s, &e);
 }
 
-/* The node asks for something that the keys of this user cannot answer. */
-static void fail_key(struct server *s, const char *what)
-{
-    char text[ERR_TEXT_MAX];
-    snprintf(text, sizeof(text), "node asks for %s of user \"%s\", which is not known", what,
-             s->pool->group->user);
-    fail(s, ERR_AUTH, "28P01", text);
-}
-
 /* The one byte that answers SSLRequest. */
 static void on_tls_answer(struct server *s, uint8_t answer)
 {
@@ -190,90 +178,6 @@ static void on_tls_answer(struct server *s, uint8_t answer)
     }
 }
 
-static void send_password(struct server *s, const char *password)
-{
-    uint8_t out[OUT_MAX];
-    struct writer w = writer_of(out, sizeof(out));
-    encode_password(&w, password);
-    if (w.bad)
-        fail(s, ERR_AUTH, "28P01", "password is too long");
-    else
-        stream_send(&s->st, out, w.n);
-    crypto_wipe(out, sizeof(out));
-}
-
-static void on_auth_md5(struct server *s, struct slice salt)
-{
-    const struct creds *k = &s->pool->group->creds;
-    char hash[MD5AUTH_ROOM], answer[MD5AUTH_ROOM];
-    int rc = ERR_AUTH;
-    if (k->kind == CRED_MD5)
-        rc = md5auth_response(k->md5, (const uint8_t *)salt.p, answer);
-    else if (k->kind == CRED_PASSWORD && md5auth_hash(s->pool->group->user, k->password, hash) == 0)
-        rc = md5auth_response(hash, (const uint8_t *)salt.p, answer);
-    if (rc < 0)
-        fail_key(s, "the md5 key");
-    else
-        send_password(s, answer);
-}
-
-static void on_auth_sasl(struct server *s, const struct msg_auth *a)
-{
-    const struct creds *k = &s->pool->group->creds;
-    if (!decode_auth_offers(a, SCRAM_MECHANISM) ||
-        (k->kind != CRED_SCRAM && k->kind != CRED_PASSWORD)) {
-        fail_key(s, "the SCRAM key");
-        return;
-    }
-    uint8_t raw[SCRAM_NONCE_RAW], out[OUT_MAX], first[SCRAM_MSG_MAX];
-    char nonce[BASE64_ROOM(SCRAM_NONCE_RAW)];
-    struct writer wf = writer_of(first, sizeof(first)), w = writer_of(out, sizeof(out));
-    s->scram = calloc(1, sizeof(*s->scram));
-    if (!s->scram || crypto_random(raw, sizeof(raw)) < 0) {
-        fail(s, ERR_NOMEM, "53200", "no memory for the login");
-        return;
-    }
-    base64_encode(raw, sizeof(raw), nonce);
-    if (k->kind == CRED_SCRAM)
-        scram_client_init_keys(s->scram, &k->scram);
-    else
-        scram_client_init_password(s->scram, slice_of(k->password));
-    struct err e = {0};
-    if (node_binding_choose(binding_setting(s), a, s->st.tls, s->scram, &e) < 0) {
-        server_login_fail(s, &e);
-        return;
-    }
-    if (scram_client_first(s->scram, nonce, &wf) < 0) {
-        fail(s, ERR_AUTH, "28000", "cannot begin SCRAM");
-        return;
-    }
-    encode_sasl_initial(&w, scram_client_mechanism(s->scram),
-                        (struct slice){(const char *)first, wf.n});
-    stream_send(&s->st, out, w.n);
-}
-
-static void on_auth_scram(struct server *s, const struct msg_auth *a)
-{
-    uint8_t final[SCRAM_MSG_MAX], out[OUT_MAX];
-    struct writer wf = writer_of(final, sizeof(final)), w = writer_of(out, sizeof(out));
-    struct err e = {0};
-    BUG_ON(!s->scram);
-    int rc;
-    if (a->code == AUTH_SASL_CONTINUE)
-        rc = scram_client_final(s->scram, a->rest, &wf, &e);
-    else
-        rc = scram_client_verify(s->scram, a->rest, &e);
-    if (rc < 0) {
-        err_wrap(&e, "SCRAM with the node");
-        fail(s, ERR_AUTH, "28P01", e.text);
-        return;
-    }
-    if (a->code == AUTH_SASL_CONTINUE) {
-        encode_sasl_response(&w, (struct slice){(const char *) final, wf.n});
-        stream_send(&s->st, out, w.n);
-    }
-}
-
 static void on_auth(struct server *s, const uint8_t *body, size_t n)
 {
     struct msg_auth a;
@@ -281,35 +185,22 @@ static void on_auth(struct server *s, const uint8_t *body, size_t n)
         fail(s, ERR_PROTO, "08P01", "node sent a malformed authentication request");
         return;
     }
+    const struct pool_group *g = s->pool->group;
+    const bool of_client = role_key_is_password(g);
+    const struct node_auth auth = {
+        .st = &s->st,
+        .user = g->user,
+        .creds = &g->creds,
+        .binding = binding_setting(s),
+        .any_connection = !of_client || s->w->conf->auth.cleartext_passwords == CLEARTEXT_ALLOW,
+        .scram = &s->scram};
     struct err e = {0};
-    if (node_binding_check(binding_setting(s), &a, s->scram, &e) < 0) {
+    if (a.code != AUTH_OK && a.code != AUTH_SASL_CONTINUE && a.code != AUTH_SASL_FINAL) {
+        s->key_no = g->role.key_no; /* there may be a newer one by now */
+        s->gave_password = of_client;
+    }
+    if (node_auth_answer(&auth, &a, &e) < 0)
         server_login_fail(s, &e);
-        return;
-    }
-    if (a.code != AUTH_OK && a.code != AUTH_SASL_CONTINUE && a.code != AUTH_SASL_FINAL)
-        s->key_no = s->pool->group->role.key_no; /* there may be a newer one by now */
-    switch (a.code) {
-    case AUTH_OK:
-        return;
-    case AUTH_CLEARTEXT:
-        if (s->pool->group->creds.kind == CRED_PASSWORD)
-            send_password(s, s->pool->group->creds.password);
-        else
-            fail_key(s, "the clear password");
-        return;
-    case AUTH_MD5:
-        on_auth_md5(s, a.rest);
-        return;
-    case AUTH_SASL:
-        on_auth_sasl(s, &a);
-        return;
-    case AUTH_SASL_CONTINUE:
-    case AUTH_SASL_FINAL:
-        on_auth_scram(s, &a);
-        return;
-    default:
-        fail(s, ERR_AUTH, "28000", "node asks for an authentication method that is not supported");
-    }
 }
 
 static void on_error_response(struct server *s, const uint8_t *body, size_t n)
@@ -377,7 +268,7 @@ static void on_other_server(struct server *s)
 static void on_ready_for_query(struct server *s)
 {
     inbuf_free(&s->in);
-    server_free_scram(s);
+    node_auth_end(&s->scram);
     if (s->identity == IDENTITY_NOT_ASKED)
         server_identity_ask(s);
     else if (s->identity == IDENTITY_CONFIRMED)

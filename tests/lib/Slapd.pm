@@ -55,6 +55,17 @@ sub set
 
 sub port { my ($self) = @_; return $self->{port} }
 sub hba_method { my ($self) = @_; return qq(ldap ldapserver=127.0.0.1 ldapport=$self->{port} ldapprefix="cn=" ldapsuffix=",$suffix") }
+sub pid { my ($self) = @_; return $self->{process}{KIDS}[0]{PID} }
+
+# The open connections, also those that a suspended slapd has not accepted.
+sub connections
+{
+    my ($self) = @_;
+    my $port = sprintf '%04X', $self->{port};
+    my %from = map { $_ => 1 } slurp_file('/proc/net/tcp') =~ /^\s*\d+: (\S+) 0100007F:$port 01 /mg;
+    return scalar keys %from;
+}
+
 sub binds { my ($self) = @_; return scalar(() = slurp_file("$self->{dir}/log") =~ / BIND dn=".*" method=/g) }
 
 END {

@@ -11,17 +11,23 @@
 #include "replication/service/query.h"
 #include "proxy/pool/failed_checks.h"
 #include "proxy/pool/roles.h"
+#include "proxy/pool/verdicts.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/wire/crypto.h"
+#include "proxy/wire/errresp.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/own/own_answers.h"
 #include "failure_delay.h"
 #include "login.h"
 #include "mock_verifier.h"
 
 enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
+
+/* Questions outlive their clients. This many may wait beyond max_client_conn. */
+enum { QUESTIONS_SPARE = 1024 };
 
 /* Wrong passwords in a loop shall not flood the primary: in this time a user causes one query after a refusal, and one before the
  * next login. */
@@ -55,6 +61,8 @@ struct question {
     bool forget;
     /* The client has not recently logged in as this user from its address. */
     bool stranger;
+    /* The login can go on without a verifier; in the answer: it must, because pg_authid may not be read. */
+    bool may_do_without, does_without;
     /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
     usec_t since;
     struct err err;
@@ -86,9 +94,13 @@ struct entry {
 struct auth_store {
     struct proxy *proxy;
     struct entry *all;
+    /* Questions that have no answer yet, and entries whose query runs. */
+    int64_t n_questions, n_fetching;
     /* Runs while a recheck waits for its turn. */
     uv_timer_t timer;
     usec_t changed_at[REPL_CLUSTERS_MAX]; /* what was asked before may be outdated */
+    /* The last auth_query was refused then for want of a right; 0: it was not. */
+    usec_t denied_at[REPL_CLUSTERS_MAX];
     _Atomic uint64_t changes; /* relaxed; workers do not use what they knew before the last one */
     struct known known[PROXY_WORKERS_MAX][KNOWN_MAX]; /* each worker's own */
 };
@@ -179,7 +191,9 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     struct client *c = client_find(w, q->slot, q->serial);
     if (q->known.until)
         *known_at(w, q->cluster, q->user) = q->known;
-    if (c)
+    if (c && q->does_without)
+        client_auth_without_verifier(c);
+    else if (c)
         tell_client(c, &q->known, &q->err);
     question_free(q);
 }
@@ -205,6 +219,7 @@ static void answer(struct question *q, const struct entry *e, const struct err *
     struct known *k = &q->known;
     *k = (struct known){.cluster = q->cluster, .found = e && e->found};
     q->err = *err;
+    q->w->proxy->auth->n_questions--;
     if (e) {
         k->until = e->suspect ? 0 : current_until(e);
         k->defaults = e->defaults;
@@ -247,11 +262,35 @@ static void take_row(struct entry *e, const struct query_result *r)
     e->fetched_at = worker_now();
 }
 
+/* Answers the logins that a node can judge. Returns whether those were all. */
+static bool release_to_nodes(struct entry *e)
+{
+    for (struct question **at = &e->waiting, *q; (q = *at) != NULL;) {
+        if (!q->may_do_without) {
+            at = &q->next;
+            continue;
+        }
+        *at = q->next;
+        q->does_without = true;
+        answer(q, NULL, &(struct err){0});
+    }
+    return !e->waiting;
+}
+
 static void on_result(void *arg, const struct query_result *r, const struct err *err)
 {
     struct entry *e = arg;
     static const struct err none;
+    const bool denied = err->code != 0 && strcmp(err->sqlstate, "42501") == 0;
     e->fetching = false;
+    e->store->n_fetching--;
+    if (denied || err->code == 0)
+        e->store->denied_at[e->cluster] = denied ? e->asked_at : 0;
+    /* Another query may admit only some users, which no node knows. */
+    if (denied && e->is_default_query && release_to_nodes(e)) {
+        e->fetched_at = 0;
+        return;
+    }
     if (err->code == 0)
         take_row(e, r);
     else
@@ -278,18 +317,28 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     recheck(e);
 }
 
+static void drop_idle_entries(struct auth_store *a, bool found)
+{
+    struct entry *e, *tmp;
+    HASH_ITER(hh, a->all, e, tmp)
+    if (!e->fetching && !e->waiting && e->found == found)
+        entry_free(a, e);
+}
+
 static struct entry *entry_get(struct auth_store *a, int cluster, const char *user)
 {
     char key[KEY_MAX];
-    struct entry *e = NULL, *tmp;
+    struct entry *e = NULL;
     snprintf(key, sizeof(key), "%d/%s", cluster, user);
     HASH_FIND_STR(a->all, key, e);
     if (e)
         return e;
-    if (HASH_COUNT(a->all) >= ENTRIES_MAX)
-        HASH_ITER(hh, a->all, e, tmp)
-    if (!e->fetching && !e->waiting)
-        entry_free(a, e);
+    /* Made-up names go first: the verifiers of real users must outlast a node that cannot be asked. */
+    if (HASH_COUNT(a->all) >= ENTRIES_MAX) {
+        drop_idle_entries(a, false);
+        if (HASH_COUNT(a->all) >= ENTRIES_MAX / 2)
+            drop_idle_entries(a, true);
+    }
     e = calloc(1, sizeof(*e));
     if (!e)
         return NULL;
@@ -327,6 +376,7 @@ static void fetch(struct entry *e)
                                     .timeout = 10 * USEC_PER_SEC};
     BUG_ON(e->fetching);
     e->fetching = true;
+    e->store->n_fetching++;
     e->asked_at = worker_now();
     e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
     mock_verifier_refresh(p, e->cluster);
@@ -403,41 +453,92 @@ static void on_login(struct entry *e, struct question *q)
         fetch(e);
 }
 
+/* Each refused query is an error in the server's log, so not every login repeats it. */
+static bool is_denied(const struct auth_store *a, int cluster)
+{
+    const usec_t at = a->denied_at[cluster];
+    return at > a->changed_at[cluster] && has_default_query(a->proxy) &&
+           worker_now() - at < a->proxy->conf->auth.auth_cache_ttl;
+}
+
+void auth_reloaded(struct auth_store *a)
+{
+    const struct auth_conf *conf = &a->proxy->conf->auth;
+    const bool does_without = conf->method == METHOD_PASSWORD && has_default_query(a->proxy);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = i};
+        if (conf->method == METHOD_SERVER || (does_without && a->denied_at[i]))
+            (void)failed_checks_record(a->proxy, check, &(struct err){0});
+        a->denied_at[i] = 0;
+    }
+}
+
+static void on_forget(struct auth_store *a, struct question *q)
+{
+    struct entry *e = entry_get(a, q->cluster, q->user);
+    if (e)
+        e->fetched_at = 0;
+    forget_known(a);
+    free(q);
+}
+
+/* Strangers leave half of the manager's queries to known clients and to the background checks. */
+static bool is_overloaded(const struct auth_store *a, const struct question *q)
+{
+    return a->n_questions > a->proxy->conf->tanist.max_client_conn + QUESTIONS_SPARE ||
+           (q->stranger && a->n_fetching >= QUERY_PENDING_MAX / 2);
+}
+
 static void on_question(struct loop_msg *m, struct loop *on)
 {
     (void)on;
     struct question *q = CONTAINER_OF(m, struct question, msg);
-    struct proxy *p = q->w->proxy;
-    if (!*p->conf->auth.auth_query && !q->forget) { /* the auth_file has all users */
-        answer(q, NULL, &(struct err){0});
+    struct auth_store *a = q->w->proxy->auth;
+    struct err err = {0};
+    if (q->forget) {
+        on_forget(a, q);
         return;
     }
-    struct entry *e = entry_get(p->auth, q->cluster, q->user);
-    if (q->forget || !e) {
-        if (e)
-            e->fetched_at = 0;
-        forget_known(p->auth);
-        free(q);
+    a->n_questions++;
+    q->does_without = q->may_do_without && is_denied(a, q->cluster);
+    if (q->does_without || !*a->proxy->conf->auth.auth_query) { /* or the auth_file has all users */
+        answer(q, NULL, &err);
         return;
     }
-    if (q->since)
+    struct entry *e = is_overloaded(a, q) ? NULL : entry_get(a, q->cluster, q->user);
+    if (!e) {
+        err_set(&err, ERR_LIMIT, "too many logins wait for auth_query");
+        answer(q, NULL, &err);
+    } else if (q->since) {
         on_misfit(e, q);
-    else
+    } else {
         on_login(e, q);
+    }
 }
 
-static void ask(struct worker *w, int cluster, const char *user, struct question proto)
+/* Returns false without memory, or without room in the manager's queue. */
+static bool ask(struct worker *w, int cluster, const char *user, struct question proto)
 {
     struct question *q = malloc(sizeof(*q));
     if (!q)
-        return;
+        return false;
     *q = proto;
     q->w = w;
     q->cluster = cluster;
     q->msg.run = on_question;
     str_copy(q->user, sizeof(q->user), user);
-    if (!loop_post(&w->proxy->loop, &q->msg))
-        free(q);
+    if (loop_post(&w->proxy->loop, &q->msg))
+        return true;
+    free(q);
+    return false;
+}
+
+static void ask_for_client(struct client *c, int cluster, struct question proto)
+{
+    proto.slot = c->slot;
+    proto.serial = c->session.serial;
+    if (!ask(c->w, cluster, c->user, proto))
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
 }
 
 /* The same for the same password and daemon: a client that does not fit is judged by it twice. */
@@ -494,25 +595,26 @@ void auth_fetch(struct client *c, int cluster)
     if (judge_by_file(c))
         return;
     const struct known *k = known_at(c->w, cluster, c->user);
+    const bool may_do_without = c->login->by_rule || c->login->method == METHOD_PASSWORD;
     const bool stranger = !failure_delay_knows(c);
     if (!stranger && is_known(k, c->w, cluster, c->user))
         tell_client(c, k, &none);
     else
-        ask(c->w, cluster, c->user,
-            (struct question){.slot = c->slot, .serial = c->session.serial, .stranger = stranger});
+        ask_for_client(c, cluster,
+                       (struct question){.stranger = stranger, .may_do_without = may_do_without});
 }
 
 void auth_fetch_fresh(struct client *c, int cluster)
 {
     if (judge_by_file(c))
         return;
-    ask(c->w, cluster, c->user,
-        (struct question){.slot = c->slot, .serial = c->session.serial, .since = c->connected_at});
+    ask_for_client(c, cluster, (struct question){.since = c->connected_at});
 }
 
 void auth_forget(struct worker *w, int cluster, const char *user)
 {
-    ask(w, cluster, user, (struct question){.forget = true});
+    (void)ask(w, cluster, user, (struct question){.forget = true});
     /* The refused client may connect again, to any worker, before the manager has run. */
     forget_known(w->proxy->auth);
+    verdicts_forget(w, cluster, user);
 }

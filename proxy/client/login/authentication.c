@@ -1,4 +1,4 @@
-/* Authentication against the role's verifier as the nodes have it. */
+/* Authentication against the role's verifier as the nodes have it. Without one, server_password.c goes on. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,6 +14,7 @@
 #include "login.h"
 #include "mock_verifier.h"
 #include "proxy/client/own/own_answers.h"
+#include "server_password.h"
 
 static const char *mismatch_reason(const struct login *l)
 {
@@ -125,7 +126,10 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
         char text[ERR_TEXT_MAX + 128];
         snprintf(text, sizeof(text), "cannot look up user \"%s\": %s", c->user, e->text);
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, text,
-                     "auth_query must be answered by a node of the cluster.");
+                     strcmp(e->sqlstate, "42501") == 0
+                         ? "Set method = server in section [auth], or grant the monitor's role "
+                           "what auth_query reads."
+                         : "auth_query must be answered by a node of the cluster.");
         return;
     }
     if (!take_verifier(c, verifier))
@@ -136,6 +140,12 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
         ask_md5(c);
     else
         client_sasl_begin(c);
+}
+
+void client_auth_without_verifier(struct client *c)
+{
+    if (c->state == CLIENT_AUTH && c->login)
+        server_password_begin(c);
 }
 
 /* The answer is in l->password. */
@@ -173,6 +183,10 @@ static void on_password(struct client *c, const uint8_t *body, size_t n)
         client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "invalid password message", NULL);
         return;
     }
+    if (l->expect == EXPECT_SERVER_PASSWORD) {
+        server_password_check(c, pw);
+        return;
+    }
     l->password = strndup(pw.p, pw.n);
     if (l->password)
         check_password(c);
@@ -201,6 +215,8 @@ void client_auth_begin(struct client *c)
     }
     if (c->login->method == METHOD_TRUST_LISTED)
         admit_if_listed(c);
+    else if (c->login->method == METHOD_SERVER)
+        server_password_begin(c);
     else
         auth_fetch(c, c->login->cluster);
 }
@@ -232,6 +248,7 @@ size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)
         break;
     case EXPECT_MD5:
     case EXPECT_PASSWORD:
+    case EXPECT_SERVER_PASSWORD:
         on_password(c, body, f.body_len);
         break;
     case EXPECT_NOTHING:

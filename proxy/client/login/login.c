@@ -9,6 +9,7 @@
 #include "replication/base/log.h"
 #include "proxy/net/tls.h"
 #include "proxy/pool/home.h"
+#include "proxy/pool/password.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/roles.h"
@@ -46,6 +47,7 @@ void client_login_free(struct client *c)
     if (c->login->password)
         crypto_wipe(c->login->password, strlen(c->login->password));
     free(c->login->password);
+    creds_clear(&c->login->creds);
     crypto_wipe(c->login, offsetof(struct login, scram.auth));
     free(c->login);
     c->login = NULL;

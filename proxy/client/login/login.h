@@ -24,7 +24,8 @@ enum login_expect {
     EXPECT_SASL_INITIAL,
     EXPECT_SASL_RESPONSE,
     EXPECT_MD5,
-    EXPECT_PASSWORD
+    EXPECT_PASSWORD,
+    EXPECT_SERVER_PASSWORD /* in clear, for a node to judge */
 };
 
 /* What auth_query says about a role. Only the last two have a verifier. */
@@ -93,6 +94,8 @@ void client_startup_resume(struct client *c);
 
 /* authentication.c: the answer to auth_fetch. verifier is NULL if there is no such role. */
 void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e);
+/* The other answer: no verifier can be read, so a node judges the password. */
+void client_auth_without_verifier(struct client *c);
 
 /* Welcomes the authenticated client, or makes it wait for what that needs. Called again after each wait. */
 void client_login_welcome(struct client *c);

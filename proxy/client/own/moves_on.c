@@ -10,6 +10,7 @@
 #include "proxy/core/session/carried.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/role_key.h"
 #include "proxy/session/carry.h"
 #include "proxy/context/worker.h"
 #include "proxy/wire/errresp.h"
@@ -28,7 +29,7 @@ static bool may_go(const struct client *c)
            !c->termination.event.at && c->notes.n == 0 && c->batch->held_n == 0;
 }
 
-static void fill(const struct client *c, struct carried *k)
+static void fill(const struct client *c, const struct carried_key *key, struct carried *k)
 {
     *k = (struct carried){.user = slice_of(c->user),
                           .database = slice_of(c->database),
@@ -47,19 +48,21 @@ static void fill(const struct client *c, struct carried *k)
     memcpy(k->key, c->key, sizeof(k->key));
     static_assert(sizeof(c->key) == sizeof(k->key), "keys have the same length");
     if (!c->group->key_given)
-        k->secret = (struct slice){(const char *)&c->group->creds, sizeof(c->group->creds)};
+        k->secret = (struct slice){(const char *)key, sizeof(*key)};
 }
 
 /* A file in memory with the session; -1: it is too large, or there is no memory. */
 static int write_down(const struct client *c)
 {
     int fd = -1;
-    bool small = true;
+    struct carried_key key;
+    /* A session cannot go on without its pool's password, and a long token does not fit. */
+    bool small = c->group->key_given || role_key_export(c->group, &key);
     for (size_t room = ROOM; small && room <= CARRIED_MAX; room *= 4) {
         struct carried k;
         uint8_t *p = malloc(room);
         struct writer w = writer_of(p, p ? room : 0);
-        fill(c, &k);
+        fill(c, &key, &k);
         session_carry(&c->session, &k, &w);
         small = w.bad && p;
         if (!w.bad)
@@ -72,6 +75,7 @@ static int write_down(const struct client *c)
             crypto_wipe(p, w.n);
         free(p);
     }
+    crypto_wipe(&key, sizeof(key));
     return fd;
 }
 

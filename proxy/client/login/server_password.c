@@ -1,0 +1,146 @@
+#include "server_password.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/pool/password.h"
+#include "proxy/pool/verdicts.h"
+#include "proxy/wire/decode.h"
+#include "proxy/wire/errresp.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/own/own_answers.h"
+#include "failure_delay.h"
+#include "login.h"
+
+/* For a client without client_login_timeout. */
+static const usec_t VERDICT_WAIT = 60 * USEC_PER_SEC;
+
+/* The console's own database is on no node. */
+static const char CONSOLE_DATABASE[] = "postgres";
+
+void server_password_begin(struct client *c)
+{
+    uint8_t out[16];
+    struct writer w = writer_of(out, sizeof(out));
+    const bool asked_anyway = c->login->method == METHOD_PASSWORD && !c->login->by_rule;
+    if (!asked_anyway && !c->st.tls && strcmp(c->peer, "unix") != 0 &&
+        c->w->conf->auth.cleartext_passwords != CLEARTEXT_ALLOW) {
+        client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION,
+                           "this login needs TLS, because the password is sent in clear",
+                           "turn tls on in section [listen] and connect with sslmode=require, or "
+                           "set cleartext_passwords = allow in section [auth]");
+        return;
+    }
+    encode_auth(&w, AUTH_CLEARTEXT, (struct slice){0});
+    c->login->expect = EXPECT_SERVER_PASSWORD;
+    client_login_send(c, &w);
+}
+
+static void refuse_password(struct client *c, const char *reason)
+{
+    char text[160];
+    snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
+    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, reason);
+}
+
+static void on_verdict(struct worker *w, const struct verdict_request *r)
+{
+    struct client *c = client_find(w, r->slot, r->serial);
+    if (!c || c->state != CLIENT_AUTH || !c->login)
+        return;
+    const int code = (int)errresp_code_of(r->err.sqlstate, ERRRESP_INVALID_AUTHORIZATION);
+    switch (r->verdict) {
+    case VERDICT_ACCEPTED:
+        creds_copy(&c->login->creds, &r->creds);
+        client_login_enter(c);
+        return;
+    case VERDICT_REFUSED:
+        if (r->err.code == ERR_SERVER)
+            client_auth_refuse(c, code, r->err.text, "the node has refused the login");
+        else
+            refuse_password(c, r->err.text);
+        return;
+    case VERDICT_NOT_JUDGED:
+        failure_delay_refund(c);
+        client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION,
+                           "the password cannot be checked; the log of tanist says why",
+                           r->err.text);
+        return;
+    case VERDICT_UNAVAILABLE:
+        LOG_AT(LOG_WARNING, "auth.verdict.failed",
+               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s",
+               r->err.text);
+        failure_delay_refund(c);
+        client_refuse_login(c, &r->err);
+        return;
+    case VERDICT_DENIED:
+        failure_delay_refund(c);
+        client_refuse_login(c, &r->err);
+        return;
+    case VERDICT_NONE:
+    default:
+        BUG("an answer without a verdict");
+    }
+}
+
+/* The node's line for tanist's address must check the same password as the client's rule does. */
+static uint8_t methods_of(const struct login *l)
+{
+    if (!l->by_rule || l->method == METHOD_PASSWORD)
+        return VERDICT_BY_ANY;
+    if (l->method == METHOD_SERVER)
+        return VERDICT_BY_PASSWORD;
+    return l->method == METHOD_MD5 ? VERDICT_BY_SCRAM | VERDICT_BY_MD5 : VERDICT_BY_SCRAM;
+}
+
+/* Returns false if a reload has removed the database or moved it to another cluster. s is zeroed. */
+static bool fill_subject(const struct client *c, struct verdict_subject *s)
+{
+    const struct login *l = c->login;
+    const struct database_conf *db = l->console ? NULL : client_login_database(c);
+    if (!l->console && (!db || config_database_cluster(c->w->conf, db) != l->cluster))
+        return false;
+    s->cluster = (uint8_t)l->cluster;
+    s->methods = methods_of(l);
+    s->physical = !l->console && c->replication == RELAY_PHYSICAL;
+    s->password_only = l->console || db->user[0];
+    str_copy(s->user, sizeof(s->user), c->user);
+    str_copy(s->database, sizeof(s->database),
+             l->console      ? CONSOLE_DATABASE
+             : db->dbname[0] ? db->dbname
+                             : c->database);
+    return true;
+}
+
+/* The port is left out. */
+static uint64_t address_hash(const char *peer)
+{
+    const char *colon = strrchr(peer, ':');
+    return slice_hash((struct slice){peer, colon ? (size_t)(colon - peer) : strlen(peer)});
+}
+
+void server_password_check(struct client *c, struct slice password)
+{
+    struct verdict_request r = {.address = address_hash(c->peer),
+                                .deadline = c->deadline ? c->deadline : worker_now() + VERDICT_WAIT,
+                                .slot = c->slot,
+                                .serial = c->session.serial,
+                                .done = on_verdict};
+    BUG_ON(c->login->expect != EXPECT_SERVER_PASSWORD);
+    c->login->expect = EXPECT_NOTHING;
+    if (password.n == 0) {
+        refuse_password(c, "the password is empty");
+        return;
+    }
+    if (!fill_subject(c, &r.subject)) {
+        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, "the database is not configured any more",
+                     NULL);
+        return;
+    }
+    r.password = password_new(password);
+    if (!r.password || !verdicts_ask(c->w, &r))
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+}

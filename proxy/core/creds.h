@@ -1,0 +1,25 @@
+/* What logs a user in to a node. All of it is secret. Pure. */
+#ifndef TANIST_CORE_CREDS_H
+#define TANIST_CORE_CREDS_H
+
+#include "replication/base/clock.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
+
+struct password;
+
+/* The numbers are passed in a takeover. */
+enum cred_kind { CRED_NONE = 0, CRED_SCRAM, CRED_MD5, CRED_PASSWORD };
+
+/* Copied and ended by creds_copy() and creds_clear() of pool/password.h. */
+struct creds {
+    enum cred_kind kind;
+    struct scram_keys scram;
+    char md5[MD5AUTH_ROOM];
+    /* A reference, for CRED_PASSWORD; else NULL. */
+    struct password *password;
+    /* A verdict login that began then was accepted (verdict.h). 0: a verifier or the settings gave them. */
+    usec_t accepted_at;
+};
+
+#endif

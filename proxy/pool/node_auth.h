@@ -1,0 +1,34 @@
+/* The answers to a node's authentication requests, for the logins of pools and for verdict logins. Worker's thread. */
+#ifndef TANIST_POOL_NODE_AUTH_H
+#define TANIST_POOL_NODE_AUTH_H
+
+#include <stdbool.h>
+
+#include "replication/base/err.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/core/creds.h"
+
+struct msg_auth;
+struct stream;
+
+/* One login, as it is at the moment of a request. Nothing of it is kept. */
+struct node_auth {
+    struct stream *st;
+    const char *user;
+    const struct creds *creds;
+    enum channel_binding binding;
+    /* The password may go in clear to another machine without TLS. */
+    bool any_connection;
+    /* The caller's place for the SCRAM exchange, NULL at first. The caller ends it by node_auth_end(). */
+    struct scram_client **scram;
+};
+
+/* Sends the answer, if the request needs one. The caller has checked the order of the requests. Returns 0, or an error with an
+ * SQLSTATE: ERR_AUTH with 28P01 if the credentials do not fit the node. */
+int node_auth_answer(const struct node_auth *a, const struct msg_auth *request, struct err *e)
+    MUST_CHECK;
+
+/* Wipes and frees *scram, which may be NULL, and leaves NULL. */
+void node_auth_end(struct scram_client **scram);
+
+#endif
