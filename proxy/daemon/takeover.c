@@ -11,6 +11,7 @@
 #include "replication/publish/publish.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/session/carried.h"
+#include "proxy/client/login/server_hba.h"
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
@@ -24,6 +25,8 @@ enum { MEET_MS = 5000, DECIDE_MS = 10000, LOOK_MS = 10, HEAR_MAX = 64 /* in one 
 static const usec_t WRITER_WAIT = 3 * USEC_PER_SEC;
 /* Without etcd the other members must confirm the primary, which takes longer. */
 static const usec_t FAILSAFE_WAIT = 10 * USEC_PER_SEC;
+/* With auth_hba = server, the primary must tell its rules within this time. */
+static const usec_t RULES_WAIT = 10 * USEC_PER_SEC;
 
 struct takeover {
     struct proxy *proxy;
@@ -224,15 +227,24 @@ static void on_look(uv_timer_t *h)
 {
     struct takeover *t = h->data;
     struct proxy *p = t->proxy;
+    const usec_t waited = clock_now(clock_real()) - t->started_at;
+    bool lasting = false;
+    const char *no_rules = takeover_elder(t) ? server_hba_missing(p->server_hba, &lasting) : NULL;
     const bool ready = has_writers(p) || !takeover_elder(t);
     const bool without_etcd = !ready && members_unheard(p->members);
     const usec_t wait = without_etcd ? FAILSAFE_WAIT : WRITER_WAIT;
-    if (!ready && clock_now(clock_real()) - t->started_at < wait)
+    if ((!ready && waited < wait) || (no_rules && !lasting && waited < RULES_WAIT))
         return;
     uv_timer_stop(h);
     if (without_etcd) { /* only the other one knows a primary */
         log_error("daemon.failed", "cannot take over: etcd does not answer this process, which "
                                    "must read the current primary there");
+        proxy_shutdown(p);
+        return;
+    }
+    /* The other process may still have the rules that the primary has loaded. */
+    if (no_rules) {
+        log_error("daemon.failed", "cannot take over without the rules for logins: %s", no_rules);
         proxy_shutdown(p);
         return;
     }

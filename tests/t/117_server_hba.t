@@ -18,6 +18,7 @@ CREATE ROLE near LOGIN PASSWORD 'near-secret';
 CREATE ROLE staff;
 CREATE ROLE team NOINHERIT IN ROLE staff;
 GRANT team TO app;
+CREATE ROLE "zoë" LOGIN PASSWORD 'zoë-secret' IN ROLE team;
 SQL
 
 # The first four lines are for the test, the replica and tanist. Returns the number of the last line.
@@ -33,7 +34,7 @@ sub write_rules
 sub reload_node { my ($node) = @_; $c->sql($node, 'SELECT pg_reload_conf()') }
 
 my @rules = (
-    'host all other 192.0.2.1/32 reject',
+    'host all other,zoë 192.0.2.1/32 reject',
     'host all all 192.0.2.0/30 scram-sha-256',
     'host all +staff 192.0.2.4/32 scram-sha-256',
     'host app all 192.0.2.5/32 scram-sha-256',
@@ -87,6 +88,7 @@ subtest 'addresses and names' => sub {
     is(login('192.0.2.9'), '28000 no pg_hba.conf entry for host "192.0.2.9", user "app", database "app", no encryption', 'no entry');
     is(login('192.0.2.1', user => 'other'),
         '28000 pg_hba.conf rejects connection for host "192.0.2.1", user "other", database "app", no encryption', 'reject');
+    like(login('192.0.2.1', user => 'zoë'), qr/^28000 pg_hba.conf rejects/, 'a name outside ASCII');
     is(login('2001:db8::7'),      'ok', 'IPv6');
     is(login('::ffff:192.0.2.1'), 'ok', 'IPv4 that reached the proxy over an IPv6 socket');
     like(login('192.0.2.7'), qr/^28000 no pg_hba.conf entry/, 'hostssl, which the view calls an error on this server');
@@ -107,6 +109,7 @@ subtest 'addresses and names' => sub {
 
 subtest 'groups' => sub {
     is(login('192.0.2.4'), 'ok', 'a member through a role without INHERIT');
+    is(login('192.0.2.4', user => 'zoë'), 'ok', 'one with a name outside ASCII');
     like(login('192.0.2.4', user => $_), qr/^28000 no pg_hba.conf entry/, "$_ is no member") for qw(other tanist nobody);
     $c->sql('pg1', 'REVOKE staff FROM team; GRANT staff TO other');
     eventually_ok(sub { login('192.0.2.4') =~ /^28000/ },               'REVOKE takes effect');
@@ -135,6 +138,11 @@ subtest 'a file with an error' => sub {
     like(status(), qr/check hba_files fails/, 'and shown');
     is(login('192.0.2.9'), 'ok', 'the last rules stay');
     like(login('192.0.2.10'), qr/^28000/, 'its valid lines do not count');
+
+    $mark = $t->log_offset;
+    is($t->takeover(topology => 0, fail_ok => 1), 0, 'a new process does not take over without rules');
+    like($t->find_event('daemon.failed', $mark)->{msg}, qr/line $line of pg_hba.conf/, 'and says why');
+    is(login('192.0.2.9'), 'ok', 'the old one goes on');
 
     $t->restart;
     like(login('192.0.2.1'), qr/^57P03 .*line $line of pg_hba.conf/, 'without earlier rules, logins are refused');

@@ -186,10 +186,9 @@ static bool send_question(struct worker *w, struct entry *e, const struct lookup
     return e->asking;
 }
 
-static void entry_free(struct entry **table, struct entry *e)
+static void entry_free(struct entry *e)
 {
     BUG_ON(!list_empty(&e->waiters));
-    HASH_DEL(*table, e);
     free(e->value);
     free(e);
 }
@@ -209,7 +208,8 @@ static struct entry *entry_get(const struct worker *w, const struct lookup *what
             ;
         if (!e)
             return NULL;
-        entry_free(table, e);
+        HASH_DEL(*table, e);
+        entry_free(e);
     }
     e = calloc(1, sizeof(*e));
     if (!e)
@@ -275,9 +275,14 @@ void lookups_free(struct lookups *all)
 {
     if (!all)
         return;
-    for (int i = 0; i < PROXY_WORKERS_MAX; i++)
-        while (all->entries[i])
-            entry_free(&all->entries[i], all->entries[i]);
+    for (int i = 0; i < PROXY_WORKERS_MAX; i++) {
+        struct entry *e = all->entries[i], *next;
+        HASH_CLEAR(hh, all->entries[i]);
+        for (; e; e = next) {
+            next = e->hh.next;
+            entry_free(e);
+        }
+    }
     pthread_mutex_lock(&all->lock);
     all->orphaned = true;
     unlock_or_free(all);

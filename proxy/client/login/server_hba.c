@@ -42,6 +42,8 @@ struct watch {
     struct hba *rules;
     /* Why the server does not use the files that were read last. */
     struct err invalid;
+    /* Of the last query; code 0: it was answered. */
+    struct err failure;
     struct offer offer;
     /* Some worker lacks the offer. */
     bool unsent;
@@ -97,6 +99,21 @@ struct hba *server_hba_current(const struct server_hba *s, int cluster, const ch
     return o->rules;
 }
 
+const char *server_hba_missing(const struct server_hba *s, bool *lasting)
+{
+    const struct config *conf = s->proxy->conf;
+    *lasting = false;
+    for (int i = 0; conf->auth.auth_hba == AUTH_HBA_SERVER && i < conf->repl.n_clusters; i++) {
+        const struct watch *k = &s->watches[i];
+        const struct err *why = k->failure.code ? &k->failure : &k->invalid;
+        if (k->offer.rules)
+            continue;
+        *lasting = why->code == ERR_INVALID || strcmp(why->sqlstate, "42501") == 0;
+        return why->code ? why->text : "the primary has not answered";
+    }
+    return NULL;
+}
+
 static bool deliver(const struct watch *k, struct worker *w)
 {
     struct delivery *d = malloc(sizeof(*d));
@@ -144,6 +161,7 @@ static enum check_verdict record(const struct watch *k, enum background_kind kin
 static void on_failure(struct watch *k, const struct err *e)
 {
     k->busy = false;
+    k->failure = *e;
     const bool first = !k->offer.hint[0] && worker_now() - k->began_at < FIRST_SEC * USEC_PER_SEC;
     if (record(k, BACKGROUND_HBA, e) == CHECK_BROKEN || (!k->rules && !first))
         set_offer(k, NULL, strcmp(e->sqlstate, "42501") == 0 ? hint_grant : hint_status);
@@ -155,6 +173,7 @@ static void on_current(struct watch *k)
     static const struct err none;
     char hint[sizeof(k->offer.hint)] = "";
     k->busy = false;
+    k->failure = none;
     (void)record(k, BACKGROUND_HBA, k->rules ? &none : &k->invalid);
     (void)record(k, BACKGROUND_HBA_FILES, k->rules ? &k->invalid : &none);
     if (!k->rules)

@@ -6,6 +6,8 @@
 #ifndef TANIST_CLIENT_SERVER_HBA_H
 #define TANIST_CLIENT_SERVER_HBA_H
 
+#include <stdbool.h>
+
 #include "replication/base/attrs.h"
 
 struct client;
@@ -21,7 +23,11 @@ void server_hba_free(struct server_hba *s);
 /* Manager's thread. Returns the rules in use, borrowed for this turn of the loop; or NULL, and *hint says what to do. */
 struct hba *server_hba_current(const struct server_hba *s, int cluster, const char **hint);
 
-/* Worker's thread: the same for a client. *hint is fit for a client that has not authenticated. If it is NULL too, the first answer is
+/* Manager's thread. Returns why some cluster has no rules, borrowed for this turn of the loop; or NULL. *lasting: the primary has
+ * answered, so only an operator can change that. */
+const char *server_hba_missing(const struct server_hba *s, bool *lasting);
+
+/* Worker's thread: as server_hba_current, for a client. *hint is fit for a client that has not authenticated. If it is NULL too, the first answer is
  * still to come: the client waits, and is woken within seconds. */
 const struct hba *server_hba_of(struct client *c, int cluster, const char **hint);
 
