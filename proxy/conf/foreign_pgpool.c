@@ -78,9 +78,7 @@ const struct foreign_name foreign_pgpool[] = {
     SPARED("dml_adaptive_object_relationship_list",
            "A session always reads what it has written: see consistency in section [routing]."),
     SPARED("enable_consensus_with_half_votes", ONE_DAEMON),
-    NONE("enable_pool_hba",
-         "One method of section [auth] holds for all clients. Say who may connect from where with "
-         "the address of the listeners and a firewall."),
+    NONE("enable_pool_hba", "Set auth_hba_file, or auth_hba = server, in section [auth]."),
     SPARED("enable_shared_relcache", NO_CATALOG_CACHE),
     SPARED("failback_command", BY_ITSELF),
     NONE("failover_command", BY_ITSELF),

@@ -37,7 +37,8 @@ void access_drop_unused_files(struct draft *d)
 {
     const char *server = draft_get(d, "server_tls", "mode");
     const bool server_verifies = mode_is(server, "verify"), server_off = mode_is(server, "off");
-    if (!mode_is(draft_get(d, "listen main", "tls"), "verify"))
+    if (!mode_is(draft_get(d, "listen main", "tls"), "verify") &&
+        !(clients_have_tls(d) && draft_get(d, "auth", "auth_hba_file")))
         draft_unset(d, "listen main", "tls_ca_file");
     if (!clients_have_tls(d)) {
         draft_unset(d, "listen main", "tls_cert_file");
@@ -56,17 +57,17 @@ void access_drop_unused_files(struct draft *d)
 /* What the rules do with the clients of one address family. */
 enum hba_verdict { HBA_REFUSES_SOME = 1, HBA_ADMITS_WITH_TLS, HBA_ADMITS_ALL };
 
-struct hba_rule {
+struct pool_hba_rule {
     char type[16], database[64], user[64], address[64], method[64];
     bool has_options;
 };
 
 /* Returns false for a line that is no rule about TCP connections. */
-static bool hba_parse(const char *text, struct hba_rule *r)
+static bool hba_parse(const char *text, struct pool_hba_rule *r)
 {
     char line[512], option[2];
     (void)snprintf(line, sizeof(line), "%.*s", (int)strcspn(text, "#"), text);
-    *r = (struct hba_rule){0};
+    *r = (struct pool_hba_rule){0};
     const int n = sscanf(line, "%15s %63s %63s %63s %63s %1s", r->type, r->database, r->user,
                          r->address, r->method, option);
     r->has_options = n == 6;
@@ -74,7 +75,7 @@ static bool hba_parse(const char *text, struct hba_rule *r)
 }
 
 /* Does a correct password satisfy the rule? Rules that are not understood count as refusing. */
-static bool hba_admits(const struct hba_rule *r)
+static bool hba_admits(const struct pool_hba_rule *r)
 {
     static const char *const methods[] = {"trust", "password", "md5", "scram-sha-256"};
     for (size_t i = 0; i < ARRAY_LEN(methods); i++)
@@ -89,7 +90,7 @@ static enum hba_verdict hba_judge(const struct source *s, const char *network)
 {
     bool plain_refused = false, tls_admitted = false;
     for (int i = 0; i < s->n; i++) {
-        struct hba_rule r;
+        struct pool_hba_rule r;
         if (!hba_parse(s->lines[i].text, &r))
             continue;
         const bool for_all = strcmp(r.database, "all") == 0 && strcmp(r.user, "all") == 0 &&
@@ -132,9 +133,9 @@ enum access_reach access_take_hba(struct draft *d, const char *path, const struc
         (void)draft_set(d, "listen main", "tls", "require", at);
     if (v4 == HBA_REFUSES_SOME || (needs_tls && !clients_have_tls(d))) {
         draft_restrict(d, at,
-                       "tanist has no host-based rules (%s): every user with a password may use "
-                       "every database. Enforce the rules with a firewall, REVOKE CONNECT and the "
-                       "pg_hba.conf of the servers.",
+                       "The host-based rules (%s) are left out: every user with a password may "
+                       "use every database. Set auth_hba_file in section [auth] to apply them as "
+                       "PostgreSQL would.",
                        read ? absolute : e.text);
         return ACCESS_LOOPBACK;
     }

@@ -92,7 +92,7 @@ static bool is_on(const char *value)
            strcasecmp(value, "true") == 0 || strcasecmp(value, "yes") == 0;
 }
 
-/* Does a list of TLS versions exclude 1.2, which tanist accepts? */
+/* Does a list of TLS versions exclude 1.2, which tanist accepts by default? */
 static bool excludes_tls12(const char *list)
 {
     return strcasestr(list, "tlsv1.3") && !strcasestr(list, "tlsv1.2") &&
@@ -115,7 +115,9 @@ static bool take_special(struct bouncer *b, const struct pair *p)
     } else if (strcmp(p->name, "disable_pqexec") == 0 && is_on(p->value)) {
         draft_restrict(b->d, p->at, "tanist always allows queries with several statements.");
     } else if (strcmp(p->name, "client_tls_protocols") == 0 && excludes_tls12(p->value)) {
-        draft_restrict(b->d, p->at, "tanist accepts TLS 1.2, too.");
+        (void)draft_set(b->d, "listen main", "tls_min_version", "TLSv1.3", p->at);
+    } else if (strcmp(p->name, "server_tls_protocols") == 0 && excludes_tls12(p->value)) {
+        (void)draft_set(b->d, "server_tls", "min_version", "TLSv1.3", p->at);
     } else if (strcmp(p->name, "server_lifetime") == 0 && strcmp(p->value, "0") == 0) {
         draft_note(b->d, p->at, false,
                    "In pgbouncer 0 closes a server connection after one use; in tanist it would "
@@ -171,11 +173,11 @@ static void take_all(struct bouncer *b)
         draft_note(b->d, addresses ? addresses->at : NULL, false,
                    "Without listen_addr pgbouncer has only a Unix socket. tanist always has a TCP "
                    "port, here on 127.0.0.1; unix_socket_dir in section [tanist] adds the socket.");
-    const enum access_reach reach = bouncer_take_auth(b);
+    bouncer_take_auth(b);
     access_drop_unused_files(b->d);
     access_check_socket_mode(b->d, pairs_find(&b->settings, "unix_socket_mode"));
     bouncer_take_databases(b);
-    access_listen(b->d, addresses, reach);
+    access_listen(b->d, addresses, ACCESS_ALL);
 }
 
 void import_bouncer(struct draft *d, const struct source *s)

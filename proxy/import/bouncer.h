@@ -1,5 +1,5 @@
 /* The parts of the import of pgbouncer.ini: bouncer.c reads the file and takes section [pgbouncer],
- * bouncer_databases.c takes [databases] and [users], bouncer_auth.c decides who may log in. */
+ * bouncer_databases.c takes [databases] and [users], bouncer_auth.c and bouncer_hba.c decide who may log in. */
 #ifndef TANIST_PROXY_IMPORT_BOUNCER_H
 #define TANIST_PROXY_IMPORT_BOUNCER_H
 
@@ -23,7 +23,13 @@ bool bouncer_option(const struct pair *entry, const char *key, char value[BOUNCE
 /* Writes the clusters, nodes, databases, users and pools. Needs [pool *] and [server_tls]. */
 void bouncer_take_databases(struct bouncer *b);
 
-/* Writes section [auth], and returns where clients may come from. Needs the TLS settings. */
-enum access_reach bouncer_take_auth(struct bouncer *b);
+/* Writes section [auth]. Needs the TLS settings. */
+void bouncer_take_auth(struct bouncer *b);
+
+/* Takes auth_hba_file and auth_ident_file. auth_type is hba. */
+void bouncer_take_hba(struct bouncer *b);
+
+/* Restricts the draft until the servers check passwords by this method (ldap, pam) in pgbouncer's place. */
+void bouncer_note_server_method(struct draft *d, const struct source_line *at, const char *method);
 
 #endif

@@ -104,20 +104,18 @@ static const char *method_with_password(struct bouncer *b)
     if (strcasecmp(type, "cert") == 0) {
         (void)draft_set(b->d, "listen main", "tls", "verify-full", at);
         draft_note(b->d, at, false,
-                   "tanist checks the client's certificate, but does not take the user name from "
-                   "it. Clients need their password, too.");
+                   "Clients need their certificate and their password. For the certificate alone, "
+                   "set auth_hba_file to a file with the line: hostssl all all all cert");
     } else if (strcasecmp(type, "pam") == 0 || strcasecmp(type, "ldap") == 0) {
-        draft_restrict(b->d, at,
-                       "%s is not supported. Clients are asked for the password that their role "
-                       "has in PostgreSQL or auth_file.",
-                       type);
+        bouncer_note_server_method(b->d, at, type);
+        return "server";
     } else if (*type && strcasecmp(type, "scram-sha-256") != 0 && strcasecmp(type, "hba") != 0) {
         draft_refuse(b->d, at, "pgbouncer has no auth_type \"%.40s\"", type);
     }
     return "scram-sha-256";
 }
 
-enum access_reach bouncer_take_auth(struct bouncer *b)
+void bouncer_take_auth(struct bouncer *b)
 {
     const struct pair *hba = pairs_find(&b->settings, "auth_hba_file");
     const bool trusts =
@@ -128,11 +126,9 @@ enum access_reach bouncer_take_auth(struct bouncer *b)
     if (!trusts || !method)
         take_lookup(b);
     if (pairs_is(&b->settings, "auth_type", "hba"))
-        return hba ? access_take_hba(b->d, hba->value, hba->at)
-                   : access_take_hba(b->d, "", line_of(b, "auth_type"));
-    if (hba && *hba->value)
+        bouncer_take_hba(b);
+    else if (hba && *hba->value)
         draft_note(b->d, hba->at, false,
-                   "pgbouncer uses these rules only with auth_type = hba. tanist has none: say who "
-                   "may connect with the address of the listeners and a firewall.");
-    return ACCESS_ALL;
+                   "pgbouncer uses these rules only with auth_type = hba, so they are left out. To "
+                   "apply them, set auth_hba_file in section [auth].");
 }

@@ -85,7 +85,7 @@ like($out, qr/^\[pool shop\.\*\]\n(?:.+\n)*pool_size = 7\n/m, 'those of one data
 like($out, qr/^\[pool my shop\.\*\]\npool_mode = session\npool_size = 11\n/m, 'which keep what is common');
 like($out, qr/^\[user other\]\nmax_user_connections = 4\n/m, 'users');
 is(() = $out =~ /^\[cluster /gm, 2, 'a cluster for each server');
-like(advice($out, 'pgbouncer.ini:14: auth_hba_file'), qr/firewall/, 'a line that has no counterpart, and what to do');
+like(advice($out, 'pgbouncer.ini:14: auth_hba_file'), qr/only with auth_type = hba/, 'a line that has no effect, and what to do');
 like(advice($out, 'reserve_pool_size = many'), qr/expected a whole number/, 'a value that is wrong');
 like(advice($out, 'colour'), qr/not known/, 'a setting that nobody knows');
 like(advice($out, 'databases.ini:3:'), qr/ALTER DATABASE/, 'an option of a database, in the included file');

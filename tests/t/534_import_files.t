@@ -94,25 +94,28 @@ imports('trust on a Unix socket only', 'pgbouncer', ini("auth_type = trust\nlist
 imports('any serves only databases with a user', 'pgbouncer', ini('auth_type = any', "a = host=db1 user=low\n* = host=db1"), database => 'a');
 imports('cert', 'pgbouncer', ini("auth_type = cert\n$tls"), has => { 'listen main/tls' => 'verify-full', 'listen main/tls_ca_file' => qr/a\.crt/ });
 imports("protection that tanist lacks: $_", 'pgbouncer', ini($_), has => $local, notes => [qr/only clients on this machine/])
-    for 'auth_type = pam', 'auth_type = hba', 'disable_pqexec = 1', 'client_tls_protocols = tlsv1.3';
+    for 'auth_type = pam', 'auth_type = hba', 'disable_pqexec = 1';
+imports('TLS 1.3 only', 'pgbouncer', ini("$tls\nclient_tls_protocols = tlsv1.3\nserver_tls_protocols = tlsv1.3"),
+    has => { 'server_tls/min_version' => 'TLSv1.3', 'listen main/address' => '*', 'listen main/tls_min_version' => 'TLSv1.3' });
 imports('connect_query that changes the role', 'pgbouncer', ini('', "* = host=db1 connect_query='SET ROLE low'"), has => $local);
 imports('* is no wildcard for the console', 'pgbouncer', ini('stats_users = *'), has => { 'admin/stats_users' => undef }, notes => [qr/stats_users/]);
 
-for (
-    [ "host all all 0.0.0.0/0 md5\nhost all all ::/0 md5",                     '*',         'prefer' ],
-    [ "local all all peer\nhost all all 0.0.0.0/0 md5 # no IPv6",              '0.0.0.0',   'prefer' ],
-    [ 'hostssl all all all scram-sha-256',                                     '*',         'require' ],
-    [ "hostnossl all all all reject\nhost all all all md5",                    '*',         'require' ],
-    [ 'hostssl all all 10.0.0.0/8 md5',                                        '127.0.0.1', 'require' ],
-    [ "host all postgres all reject\nhost all all all md5",                    '127.0.0.1', 'prefer' ],
-    [ 'host sameuser all all md5',                                             '127.0.0.1', 'prefer' ],
-    [ 'hostssl all all all md5 clientcert=verify-full',                        '127.0.0.1', 'require' ])
+imports('ldap', 'pgbouncer', ini('auth_type = ldap'), has => { %$local, 'auth/method' => 'server' }, notes => [qr/Set up ldap for/]);
+
+sub rules
 {
-    my ($rules, $address, $mode) = @$_;
+    my ($rules, %want) = @_;
     file('hba.conf', "$rules\n");
-    imports('rules: ' . $rules =~ s/\n/; /r, 'pgbouncer', ini("auth_type = hba\nauth_hba_file = hba.conf\n$tls"),
-        has => { 'listen main/address' => $address, 'listen main/tls' => $mode }, notes => [qr/auth_hba_file/]);
+    $want{has}{'auth/auth_hba_file'} = qr{^/.*/hba\.conf$};
+    return imports('rules: ' . $rules =~ s/\n/; /gr, 'pgbouncer', ini("auth_type = hba\nauth_hba_file = hba.conf\nauth_ident_file = ident.conf\n$tls"), %want);
 }
+file('ident.conf', "m robot app\n");
+rules("local all all peer\nhost all +staff all reject\nhostssl all all ::/0 cert map=m\nhost sameuser all 10.0.0.0/8 md5",
+    has => { 'listen main/address' => '*', 'listen main/tls' => 'prefer', 'listen main/tls_ca_file' => qr/a\.crt/, 'auth/auth_ident_file' => qr{^/.*/ident\.conf$} });
+rules("host all all ::1/128 md5\n$_", has => {%$local}, notes => [qr/skips the rule at \S*hba\.conf:2/])
+    for 'host all +staff all md5', 'host all all 10.1.2.3/8 md5';
+rules('host all all all ldap ldapserver=a ldapbindpasswd=hidden', has => {%$local}, notes => [qr/Set up ldap for/], never => qr/hidden/);
+rules('host all all all cert', rc => 1, notes => [qr/hba\.conf:1:18: method cert is only for hostssl/]);
 
 imports('certificates that cannot be read stay', 'pgbouncer',
     ini("client_tls_sslmode = require\nclient_tls_cert_file = /no/a.crt\nclient_tls_key_file = /no/a.key\n"
@@ -160,6 +163,21 @@ imports('only the users of pool_passwd get in', 'pgpool', $pool,
     has => { 'listen main/address' => '*', 'auth/auth_query' => qr/rolname IN \(NULL, ''app'', ''o''''neil''\)$/ }, never => qr/hidden/);
 file('pool_hba.conf', "host all all 10.0.0.0/8 md5\n");
 imports('pool_hba.conf', 'pgpool', "${pool}enable_pool_hba = on\n", has => $local, notes => [qr/pool_hba\.conf/]);
+for (
+    [ "host all all 0.0.0.0/0 md5\nhost all all ::/0 md5",                     '*',         'allow' ],
+    [ "local all all peer\nhost all all 0.0.0.0/0 md5 # no IPv6",              '0.0.0.0',   'allow' ],
+    [ 'hostssl all all all scram-sha-256',                                     '*',         'require' ],
+    [ "hostnossl all all all reject\nhost all all all md5",                    '*',         'require' ],
+    [ 'hostssl all all 10.0.0.0/8 md5',                                        '127.0.0.1', 'require' ],
+    [ "host all postgres all reject\nhost all all all md5",                    '127.0.0.1', 'allow' ],
+    [ 'host sameuser all all md5',                                             '127.0.0.1', 'allow' ],
+    [ 'hostssl all all all md5 clientcert=verify-full',                        '127.0.0.1', 'require' ])
+{
+    my ($rules, $address, $mode) = @$_;
+    file('pool_hba.conf', "$rules\n");
+    imports('rules: ' . $rules =~ s/\n/; /r, 'pgpool', "${pool}enable_pool_hba = on\nssl = on\nssl_cert = 'a.crt'\nssl_key = 'a.key'\n",
+        has => { 'listen main/address' => $address, 'listen main/tls' => $mode }, notes => [qr/pool_hba\.conf/]);
+}
 imports('secrets are not quoted', 'pgpool', "${pool}wd_authkey = 'hidden'\nrecovery_password 'hidden'\nssl_passphrase_command = 'echo hidden'\n", never => qr/hidden/);
 imports('no backend', 'pgpool', "port = 9999\n", refused => qr/names no server/);
 

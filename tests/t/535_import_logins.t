@@ -62,6 +62,17 @@ ok($t->wait_for_event('client.auth.failed', 0, user => 'postgres'), 'md5: that l
 $t->stop;
 
 my $dir = PostgreSQL::Test::Utils::tempdir();
+append_to_file("$dir/hba", "local all all peer\nhost all other 127.0.0.1/32 reject\nhost all all 127.0.0.1/32 trust\n");
+($t) = start_imported("auth_type = hba\nauth_hba_file = $dir/hba", qq("app" ""\n"other" ""\n));
+is(answer($t, 'app', password => undef), 'app', 'hba: a trust rule admits a user of auth_file');
+like(answer($t, 'app', user => 'postgres', password => undef), qr/authentication failed/, 'hba: but no other role');
+like(answer($t, 'app', user => 'other'), qr/rejects connection/, 'hba: a reject rule holds');
+unlink "$dir/hba";
+append_to_file("$dir/hba", "host all all 127.0.0.1/32 trust\nhost all all\n");
+like(join(' ', $t->cli('reload')), qr{\A[1-9].*/hba:2:10: the line ends}s, 'hba: a broken file fails the reload');
+like(answer($t, 'app', user => 'other'), qr/rejects connection/, 'hba: and the old rules stay');
+$t->stop;
+
 $t = Tanist->new(conf => '');
 append_to_file("$dir/pool_passwd", "app:AESunknown\n");
 append_to_file("$dir/pgpool.conf", "port = @{[ $t->port ]}\nbackend_hostname0 = '127.0.0.1'\nbackend_port0 = @{[ $node->port ]}\n");

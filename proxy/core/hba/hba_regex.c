@@ -10,7 +10,7 @@ enum {
     /* The longest translation of an escape has four times its bytes. */
     TRANSLATED_BYTES_MAX = 4 * PATTERN_BYTES_MAX + 32,
     LITERAL_BYTES_MAX = 32,
-    /* A client chooses the name, so one run must end within a fraction of a millisecond. */
+    /* A client chooses the name, so the steps from each of its bytes are limited. */
     STEPS_MAX = 20000,
     HEAP_KB_MAX = 1024
 };
