@@ -8,7 +8,7 @@ use Tanist;
 use Slapd;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
-use PostgreSQL::Test::Utils qw(slurp_file);
+use PostgreSQL::Test::Utils qw(slurp_file append_to_file);
 use Test::More;
 
 my @tokens = map { "token$_-" . 'x' x 4000 } 1 .. 3;
@@ -207,6 +207,23 @@ subtest 'without the right to read pg_authid' => sub {
     $t->set(auth => auth_query => q('SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolsuper'))->reload;
     is(login('app'), '57P03', 'but not in place of a query that may choose among the users');
     $t->set(auth => auth_query => undef)->reload;
+};
+
+subtest 'rules without the right to read pg_authid' => sub {
+    my $file = $t->dir . '/rules.conf';
+    append_to_file($file, join '', map { "host all $_\n" } 'alice,other 127.0.0.1/32 pam', 'old,cloud,app,tanist 127.0.0.1/32 scram-sha-256');
+    $t->set(auth => method => 'scram-sha-256', auth_hba_file => $file)->reload;
+    my $w = session('app');
+    ok($w->{error}{C} eq '28000' && !$w->{auth}{3}, 'a rule asks for no clear password without TLS');
+    $t->set(auth => cleartext_passwords => 'allow')->reload;
+    is(login('app'), 'app', 'scram-sha-256 lets the node judge');
+    is(login('app', 'wrong'), '28P01', 'a wrong password');
+    is(login('old'), '28P01', 'it refuses an md5 role');
+    is(login('cloud', $tokens[0]), '28000', 'and the password of LDAP');
+    is(login('alice', 'alice-new'), 'alice', 'an external method, where the node has one');
+    is(login('other'), '28000', "but not the role's own password, where the node asks by SCRAM");
+    unlike(($t->cli('status'))[1], qr/auth_query fails/, 'status shows no failure');
+    $t->set(auth => auth_hba_file => undef);
 };
 
 subtest 'a replica judges while the primary is down' => sub {

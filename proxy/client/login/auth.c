@@ -1,3 +1,4 @@
+/* The manager's side: the cache of verifiers, and the queries that fill it. */
 #include "auth.h"
 
 #include <stdio.h>
@@ -11,20 +12,13 @@
 #include "replication/service/query.h"
 #include "proxy/pool/failed_checks.h"
 #include "proxy/pool/roles.h"
-#include "proxy/pool/verdicts.h"
-#include "proxy/conf/auth_file.h"
 #include "proxy/wire/crypto.h"
-#include "proxy/wire/errresp.h"
-#include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
-#include "proxy/client/state/client.h"
-#include "proxy/client/own/own_answers.h"
-#include "failure_delay.h"
-#include "login.h"
+#include "auth_private.h"
 #include "mock_verifier.h"
 
-enum { ENTRIES_MAX = 10000, KEY_MAX = 80, KNOWN_MAX = 64 };
+enum { ENTRIES_MAX = 10000, KEY_MAX = 80 };
 
 /* Questions outlive their clients. This many may wait beyond max_client_conn. */
 enum { QUESTIONS_SPARE = 1024 };
@@ -36,39 +30,6 @@ enum { RECHECK_EVERY_MS = 250 };
 /* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. */
 static const char STANDING_SQL[] = "SELECT rolname, rolpassword, rolcanlogin, rolvaliduntil < now()"
                                    " FROM pg_authid WHERE rolname = $1";
-
-/* An answer. Workers keep the last ones, by a hash of the user, so that most logins need nobody else's thread. */
-struct known {
-    usec_t until;               /* no longer; 0: for this login only */
-    uint64_t defaults, changes; /* of the proxy and the store, when it was given */
-    int cluster;
-    bool found;
-    enum role_standing standing;
-    uint64_t
-        secret; /* hash of the password in auth_file that the verifier was made of; 0: of none */
-    char user[64];
-    char verifier[SCRAM_VERIFIER_TEXT_MAX];
-};
-
-/* A question of a worker, and on the way back its answer. */
-struct question {
-    struct loop_msg msg;
-    struct question *next; /* others that wait for the same entry */
-    struct worker *w;
-    int cluster;
-    uint32_t slot;
-    uint64_t serial;
-    bool forget;
-    /* The client has not recently logged in as this user from its address. */
-    bool stranger;
-    /* The login can go on without a verifier; in the answer: it must, because pg_authid may not be read. */
-    bool may_do_without, does_without;
-    /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
-    usec_t since;
-    struct err err;
-    char user[64];
-    struct known known;
-};
 
 struct entry {
     UT_hash_handle hh;
@@ -91,20 +52,6 @@ struct entry {
     char user[64];
 };
 
-struct auth_store {
-    struct proxy *proxy;
-    struct entry *all;
-    /* Questions that have no answer yet, and entries whose query runs. */
-    int64_t n_questions, n_fetching;
-    /* Runs while a recheck waits for its turn. */
-    uv_timer_t timer;
-    usec_t changed_at[REPL_CLUSTERS_MAX]; /* what was asked before may be outdated */
-    /* The last auth_query was refused then for want of a right; 0: it was not. */
-    usec_t denied_at[REPL_CLUSTERS_MAX];
-    _Atomic uint64_t changes; /* relaxed; workers do not use what they knew before the last one */
-    struct known known[PROXY_WORKERS_MAX][KNOWN_MAX]; /* each worker's own */
-};
-
 static void on_roles_moved(struct proxy *p, int cluster);
 
 struct auth_store *auth_new(struct proxy *p)
@@ -121,12 +68,6 @@ struct auth_store *auth_new(struct proxy *p)
     uv_timer_init(&p->loop.uv, &a->timer);
     a->timer.data = a;
     return a;
-}
-
-static void question_free(struct question *q)
-{
-    crypto_wipe(&q->known, sizeof(q->known));
-    free(q);
 }
 
 static void entry_free(struct auth_store *a, struct entry *e)
@@ -159,47 +100,6 @@ void auth_free(struct auth_store *a)
     uv_close((uv_handle_t *)&a->timer, on_timer_closed);
 }
 
-/* -- on the worker ---------------------------------------------------------------------------------------------------- */
-
-static struct known *known_at(const struct worker *w, int cluster, const char *user)
-{
-    return &w->proxy->auth
-                ->known[w->id][(slice_hash(slice_of(user)) + (uint64_t)cluster) % KNOWN_MAX];
-}
-
-static bool is_known(const struct known *k, const struct worker *w, int cluster, const char *user)
-{
-    const struct proxy *p = w->proxy;
-    return worker_now() < k->until && k->cluster == cluster && !k->secret &&
-           strcmp(k->user, user) == 0 &&
-           k->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed) &&
-           k->changes == atomic_load_explicit(&p->auth->changes, memory_order_relaxed);
-}
-
-static void tell_client(struct client *c, const struct known *k, const struct err *e)
-{
-    if (!c->login)
-        return;
-    c->login->standing = k->standing;
-    client_auth_on_verifier(c, k->found ? k->verifier : NULL, e);
-}
-
-static void on_answer(struct loop_msg *m, struct loop *on)
-{
-    struct question *q = CONTAINER_OF(m, struct question, msg);
-    struct worker *w = on->data;
-    struct client *c = client_find(w, q->slot, q->serial);
-    if (q->known.until)
-        *known_at(w, q->cluster, q->user) = q->known;
-    if (c && q->does_without)
-        client_auth_without_verifier(c);
-    else if (c)
-        tell_client(c, &q->known, &q->err);
-    question_free(q);
-}
-
-/* -- on the manager's thread ------------------------------------------------------------------------------------------ */
-
 /* Until then nobody needs to be asked again, if nothing changes; 0: the next login asks. */
 static usec_t current_until(const struct entry *e)
 {
@@ -229,7 +129,7 @@ static void answer(struct question *q, const struct entry *e, const struct err *
     str_copy(k->user, sizeof(k->user), q->user);
     if (k->found)
         str_copy(k->verifier, sizeof(k->verifier), e->verifier);
-    q->msg.run = on_answer;
+    q->msg.run = q->on_answer;
     if (!loop_post(&q->w->loop, &q->msg))
         question_free(q); /* the client's login times out */
 }
@@ -281,6 +181,7 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
 {
     struct entry *e = arg;
     static const struct err none;
+    const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = e->cluster};
     const bool denied = err->code != 0 && strcmp(err->sqlstate, "42501") == 0;
     e->fetching = false;
     e->store->n_fetching--;
@@ -289,6 +190,7 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     /* Another query may admit only some users, which no node knows. */
     if (denied && e->is_default_query && release_to_nodes(e)) {
         e->fetched_at = 0;
+        (void)failed_checks_record(e->store->proxy, check, &none);
         return;
     }
     if (err->code == 0)
@@ -296,7 +198,6 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     else
         log_warning("auth.query.failed", "auth_query for user %s: %s", e->user, err->text);
     /* A data exception is about this user's name, which any client can choose. */
-    const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = e->cluster};
     if (slice_starts(slice_of(err->sqlstate), "22") ||
         failed_checks_record(e->store->proxy, check, err) == CHECK_BROKEN)
         e->fetched_at = 0;
@@ -348,12 +249,6 @@ static struct entry *entry_get(struct auth_store *a, int cluster, const char *us
     str_copy(e->user, sizeof(e->user), user);
     HASH_ADD_STR(a->all, key, e);
     return e;
-}
-
-/* The manager's own entries are not touched. */
-static void forget_known(struct auth_store *a)
-{
-    atomic_fetch_add_explicit(&a->changes, 1, memory_order_relaxed);
 }
 
 static void on_roles_moved(struct proxy *p, int cluster)
@@ -463,11 +358,9 @@ static bool is_denied(const struct auth_store *a, int cluster)
 
 void auth_reloaded(struct auth_store *a)
 {
-    const struct auth_conf *conf = &a->proxy->conf->auth;
-    const bool does_without = conf->method == METHOD_PASSWORD && has_default_query(a->proxy);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
         const struct background_check check = {.kind = BACKGROUND_PASSWORDS, .cluster = i};
-        if (conf->method == METHOD_SERVER || (does_without && a->denied_at[i]))
+        if (a->proxy->conf->auth.method == METHOD_SERVER)
             (void)failed_checks_record(a->proxy, check, &(struct err){0});
         a->denied_at[i] = 0;
     }
@@ -489,7 +382,7 @@ static bool is_overloaded(const struct auth_store *a, const struct question *q)
            (q->stranger && a->n_fetching >= QUERY_PENDING_MAX / 2);
 }
 
-static void on_question(struct loop_msg *m, struct loop *on)
+void auth_on_question(struct loop_msg *m, struct loop *on)
 {
     (void)on;
     struct question *q = CONTAINER_OF(m, struct question, msg);
@@ -514,107 +407,4 @@ static void on_question(struct loop_msg *m, struct loop *on)
     } else {
         on_login(e, q);
     }
-}
-
-/* Returns false without memory, or without room in the manager's queue. */
-static bool ask(struct worker *w, int cluster, const char *user, struct question proto)
-{
-    struct question *q = malloc(sizeof(*q));
-    if (!q)
-        return false;
-    *q = proto;
-    q->w = w;
-    q->cluster = cluster;
-    q->msg.run = on_question;
-    str_copy(q->user, sizeof(q->user), user);
-    if (loop_post(&w->proxy->loop, &q->msg))
-        return true;
-    free(q);
-    return false;
-}
-
-static void ask_for_client(struct client *c, int cluster, struct question proto)
-{
-    proto.slot = c->slot;
-    proto.serial = c->session.serial;
-    if (!ask(c->w, cluster, c->user, proto))
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
-}
-
-/* The same for the same password and daemon: a client that does not fit is judged by it twice. */
-static bool make_verifier(const struct client *c, const char *password, struct known *k)
-{
-    struct scram_verifier v;
-    char md5[MD5AUTH_ROOM];
-    if (c->login->method == METHOD_MD5)
-        return md5auth_hash(c->user, password, md5) == 0 &&
-               str_copy(k->verifier, sizeof(k->verifier), md5);
-    if (mock_verifier_scram(c, &v) < 0)
-        return false;
-    const struct slice salt = {(const char *)v.salt, v.salt_len};
-    struct scram_verifier made;
-    const bool done =
-        scram_verifier_make(slice_of(password), salt, SCRAM_ITERATIONS_DEFAULT, &made) == 0;
-    if (done)
-        scram_verifier_format(&made, k->verifier);
-    scram_verifier_wipe(&made);
-    return done;
-}
-
-/* True: the user is in auth_file, or that file has all users; the client was judged by what is there. */
-static bool judge_by_file(struct client *c)
-{
-    static const struct err none;
-    const struct config *conf = c->w->conf;
-    const char *secret = auth_file_secret(conf->secrets, c->user);
-    if (!secret && *conf->auth.auth_query)
-        return false;
-    c->login->standing = !secret   ? STANDING_UNKNOWN
-                         : *secret ? STANDING_GOOD
-                                   : STANDING_NO_PASSWORD;
-    if (!secret || md5auth_is_hash(secret) || scram_is_verifier(secret)) {
-        client_auth_on_verifier(c, secret, &none);
-        return true;
-    }
-    struct known *k = known_at(c->w, -1, c->user);
-    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method +
-                          ((uint64_t)c->login->cluster << 8);
-    if (k->secret != hash || strcmp(k->user, c->user) != 0) {
-        *k = (struct known){.cluster = -1, .secret = hash};
-        /* As in PostgreSQL and pgbouncer, an empty password never matches. */
-        k->found = *secret && make_verifier(c, secret, k);
-        (void)str_copy(k->user, sizeof(k->user), c->user);
-    }
-    client_auth_on_verifier(c, k->found ? k->verifier : NULL, &none);
-    return true;
-}
-
-void auth_fetch(struct client *c, int cluster)
-{
-    static const struct err none;
-    if (judge_by_file(c))
-        return;
-    const struct known *k = known_at(c->w, cluster, c->user);
-    const bool may_do_without = c->login->by_rule || c->login->method == METHOD_PASSWORD;
-    const bool stranger = !failure_delay_knows(c);
-    if (!stranger && is_known(k, c->w, cluster, c->user))
-        tell_client(c, k, &none);
-    else
-        ask_for_client(c, cluster,
-                       (struct question){.stranger = stranger, .may_do_without = may_do_without});
-}
-
-void auth_fetch_fresh(struct client *c, int cluster)
-{
-    if (judge_by_file(c))
-        return;
-    ask_for_client(c, cluster, (struct question){.since = c->connected_at});
-}
-
-void auth_forget(struct worker *w, int cluster, const char *user)
-{
-    (void)ask(w, cluster, user, (struct question){.forget = true});
-    /* The refused client may connect again, to any worker, before the manager has run. */
-    forget_known(w->proxy->auth);
-    verdicts_forget(w, cluster, user);
 }
