@@ -122,6 +122,7 @@ static int on_pair(void *arg, const char *section, const char *name, const char 
         {s->file, s->line, s->value_column},
     };
     s->sink->on_value(s->sink->arg, at, name, good ? text : NULL);
+    explicit_bzero(text, sizeof(text));
     return 1;
 }
 
@@ -228,6 +229,8 @@ static char *on_line(char *str, int num, void *stream)
 {
     struct ini_source *s = stream;
     char line[INI_LINE_BYTES_MAX + 1];
+    /* The line before may have held a password. */
+    explicit_bzero(str, (size_t)num);
     while (next_line(s, line)) {
         size_t i = 0;
         while (ini_is_blank(line[i]))
@@ -242,6 +245,7 @@ static char *on_line(char *str, int num, void *stream)
             s->sink->on_section(s->sink->arg, NULL, NULL);
         if (good) {
             BUG_ON(!str_copy(str, (size_t)num, line + i));
+            explicit_bzero(line, strlen(line));
             return str;
         }
     }
