@@ -122,6 +122,7 @@ DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-15 libipc-run-perl l
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2
 DEPS_TEST += openssh-client libwrap0 slapd
+DEPS_TEST += libio-socket-ssl-perl
 DEPS_TEST += check-postgres etcd-server etcd-client
 DEPS_TEST += patroni python3-etcd postgresql-15-repmgr
 DEPS_TEST += postgresql-15-hypopg postgresql-15-postgis-3 postgresql-15-postgis-3-scripts

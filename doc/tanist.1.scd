@@ -18,6 +18,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *explain* '_sql_' [*-c* _file_]
 
+*tanist* *explain-login* *--user* _name_ [*--database* _name_] [*--address* _address_] [*--tls*] [*--replication*] [*-c* _file_]
+
 *tanist* *cancel* [*-c* _file_]
 
 *tanist* *switchover*|*failover* [*--to* _node_] [*--dry-run*] [*--yes*] [*-c* _file_]
@@ -55,7 +57,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *check*
 	Reads the configuration and prints every error as file:line:column. With *--live* it also connects to every node and
-	says its role, and what the monitor's role lacks.
+	says its role, what the monitor's role lacks, and which lines of pg_hba.conf tanist does not apply.
 
 *status*, *topology*, *events*, *pools*
 	Ask the running daemon, through the control socket in _state_dir_. *events --follow* keeps printing new events, one
@@ -67,6 +69,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *explain* '_sql_'
 	Says where the statement would go now, and why. It is not run.
+
+*explain-login*
+	Says which rule would decide about a login now, and its method. No password or certificate is checked.
 
 *cancel*
 	Cancels a scheduled switchover, a roll, a rebuild, or an attempt that has not sent a promotion yet.
@@ -142,7 +147,11 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Which cluster, if there are several.
 
 *--database* _name_, *--user* _name_, *--application* _name_, *--address* _address_, *--listener* _name_
-	The session that *explain* assumes; default: database postgres.
+	The session that *explain* or *explain-login* assumes. The address _unix_ is the Unix socket. The default database is
+	postgres for *explain*, and the user's name for *explain-login*.
+
+*--tls*, *--replication*
+	The client of *explain-login* uses TLS, or asks for physical replication.
 
 *--timeout* _seconds_
 	How long to wait for the daemon's answer.
@@ -152,7 +161,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 # EXIT STATUS
 
-0 done; 1 usage or configuration; 2 no answer from the daemon; 3 the daemon does not run; 4 refused, with the reason;
+0 done; 1 usage or configuration; 2 no answer from the daemon; 3 the daemon does not run; 4 refused, with the reason (*explain-login*: the login would be);
 5 timed out; 6 (*status*) clients cannot write, or something is paused. *status* also ends with 0 while a replica is down or no failover is
 possible: its output says so.
 

@@ -13,6 +13,7 @@
 #include "commands.h"
 #include "console_call.h"
 #include "costs.h"
+#include "explain_login.h"
 #include "rule_counts.h"
 #include "settings.h"
 #include "show.h"
@@ -123,6 +124,7 @@ static const console_fn functions[CONSOLE_ID_NR] = {
     [CONSOLE_SHOW_CONFIG] = show_config,
     [CONSOLE_SHOW_VERSION] = show_version,
     [CONSOLE_EXPLAIN_ROUTE] = commands_explain,
+    [CONSOLE_EXPLAIN_LOGIN] = explain_login,
     [CONSOLE_RELOAD] = settings_reload,
     [CONSOLE_SWITCHOVER] = commands_manager,
     [CONSOLE_FAILOVER] = commands_manager,
@@ -168,6 +170,7 @@ static bool console_allowed(const struct console_call *call)
     case CONSOLE_LOOK:
         return call->req.admin || call->req.stats;
     case CONSOLE_CHANGE:
+    case CONSOLE_INSPECT:
         return call->req.admin;
     }
     return false;

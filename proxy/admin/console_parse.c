@@ -273,6 +273,35 @@ static int parse_route(const char **p, struct console_parsed *out, struct err *e
     return rc;
 }
 
+static int parse_login(const char **p, struct console_parsed *out, struct err *e)
+{
+    int rc = 0;
+    if (!accept(p, "("))
+        return err_set(e, ERR_INVALID, "the options of EXPLAIN LOGIN are missing");
+    do {
+        if (accept(p, "USER"))
+            rc = parse_name(p, "user", out->user, e);
+        else if (accept(p, "DATABASE"))
+            rc = parse_name(p, "database", out->database, e);
+        else if (accept(p, "ADDRESS"))
+            rc = parse_name(p, "address", out->address, e);
+        else if (accept(p, "LISTENER"))
+            rc = parse_name(p, "listener", out->listener, e);
+        else if (accept(p, "TLS"))
+            out->tls = true;
+        else if (accept(p, "REPLICATION"))
+            out->replication = true;
+        else
+            rc = err_set(e, ERR_INVALID,
+                         "expected USER, DATABASE, ADDRESS, LISTENER, TLS or REPLICATION");
+    } while (rc == 0 && accept(p, ","));
+    if (rc == 0 && !accept(p, ")"))
+        rc = err_set(e, ERR_INVALID, "the options of EXPLAIN LOGIN lack a closing parenthesis");
+    if (rc == 0 && !*out->user)
+        rc = err_set(e, ERR_INVALID, "the option USER is missing");
+    return rc;
+}
+
 static int parse_literal(const char **p, struct console_parsed *out, struct err *e)
 {
     struct token t;
@@ -322,6 +351,8 @@ static int parse_args(const char **p, struct console_parsed *out, struct err *e)
         return parse_on_off(p, out, e);
     case CONSOLE_ARGS_ROUTE:
         return parse_route(p, out, e);
+    case CONSOLE_ARGS_LOGIN:
+        return parse_login(p, out, e);
     case CONSOLE_ARGS_LITERAL:
         return parse_literal(p, out, e);
     case CONSOLE_ARGS_DATABASES:

@@ -14,6 +14,7 @@ enum console_access {
     CONSOLE_NOISE = 1, /* what drivers send by themselves: anybody */
     CONSOLE_LOOK,      /* admin_users and stats_users */
     CONSOLE_CHANGE,    /* admin_users */
+    CONSOLE_INSPECT,   /* admin_users; changes nothing, and is not offered by HTTP */
 };
 
 enum console_args_kind {
@@ -24,6 +25,7 @@ enum console_args_kind {
     CONSOLE_ARGS_CHANGE,    /* [TO node] [CLUSTER name] [AT time] [DRY RUN] [ACCEPT DATA LOSS] */
     CONSOLE_ARGS_ON_OFF,    /* ON|OFF [CLUSTER name] */
     CONSOLE_ARGS_ROUTE,     /* [(DATABASE name [, USER name])] sql */
+    CONSOLE_ARGS_LOGIN,     /* (USER name [, DATABASE name] ...) */
     CONSOLE_ARGS_LITERAL,   /* a number or string */
     CONSOLE_ARGS_DATABASES, /* [database] */
     CONSOLE_ARGS_DATABASE,  /* database */
@@ -75,6 +77,10 @@ enum console_args_kind {
       "[(DATABASE name [, USER name] [, FLOOR 'floor'] "                                           \
       "[, APPLICATION name] [, ADDRESS 'address'] [, LISTENER name])] sql",                        \
       LOOK, ROUTE, "where a statement would go, and why")                                          \
+    X(EXPLAIN_LOGIN, "EXPLAIN LOGIN",                                                              \
+      "(USER name [, DATABASE name] [, ADDRESS 'address'] [, LISTENER name] [, TLS] "              \
+      "[, REPLICATION])",                                                                          \
+      INSPECT, LOGIN, "which rule decides about a login")                                          \
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
     X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [DRY RUN]", CHANGE, CHANGE,    \
       "make another node the primary, planned")                                                    \
@@ -151,7 +157,8 @@ struct console_parsed {
     char floor[CONSOLE_NAME_MAX];      /* of EXPLAIN ROUTE */
     char literal[CONSOLE_LITERAL_MAX]; /* of SELECT; time of AT */
     bool dry_run, accept_data_loss, on, wait;
-    uint64_t client; /* of KILL_CLIENT */
+    bool tls, replication; /* of EXPLAIN LOGIN */
+    uint64_t client;       /* of KILL_CLIENT */
     const char *sql; /* of EXPLAIN ROUTE; what follows SET and other commands with any arguments */
 };
 

@@ -154,7 +154,7 @@ void show_help(struct console_call *call)
             continue;
         table_cellf(t, "%s%s%s", c->words, *c->usage ? " " : "", c->usage);
         table_cell(t, c->doc);
-        table_cell(t, c->access == CONSOLE_CHANGE ? "admin" : "stats");
+        table_cell(t, c->access == CONSOLE_LOOK ? "stats" : "admin");
     }
     console_answer_rows(call, t, tag);
 }

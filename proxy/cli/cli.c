@@ -37,6 +37,8 @@ enum option_id {
     OPT_APPLICATION = 1 << 19,
     OPT_ADDRESS = 1 << 20,
     OPT_LISTENER = 1 << 21,
+    OPT_TLS = 1 << 22,
+    OPT_REPLICATION = 1 << 23,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
@@ -62,11 +64,14 @@ static const struct option options[] = {
     {"output", 'o', "FILE", OPT_OUTPUT, "write to this new file, not to standard output"},
     {"at", 0, "TIME", OPT_AT, "begin then: YYYY-MM-DD HH:MM[:SS] (UTC, or with a zone), or +10min"},
     {"cluster", 0, "NAME", OPT_CLUSTER, "which cluster, if there are several"},
-    {"database", 'd', "NAME", OPT_DATABASE, "database that the statement is for; default postgres"},
-    {"user", 'U', "NAME", OPT_USER, "user that the statement is from"},
+    {"database", 'd', "NAME", OPT_DATABASE,
+     "database of the session; default postgres, for a login the user's name"},
+    {"user", 'U', "NAME", OPT_USER, "user of the session"},
     {"application", 0, "NAME", OPT_APPLICATION, "application_name of its session"},
-    {"address", 0, "ADDRESS", OPT_ADDRESS, "address of its client; default 127.0.0.1"},
+    {"address", 0, "ADDRESS", OPT_ADDRESS, "address of its client, or unix; default 127.0.0.1"},
     {"listener", 0, "NAME", OPT_LISTENER, "listener of its client; default: the first"},
+    {"tls", 0, NULL, OPT_TLS, "its client uses TLS"},
+    {"replication", 0, NULL, OPT_REPLICATION, "its client asks for physical replication"},
     {"timeout", 0, "SECONDS", OPT_TIMEOUT, "how long to wait for the answer"},
     {"dry-run", 'n', NULL, OPT_DRY_RUN, "only print what would be done"},
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
@@ -104,6 +109,11 @@ static const struct command commands[] = {
     {"explain", "SQL", 1, 1,
      OPT_LOOK | OPT_DATABASE | OPT_USER | OPT_APPLICATION | OPT_ADDRESS | OPT_LISTENER, cli_explain,
      "where a statement would go, and why"},
+    {"explain-login", "", 0, 0,
+     OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_DATABASE | OPT_USER | OPT_ADDRESS | OPT_LISTENER |
+         OPT_TLS | OPT_REPLICATION,
+     cli_explain_login,
+     "which rule decides about a login of --user. Exit code 4: it would be refused"},
     {"top", "", 0, 0, OPT_DAEMON | OPT_WATCH, cli_top,
      "what goes on now, on the whole screen: nodes, pools, clients, events"},
     {"switchover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_AT | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
@@ -337,6 +347,10 @@ static bool apply_option(struct cli *cli, enum option_id id, const char *value)
     case OPT_LISTENER:
         cli->listener = value;
         return true;
+    case OPT_TLS:
+        return cli->tls = true;
+    case OPT_REPLICATION:
+        return cli->replication = true;
     case OPT_TIMEOUT:
         return set_seconds(&cli->timeout_s, "timeout", value);
     case OPT_DRY_RUN:

@@ -35,6 +35,7 @@ struct cli {
     const char *database; /* --database NAME */
     const char *user;     /* --user NAME */
     const char *application, *address, *listener;
+    bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */
     bool dry_run, accept_data_loss, yes, live, takeover;
     struct cli_style style; /* of stdout */
@@ -46,7 +47,7 @@ struct cli {
 /* The whole program; returns its exit code. */
 int cli_main(int argc, char **argv);
 
-/* Commands, in cli_daemon.c, cli_look.c, cli_top.c and cli_admin.c. */
+/* Commands, in cli_daemon.c, cli_look.c, cli_explain_login.c, cli_top.c and cli_admin.c. */
 int cli_serve(const struct cli *cli);
 int cli_check(const struct cli *cli);
 int cli_config_dump(const struct cli *cli);
@@ -57,6 +58,7 @@ int cli_topology(const struct cli *cli);
 int cli_events(const struct cli *cli);
 int cli_pools(const struct cli *cli);
 int cli_explain(const struct cli *cli);
+int cli_explain_login(const struct cli *cli);
 int cli_top(const struct cli *cli);
 int cli_switchover(const struct cli *cli);
 int cli_roll(const struct cli *cli);

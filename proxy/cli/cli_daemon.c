@@ -18,6 +18,7 @@
 #include "cli_ask.h"
 #include "cli_check_tls.h"
 #include "cli_conn.h"
+#include "cli_hba_check.h"
 #include "cli_slots.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/core_dumps.h"
@@ -373,6 +374,7 @@ static int check_live(const struct cli *cli, const struct config *c)
     bad += check_same_system(t);
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);
+    bad += cli_hba_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     bad += node_check(&c->repl, t, stderr);
     table_free(t);
     return bad;

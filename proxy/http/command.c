@@ -21,8 +21,9 @@ bool command_is_shown(enum console_id id)
 
 bool command_is_run(enum console_id id)
 {
+    const enum console_access access = console_command(id)->access;
     /* A process that takes over comes through the control socket. */
-    return console_command(id)->access != CONSOLE_NOISE && !command_is_shown(id) &&
+    return access != CONSOLE_NOISE && access != CONSOLE_INSPECT && !command_is_shown(id) &&
            id != CONSOLE_TAKEOVER;
 }
 

@@ -19,7 +19,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 
 # Tables in which the first column holds names that programs look for.
 my @keyed = ('SHOW CONFIG', 'SHOW LISTS', 'SHOW MEM', 'SHOW STATE', 'SHOW TOTALS');
-my @looks = ([ 'status' ], [ 'topology' ], [ 'events' ], [ 'pools' ], [ 'explain', 'SELECT 1' ]);
+my @looks = ([ 'status' ], [ 'topology' ], [ 'events' ], [ 'pools' ], [ 'explain', 'SELECT 1' ], [qw(explain-login --user app)]);
 
 sub output
 {
@@ -48,7 +48,7 @@ sub settings
 sub commands
 {
     my @facts;
-    for my $command (output('help') =~ /^  ((?:config )?[a-z]+) /mg) {
+    for my $command (output('help') =~ /^  ((?:config )?[a-z-]+) /mg) {
         push @facts, "command $command";
         my $help = output('help', split / /, $command);
         while ($help =~ /^  (?:(-\w), | {4})(--[\w-]+)( [A-Za-z])?/mg) {

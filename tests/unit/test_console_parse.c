@@ -142,6 +142,22 @@ static void test_explain(void **state)
     assert_int_equal(parse("EXPLAIN ROUTE (DATABASE app, PORT 1) SELECT 1"), ERR_INVALID);
 }
 
+static void test_explain_login(void **state)
+{
+    (void)state;
+    assert_int_equal(parse("explain login (user \"a b\", tls, address '::1', replication)"), 0);
+    assert_string_equal(parsed.user, "a b");
+    assert_string_equal(parsed.address, "::1");
+    assert_true(parsed.tls && parsed.replication);
+    assert_int_equal(parse("EXPLAIN LOGIN (DATABASE app, USER tls)"), 0);
+    assert_string_equal(parsed.database, "app");
+    assert_false(parsed.tls);
+    assert_int_equal(parse("EXPLAIN LOGIN"), ERR_INVALID);
+    assert_int_equal(parse("EXPLAIN LOGIN (TLS)"), ERR_INVALID);
+    assert_int_equal(parse("EXPLAIN LOGIN (USER bob"), ERR_INVALID);
+    assert_int_equal(parse("EXPLAIN LOGIN (USER bob, PORT 1)"), ERR_INVALID);
+}
+
 static void test_refused(void **state)
 {
     static const struct {
@@ -230,10 +246,11 @@ static void test_table(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_words),    cmocka_unit_test(test_pools),
-        cmocka_unit_test(test_change),   cmocka_unit_test(test_explain),
-        cmocka_unit_test(test_refused),  cmocka_unit_test(test_long_names),
-        cmocka_unit_test(test_prefixes), cmocka_unit_test(test_table),
+        cmocka_unit_test(test_words),         cmocka_unit_test(test_pools),
+        cmocka_unit_test(test_change),        cmocka_unit_test(test_explain),
+        cmocka_unit_test(test_refused),       cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_prefixes),      cmocka_unit_test(test_table),
+        cmocka_unit_test(test_explain_login),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

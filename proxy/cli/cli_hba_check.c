@@ -1,0 +1,209 @@
+#include "cli_hba_check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/networks.h"
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/conf/repl_conf_discover.h"
+#include "proxy/conf/proxy_conf.h"
+#include "proxy/core/hba/hba.h"
+#include "proxy/client/login/server_hba_sql.h"
+#include "cli_conn.h"
+
+struct hba_check {
+    const struct config *conf;
+    const struct table *nodes;
+    int timeout_s;
+};
+
+static bool node_has(const struct hba_check *k, int row, const char *column, const char *value)
+{
+    return slice_eq(slice_of(table_value(k->nodes, row, column)), value);
+}
+
+static int connect_to_row(const struct hba_check *k, int row, struct cli_conn **out, struct err *e)
+{
+    const struct repl_conf *repl = &k->conf->repl;
+    const char *name = table_value(k->nodes, row, "node"), *monitor = "";
+    const int section = repl_conf_section_of(repl, name);
+    if (section < 0)
+        return err_set(e, ERR_NOTFOUND, "the node is not configured");
+    struct node_conf node = repl->nodes[section];
+    const char *found_at = strrchr(name, '@');
+    if (node.discover && found_at)
+        repl_conf_found_node(&repl->nodes[section], found_at + 1, &node);
+    for (int i = 0; i < repl->n_clusters; i++)
+        if (strcmp(repl->clusters[i].name, node.cluster) == 0)
+            monitor = repl->clusters[i].monitor;
+    return cli_conn_open_node(monitor, &node, k->timeout_s, out, e);
+}
+
+/* ---- Without rules ------------------------------------------------------------------------------------------------ */
+
+/* The first ten lines that tell addresses apart. One that admits the server's own host protects nothing if all clients are on
+ * tanist's host (%s), or if another line admits everybody from everywhere. */
+#define ADDRESS_LINES_SQL                                                                       \
+    "WITH r AS (SELECT *, address = 'all' OR netmask IN ('0.0.0.0', '::') AS anywhere"          \
+    " FROM pg_catalog.pg_hba_file_rules() WHERE type <> 'local')"                               \
+    " SELECT pg_catalog.array_to_string((pg_catalog.array_agg(line_number))[:10], ', ') FROM r" \
+    " WHERE anywhere IS NOT TRUE AND NOT (auth_method <> 'reject'"                              \
+    " AND address IN ('127.0.0.1', '::1', 'localhost', 'samehost') AND (%s OR EXISTS (SELECT"   \
+    " FROM r WHERE anywhere AND auth_method <> 'reject' AND 'all' = ANY (database)"             \
+    " AND 'all' = ANY (user_name))))"
+
+static bool serves_own_host_only(const struct config *c)
+{
+    for (int i = 0; i < c->n_listens; i++)
+        if (*c->listens[i].proxy_protocol_from ||
+            !networks_contain("127.0.0.0/8, ::1", slice_of(c->listens[i].address)))
+            return false;
+    return true;
+}
+
+/* Rules that cannot be read get no warning: managed services hide them. */
+static void warn_of_address_rules(const struct hba_check *k, int primary)
+{
+    char sql[sizeof(ADDRESS_LINES_SQL) + 8];
+    struct cli_conn *conn = NULL;
+    struct table *t = NULL;
+    struct err e = {0};
+    snprintf(sql, sizeof(sql), ADDRESS_LINES_SQL, serves_own_host_only(k->conf) ? "true" : "false");
+    if (connect_to_row(k, primary, &conn, &e) == 0 &&
+        cli_conn_query(conn, sql, k->timeout_s, &t, &e) == 0 && table_get(t, 0, 0))
+        fprintf(stderr,
+                "warning: node %s has rules by address that tanist does not apply to its clients "
+                "(pg_hba.conf, line %s): set auth_hba = server in [auth]\n",
+                table_value(k->nodes, primary, "node"), table_get(t, 0, 0));
+    table_free(t);
+    cli_conn_close(conn);
+}
+
+/* ---- With auth_hba = server --------------------------------------------------------------------------------------- */
+
+/* pg_hba_file_rules shows neither clientname nor the quotes around a keyword; only the file itself has them. */
+static const char hidden_lines_sql[] =
+    "SELECT pg_catalog.string_agg(n::text, ', ') FROM pg_catalog.regexp_split_to_table("
+    "pg_catalog.pg_read_file(pg_catalog.current_setting('hba_file')), E'\\n')"
+    " WITH ORDINALITY l(line, n) WHERE line ~"
+    " '^[^#]*(clientname=\"?DN|\"(all|sameuser|samerole|samegroup|replication|[+][^\"]*)\")'";
+
+static void warn_of_hidden_lines(const struct hba_check *k, struct cli_conn *conn, const char *node)
+{
+    struct table *t = NULL;
+    struct err e = {0};
+    if (cli_conn_query(conn, hidden_lines_sql, k->timeout_s, &t, &e) == 0 && table_get(t, 0, 0))
+        fprintf(stderr,
+                "warning: node %s, pg_hba.conf:%s: tanist cannot see clientname=DN or the quotes "
+                "around a keyword, and reads the line without them: use auth_hba_file\n",
+                node, table_get(t, 0, 0));
+    table_free(t);
+}
+
+/* Returns the rows of server_hba_files_sql (owned), or NULL and e. */
+static struct table *read_files(const struct hba_check *k, int row, struct err *e)
+{
+    char sql[SERVER_HBA_SQL_MAX];
+    struct cli_conn *conn = NULL;
+    struct table *facts = NULL, *rows = NULL;
+    struct server_hba_state state;
+    if (connect_to_row(k, row, &conn, e) != 0 ||
+        cli_conn_query(conn, server_hba_state_sql, k->timeout_s, &facts, e) != 0)
+        goto out;
+    if (!server_hba_state_parse(facts, &state)) {
+        err_set(e, ERR_INVALID, "its answer about the rules is incomplete");
+        goto out;
+    }
+    *e = state.denied;
+    if (e->code != 0)
+        goto out;
+    server_hba_files_sql(&state, sql);
+    if (cli_conn_query(conn, sql, k->timeout_s, &rows, e) == 0 && state.superuser &&
+        node_has(k, row, "role", "primary"))
+        warn_of_hidden_lines(k, conn, table_value(k->nodes, row, "node"));
+out:
+    table_free(facts);
+    cli_conn_close(conn);
+    return rows;
+}
+
+static void warn_of_unsupported(const char *node, const char *file, int line, const char *reason)
+{
+    if (reason)
+        fprintf(stderr, "warning: node %s, %s:%d refuses the logins that reach it: %s\n", node,
+                file, line, reason);
+}
+
+static int print_hba_error(const char *node, const struct err *e)
+{
+    if (e->code != 0)
+        fprintf(stderr, "error: node %s, auth_hba = server: %s\n", node, e->text);
+    return e->code != 0;
+}
+
+static int check_lines(const char *node, const struct table *rows)
+{
+    struct server_hba_files files;
+    struct err e = {0};
+    if (!server_hba_files_parse(rows, &files))
+        return print_hba_error(
+            node, &(struct err){.code = ERR_INVALID, .text = "the rules were not read completely"});
+    if (files.rules.code != 0 || files.maps.code != 0)
+        return print_hba_error(node, &files.rules) + print_hba_error(node, &files.maps);
+    struct hba *h = server_hba_build(rows, rows, &e);
+    const struct hba_rule *rule;
+    const struct hba_mapping *mapping;
+    for (int i = 0; h && (rule = hba_rule_at(h, i)) != NULL; i++)
+        warn_of_unsupported(node, rule->file, rule->line, rule->unsupported);
+    for (int i = 0; h && (mapping = hba_mapping_at(h, i)) != NULL; i++)
+        warn_of_unsupported(node, mapping->file, mapping->line, mapping->unsupported);
+    hba_unref(h);
+    return print_hba_error(node, &e);
+}
+
+static void compare_replica(const struct hba_check *k, int row, const struct table *of_primary)
+{
+    const char *node = table_value(k->nodes, row, "node");
+    struct err e = {0};
+    struct table *rows = read_files(k, row, &e);
+    if (!rows)
+        fprintf(stderr, "warning: the rules of node %s cannot be read: %s\n", node, e.text);
+    else if (!server_hba_same_lines(rows, of_primary))
+        fprintf(stderr,
+                "warning: node %s has other rules than the primary, and they apply to clients once "
+                "it is promoted: give all nodes the same pg_hba.conf and pg_ident.conf\n",
+                node);
+    table_free(rows);
+}
+
+static int check_server_rules(const struct hba_check *k, int primary)
+{
+    const char *node = table_value(k->nodes, primary, "node");
+    struct err e = {0};
+    struct table *rows = read_files(k, primary, &e);
+    if (!rows)
+        return print_hba_error(node, &e);
+    const int errors = check_lines(node, rows);
+    for (int row = 0; row < table_n_rows(k->nodes); row++)
+        if (node_has(k, row, "role", "replica") &&
+            node_has(k, row, "cluster", table_value(k->nodes, primary, "cluster")))
+            compare_replica(k, row, rows);
+    table_free(rows);
+    return errors;
+}
+
+int cli_hba_check(const struct config *c, const struct table *nodes, int timeout_s)
+{
+    const struct hba_check k = {.conf = c, .nodes = nodes, .timeout_s = timeout_s};
+    int errors = 0;
+    for (int row = 0; row < table_n_rows(nodes); row++) {
+        if (!node_has(&k, row, "role", "primary"))
+            continue;
+        if (c->auth.auth_hba == AUTH_HBA_SERVER)
+            errors += check_server_rules(&k, row);
+        else if (!*c->auth.auth_hba_file)
+            warn_of_address_rules(&k, row);
+    }
+    return errors;
+}
