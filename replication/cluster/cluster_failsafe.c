@@ -35,10 +35,10 @@ static const char MESSAGE_SQL[] =
     "FROM pg_catalog.set_config('application_name', $2, false) "
     "LEFT JOIN pg_catalog.pg_stat_activity a ON a.usename = SESSION_USER AND " IS_MESSAGE
     " AND a.pid <> pg_catalog.pg_backend_pid() WHERE NOT " IS_REVOKED;
-#define MEMBER_IS_ACTIVE                                                   \
-    "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MONITOR( \
-        "a.usesysid") " AND " IS_MESSAGE                                   \
-                      " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval)"
+#define IS_MEMBER IS_MONITOR("a.usesysid")
+#define MEMBER_IS_ACTIVE                                                                    \
+    "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MEMBER " AND " IS_MESSAGE \
+    " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval)"
 /* The first column is NULL while members send messages: a revocation would stop their writes. */
 static const char REVOKE_SQL[] =
     "SELECT CASE WHEN " IS_REVOKED " THEN $1 WHEN NOT " MEMBER_IS_ACTIVE
