@@ -178,6 +178,9 @@ subtest 'another primary' => sub {
 };
 
 subtest 'the setting' => sub {
+    $t->set('auth', method => 'server')->reload;
+    is(login('192.0.2.1'), 'ok', 'the line gives the method, not [auth]');
+    $t->set('auth', method => undef);
     $t->set('auth', auth_hba => undef)->reload;
     is(login('192.0.2.9'), 'ok', 'off');
     $t->set('auth', auth_hba => 'server')->reload;

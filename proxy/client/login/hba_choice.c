@@ -73,7 +73,7 @@ enum auth_method hba_choice_method(const struct config *conf, const struct hba_r
     const enum auth_method method = methods[rule->method];
     BUG_ON(method == 0);
     if (method != METHOD_TRUST)
-        return conf->auth.method == METHOD_SERVER ? METHOD_SERVER : method;
+        return method;
     /* Without auth_query, auth_file lists everybody who may log in, as in pgbouncer. */
     return conf->secrets && !conf->auth.auth_query[0] ? METHOD_TRUST_LISTED : METHOD_TRUST;
 }

@@ -275,8 +275,7 @@ static bool pass_rules(struct attempt *a)
         return false;
     const struct hba_rule *rule = a->choice.result.rule;
     c->login->method = hba_choice_method(c->w->conf, rule);
-    /* With [auth] method = server, a line for passwords is judged as that method is. */
-    c->login->by_rule = c->login->method != METHOD_SERVER || rule->method == HBA_SERVER;
+    c->login->by_rule = true;
     return (c->login->method != METHOD_TRUST && c->login->method != METHOD_TRUST_LISTED) ||
            check_role(a);
 }
