@@ -310,7 +310,7 @@ void client_rules_apply(struct client *c)
     c->state = CLIENT_RULES;
     l->console = hba_choice_is_console(c->database);
     l->cluster = hba_choice_cluster(conf, &a.request);
-    l->method = conf->auth.method;
+    l->method = (enum auth_method)conf->auth.method;
     l->by_rule = false;
     l->rule[0] = '\0';
     const bool local_admin = l->console && c->rights == RIGHTS_ADMIN;

@@ -152,7 +152,7 @@ static void *run_host_question(void *arg)
 static bool start_thread(struct question *q)
 {
     struct lookups *all = q->all;
-    pthread_t thread;
+    pthread_t thread = 0;
     pthread_mutex_lock(&all->lock);
     const bool started =
         all->threads < THREADS_MAX && pthread_create(&thread, NULL, run_host_question, q) == 0;
