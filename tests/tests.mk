@@ -1,7 +1,7 @@
 # Tests, benchmarks and lints; a part of the Makefile. doc/testing.md says what each target proves.
 #
 # Variables: TESTS=tests/t/100_wire.t or a group of tests/schedule (for e2e)   E2E_JOBS=files at once
-#            SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target
+#            SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target   FUZZ="session etcd" (default: all)
 
 # ---- Test programs ---------------------------------------------------------------------------------------------
 
@@ -15,7 +15,8 @@ C_FILES := $(PURE_SRC) $(SHELL_SRC) $(filter-out tests/bench/% tests/drivers/%,$
 
 PROGRAM_BIN := $(addprefix $(B)/,$(PROGRAMS))
 UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%.t,$(UNIT_SRC))
-FUZZ_BIN := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(FUZZ_SRC))
+FUZZ ?= $(patsubst tests/fuzz/fuzz_%.c,%,$(FUZZ_SRC))
+FUZZ_BIN := $(FUZZ:%=$(B)/fuzz/fuzz_%)
 T ?= 20
 
 # The whole product but main(). A test program gets the objects that it needs; a function that it defines itself replaces the product's,
@@ -46,6 +47,12 @@ $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=table_map_build,--wrap=last_writes_announce,--wrap=last_writes_finish
 $(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
 	$(link-test)
+
+# These run the daemon between fake clients and nodes (tests/fuzz/script.h). The linker replaces each function that WRAP() names.
+FUZZ_DAEMON_SRC := $(filter-out $(FUZZ_SRC),$(wildcard tests/fuzz/*.c))
+FUZZ_DAEMON_BIN := $(B)/fuzz/fuzz_session $(B)/fuzz/fuzz_takeover
+$(FUZZ_DAEMON_BIN): private TEST_LIBS += $(shell sed -n 's/^WRAP(\([a-z0-9_]*\)).*/-Wl,--wrap=\1/p' $(FUZZ_DAEMON_SRC))
+$(FUZZ_DAEMON_BIN): $(call obj,$(FUZZ_DAEMON_SRC))
 
 $(foreach p,$(PROGRAMS),$(eval $(B)/$(p): $(call obj,$(wildcard tests/$(p)/*.c))))
 $(B)/classify_oracle: $(B)/tests/oracle/classify_oracle.o
@@ -163,17 +170,18 @@ TESTS_ASAN ?= $(patsubst %,tests/t/%.t,212_session 153_last_requests 214_transac
 TESTS_TSAN ?= $(patsubst %,tests/t/%.t,212_session 214_names 240_differential 361_rule_limits 470_commit_resolution)
 SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
 
-fuzz: ## run each fuzz target for T seconds from its corpus
+fuzz: ## run each fuzz target for T seconds from its corpus (FUZZ="session etcd" for some)
 	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
 	$(MAKE) SAN=fuzz fuzz-run
 
 # With the daemon, so that CI has clang compile and link every file without a build of its own.
 fuzz-build: all $(FUZZ_BIN)
 
+# The entropic schedule of libFuzzer 14 would take two thirds of the time of a target as large as the daemon.
 fuzz-run: $(FUZZ_BIN)
 	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; mkdir -p $(B)/corpus/$$n $(B)/crash; \
-	  echo "== $$n"; $$f -max_total_time=$(T) -timeout=5 -rss_limit_mb=1024 -print_final_stats=1 \
-	  -artifact_prefix=$(B)/crash/$$n- $(B)/corpus/$$n $$(ls -d tests/fuzz/corpus/$$n 2>/dev/null) \
+	  echo "== $$n"; $$f -entropic=0 -max_total_time=$(T) -timeout=5 -rss_limit_mb=1024 -print_final_stats=1 \
+	  $$(ls tests/fuzz/$$n.dict 2>/dev/null | sed 's/^/-dict=/') -artifact_prefix=$(B)/crash/$$n- $(B)/corpus/$$n $$(ls -d tests/fuzz/corpus/$$n 2>/dev/null) \
 	  >$(B)/fuzz-$$n.log 2>&1 || { tail -40 $(B)/fuzz-$$n.log; exit 1; }; \
 	  grep -E 'number_of_executed_units' $(B)/fuzz-$$n.log; done
 
@@ -182,7 +190,7 @@ fuzz-seeds:
 	$(MAKE) $(JOBS) SAN=fuzz B=$(B)-seeds CFLAGS='-O0 -g1' fuzz-build fuzz-seeds-run
 
 fuzz-seeds-run: $(FUZZ_BIN)
-	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; echo "== $$n"; $$f -runs=0 tests/fuzz/corpus/$$n 2>&1 | tail -1; \
+	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; echo "== $$n"; $$f -entropic=0 -runs=0 tests/fuzz/corpus/$$n 2>&1 | tail -1; \
 	  test $${PIPESTATUS[0]} = 0 || exit 1; done
 
 cov: ## branch coverage of the pure folders by the unit tests (gcov)

@@ -13,7 +13,7 @@
 /* The columns of /proc/self/statm, in pages. The last one includes the stack, which RLIMIT_DATA does not count. */
 enum { STATM_SIZE = 0, STATM_DATA = 5, STATM_NR };
 
-static int64_t soft_limit(int resource)
+static int64_t soft_limit(unsigned resource)
 {
     struct rlimit limit;
     if (getrlimit(resource, &limit) != 0 || limit.rlim_cur > (rlim_t)ADMISSION_UNLIMITED)

@@ -209,7 +209,8 @@ static int tls_ctx_new(const struct tls_settings *set, struct tls_ctx **out, str
 
 int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct err *e)
 {
-    struct tls_settings set = {.listener = true, .min_version = conf->tls_min_version};
+    struct tls_settings set = {.listener = true,
+                               .min_version = (enum tls_version)conf->tls_min_version};
     *out = NULL;
     if (conf->tls == TLS_OFF)
         return 0;
@@ -226,7 +227,7 @@ int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct 
 
 int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
 {
-    struct tls_settings set = {.min_version = conf->min_version,
+    struct tls_settings set = {.min_version = (enum tls_version)conf->min_version,
                                .verify_name = conf->mode == TLS_VERIFY_FULL};
     *out = NULL;
     if (conf->mode == TLS_OFF)

@@ -50,7 +50,9 @@ void reports_add_default(struct server *s, struct reader *row)
 
 void reports_settle(struct server *s)
 {
-    struct params_ref *r = s->news ? pool_params(s->pool->group, s->news) : NULL;
+    /* A node that has reported nothing at its login gets an empty set: sessions rely on one. */
+    const struct params *now = s->news || s->reports ? s->news : params_said(NULL);
+    struct params_ref *r = now ? pool_params(s->pool->group, now) : NULL;
     free(s->news);
     s->news = NULL;
     if (!r)

@@ -25,7 +25,8 @@ static const usec_t UNBOUND_TIME = 600 * USEC_PER_SEC;
 
 static enum channel_binding binding_setting(const struct server *s)
 {
-    const enum channel_binding setting = s->w->conf->server_tls.channel_binding;
+    const enum channel_binding setting =
+        (enum channel_binding)s->w->conf->server_tls.channel_binding;
     return setting == BINDING_PREFER && worker_now() < s->pool->unbound_until ? BINDING_DISABLE
                                                                               : setting;
 }
@@ -89,7 +90,8 @@ static bool try_unbound(struct server *s, const struct err *e)
 {
     struct pool *p = s->pool;
     struct err again = {0};
-    if (!node_binding_may_drop(s->w->conf->server_tls.channel_binding, s->scram, e))
+    if (!node_binding_may_drop((enum channel_binding)s->w->conf->server_tls.channel_binding,
+                               s->scram, e))
         return false;
     if (worker_now() >= p->unbound_until)
         LOG_AT(

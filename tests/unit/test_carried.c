@@ -35,6 +35,7 @@ static struct carried sample(void)
                             .pid = 1 << 24 | 3,
                             .key_len = 4,
                             .key = {1, 2, 3, 4},
+                            .route_mode = 1,
                             .role = 16384,
                             .connected_at = 12,
                             .level = CONSISTENCY_SESSION,
@@ -148,6 +149,12 @@ static void anything_else_is_refused(void **state)
     c = sample();
     c.key_len = CARRIED_KEY_MAX + 1;
     refused(&c, "cancel");
+    c = sample();
+    c.route_mode = 0;
+    refused(&c, "the route");
+    c = sample();
+    c.route = 4;
+    refused(&c, "tanist.*");
     c = sample();
     c.n_unnamed = 2;
     refused(&c, "a number");

@@ -2,6 +2,9 @@
 
 enum { MAGIC = 0x74616e73 /* "tans" */, CHANNEL_MAX = 63 };
 
+/* The values of enum route_mode are 1 to this. */
+enum { ROUTE_MODE_MAX = 3 };
+
 /* One description of the form serves both ways: it is written to w or, if that is NULL, read from r. */
 struct form {
     struct writer *w;
@@ -202,7 +205,9 @@ static const char *wrong_with(const struct carried *c)
         return "the key for cancel requests";
     if (!is_pairs(c->params) || !is_pairs(c->base) || !is_pairs(c->told))
         return "the settings";
-    if (c->level >= CONSISTENCY_NR || c->max_lag < 0)
+    if (c->route_mode < 1 || c->route_mode > ROUTE_MODE_MAX)
+        return "the route of its listener";
+    if (c->level >= CONSISTENCY_NR || c->route > ROUTE_MODE_MAX || c->max_lag < 0)
         return "a setting of tanist.*";
     if (!is_text(c->floor_node, 0, CARRIED_NAME_MAX) || c->floor.dirty_since < 0 ||
         c->floor.read_at < 0 || c->floor.seen_at < 0 || c->floor.xid_at < 0 || c->connected_at < 0)

@@ -1,0 +1,146 @@
+#include "fake_answers.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/table.h"
+#include "replication/service/query.h"
+#include "proxy/client/login/server_hba_sql.h"
+#include "proxy/core/identity.h"
+#include "proxy/core/raw_name.h"
+#include "proxy/core/sql/catalog.h"
+#include "proxy/wire/md5auth.h"
+#include "proxy/wire/scram.h"
+#include "fake_node.h"
+#include "fake_sql.h"
+
+struct fake_answers fake_answers;
+
+/* The cells behind the first n are NULL. */
+static void add_row(struct table *t, const char *const *cells, int n)
+{
+    for (int i = 0; i < table_n_cols(t); i++)
+        table_cell(t, i < n ? cells[i] : NULL);
+}
+
+/* Copies the next element of {"a","b"}, and returns the text behind it or NULL. */
+static const char *next_element(const char *array, char out[RAW_NAME_HEX_ROOM])
+{
+    const char *begin = strchr(array, '"'), *end = begin ? strchr(begin + 1, '"') : NULL;
+    if (!end)
+        return NULL;
+    snprintf(out, RAW_NAME_HEX_ROOM, "%.*s", (int)(end - begin - 1), begin + 1);
+    return end + 1;
+}
+
+static void add_roles(struct table *t, const char *databases, const char *users)
+{
+    char seen[24], state[12], database[RAW_NAME_HEX_ROOM], user[RAW_NAME_HEX_ROOM];
+    snprintf(seen, sizeof(seen), "0:%u", fake_answers.role_version);
+    snprintf(state, sizeof(state), "%u", fake_answers.role_state % IDENTITY_STATE_NR);
+    add_row(t, (const char *[]){seen}, 1);
+    while ((databases = next_element(databases, database)) && (users = next_element(users, user)))
+        add_row(t,
+                (const char *[]){seen, database, user, "10", state, seen + 2, seen + 2, "-1", "-1"},
+                IDENTITY_COLS);
+}
+
+/* Names that begin with "m" have an md5 hash, and those with "x" do not exist. */
+static void add_verifier(struct table *t, const char *user)
+{
+    char text[SCRAM_VERIFIER_TEXT_MAX];
+    scram_verifier_format(fake_node_verifier(), text);
+    if (user[0] == 'm')
+        BUG_ON(md5auth_hash(user, FAKE_PASSWORD, text) != 0);
+    if (user[0] != 'x')
+        add_row(t, (const char *[]){user, text, "t", "f"}, 4);
+}
+
+static void add_catalog(struct table *t)
+{
+    static const struct {
+        const char *kind, *name;
+        unsigned bits;
+    } names[] = {{"f", "safe", CATALOG_BIT_SAFE},
+                 {"f", "writes", CATALOG_BIT_UNSAFE},
+                 {"f", "sets", CATALOG_BIT_UNSAFE | CATALOG_BIT_LOUD | CATALOG_BIT_SPEAKS},
+                 {"f", "asks", CATALOG_BIT_SAFE | CATALOG_BIT_ASKS},
+                 {"f", "pins", CATALOG_BIT_UNSAFE | CATALOG_BIT_PINS},
+                 {"f", "locks", CATALOG_BIT_UNSAFE | CATALOG_BIT_LOCKS},
+                 {"r", "unlogged", CATALOG_BIT_PRIMARY},
+                 {"r", "triggered", CATALOG_BIT_WRITE_SPEAKS},
+                 {"k", "my.var", CATALOG_BIT_PORTABLE},
+                 {"k", "lib.", CATALOG_BIT_MODULE},
+                 {"s", "my.var", 0},
+                 {"d", "", 0}};
+    char bits[12];
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        snprintf(bits, sizeof(bits), "%u",
+                 names[i].kind[0] == 'd' ? fake_answers.facts % 256 : names[i].bits);
+        add_row(t, (const char *[]){names[i].kind, names[i].name, bits}, 3);
+    }
+    add_row(t, (const char *[]){"t", "t", NULL, "t"}, 4);
+    add_row(t, (const char *[]){"t", "u", NULL, "u"}, 4);
+    add_row(t, (const char *[]){"w", "t", NULL, "u"}, 4);
+    add_row(t, (const char *[]){"S", "writes(", NULL, "update u set a = 1"}, 4);
+}
+
+/* No line admits a client without its password. */
+static void add_rules(struct table *t)
+{
+    static const char *const lines[][SERVER_HBA_COLUMNS] = {
+        {"server", NULL, "160000", FAKE_SERVER, "1", "1", "false", ""},
+        {"rule", "f", "1", "local", "{all}", "{bob}", NULL, NULL, "reject"},
+        {"rule", "f", "2", "local", "{replication}", "{all}", NULL, NULL, "md5"},
+        {"rule", "f", "3", "local", "{all}", "{/^l}", NULL, NULL, "ldap"},
+        {"rule", "f", "4", "local", "{sameuser}", "{all}", NULL, NULL, "password"},
+        {"rule", "f", "5", "local", "{db}", "{+staff}", NULL, NULL, "scram-sha-256"}};
+    char hex[RAW_NAME_HEX_ROOM];
+    for (size_t row = 0; row < ARRAY_LEN(lines); row++) {
+        for (int column = 0; column < SERVER_HBA_COLUMNS; column++) {
+            if (lines[row][column])
+                raw_name_encode(lines[row][column], hex);
+            table_cell(t, lines[row][column] ? hex : NULL);
+        }
+    }
+}
+
+/* Every role is a member of "staff", but for those whose names begin with "x". */
+static void add_memberships(struct table *t, const char *user)
+{
+    add_row(t, (const char *[]){"f", "t", "7374616666"}, user[0] == 'x' ? 1 : 3);
+}
+
+struct table *fake_answers_rows(const struct query_spec *q)
+{
+    static const char *const columns[SERVER_HBA_COLUMNS] = {"", "", "", "", "", "", "", "", "", ""};
+    const struct slice sql = slice_of(q->sql);
+    const bool memberships = slice_starts(sql, "WITH RECURSIVE u AS (SELECT oid, rolcanlogin");
+    const bool rules = strstr(q->sql, " FROM lines ORDER BY n, kind") != NULL;
+    struct table *t = table_new(columns, memberships ? 3
+                                         : rules     ? SERVER_HBA_COLUMNS
+                                                     : IDENTITY_COLS);
+    char version[12];
+    BUG_ON(!t);
+    snprintf(version, sizeof(version), "%u", fake_answers.catalog_version);
+    if (memberships)
+        add_memberships(t, q->params[0]);
+    else if (rules)
+        add_rules(t);
+    else if (q->sql == server_hba_state_sql)
+        add_row(t, (const char *[]){FAKE_SERVER, "1", "1", "false", "160000", "true"}, 6);
+    else if (q->sql == identity_sql || q->sql == identity_sql_plain)
+        add_roles(t, q->params[0], q->params[1]);
+    else if (q->sql == catalog_sql_version || q->sql == catalog_sql_code)
+        add_row(t, (const char *[]){version, "0/1000", version, version}, 4);
+    else if (q->sql == catalog_sql_moved)
+        add_row(t, (const char *[]){"6462", version}, 2);
+    else if (slice_starts(sql, "SELECT *, NULL FROM ("))
+        add_catalog(t);
+    else if (slice_starts(sql, "SELECT rolname, rolpassword"))
+        add_verifier(t, q->params[0]);
+    else if (slice_starts(sql, "SELECT pg_catalog.bool_and("))
+        add_row(t, (const char *[]){"t"}, 1);
+    return t;
+}
