@@ -36,7 +36,7 @@ sub settings
         if (/^#?\[(\w+)/) {
             $section = $1;
         } elsif (my ($name, $default) = /^#(\w+) = (.*)/) {
-            my ($choices) = $comment =~ /\(((?:[\w-]+ \| )+[\w-]+)[^()]*\)$/;
+            my ($choices) = $comment =~ /\(((?:[\w.-]+ \| )+[\w.-]+)[^()]*\)$/;
             push @facts, map { "setting $section.$name $_" } "default $default", (map { "accepts $_" } split / \| /, $choices // ''),
                 ($comment =~ /change needs a restart\)$/ ? () : 'is reloaded');
         }
