@@ -220,7 +220,7 @@ static const char live_sql[] =
     " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
     " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
     " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl'),"
-    " pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'select')";
+    " pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'select')";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \

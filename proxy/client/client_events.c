@@ -136,7 +136,7 @@ static void refused(struct lease *l, const struct err *e)
         return;
     }
     const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT);
-    if (role_key_is_password(c->group) && strncmp(e->sqlstate, "28", 2) == 0)
+    if (role_key_is_wiped(c->group) && strncmp(e->sqlstate, "28", 2) == 0)
         client_fatal(c, code, e->text, "The password has expired or was changed. Connect again.");
     else if (code ==
              ERRRESP_INVALID_PASSWORD) /* only who logs in anew brings the key that is needed */

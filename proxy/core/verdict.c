@@ -58,7 +58,7 @@ static bool is_about_database(struct slice sqlstate)
 }
 
 enum verdict verdict_of_error(const struct verdict_subject *s, const struct err *e,
-                              bool authenticated)
+                              enum login_order order)
 {
     const struct slice sqlstate = slice_of(e->sqlstate);
     BUG_ON(e->code == 0);
@@ -69,9 +69,9 @@ enum verdict verdict_of_error(const struct verdict_subject *s, const struct err 
     if (e->code != ERR_SERVER)
         return VERDICT_UNAVAILABLE;
     if (slice_starts(sqlstate, "28"))
-        return VERDICT_REFUSED;
+        return order == ORDER_STARTED ? VERDICT_NOT_JUDGED : VERDICT_REFUSED;
     /* PostgreSQL checks LOGIN before these. The pool's own connections may have used up a CONNECTION LIMIT. */
-    if (authenticated &&
+    if (order == ORDER_AUTHENTICATED &&
         (slice_eq(sqlstate, "53300") || (s->password_only && is_about_database(sqlstate))))
         return VERDICT_ACCEPTED;
     return is_about_database(sqlstate) || slice_eq(sqlstate, "08P01") ? VERDICT_DENIED

@@ -10,6 +10,7 @@
 #include "replication/base/err.h"
 #include "replication/core/topology.h"
 #include "creds.h"
+#include "login_order.h"
 #include "raw_name.h"
 
 enum verdict {
@@ -52,9 +53,9 @@ int verdict_choose_node(const struct topology *t, uint64_t tried);
  * CRED_NONE and an error for verdict_of_error() if the node would not check the password that the subject means. */
 enum cred_kind verdict_asked(const struct verdict_subject *s, uint32_t request, struct err *e);
 
-/* What the failure e of a login means. authenticated: the node had checked the password, and had sent AuthenticationOk. */
+/* What the failure e of a login means, which had come as far as `order`. Its first request has passed verdict_asked(). */
 enum verdict verdict_of_error(const struct verdict_subject *s, const struct err *e,
-                              bool authenticated);
+                              enum login_order order);
 
 /* -- The cache of acceptances ------------------------------------------------------------------------------------------ */
 

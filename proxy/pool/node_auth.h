@@ -1,4 +1,4 @@
-/* The answers to a node's authentication requests, for the logins of pools and for verdict logins. Worker's thread. */
+/* The use of TLS, and the answers to a node's authentication requests, for the logins of pools and for verdict logins. Worker's thread. */
 #ifndef TANIST_POOL_NODE_AUTH_H
 #define TANIST_POOL_NODE_AUTH_H
 
@@ -10,6 +10,15 @@
 
 struct msg_auth;
 struct stream;
+struct topo_node;
+struct worker;
+
+/* Returns what [server_tls] means for connections to this node. */
+enum tls_mode node_auth_tls_mode(const struct worker *w, const struct topo_node *node);
+/* Does the first connection of a login ask for TLS, or the one that tries the other way? */
+bool node_auth_wants_tls(enum tls_mode mode, bool other_way);
+/* May a failure on the first connection, st, be tried the other way, as libpq does? */
+bool node_auth_has_other_way(enum tls_mode mode, const struct stream *st);
 
 /* One login, as it is at the moment of a request. Nothing of it is kept. */
 struct node_auth {

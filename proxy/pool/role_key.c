@@ -33,7 +33,7 @@ bool role_key_is_password(const struct pool_group *g)
            (g->creds.kind == CRED_PASSWORD || g->creds.kind == CRED_NONE);
 }
 
-static bool is_password_wiped(const struct pool_group *g)
+bool role_key_is_wiped(const struct pool_group *g)
 {
     return role_key_is_password(g) && g->creds.kind == CRED_NONE;
 }
@@ -263,18 +263,17 @@ bool role_key_worked(const struct server *s)
     return true;
 }
 
-/* LDAP, PAM and RADIUS refuse a password with 28000. */
-static bool refuses_key(const struct pool_group *g, const struct err *e)
+/* LDAP, PAM and RADIUS refuse a password with 28000, which is also the answer of pg_hba.conf before any password. */
+static bool refuses_key(const struct server *s, const struct err *e)
 {
     return strcmp(e->sqlstate, "28P01") == 0 ||
-           (role_key_is_password(g) && strcmp(e->sqlstate, "28000") == 0);
+           (s->gave_password && strcmp(e->sqlstate, "28000") == 0);
 }
 
 /* A refused password is not offered again and again, which would lock an LDAP account. The primary says whether it is over. */
 static void on_password_refused(struct pool *p)
 {
     struct pool_group *g = p->group;
-    g->w->watch->key_refused(g->w, g->cluster, g->user);
     if (decides(p)) {
         wipe_password(g);
     } else if (!p->last_error.code && g->role.key == ROLE_KEY_GOOD) {
@@ -286,13 +285,16 @@ static void on_password_refused(struct pool *p)
 void role_key_failed(const struct server *s, struct err *e)
 {
     struct pool_group *g = s->pool->group;
+    /* The key may be of an older verifier or verdict. */
+    if (refuses_key(s, e))
+        g->w->watch->key_refused(g->w, g->cluster, g->user);
     if (!pool_error_is_final(e) || g->replication)
         return;
-    if (s->key_no != g->role.key_no && refuses_key(g, e)) {
+    if (s->key_no != g->role.key_no && refuses_key(s, e)) {
         err_set(e, ERR_AGAIN, "the password was changed during the login");
         return;
     }
-    if (role_key_is_password(g) && !is_password_wiped(g) && refuses_key(g, e))
+    if (role_key_is_password(g) && !role_key_is_wiped(g) && refuses_key(s, e))
         on_password_refused(s->pool);
     if (decides(s->pool)) {
         if (g->role.key == ROLE_KEY_GOOD)
@@ -311,6 +313,6 @@ bool role_spares(const struct server *s)
         return false;
     if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX)
         return false;
-    g->role.due |= g->role.key == ROLE_KEY_DOUBTED && !is_password_wiped(g);
+    g->role.due |= g->role.key == ROLE_KEY_DOUBTED && !role_key_is_wiped(g);
     return true;
 }

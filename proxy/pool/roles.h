@@ -74,6 +74,7 @@ bool roles_pending(const struct pool_group *g);
 void role_key_set(struct pool_group *g, const struct creds *creds);
 /* Is the group's key a client's password in clear, or was it before it was wiped? */
 bool role_key_is_password(const struct pool_group *g);
+bool role_key_is_wiped(const struct pool_group *g);
 /* Every second: wipes such a password if the group has no clients. The next client brings it again. */
 void role_key_rest(struct pool_group *g);
 /* The settings may have a password for the group's user; then clients' keys are not used. */

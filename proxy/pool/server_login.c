@@ -31,13 +31,10 @@ static enum channel_binding binding_setting(const struct server *s)
                                                                               : setting;
 }
 
-static int node_tls_mode(const struct server *s)
+static enum tls_mode node_tls_mode(const struct server *s)
 {
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    if (!s->w->server_tls || !t || t->nodes[s->pool->node].host[0] == '/')
-        return TLS_OFF;
-    const int mode = s->w->conf->server_tls.mode;
-    return mode < TLS_REQUIRE && binding_setting(s) == BINDING_REQUIRE ? TLS_REQUIRE : mode;
+    return t ? node_auth_tls_mode(s->w, &t->nodes[s->pool->node]) : TLS_OFF;
 }
 
 static void send_startup(struct server *s)
@@ -59,25 +56,16 @@ static void send_startup(struct server *s)
     stream_send(&s->st, out, w.n);
 }
 
-/* With allow the second try is the one with TLS, with prefer the first. */
-static bool wants_tls(const struct server *s)
-{
-    const int mode = node_tls_mode(s);
-    return mode == TLS_ALLOW    ? s->other_way
-           : mode == TLS_PREFER ? !s->other_way
-                                : mode > TLS_PREFER;
-}
-
 /* As libpq does: a node whose pg_hba.conf has no line for this kind of connection may have one for the other. True: it is tried. */
 static bool try_other_way(struct server *s, const struct err *e)
 {
-    const int mode = node_tls_mode(s);
+    const enum tls_mode mode = node_tls_mode(s);
     const bool refused =
         s->state == SERVER_LOGIN && e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
     const bool broken = s->state == SERVER_TLS && e->code == ERR_TLS;
     struct err again = {0};
     if (s->other_way || s->gave_password || !(refused || broken) ||
-        !(mode == TLS_ALLOW || (mode == TLS_PREFER && s->st.tls)))
+        !node_auth_has_other_way(mode, &s->st))
         return false;
     log_debug("server.other_way", "login to node %s is tried %s TLS: %s", s->pool->name,
               mode == TLS_ALLOW ? "with" : "without", e->text);
@@ -105,7 +93,7 @@ static bool try_unbound(struct server *s, const struct err *e)
 
 void server_login_begin(struct server *s)
 {
-    if (s->state == SERVER_CONNECTING && wants_tls(s)) {
+    if (s->state == SERVER_CONNECTING && node_auth_wants_tls(node_tls_mode(s), s->other_way)) {
         uint8_t out[16];
         struct writer w = writer_of(out, sizeof(out));
         startup_write_ssl(&w);
@@ -127,8 +115,6 @@ void server_login_fail(struct server *s, const struct err *e)
     LOG_AT(LOG_WARNING, "server.login.failed",
            LOG_KV({"node", p->name}, {"database", p->group->dbname}, {"user", p->group->user}),
            "%s", copy.text);
-    if (strcmp(copy.sqlstate, "28P01") == 0) /* the key is of an older verifier, maybe */
-        w->watch->key_refused(w, p->group->cluster, p->group->user);
     /* Older servers report "could not write init file" as an internal error. */
     if (strcmp(copy.sqlstate, "53100") == 0 || strcmp(copy.sqlstate, "XX000") == 0)
         manager_hint_disk_full(w->proxy->manager, p->group->cluster);
@@ -160,7 +146,7 @@ static void fail(struct server *s, int code, const char *sqlstate, const char *t
 /* The one byte that answers SSLRequest. */
 static void on_tls_answer(struct server *s, uint8_t answer)
 {
-    const int mode = node_tls_mode(s);
+    const enum tls_mode mode = node_tls_mode(s);
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
     if (answer == 'S') {
         struct tls *tls = tls_connect_new(s->w->server_tls, s->st.fd, t->nodes[s->pool->node].host);

@@ -47,8 +47,8 @@ struct verdict_login {
     enum tls_mode tls_mode;
     /* Of [server_tls], until the node refuses it. */
     enum channel_binding binding;
-    /* This connection asks for TLS. It is the second one if that is not what tls_mode begins with. */
-    bool wants_tls;
+    /* As in struct server. */
+    bool other_way;
     bool is_observed_server;
     /* The password, and the way in which the node asked for it. */
     struct creds creds;
@@ -134,7 +134,7 @@ static void set_failure(struct verdict_login *l, enum verdict verdict, const str
 static void fail_login(struct verdict_login *l, const struct err *e)
 {
     if (l->state != LOGIN_CLOSING)
-        set_failure(l, verdict_of_error(&l->subject, e, false), e);
+        set_failure(l, verdict_of_error(&l->subject, e, l->order), e);
     report(l);
 }
 
@@ -171,9 +171,9 @@ static bool tries_again(struct verdict_login *l, const struct err *e)
     struct err again = {0};
     if (node_binding_may_drop(l->binding, l->scram, e)) {
         l->binding = BINDING_DISABLE;
-    } else if ((no_line || broken) && ((l->tls_mode == TLS_PREFER && l->st.tls) ||
-                                       (l->tls_mode == TLS_ALLOW && !l->wants_tls))) {
-        l->wants_tls = !l->wants_tls;
+    } else if ((no_line || broken) && !l->other_way &&
+               node_auth_has_other_way(l->tls_mode, &l->st)) {
+        l->other_way = true;
     } else {
         return false;
     }
@@ -203,7 +203,7 @@ static void on_connected(struct stream *st)
     struct verdict_login *l = CONTAINER_OF(st, struct verdict_login, st);
     uint8_t out[16];
     struct writer w = writer_of(out, sizeof(out));
-    if (l->state == LOGIN_TLS || !l->wants_tls) {
+    if (l->state == LOGIN_TLS || !node_auth_wants_tls(l->tls_mode, l->other_way)) {
         send_startup(l);
         return;
     }
@@ -274,8 +274,7 @@ static void on_error_response(struct verdict_login *l, const uint8_t *body, size
         return;
     const bool logs_in = l->state == LOGIN_STARTED;
     const enum verdict verdict =
-        logs_in ? verdict_of_error(&l->subject, &e, l->order == ORDER_AUTHENTICATED)
-                : VERDICT_UNAVAILABLE;
+        logs_in ? verdict_of_error(&l->subject, &e, l->order) : VERDICT_UNAVAILABLE;
     if (verdict == VERDICT_ACCEPTED)
         accept_password(l);
     else
@@ -408,16 +407,6 @@ static const struct stream_ops stream_ops = {.on_ready = on_connected,
 
 /* -- Life -------------------------------------------------------------------------------------------------------------- */
 
-static enum tls_mode tls_mode_of(const struct worker *w, const struct topo_node *node)
-{
-    const struct server_tls_conf *conf = &w->conf->server_tls;
-    if (!w->server_tls || node->host[0] == '/')
-        return TLS_OFF;
-    return conf->mode < TLS_REQUIRE && conf->channel_binding == BINDING_REQUIRE
-               ? TLS_REQUIRE
-               : (enum tls_mode)conf->mode;
-}
-
 struct verdict_login *verdict_login_start(const struct verdict_login_spec *spec,
                                           verdict_login_done *done, void *arg, struct err *e)
 {
@@ -435,8 +424,7 @@ struct verdict_login *verdict_login_start(const struct verdict_login_spec *spec,
     l->done = done;
     l->arg = arg;
     l->deadline = worker_now() + (timeout ? timeout : CONNECT_TIMEOUT_S * USEC_PER_SEC);
-    l->tls_mode = tls_mode_of(spec->w, spec->node);
-    l->wants_tls = l->tls_mode >= TLS_PREFER;
+    l->tls_mode = node_auth_tls_mode(spec->w, spec->node);
     l->binding = (enum channel_binding)conf->server_tls.channel_binding;
     if (open_connection(l, e) < 0) {
         err_wrap(e, "node %s", l->node.name);

@@ -53,7 +53,9 @@ static struct worker *judging_worker(const struct proxy *p)
 
 static struct verdict_request *first_request(const struct question *q)
 {
-    return LIST_ENTRY(list_first(&q->requests), struct verdict_request, node);
+    struct list_node *first = list_first(&q->requests);
+    BUG_ON(!first);
+    return LIST_ENTRY(first, struct verdict_request, node);
 }
 
 /* -- Answers ----------------------------------------------------------------------------------------------------------- */
@@ -105,8 +107,8 @@ static void question_end(struct question *q, struct list *in, const struct verdi
 {
     list_remove(in, &q->node);
     while (!list_empty(&q->requests)) {
-        struct verdict_request *r =
-            LIST_ENTRY(list_pop_front(&q->requests), struct verdict_request, node);
+        struct verdict_request *r = first_request(q);
+        list_remove(&q->requests, &r->node);
         r->err = result->err;
         if (result->verdict == VERDICT_NONE)
             request_free(r);
@@ -161,6 +163,7 @@ static struct question *next_in_turn(const struct verdicts *v, int cluster)
 {
     struct question *best = NULL;
     size_t fewest = SIZE_MAX;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a question leaves its list before it is freed */
     LIST_FOR_EACH (at, &v->waiting[cluster]) {
         struct question *q = LIST_ENTRY(at, struct question, node);
         const size_t n = count_of_address(&v->running[cluster], first_request(q)->address);
@@ -185,6 +188,7 @@ static void begin_logins(struct verdicts *v, int cluster)
     while (!list_empty(&v->waiting[cluster]) && v->running[cluster].count < VERDICT_LOGINS_MAX &&
            has_node(v, cluster)) {
         struct question *q = next_in_turn(v, cluster);
+        BUG_ON(!q);
         list_remove(&v->waiting[cluster], &q->node);
         list_push_back(&v->running[cluster], &q->node);
         q->began_at = worker_now();

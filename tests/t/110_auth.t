@@ -277,6 +277,29 @@ is($crc, 0, 'the command line gets in although the port is full');
 $_->terminate for @in;
 $small->stop;
 
+# Made-up names from clients that leave, while auth_query hangs.
+my $hanging = q('SELECT rolname, rolpassword, pg_advisory_xact_lock_shared(28) FROM pg_authid WHERE rolname IN ($1, $$app$$) ORDER BY rolname = $1 DESC');
+$small->set(auth => auth_query => $hanging)->start;
+my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+$holder->value('SELECT pg_advisory_lock(28)');
+my $names = 0;
+sub ask_for_nobody
+{
+    my $client = Wire->open($small->host, $small->port);
+    $client->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => 'nobody' . $names++, database => 'app'));
+    return $client;
+}
+eventually_ok(
+    sub {
+        ask_for_nobody()->close for 1 .. 200;
+        my $client = ask_for_nobody();
+        return !$client->silent_for(0.05) && !$client->login && $client->{error}{M} =~ /too many logins wait for auth_query/;
+    },
+    'the queue of auth_query has a bound');
+$holder->terminate;
+eventually_ok(sub { !$small->wire('app', fail_ok => 1)->{error} }, 'and logins work again when the query does');
+$small->stop;
+
 my $mark = 0;
 ok($t->find_event('client.auth.failed', $mark, user => 'nobody'), 'refusals are in the log');
 unlike($t->log_text, qr/app-secret|old-secret|SCRAM-SHA-256\$|md5[0-9a-f]{32}/, 'the log has no secrets');

@@ -122,6 +122,27 @@ subtest 'wrong passwords leave the pool alone' => sub {
     $w->terminate;
 };
 
+subtest 'a line of pg_hba.conf says nothing about the password' => sub {
+    my $w = session('alice', 'alice-ldap');
+    my $primary = $c->node('pg1');
+    my $rules = slurp_file($primary->data_dir . '/pg_hba.conf');
+    my $load = sub {
+        my ($first, $answer) = @_;
+        unlink $primary->data_dir . '/pg_hba.conf';
+        $primary->append_conf('pg_hba.conf', $first . $rules);
+        $primary->reload;
+        poll_until(sub { (Wire->connect(port => $primary->port, user => 'alice', database => 'app', password => '', fail_ok => 1)->{error}{C}) eq $answer });
+    };
+    close_pools('alice');
+    $load->("host app alice 127.0.0.1/32 reject\n", '28000');
+    my $error = $w->query('SELECT txid_current()')->{error};
+    is("$error->{S} $error->{C}", 'ERROR 28000', 'a statement fails while the node rejects the user');
+    like(session('alice', 'wrong')->{error}{M}, qr/pg_hba\.conf rejects/, 'a login hears the node');
+    $load->('', '28P01');
+    eventually_ok(sub { !$w->query('SELECT txid_current()')->{error} }, 'then the pool still has the password');
+    $w->terminate;
+};
+
 subtest 'a verdict is believed for a bounded time' => sub {
     eventually_ok(sub { my $n = checks('short'); login('short') eq 'short' && checks('short') == $n }, 'a login needs no new verdict');
     $c->sql('pg1', q(ALTER ROLE short VALID UNTIL '2001-01-01'));
@@ -179,7 +200,7 @@ subtest 'tokens' => sub {
 subtest 'a restart carries the password over' => sub {
     my ($alice, $app, $cloud) = (session('alice', 'alice-new'), session('app'), session('cloud', $tokens[0]));
     my $old = $t->takeover;
-    $cloud->terminate;
+    is($cloud->result->{error}{C}, '57P01', 'a session with a long token must reconnect');
     is($t->ended($old), 0, 'the old process ends');
     is($alice->value('SELECT session_user FROM txid_current()'), 'alice', 'a session by LDAP goes on');
     is($app->value('SELECT session_user FROM txid_current()'), 'app', 'so does one by SCRAM');
@@ -226,8 +247,16 @@ subtest 'rules without the right to read pg_authid' => sub {
     $t->set(auth => auth_hba_file => undef);
 };
 
+subtest 'a grant of three columns gives verifiers' => sub {
+    $c->sql('pg1', 'GRANT SELECT (rolname, rolpassword, rolcanlogin) ON pg_authid TO watcher', 'postgres');
+    $t->reload;
+    ok(session('app')->{auth}{12}, 'SCRAM succeeds');
+    is(session('short', undef, db => 'tanist')->{error}{C}, '28P01', 'an expired password is refused');
+    unlike(($t->cli('check', '--live'))[2], qr/pg_authid/, 'check --live does not warn');
+};
+
 subtest 'a replica judges while the primary is down' => sub {
-    $c->stop('pg1', 'immediate');
+    $c->stop('pg1');
     $t->set(auth => method => 'server', cleartext_passwords => 'allow')->set(admin => stats_users => 'old')->reload;
     ok(!session('old', undef, db => 'tanist')->{error}, 'the right password');
     is(session('old', 'wrong', db => 'tanist')->{error}{C}, '28P01', 'a wrong one');

@@ -22,11 +22,11 @@ static enum verdict verdict_after(uint8_t methods, const uint32_t *requests)
     enum login_order order = ORDER_STARTED;
     struct err e = {0};
     if (verdict_asked(&s, *requests, &e) == CRED_NONE)
-        return verdict_of_error(&s, &e, false);
+        return verdict_of_error(&s, &e, order);
     for (; *requests != END; requests++) {
         order = login_order_next(order, 'R', (const uint8_t[]){0, 0, 0, (uint8_t)*requests}, 4);
         if (order == ORDER_VIOLATED)
-            return verdict_of_error(&s, &(struct err){.code = ERR_PROTO}, false);
+            return verdict_of_error(&s, &(struct err){.code = ERR_PROTO}, order);
     }
     return order == ORDER_AUTHENTICATED ? VERDICT_ACCEPTED : VERDICT_NONE;
 }
@@ -65,20 +65,27 @@ static void errors_of_the_node(void **state)
     (void)state;
     static const struct {
         const char *sqlstate;
-        bool authenticated, password_only;
+        enum login_order order;
+        bool password_only;
         enum verdict want;
     } cases[] = {
-        {"28P01", false, false, VERDICT_REFUSED},     {"28000", true, true, VERDICT_REFUSED},
-        {"53300", false, false, VERDICT_UNAVAILABLE}, {"53300", true, false, VERDICT_ACCEPTED},
-        {"42501", true, false, VERDICT_DENIED},       {"42501", true, true, VERDICT_ACCEPTED},
-        {"3D000", false, true, VERDICT_DENIED},       {"57P03", false, false, VERDICT_UNAVAILABLE},
-        {"57P01", true, true, VERDICT_UNAVAILABLE},
+        {"28P01", ORDER_SASL_CONTINUED, false, VERDICT_REFUSED},
+        {"28000", ORDER_PASSWORD_ASKED, false, VERDICT_REFUSED},
+        {"28000", ORDER_STARTED, false, VERDICT_NOT_JUDGED},
+        {"28000", ORDER_AUTHENTICATED, true, VERDICT_REFUSED},
+        {"53300", ORDER_STARTED, false, VERDICT_UNAVAILABLE},
+        {"53300", ORDER_AUTHENTICATED, false, VERDICT_ACCEPTED},
+        {"42501", ORDER_AUTHENTICATED, false, VERDICT_DENIED},
+        {"42501", ORDER_AUTHENTICATED, true, VERDICT_ACCEPTED},
+        {"3D000", ORDER_STARTED, true, VERDICT_DENIED},
+        {"57P03", ORDER_STARTED, false, VERDICT_UNAVAILABLE},
+        {"57P01", ORDER_AUTHENTICATED, true, VERDICT_UNAVAILABLE},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct verdict_subject s = {.password_only = cases[i].password_only};
         struct err e = {.code = ERR_SERVER};
         memcpy(e.sqlstate, cases[i].sqlstate, sizeof(e.sqlstate));
-        assert_int_equal(verdict_of_error(&s, &e, cases[i].authenticated), cases[i].want);
+        assert_int_equal(verdict_of_error(&s, &e, cases[i].order), cases[i].want);
     }
 }
 

@@ -27,9 +27,12 @@ enum { QUESTIONS_SPARE = 1024 };
  * next login. */
 enum { RECHECK_EVERY_MS = 250 };
 
-/* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. */
-static const char STANDING_SQL[] = "SELECT rolname, rolpassword, rolcanlogin, rolvaliduntil < now()"
-                                   " FROM pg_authid WHERE rolname = $1";
+/* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. It reads no
+ * further column of pg_authid, because a grant may name the columns. */
+static const char STANDING_SQL[] =
+    "SELECT rolname, rolpassword, rolcanlogin,"
+    " (SELECT r.rolvaliduntil < now() FROM pg_roles r WHERE r.rolname = $1)"
+    " FROM pg_authid WHERE rolname = $1";
 
 struct entry {
     UT_hash_handle hh;
@@ -42,6 +45,9 @@ struct entry {
     bool suspect;
     int cluster;
     uint64_t defaults; /* proxy->defaults then: an ALTER ROLE since may have changed the password */
+    /* asked_at and defaults of the query that runs. They count only once its row has come. */
+    usec_t sent_at;
+    uint64_t sent_defaults;
     bool fetching, found;
     /* The last query was STANDING_SQL. */
     bool is_default_query;
@@ -160,6 +166,8 @@ static void take_row(struct entry *e, const struct query_result *r)
     e->found = verifier && e->standing != STANDING_EXPIRED &&
                str_copy(e->verifier, sizeof(e->verifier), verifier);
     e->fetched_at = worker_now();
+    e->asked_at = e->sent_at;
+    e->defaults = e->sent_defaults;
 }
 
 /* Answers the logins that a node can judge. Returns whether those were all. */
@@ -186,7 +194,7 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
     e->fetching = false;
     e->store->n_fetching--;
     if (denied || err->code == 0)
-        e->store->denied_at[e->cluster] = denied ? e->asked_at : 0;
+        e->store->denied_at[e->cluster] = denied ? e->sent_at : 0;
     /* Another query may admit only some users, which no node knows. */
     if (denied && e->is_default_query && release_to_nodes(e)) {
         e->fetched_at = 0;
@@ -272,8 +280,8 @@ static void fetch(struct entry *e)
     BUG_ON(e->fetching);
     e->fetching = true;
     e->store->n_fetching++;
-    e->asked_at = worker_now();
-    e->defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    e->sent_at = worker_now();
+    e->sent_defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
     mock_verifier_refresh(p, e->cluster);
     if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
         on_result(e, NULL, &err);

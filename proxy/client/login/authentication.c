@@ -27,11 +27,16 @@ static const char *mismatch_reason(const struct login *l)
     return l->mock ? without_verifier[l->standing] : "wrong password";
 }
 
-static void refuse(struct client *c)
+void client_auth_refuse_password(struct client *c, const char *reason)
 {
     char text[160];
     snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
-    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, mismatch_reason(c->login));
+    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, reason);
+}
+
+static void refuse(struct client *c)
+{
+    client_auth_refuse_password(c, mismatch_reason(c->login));
 }
 
 void client_auth_on_mismatch(struct client *c)

@@ -1,6 +1,5 @@
 #include "server_password.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -39,13 +38,6 @@ void server_password_begin(struct client *c)
     client_login_send(c, &w);
 }
 
-static void refuse_password(struct client *c, const char *reason)
-{
-    char text[160];
-    snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
-    client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, reason);
-}
-
 static void on_verdict(struct worker *w, const struct verdict_request *r)
 {
     struct client *c = client_find(w, r->slot, r->serial);
@@ -61,13 +53,18 @@ static void on_verdict(struct worker *w, const struct verdict_request *r)
         if (r->err.code == ERR_SERVER)
             client_auth_refuse(c, code, r->err.text, "the node has refused the login");
         else
-            refuse_password(c, r->err.text);
+            client_auth_refuse_password(c, r->err.text);
         return;
     case VERDICT_NOT_JUDGED:
         failure_delay_refund(c);
-        client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION,
-                           "the password cannot be checked; the log of tanist says why",
-                           r->err.text);
+        if (r->err.code == ERR_SERVER)
+            client_auth_refuse(
+                c, code, r->err.text,
+                "give the user a line for tanist's address in the node's pg_hba.conf");
+        else
+            client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION,
+                               "the password cannot be checked; the log of tanist says why",
+                               r->err.text);
         return;
     case VERDICT_UNAVAILABLE:
         LOG_AT(LOG_WARNING, "auth.verdict.failed",
@@ -115,16 +112,9 @@ static bool fill_subject(const struct client *c, struct verdict_subject *s)
     return true;
 }
 
-/* The port is left out. */
-static uint64_t address_hash(const char *peer)
-{
-    const char *colon = strrchr(peer, ':');
-    return slice_hash((struct slice){peer, colon ? (size_t)(colon - peer) : strlen(peer)});
-}
-
 void server_password_check(struct client *c, struct slice password)
 {
-    struct verdict_request r = {.address = address_hash(c->peer),
+    struct verdict_request r = {.address = c->login->delay.keys.address,
                                 .deadline = c->deadline ? c->deadline : worker_now() + VERDICT_WAIT,
                                 .slot = c->slot,
                                 .serial = c->session.serial,
@@ -132,7 +122,7 @@ void server_password_check(struct client *c, struct slice password)
     BUG_ON(c->login->expect != EXPECT_SERVER_PASSWORD);
     c->login->expect = EXPECT_NOTHING;
     if (password.n == 0) {
-        refuse_password(c, "the password is empty");
+        client_auth_refuse_password(c, "the password is empty");
         return;
     }
     if (!fill_subject(c, &r.subject)) {

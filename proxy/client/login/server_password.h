@@ -8,7 +8,7 @@ struct client;
 
 /* Asks the client for its password in clear, or refuses it if its connection is not fit for that. */
 void server_password_begin(struct client *c);
-/* The answer has come. The login goes on, or is refused, when the verdict is there. */
+/* The answer has come, and failure_delay_admits() has admitted it. The login goes on, or is refused, when the verdict is there. */
 void server_password_check(struct client *c, struct slice password);
 
 #endif
