@@ -88,8 +88,8 @@ static const char *refusal_by_settings(const struct config *c, const struct ques
                                        enum auth_method method)
 {
     const struct hba_request *r = &q->request;
-    if (!hba_choice_is_console(r->database) && !config_database(c, r->database) &&
-        (r->replication != RELAY_PHYSICAL || c->n_databases == 0))
+    if (!hba_choice_is_console(r->database) &&
+        !config_login_database(c, r->database, r->replication == RELAY_PHYSICAL))
         return "no such database is configured";
     if (method == METHOD_TRUST_LISTED && !auth_file_secret(c->secrets, r->user))
         return "the user is not in auth_file";
@@ -105,6 +105,8 @@ static void add_needs(struct strbuf *b, const struct explanation *x)
     strbuf_addf(b, "the client needs %s", methods[x->method].needs);
     if (!rule)
         return;
+    if (rule->trust_withheld)
+        strbuf_adds(b, " (the line trusts the primary's host, and the primary is on another host)");
     if (rule->clientcert != HBA_CLIENTCERT_OFF)
         strbuf_adds(b, ", and a valid certificate");
     if (rule->method != HBA_PEER && rule->clientcert != HBA_CLIENTCERT_VERIFY_FULL)

@@ -118,7 +118,7 @@ static struct table *read_files(const struct hba_check *k, int row, struct err *
     *e = state.denied;
     if (e->code != 0)
         goto out;
-    server_hba_files_sql(&state, sql);
+    server_hba_files_sql(&state, true, sql);
     if (cli_conn_query(conn, sql, k->timeout_s, &rows, e) == 0 && state.superuser &&
         node_has(k, row, "role", "primary"))
         warn_of_hidden_lines(k, conn, table_value(k->nodes, row, "node"));
@@ -151,7 +151,9 @@ static int check_lines(const char *node, const struct table *rows)
             node, &(struct err){.code = ERR_INVALID, .text = "the rules were not read completely"});
     if (files.rules.code != 0 || files.maps.code != 0)
         return print_hba_error(node, &files.rules) + print_hba_error(node, &files.maps);
-    struct hba *h = server_hba_build(rows, rows, &e);
+    if (files.edited)
+        fprintf(stderr, "warning: node %s: %s\n", node, server_hba_edited.text);
+    struct hba *h = server_hba_build(rows, rows, false, &e);
     const struct hba_rule *rule;
     const struct hba_mapping *mapping;
     for (int i = 0; h && (rule = hba_rule_at(h, i)) != NULL; i++)

@@ -28,7 +28,7 @@ static const struct {
                           "a pool whose connections all wait for locks does not use its reserve"},
     [BACKGROUND_CODE] = {"code", "server connections are reset at every change of session"},
     [BACKGROUND_HBA] = {"hba", "logins are refused"},
-    [BACKGROUND_HBA_FILES] = {"hba_files", "the lines that were read last stay in use"},
+    [BACKGROUND_HBA_FILES] = {"hba_files", "the lines that tanist has loaded stay in use"},
     [BACKGROUND_MEMBERS] = {"memberships", "logins that need it are refused"},
 };
 

@@ -158,6 +158,8 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
                                               .without_permit = refusal(f, false)};
     publish_refusals(c->publish, c->index, refusals);
     f.stopping = stopping;
+    /* Workers know this themselves, and sooner. */
+    f.no_rules = s->no_rules;
     const struct readiness r = readiness_assess(&f);
     if (f.changing)
         s->changing_at = now;

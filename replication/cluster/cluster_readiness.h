@@ -29,8 +29,8 @@ struct cluster_readiness {
     struct sync_progress sync;
     /* Of the last assessment: who could be promoted, and why the others could not. */
     struct candidate_list candidates;
-    /* Set by status_note_failed_checks(). */
-    bool check_fails;
+    /* Set by status_note_failed_checks() and status_note_no_rules(). */
+    bool check_fails, no_rules;
     struct write_check checks[WRITE_CHECK_NR];
 };
 

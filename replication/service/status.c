@@ -387,6 +387,12 @@ void status_note_failed_checks(struct manager *m, uint64_t clusters)
         m->clusters[i]->readiness.check_fails = (clusters >> i) & 1;
 }
 
+void status_note_no_rules(struct manager *m, int cluster, bool no_rules)
+{
+    BUG_ON(cluster < 0 || cluster >= m->n_clusters);
+    m->clusters[cluster]->readiness.no_rules = no_rules;
+}
+
 struct readiness status_readiness(struct manager *m, int cluster, bool stopping)
 {
     BUG_ON(cluster < 0 || cluster >= m->n_clusters);

@@ -53,6 +53,8 @@ struct table *status_clusters(struct manager *m, bool stopping);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */
 void status_note_failed_checks(struct manager *m, uint64_t clusters);
+/* The same for one cluster whose logins are refused because its rules are not known. */
+void status_note_no_rules(struct manager *m, int cluster, bool no_rules);
 /* The assessment behind these columns, of one configured cluster. */
 struct readiness status_readiness(struct manager *m, int cluster, bool stopping);
 

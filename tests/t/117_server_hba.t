@@ -6,11 +6,13 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
+use HTTP::Tiny;
+use IO::Select;
 use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 1);
+my $c = TanistCluster->new(replicas => 1, conf => "listen_addresses = '127.0.0.1, 127.0.0.2'");
 $c->sql('pg1', <<'SQL');
 CREATE ROLE watcher LOGIN PASSWORD 'watcher-secret' IN ROLE pg_monitor;
 GRANT SELECT ON pg_authid TO watcher;
@@ -25,10 +27,12 @@ SQL
 sub write_rules
 {
     my ($node, @lines) = @_;
-    open my $out, '>', $c->node($node)->data_dir . '/pg_hba.conf' or die "$!\n";
+    my $file = $c->node($node)->data_dir . '/pg_hba.conf';
+    open my $out, '>', "$file.new" or die "$!\n";
     print $out map { "$_\n" } 'local all postgres trust', 'local replication all trust', 'host all all 127.0.0.1/32 scram-sha-256',
         'host replication all 127.0.0.1/32 scram-sha-256', @lines;
     close $out or die "$!\n";
+    rename "$file.new", $file or die "$!\n";
     return 4 + @lines;
 }
 sub reload_node { my ($node) = @_; $c->sql($node, 'SELECT pg_reload_conf()') }
@@ -43,12 +47,19 @@ my @rules = (
     'hostssl all all 192.0.2.7/32 scram-sha-256',
     'host all all 192.0.2.8/32 ident',
     'host all near samehost reject',
-    'host all near samenet scram-sha-256');
+    'host all near samenet scram-sha-256',
+    'host all all 127.0.0.10/32 trust',
+    'host all all 192.0.2.12/32 trust');
 write_rules($_, @rules) for $c->names;
 reload_node($_) for $c->names;
 
 my $behind = PostgreSQL::Test::Cluster::get_free_port();
+my $http = PostgreSQL::Test::Cluster::get_free_port();
+
+# pg2 sees tanist come from another address than its own, as a node on another host does.
 my $t = Tanist->new(cluster => $c, settings => {
+        'node pg2'        => { host => '127.0.0.2' },
+        http              => { port => $http },
         'cluster prod'    => { monitor => q('user=watcher password=watcher-secret dbname=postgres') },
         'listen proxied'  => { address => '127.0.0.1', port => $behind, proxy_protocol_from => '127.0.0.1' },
         'database app'    => { cluster => 'prod' },
@@ -60,28 +71,33 @@ my $t = Tanist->new(cluster => $c, settings => {
 $t->drop_section('database *');
 $t->start;
 
-# Returns "ok", or the SQLSTATE, message and hint of the refusal.
+# Returns "ok", or the SQLSTATE, message and hint of the refusal. The code "meanwhile" runs after the first answer of tanist.
 sub login
 {
     my ($address, %o) = @_;
     %o = (user => 'app', database => 'app', %o);
+    my ($password, $meanwhile) = delete @o{qw(password meanwhile)};
     my $w = Wire->open('127.0.0.1', $behind);
     $w->{user} = $o{user};
     my $header = $address =~ /:/ ? "PROXY TCP6 $address ::1 1 2\r\n" : "PROXY TCP4 $address 127.0.0.1 1 2\r\n";
     $w->send_raw($header . Wire::startup_packet(Wire::PROTOCOL_30(), %o));
-    my $ok = eval { $w->login("$o{user}-secret") };
+    $meanwhile->() if $meanwhile && IO::Select->new($w->{socket})->can_read($PostgreSQL::Test::Utils::timeout_default);
+    my $ok = eval { $w->login($password // "$o{user}-secret") };
     $w->terminate;
     return $ok ? 'ok' : join ' ', grep { defined } @{ $w->{error} // { M => $@ } }{qw(C M H)};
 }
 sub status { return ($t->cli('status'))[1] }
+sub readyz { return join ' ', @{ HTTP::Tiny->new(no_proxy => '127.0.0.1')->get("http://127.0.0.1:$http/readyz?for=logins") }{qw(status content)} }
 
 subtest 'the monitoring role may not read the rules' => sub {
     like(login('192.0.2.1'), qr/^57P03 .*GRANT EXECUTE ON FUNCTION pg_hba_file_rules/, 'logins are refused');
+    is(readyz(), "503 no-rules\n", 'and balancers learn it');
     my ($grant) = status() =~ /check hba fails.*?run (GRANT .*? TO\s+watcher).*logins are refused/s;
     ok($grant, 'status still works, and gives the command') or return;
     $c->sql('pg1', $grant);
     eventually_ok(sub { login('192.0.2.1') eq 'ok' }, 'that command is enough');
     unlike(status(), qr/check hba/, 'status has recovered');
+    is(readyz(), "200 ok\n", 'and so has /readyz');
 };
 
 subtest 'addresses and names' => sub {
@@ -114,6 +130,25 @@ subtest 'groups' => sub {
     $c->sql('pg1', 'REVOKE staff FROM team; GRANT staff TO other');
     eventually_ok(sub { login('192.0.2.4') =~ /^28000/ },               'REVOKE takes effect');
     eventually_ok(sub { login('192.0.2.4', user => 'other') eq 'ok' }, 'GRANT takes effect');
+
+    # Only the query for memberships fails, with an error that may pass by itself.
+    $c->sql('pg1', <<'SQL');
+BEGIN;
+ALTER FUNCTION pg_is_in_recovery RENAME TO in_recovery;
+CREATE FUNCTION pg_catalog.pg_is_in_recovery() RETURNS bool LANGUAGE plpgsql AS $$BEGIN
+    IF current_query() LIKE 'WITH RECURSIVE u AS%' THEN RAISE too_many_connections; END IF;
+    RETURN in_recovery(); END$$;
+REVOKE staff FROM other;
+COMMIT;
+SQL
+    eventually_ok(sub { login('192.0.2.4', user => 'other') =~ /^57P03/ }, 'a membership from before a REVOKE is not used when the query fails');
+    $c->sql('pg1', 'BEGIN; DROP FUNCTION pg_is_in_recovery; ALTER FUNCTION in_recovery RENAME TO pg_is_in_recovery; COMMIT');
+};
+
+subtest 'a reload of tanist during a login' => sub {
+    like(login('192.0.2.5', database => 'alias', meanwhile => sub { $t->set('database alias', dbname => 'postgres')->reload }),
+        qr/^57P03 .*changed during the login/, 'does not lead to a database whose rules were not applied');
+    is(login('192.0.2.5', meanwhile => sub { $t->set('database alias', dbname => 'app')->reload }), 'ok', 'other databases are not affected');
 };
 
 my $new_rule = 'host all all 192.0.2.9/32 scram-sha-256';
@@ -126,8 +161,27 @@ subtest 'an edited file counts after a reload' => sub {
     $t->reload;
     $c->poll_sql('pg1', "SELECT count(*) > 0 $asks AND backend_start > '$now' AND query_start > backend_start + interval '400 ms'");
     like(login('192.0.2.9'), qr/^28000/, 'not before, even in a new session of the monitor');
+
+    # PostgreSQL loads pg_hba.conf at this reload, but pg_conf_load_time() does not move.
+    my $conf = $c->node('pg1')->data_dir . '/postgresql.conf';
+    my $size = -s $conf;
+    $c->node('pg1')->append_conf('postgresql.conf', 'no_such_setting = 1');
+    reload_node('pg1');
+    eventually_ok(sub { status() =~ /check hba_files fails.*postgresql\.conf/s }, 'status warns of the file, also after a failed reload');
+    truncate $conf, $size or die "$!\n";
     reload_node('pg1');
     eventually_ok(sub { login('192.0.2.9') eq 'ok' }, 'afterwards');
+    unlike(status(), qr/check hba/, 'the warning has ended');
+};
+
+subtest 'a missing file' => sub {
+    unlink $c->node('pg1')->data_dir . '/pg_hba.conf' or die "$!\n";
+    reload_node('pg1');
+    eventually_ok(sub { status() =~ /check hba_files fails.*cannot\s+be\s+read/s }, 'is shown');
+    is(login('192.0.2.9'), 'ok', 'the last rules stay, as in PostgreSQL');
+    write_rules('pg1', @rules, $new_rule);
+    reload_node('pg1');
+    eventually_ok(sub { status() !~ /check hba/ }, 'until it is back');
 };
 
 subtest 'a file with an error' => sub {
@@ -160,21 +214,29 @@ subtest 'a new process' => sub {
     my $file = $c->node('pg1')->data_dir . '/pg_hba.conf';
     utime time + 60, time + 60, $file or die "$!\n";
     $t->restart(topology => 0);
-    like(login('192.0.2.9'), qr/^57P03 .*changed after the last reload/, 'a superuser sees that the file was edited since the reload');
+    is(login('192.0.2.9'), 'ok', 'a valid file that was touched since the reload is used');
+    like(status(), qr/check hba_files fails.*changed\s+after\s+the\s+last\s+reload/s, 'with a warning');
     utime undef, undef, $file or die "$!\n";
     reload_node('pg1');
-    eventually_ok(sub { login('192.0.2.9') eq 'ok' }, 'a reload ends that');
+    eventually_ok(sub { status() !~ /check hba/ }, 'a reload ends that');
 };
 
 subtest 'another primary' => sub {
     $c->wait_catchup;
+    is(login('192.0.2.1'), 'ok', 'a password opens the pool');
+    is(login('127.0.0.10', password => 'wrong'), 'ok', 'trust for the loopback holds while the primary is on this host');
+    utime time + 60, time + 60, $c->node('pg2')->data_dir . '/pg_hba.conf' or die "$!\n";
     my $mark = $t->log_offset;
     $c->node('pg1')->stop('fast');
     $t->wait_for_event('node.down', $mark, node => 'pg1');
     is(login('192.0.2.9', user => 'tanist', database => 'tanist'), 'ok', 'without a primary, the last rules hold');
     $c->promote('pg2');
-    eventually_ok(sub { login('192.0.2.9') =~ /^28000/ }, 'the rules of the new primary count');
+    eventually_ok(sub { login('192.0.2.9') =~ /^28000/ }, 'the rules of the new primary count, although its file was touched');
     is(login('192.0.2.1'), 'ok', 'and admit');
+    like(login('127.0.0.10', password => 'wrong'), qr/^28P01/, 'trust for the loopback of another host asks for the password');
+    is(login('127.0.0.10'), 'ok', 'which admits');
+    like(($t->cli(qw(explain-login -U app --address 127.0.0.10)))[1], qr/password.*primary is on another host/, 'explain-login says why');
+    is(login('192.0.2.12', password => 'wrong'), 'ok', 'trust for other addresses stays');
 };
 
 subtest 'the setting' => sub {

@@ -137,6 +137,12 @@ SKIP: {
         eventually_ok(sub { ($t->cli('status'))[1] =~ /line 2 of pg_ident.conf/ }, 'status names an invalid line');
         is(login('app', 'app', host => $dir), 'app', 'the last maps stay');
         like(login('app', 'other', host => $dir), qr/^Peer authentication failed/, 'the valid lines of the new file do not count');
+
+        unlink "$data/pg_ident.conf" or die "$!\n";
+        $t->restart;
+        is($t->safe_psql('app', 'SELECT 1'), 1, 'without pg_ident.conf, lines without a map work');
+        like(login('app', 'app', host => $dir), qr/^Peer authentication failed/, 'and those with one refuse');
+        like(($t->cli('status'))[1], qr/pg_ident.conf on the primary cannot be read/, 'status names the file');
     };
 }
 

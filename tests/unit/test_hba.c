@@ -321,8 +321,9 @@ static void test_maps(void **state)
 
 static void test_rows(void **state)
 {
-    static const struct hba_server old = {150000, NULL, NULL}, plain = {160000, "{}", "{}"},
-                                   odd = {160000, "{replication}", "{all,+x}"};
+    static const struct hba_server old = {.version = 150000}, mapless = {.version = 140000},
+                                   plain = {160000, "{}", "{}", false},
+                                   odd = {160000, "{replication}", "{all,+x}", false};
 #define ROW(type, database, user, ...)             \
     {                                              \
         NULL, 1, type, database, user, __VA_ARGS__ \
@@ -345,6 +346,8 @@ static void test_rows(void **state)
         {&odd, LOCAL("{all}", "{all}"), "u d", REFUSED},
         {&odd, LOCAL("{all}", "{all}"), "all d", 1},
         {&odd, LOCAL("{all}", "{+staff}"), "u d", 1},
+        {&mapless, ROW("local", "{all}", "{all}", NULL, NULL, "peer", "{map=m}"), "u d", REFUSED},
+        {&mapless, ROW("local", "{all}", "{all}", NULL, NULL, "peer", NULL), "u d", 1},
         {&plain, LOCAL("{all", "{x}"), "u d ::1", REFUSED},
         {&plain, LOCAL("{}", "{x}"), "u d", REFUSED},
         {&plain, ROW(NULL, NULL, NULL, NULL, NULL, NULL, NULL), "u d ::1 r", REFUSED},
@@ -373,6 +376,37 @@ static void test_rows(void **state)
     assert_int_equal(map_user(h, "s", "all"), 1);
     assert_int_equal(map_user(h, "s", "u"), REFUSED);
     hba_unref(h);
+}
+
+static void test_trust_of_another_host(void **state)
+{
+    static const struct hba_server server = {.version = 150000, .on_other_host = true};
+#define HOST(address, mask, method, options) \
+    ROW("hostssl", "{all}", "{all}", address, mask, method, options)
+    static const struct {
+        struct hba_row row;
+        enum hba_method want;
+    } rows[] = {
+        {LOCAL("{all}", "{all}"), HBA_MD5},
+        {ROW("local", "{all}", "{all}", NULL, NULL, "peer", NULL), HBA_PEER},
+        {HOST("127.0.0.1", "255.0.0.0", "trust", NULL), HBA_MD5},
+        {HOST("::1", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "trust", NULL), HBA_MD5},
+        {HOST("samehost", NULL, "trust", "{clientcert=verify-ca}"), HBA_MD5},
+        {HOST("samenet", NULL, "trust", NULL), HBA_MD5},
+        {HOST("samehost", NULL, "trust", "{clientcert=verify-full}"), HBA_TRUST},
+        {HOST("samehost", NULL, "reject", NULL), HBA_REJECT},
+        {HOST("10.0.0.0", "255.0.0.0", "trust", NULL), HBA_TRUST},
+        {HOST("127.0.0.1", "0.0.0.0", "trust", NULL), HBA_TRUST},
+        {HOST("all", NULL, "trust", NULL), HBA_TRUST},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct hba *h = hba_new();
+        assert_int_equal(hba_add_row(h, &server, &rows[i].row, NULL), 0);
+        assert_int_equal(hba_rule_at(h, 0)->method, rows[i].want);
+        assert_int_equal(hba_rule_at(h, 0)->trust_withheld, rows[i].want == HBA_MD5);
+        hba_unref(h);
+    }
 }
 
 static void test_socket_addresses(void **state)
@@ -480,6 +514,7 @@ int main(void)
         cmocka_unit_test(test_regular_expressions),
         cmocka_unit_test(test_maps),
         cmocka_unit_test(test_rows),
+        cmocka_unit_test(test_trust_of_another_host),
         cmocka_unit_test(test_socket_addresses),
         cmocka_unit_test(test_random_rules),
     };

@@ -40,6 +40,7 @@ static const struct {
     {"no replica may be promoted", {ALONE, .n_candidates = 0}, "ok", "no-candidate", "write ready logins healthy"},
     {"the quorum has yielded", {ALONE, .quorum_unreachable = true, .quorum_yielded = true}, "ok", "unprotected", "write ready logins healthy"},
     {"the quorum cannot be fenced", {ALONE, .quorum_unreachable = true}, "ok", "no-quorum", "write ready logins healthy"},
+    {"the rules for logins are not known", {ALONE, .no_rules = true}, "no-rules", "ok", ""},
     {"the query on roles fails", {ALONE, .check_fails = true}, "ok", "ok", "write ready logins"},
     {"the clock jumped", {ALONE, .verdict = DECIDE_TILT}, "ok", "ok", "write ready logins"},
     {"the probe may not log in", {ALONE, .verdict = DECIDE_SUSPECT, .primary = PRIMARY_REJECTS_PROBE}, "unchecked", "ok", "write ready logins"},

@@ -140,6 +140,11 @@ void client_login_enter(struct client *c)
                      NULL);
         return;
     }
+    if (!client_rules_still_hold(c)) {
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "the database's configuration was changed during the login", "Connect again.");
+        return;
+    }
     struct pool_group *g =
         pool_group_get(c->w, db, c->database, c->user, (enum relay_kind)c->replication);
     if (!g) {

@@ -48,6 +48,8 @@ struct login {
     enum auth_method method;
     /* A rule has chosen the method, not [auth] method. */
     bool by_rule;
+    /* With by_rule: a hash of the [database] section that the rules were applied to. */
+    uint64_t section;
     enum login_expect expect;
     enum role_standing standing;
     bool console, mock;
@@ -63,6 +65,8 @@ struct login {
 /* login_rules.c: sets login.method and begins the authentication, or refuses the client. Called again when a client in
  * CLIENT_RULES is woken. */
 void client_rules_apply(struct client *c);
+/* Returns false if a reload has since given the client's database another cluster, dbname or user. */
+bool client_rules_still_hold(const struct client *c);
 
 /* sasl.c: the SCRAM exchange against login.verifier. The last two take the body of the client's message. */
 void client_sasl_begin(struct client *c);

@@ -122,7 +122,8 @@ static const struct looked_up *find_role(const struct attempt *a, const char *us
     const struct looked_up *role = lookups_get(a->c, &what, &e);
     if (!role && e.code)
         client_fatal(a->c, ERRRESP_CANNOT_CONNECT_NOW, "the roles cannot be looked up now",
-                     "Run \"tanist status\" to see why.");
+                     e.code == ERR_LIMIT ? "Try again: too many logins are under way."
+                                         : "Run \"tanist status\" to see why.");
     return role;
 }
 
@@ -263,6 +264,23 @@ static bool check_role(const struct attempt *a)
 
 /* -- the step --------------------------------------------------------------------------------------------------------- */
 
+/* A hash of what the [database] section gives to the rules; 0: there is no section. */
+static uint64_t section_hash(const struct client *c)
+{
+    const struct database_conf *db = client_login_database(c);
+    char text[sizeof(db->dbname) + sizeof(db->user) + 32];
+    if (!db)
+        return 0;
+    snprintf(text, sizeof(text), "%d %zu %s%s", config_database_cluster(c->w->conf, db),
+             strlen(db->dbname), db->dbname, db->user);
+    return slice_hash(slice_of(text));
+}
+
+bool client_rules_still_hold(const struct client *c)
+{
+    return !c->login->by_rule || c->login->section == section_hash(c);
+}
+
 static bool pass_rules(struct attempt *a)
 {
     struct client *c = a->c;
@@ -276,6 +294,7 @@ static bool pass_rules(struct attempt *a)
     const struct hba_rule *rule = a->choice.result.rule;
     c->login->method = hba_choice_method(c->w->conf, rule);
     c->login->by_rule = true;
+    c->login->section = section_hash(c);
     return (c->login->method != METHOD_TRUST && c->login->method != METHOD_TRUST_LISTED) ||
            check_role(a);
 }

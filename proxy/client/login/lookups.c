@@ -1,6 +1,7 @@
 #include "lookups.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,11 +15,14 @@
 
 enum { ENTRIES_MAX = 10000, THREADS_MAX = 256, KEY_MAX = RAW_NAME_MAX + 48 };
 
+/* Made-up names must leave room in the monitor's queue. Beyond this many queries, only roles that existed before are looked up. */
+enum { ROLE_QUERIES_MAX = 512 };
+
 static const usec_t HOST_TTL = USEC_PER_SEC;
 
 struct entry {
     UT_hash_handle hh;
-    /* Of the last answer; 0: none has come. A failed lookup may leave the value of an earlier one. */
+    /* 0: no answer has come. A failed lookup may leave the value of an earlier one, with its asked_at, defaults and reusable. */
     usec_t asked_at, answered_at;
     struct looked_up *value;
     struct err error;
@@ -34,6 +38,8 @@ struct entry {
 
 struct lookups {
     struct entry *entries[PROXY_WORKERS_MAX];
+    /* A count only, so relaxed: workers add, the manager subtracts. */
+    _Atomic int role_queries;
     /* Protects the fields below. The last of the owner and the threads frees the object. */
     pthread_mutex_t lock;
     int threads;
@@ -53,7 +59,7 @@ struct question {
     bool reusable;
     struct looked_up *value;
     struct err error;
-    /* After an error, the last value stays in use. */
+    /* After an error, the last value stays in use until some role changes. */
     bool keeps;
 };
 
@@ -75,12 +81,12 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     if (q->value || !q->keeps) {
         free(e->value);
         e->value = q->value;
+        e->asked_at = q->asked_at;
+        e->defaults = q->defaults;
+        e->reusable = q->reusable && q->value && !q->value->from_replica;
     }
     e->error = q->error;
-    e->asked_at = q->asked_at;
     e->answered_at = worker_now();
-    e->defaults = q->defaults;
-    e->reusable = q->reusable && q->value && !q->value->from_replica;
     e->asking = false;
     free(q);
     lookups_wake(&e->waiters);
@@ -107,6 +113,7 @@ static void on_role(void *arg, struct looked_up *value, const struct err *e, boo
     q->value = value;
     q->error = *e;
     q->keeps = !broken;
+    atomic_fetch_sub_explicit(&q->all->role_queries, 1, memory_order_relaxed);
     if (q->w->proxy->stopping)
         question_free(q);
     else
@@ -163,6 +170,17 @@ static bool start_thread(struct question *q)
     return started;
 }
 
+static bool post_role_question(struct question *q)
+{
+    _Atomic int *count = &q->all->role_queries;
+    const bool existed = q->entry->value && q->entry->value->exists;
+    const int before = atomic_fetch_add_explicit(count, 1, memory_order_relaxed);
+    if ((existed || before < ROLE_QUERIES_MAX) && loop_post(&q->w->proxy->loop, &q->msg))
+        return true;
+    atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
+    return false;
+}
+
 static bool send_question(struct worker *w, struct entry *e, const struct lookup *what)
 {
     struct question *q = malloc(sizeof(*q));
@@ -180,7 +198,7 @@ static bool send_question(struct worker *w, struct entry *e, const struct lookup
         /* A change before the first check of the roles would never be noticed. */
         .reusable = !role || roles_unchanged_since(w, what->cluster) != USEC_NEVER};
     str_copy(q->user, sizeof(q->user), role ? what->user : "");
-    e->asking = role ? loop_post(&w->proxy->loop, &q->msg) : start_thread(q);
+    e->asking = role ? post_role_question(q) : start_thread(q);
     if (!e->asking)
         free(q);
     return e->asking;
@@ -220,6 +238,13 @@ static struct entry *entry_get(const struct worker *w, const struct lookup *what
     return e;
 }
 
+/* Returns true if no role is known to have changed since the value was asked for. That also holds while no node answers. */
+static bool is_unchanged(const struct entry *e, const struct worker *w, int cluster)
+{
+    return e->reusable && roles_unchanged_since(w, cluster) < e->asked_at &&
+           e->defaults == atomic_load_explicit(&w->proxy->defaults, memory_order_relaxed);
+}
+
 static bool serves(const struct entry *e, const struct client *c, const struct lookup *what)
 {
     const struct worker *w = c->w;
@@ -233,9 +258,7 @@ static bool serves(const struct entry *e, const struct client *c, const struct l
     const usec_t age = worker_now() - e->asked_at;
     if (what->kind != LOOKUP_ROLE)
         return age < HOST_TTL;
-    return age < w->conf->auth.auth_cache_ttl &&
-           roles_unchanged_since(w, what->cluster) < e->asked_at &&
-           e->defaults == atomic_load_explicit(&w->proxy->defaults, memory_order_relaxed);
+    return age < w->conf->auth.auth_cache_ttl && is_unchanged(e, w, what->cluster);
 }
 
 const struct looked_up *lookups_get(struct client *c, const struct lookup *what, struct err *e)
@@ -243,10 +266,11 @@ const struct looked_up *lookups_get(struct client *c, const struct lookup *what,
     struct entry *entry = entry_get(c->w, what);
     err_clear(e);
     if (entry && serves(entry, c, what)) {
-        if (!entry->value)
-            *e = entry->error;
-        BUG_ON(!entry->value && e->code == 0);
-        return entry->value;
+        if (entry->value && (!entry->error.code || is_unchanged(entry, c->w, what->cluster)))
+            return entry->value;
+        *e = entry->error;
+        BUG_ON(e->code == 0);
+        return NULL;
     }
     if (entry && (entry->asking || send_question(c->w, entry, what)))
         client_wait_in(c, &entry->waiters);

@@ -7,7 +7,9 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
+#include "replication/publish/publish.h"
 #include "replication/service/query.h"
+#include "replication/service/status.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/pool/failed_checks.h"
@@ -16,6 +18,9 @@
 
 /* FIRST_SEC: logins wait so long for the first answer, which is asked for every FIRST_PERIOD_MS. */
 enum { PERIOD_MS = 500, FIRST_PERIOD_MS = 50, FIRST_SEC = 5, QUERY_SEC = 2 };
+
+/* The files are read at least COMPARE_SEC apart, and PAUSE_FACTOR times as long as the last reading took. */
+enum { COMPARE_SEC = 2, PAUSE_FACTOR = 16 };
 
 static const char hint_status[] = "Run \"tanist status\" to see why.";
 static const char hint_grant[] =
@@ -37,10 +42,16 @@ struct watch {
     bool busy;
     /* That of the files which were read last. */
     struct server_hba_load seen;
+    /* Of the reading that is under way. */
+    struct server_hba_state state;
+    bool with_maps;
+    usec_t read_at, next_read_at;
     /* The last results in which the rules, and the maps, were valid; NULL: none was. */
     struct table *rule_rows, *map_rows;
     struct hba *rules;
-    /* Why the server does not use the files that were read last. */
+    /* The rules were built for a primary on another host. */
+    bool on_other_host;
+    /* Why the files on the server's disk may not be those in use. */
     struct err invalid;
     /* Of the last query; code 0: it was answered. */
     struct err failure;
@@ -52,6 +63,8 @@ struct watch {
 /* One cluster, on a worker's thread. */
 struct copy {
     struct offer offer;
+    /* The list is initialised at its first use, so that the pages of unused copies stay untouched. */
+    bool used;
     struct list waiters;
 };
 
@@ -70,11 +83,19 @@ struct delivery {
 
 /* -- on a worker ------------------------------------------------------------------------------------------------------ */
 
+static struct copy *copy_of(const struct worker *w, int cluster)
+{
+    struct copy *copy = &w->proxy->server_hba->copies[w->id][cluster];
+    if (!copy->used)
+        list_init(&copy->waiters);
+    copy->used = true;
+    return copy;
+}
+
 static void on_delivery(struct loop_msg *m, struct loop *on)
 {
     struct delivery *d = CONTAINER_OF(m, struct delivery, msg);
-    const struct worker *w = on->data;
-    struct copy *copy = &w->proxy->server_hba->copies[w->id][d->cluster];
+    struct copy *copy = copy_of(on->data, d->cluster);
     hba_unref(copy->offer.rules);
     copy->offer = d->offer;
     free(d);
@@ -83,7 +104,7 @@ static void on_delivery(struct loop_msg *m, struct loop *on)
 
 const struct hba *server_hba_of(struct client *c, int cluster, const char **hint)
 {
-    struct copy *copy = &c->w->proxy->server_hba->copies[c->w->id][cluster];
+    struct copy *copy = copy_of(c->w, cluster);
     *hint = copy->offer.hint[0] ? copy->offer.hint : NULL;
     if (!copy->offer.rules && !*hint)
         client_wait_in(c, &copy->waiters);
@@ -133,6 +154,8 @@ static void send_offer(struct watch *k)
 {
     const struct proxy *p = k->of->proxy;
     k->unsent = false;
+    if (!p->stopping)
+        status_note_no_rules(p->manager, k->cluster, k->offer.hint[0] != '\0');
     for (int i = 0; i < p->n_workers && !p->stopping; i++)
         k->unsent |= !deliver(k, p->workers[i]);
 }
@@ -162,8 +185,11 @@ static void on_failure(struct watch *k, const struct err *e)
 {
     k->busy = false;
     k->failure = *e;
+    /* Clients can cause timeouts and a full queue. With this code they count as a primary that is away, however long they last. */
+    if (check_verdict_of(e, true, 0) == CHECK_TOLERATED)
+        k->failure.code = ERR_STATE;
     const bool first = !k->offer.hint[0] && worker_now() - k->began_at < FIRST_SEC * USEC_PER_SEC;
-    if (record(k, BACKGROUND_HBA, e) == CHECK_BROKEN || (!k->rules && !first))
+    if (record(k, BACKGROUND_HBA, &k->failure) == CHECK_BROKEN || (!k->rules && !first))
         set_offer(k, NULL, strcmp(e->sqlstate, "42501") == 0 ? hint_grant : hint_status);
 }
 
@@ -238,48 +264,102 @@ static void log_loaded(const struct watch *k)
                unsupported, first->file, first->line, first->unsupported);
 }
 
-/* PostgreSQL loads each of the two files by itself, and keeps the old lines of one that is invalid. Takes rows. */
+/* Both ends must agree: a container's port may be on the loopback, and a forwarder may stand beside a remote server. */
+static bool is_on_other_host(const struct watch *k, const struct server_hba_files *files)
+{
+    const struct topology *t = publish_current(k->of->proxy->publish, k->cluster);
+    struct hba_address address;
+    if (!t || t->writer < 0 || !files->from_own_host)
+        return true;
+    const struct topo_node *n = &t->nodes[t->writer];
+    return n->host[0] != '/' && strcmp(n->addr, files->own_address) != 0 &&
+           !(hba_address_parse(n->addr, &address) && hba_address_is_loopback(&address));
+}
+
+/* Returns true if the files that were read are to replace those in use. */
+static bool is_new_load(const struct watch *k, const struct server_hba_load *load)
+{
+    return !k->rules || server_hba_reloaded(&k->seen, load);
+}
+
+/* PostgreSQL loads each of the two files by itself, and keeps the old lines of one that is invalid. Takes rows, which are NULL if
+ * neither file could be read. */
 static int adopt(struct watch *k, struct table *rows, const struct server_hba_files *files,
                  struct err *e)
 {
-    struct table *rule_rows = files->rules.code ? k->rule_rows : rows;
+    const bool loaded = is_new_load(k, &files->load);
     /* Invalid rules may have hidden the use of a map, and then the maps were not read. */
     const bool unread = files->rules.code && !files->has_maps;
-    struct table *map_rows = files->maps.code || unread ? k->map_rows : rows;
-    const bool changed = rule_rows && (rule_rows == rows || map_rows == rows);
-    struct hba *rules = changed ? server_hba_build(rule_rows, map_rows, e) : NULL;
-    if (!rules) {
+    struct table *rule_rows = !loaded || files->rules.code ? k->rule_rows : rows;
+    struct table *map_rows = !loaded || files->maps.code || unread ? k->map_rows : rows;
+    const bool on_other_host = rows ? is_on_other_host(k, files)
+                                    : k->on_other_host || k->seen.server != files->load.server;
+    const bool kept = rule_rows && (rule_rows == rows || (rows && map_rows == rows));
+    const bool changed = kept || (rule_rows && on_other_host != k->on_other_host);
+    struct hba *rules = changed ? server_hba_build(rule_rows, map_rows, on_other_host, e) : NULL;
+    if (!rules || !kept)
         table_free(rows);
+    if (!rules)
         return changed ? e->code : 0;
-    }
     keep_rows(k, rule_rows, map_rows);
     hba_unref(k->rules);
     k->rules = rules;
+    k->on_other_host = on_other_host;
     log_loaded(k);
     return 0;
 }
 
-static void on_files(void *arg, const struct query_result *r, const struct err *failure)
+/* Takes rows, as adopt() does. */
+static void end_reading(struct watch *k, struct table *rows, const struct server_hba_files *files)
 {
-    struct watch *k = arg;
-    struct server_hba_files files;
-    struct err e = {0};
-    if (!r) {
-        on_failure(k, failure);
-        return;
-    }
-    struct table *rows = table_of(r);
-    if (!is_usable(k, rows && server_hba_files_parse(rows, &files), &files.load)) {
-        table_free(rows);
-        return;
-    }
-    if (adopt(k, rows, &files, &e) < 0) {
+    struct err e = {0}, invalid = files->rules.code ? files->rules : files->maps;
+    if (!invalid.code && (files->edited || (!is_new_load(k, &files->load) &&
+                                            !server_hba_same_lines(rows, k->rule_rows))))
+        invalid = server_hba_edited;
+    if (adopt(k, rows, files, &e) < 0) {
         on_failure(k, &e);
         return;
     }
-    k->seen = files.load;
-    k->invalid = files.rules.code ? files.rules : files.maps;
+    const usec_t now = worker_now();
+    k->next_read_at = now + COMPARE_SEC * USEC_PER_SEC + PAUSE_FACTOR * (now - k->read_at);
+    k->seen = files->load;
+    k->invalid = invalid;
     on_current(k);
+}
+
+/* The codes are those of errcode_for_file_access(). The right to the functions was checked before. */
+static bool is_file_error(const struct err *e)
+{
+    return slice_starts(slice_of(e->sqlstate), "58") || strcmp(e->sqlstate, "42501") == 0;
+}
+
+static void set_unreadable(struct err *e, const char *file)
+{
+    err_set(e, ERR_INVALID,
+            "%s on the primary cannot be read; restore it, then run SELECT pg_reload_conf()", file);
+}
+
+static void read_files(struct watch *k, bool with_maps);
+
+static void on_files(void *arg, const struct query_result *r, const struct err *failure)
+{
+    struct watch *k = arg;
+    struct server_hba_files files = {.load = k->state.load};
+    struct table *rows = r ? table_of(r) : NULL;
+    if (!r && !is_file_error(failure)) {
+        on_failure(k, failure);
+    } else if (!r && k->with_maps) {
+        read_files(k, false);
+    } else if (!r) {
+        set_unreadable(&files.rules, "pg_hba.conf");
+        end_reading(k, NULL, &files);
+    } else if (is_usable(k, rows && server_hba_files_parse(rows, &files), &files.load)) {
+        if (!k->with_maps)
+            set_unreadable(&files.maps, "pg_ident.conf");
+        end_reading(k, rows, &files);
+    } else {
+        table_free(rows);
+    }
 }
 
 static void query_primary(struct watch *k, const char *sql, query_cb done)
@@ -292,28 +372,34 @@ static void query_primary(struct watch *k, const char *sql, query_cb done)
         on_failure(k, &e);
 }
 
+static void read_files(struct watch *k, bool with_maps)
+{
+    char sql[SERVER_HBA_SQL_MAX];
+    k->with_maps = with_maps;
+    k->read_at = worker_now();
+    server_hba_files_sql(&k->state, with_maps, sql);
+    query_primary(k, sql, on_files);
+}
+
 static void on_state(void *arg, const struct query_result *r, const struct err *failure)
 {
     struct watch *k = arg;
-    struct server_hba_state state;
-    char sql[SERVER_HBA_SQL_MAX];
     if (!r) {
         on_failure(k, failure);
         return;
     }
     struct table *rows = table_of(r);
-    const bool understood = rows && server_hba_state_parse(rows, &state);
+    const bool understood = rows && server_hba_state_parse(rows, &k->state);
     table_free(rows);
-    if (!is_usable(k, understood, &state.load))
+    if (!is_usable(k, understood, &k->state.load))
         return;
-    if (!server_hba_reloaded(&k->seen, &state.load)) {
-        k->seen = state.load;
+    if (!server_hba_reloaded(&k->seen, &k->state.load) && worker_now() < k->next_read_at) {
+        k->seen = k->state.load;
         on_current(k);
-    } else if (state.denied.code) {
-        on_failure(k, &state.denied);
+    } else if (k->state.denied.code) {
+        on_failure(k, &k->state.denied);
     } else {
-        server_hba_files_sql(&state, sql);
-        query_primary(k, sql, on_files);
+        read_files(k, true);
     }
 }
 
@@ -339,7 +425,7 @@ static void on_timer(uv_timer_t *t)
     struct server_hba *s = t->data;
     const struct proxy *p = s->proxy;
     const bool wanted = p->conf->auth.auth_hba == AUTH_HBA_SERVER;
-    bool awaited = false;
+    bool awaited = false, active = false;
     if (p->stopping)
         return;
     for (int i = 0; i < p->conf->repl.n_clusters; i++) {
@@ -353,8 +439,15 @@ static void on_timer(uv_timer_t *t)
         else if (k->began_at && !k->busy)
             watch_stop(k);
         awaited |= wanted && !k->offer.rules && !k->offer.hint[0];
+        active |= k->began_at || k->unsent;
     }
-    uv_timer_start(t, on_timer, awaited ? FIRST_PERIOD_MS : PERIOD_MS, 0);
+    if (active)
+        uv_timer_start(t, on_timer, awaited ? FIRST_PERIOD_MS : PERIOD_MS, 0);
+}
+
+void server_hba_configure(struct server_hba *s)
+{
+    uv_timer_start(&s->timer, on_timer, 0, 0);
 }
 
 struct server_hba *server_hba_new(struct proxy *p)
@@ -363,14 +456,11 @@ struct server_hba *server_hba_new(struct proxy *p)
     if (!s)
         return NULL;
     s->proxy = p;
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         s->watches[i] = (struct watch){.of = s, .cluster = i};
-        for (int w = 0; w < PROXY_WORKERS_MAX; w++)
-            list_init(&s->copies[w][i].waiters);
-    }
     uv_timer_init(&p->loop.uv, &s->timer);
     s->timer.data = s;
-    uv_timer_start(&s->timer, on_timer, 0, 0);
+    server_hba_configure(s);
     return s;
 }
 

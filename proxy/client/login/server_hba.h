@@ -1,8 +1,9 @@
 /* auth_hba = server: the rules of each cluster's primary. Twice a second the manager asks whether the primary has reloaded or is
- * another server. Only then it reads the files, and sends each worker a reference to the new rules.
+ * another server. Then it reads the files, and sends each worker a reference to the new rules. In between it reads them every few
+ * seconds, only to warn of a difference: a reload that fails on postgresql.conf loads pg_hba.conf, but cannot be seen.
  *
- * The last rules stay in use while no primary answers, and when PostgreSQL has not loaded the files either. They are not used while
- * the primary runs but cannot be asked (failed_checks.h). Owner: the proxy. */
+ * The last rules stay in use while no primary answers in time, and when PostgreSQL has not loaded the files either. They are not used
+ * while the primary refuses the queries (failed_checks.h). Owner: the proxy. */
 #ifndef TANIST_CLIENT_SERVER_HBA_H
 #define TANIST_CLIENT_SERVER_HBA_H
 
@@ -17,6 +18,8 @@ struct server_hba;
 
 /* Manager's thread. Returns NULL without memory. */
 struct server_hba *server_hba_new(struct proxy *p) MUST_CHECK;
+/* Manager's thread, after a reload of the configuration: auth_hba may have changed. */
+void server_hba_configure(struct server_hba *s);
 /* Manager's thread, after the workers have ended. s may be NULL. */
 void server_hba_free(struct server_hba *s);
 

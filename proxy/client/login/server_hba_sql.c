@@ -10,7 +10,7 @@
 #include "proxy/core/hba/hba_rows.h"
 #include "proxy/core/raw_name.h"
 
-enum { VERSION_WITH_MAPS = 150000, VERSION_WITH_INCLUDES = 160000 };
+enum { VERSION_WITH_INCLUDES = 160000 };
 
 /* Both queries have these four values side by side. */
 enum { LOAD_SERVER, LOAD_PID, LOAD_TIME, LOAD_RECOVERY, LOAD_NR };
@@ -30,7 +30,7 @@ enum {
 
 /* The files' rows have a kind, a file, a line and up to seven values. */
 enum { COL_KIND, COL_FILE, COL_LINE, COL_VALUES };
-/* The row of the server has its version as the line, and these values. */
+/* The row of the server has its own address as the file, its version as the line, and these values. */
 enum { COL_EDITED = COL_VALUES + LOAD_NR, COL_KEYWORD_DATABASES, COL_KEYWORD_ROLES };
 
 /* The functions behind the views are called directly: the views need a right of their own. */
@@ -42,6 +42,12 @@ const char server_hba_state_sql[] =
     "  AND pronamespace = 'pg_catalog'::regnamespace AND NOT has_function_privilege(oid, "
     "'EXECUTE')),"
     " quote_ident(current_user), quote_ident(current_database())";
+
+const struct err server_hba_edited = {
+    .code = ERR_INVALID,
+    .text = "pg_hba.conf or pg_ident.conf on the primary was changed after the last reload; run "
+            "SELECT pg_reload_conf(), and "
+            "correct postgresql.conf if the server logs an error in it"};
 
 static bool is_true(const char *text)
 {
@@ -91,12 +97,16 @@ bool server_hba_reloaded(const struct server_hba_load *seen, const struct server
                                  : now->loaded_at > seen->loaded_at;
 }
 
-#define EDITED_SQL(setting) \
-    "(pg_stat_file(current_setting('" setting "'), true)).modification > pg_conf_load_time()"
+static const char edited_sql[] =
+    "((pg_stat_file(current_setting('hba_file'), true)).modification > pg_conf_load_time()"
+    " OR EXISTS (TABLE mapped) AND"
+    " (pg_stat_file(current_setting('ident_file'), true)).modification > "
+    "pg_conf_load_time())::text";
 
-/* Options may hold passwords, so only three of them leave the server. The maps are read only if a rule uses one: PostgreSQL runs
+/* Options may hold passwords, so only two of them leave the server. The maps are read only if a rule uses one: PostgreSQL runs
  * without the file, but the function fails. */
-void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_HBA_SQL_MAX])
+void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
+                          char sql[SERVER_HBA_SQL_MAX])
 {
     const char *file = state->version >= VERSION_WITH_INCLUDES ? "file_name" : "NULL";
     struct strbuf b;
@@ -106,7 +116,9 @@ void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_
         "WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY),"
         " mapped AS (SELECT FROM rules, unnest(options) o WHERE starts_with(o, 'map=')),"
         " lines(n, kind, file, line, v1, v2, v3, v4, v5, v6, v7) AS ("
-        "SELECT 0::int8, 'server', NULL::text, "
+        "SELECT 0::int8, 'server', CASE WHEN inet_client_addr() IS NOT DISTINCT FROM "
+        "inet_server_addr()"
+        "  THEN concat(host(inet_client_addr())) END, "
         "current_setting('server_version_num')::int, " LOAD_SQL
         ", %s, ARRAY(SELECT datname FROM pg_database"
         "  WHERE datname IN ('all', 'sameuser', 'samerole', 'samegroup', 'replication'))::text,"
@@ -114,14 +126,9 @@ void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_
         "'+'))::text"
         " UNION ALL SELECT ordinality, 'rule', %s, line_number, type, database::text,"
         " user_name::text, address, netmask, auth_method, ARRAY(SELECT o FROM unnest(options) o"
-        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert', 'clientname'))::text FROM rules",
-        state->superuser
-            ? "concat(CASE WHEN " EDITED_SQL("hba_file") " THEN 'r' END, CASE WHEN"
-                                                         " EXISTS (TABLE mapped) AND " EDITED_SQL(
-                                                             "ident_file") " THEN 'm' END)"
-            : "''",
-        file);
-    if (state->version >= VERSION_WITH_MAPS)
+        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))::text FROM rules",
+        state->superuser ? edited_sql : "'false'", file);
+    if (with_maps && state->version >= HBA_VERSION_WITH_MAPS)
         strbuf_addf(&b,
                     " UNION ALL SELECT ordinality, 'map', %s, line_number, map_name, sys_name,"
                     " pg_username, NULL, NULL, NULL, NULL"
@@ -189,11 +196,6 @@ static void check_file(const struct table *t, const char *kind, const char *name
                 (int)table_number(t, row, COL_LINE), slash ? slash + 1 : name);
         return;
     }
-    const char *edited = table_get(t, 0, COL_EDITED);
-    if (edited && strchr(edited, kind[0]))
-        err_set(e, ERR_INVALID,
-                "%s on the primary was changed after the last reload; run SELECT pg_reload_conf()",
-                name);
 }
 
 bool server_hba_files_parse(const struct table *rows, struct server_hba_files *out)
@@ -204,6 +206,9 @@ bool server_hba_files_parse(const struct table *rows, struct server_hba_files *o
     if (valid) {
         check_file(t, "rule", "pg_hba.conf", &out->rules);
         check_file(t, "map", "pg_ident.conf", &out->maps);
+        const char *own = table_get(t, 0, COL_FILE);
+        out->from_own_host = own && str_copy(out->own_address, sizeof(out->own_address), own);
+        out->edited = is_true(table_get(t, 0, COL_EDITED));
     }
     for (int row = 1; valid && row < table_n_rows(t); row++)
         out->has_maps |= is_kind(t, row, "map");
@@ -230,11 +235,13 @@ bool server_hba_same_lines(const struct table *a, const struct table *b)
     return same;
 }
 
-static int add_line(struct hba *h, const struct table *t, int row, struct err *e)
+static int add_line(struct hba *h, const struct table *t, int row, bool on_other_host,
+                    struct err *e)
 {
     const struct hba_server server = {.version = (int)table_number(t, 0, COL_LINE),
                                       .keyword_databases = table_get(t, 0, COL_KEYWORD_DATABASES),
-                                      .keyword_roles = table_get(t, 0, COL_KEYWORD_ROLES)};
+                                      .keyword_roles = table_get(t, 0, COL_KEYWORD_ROLES),
+                                      .on_other_host = on_other_host};
     const char *file = table_get(t, row, COL_FILE), *v[SERVER_HBA_COLUMNS - COL_VALUES];
     const int line = (int)table_number(t, row, COL_LINE);
     for (int i = 0; i < (int)ARRAY_LEN(v); i++)
@@ -256,23 +263,26 @@ static int add_line(struct hba *h, const struct table *t, int row, struct err *e
     return hba_add_row(h, &server, &rule, e);
 }
 
-static int add_lines(struct hba *h, const struct table *rows, const char *kind, struct err *e)
+static int add_lines(struct hba *h, const struct table *rows, const char *kind, bool on_other_host,
+                     struct err *e)
 {
     struct table *t = decode_rows(rows);
     int rc = t ? 0 : err_set(e, ERR_PROTO, "the server's rules cannot be decoded");
     for (int row = 1; rc == 0 && row < table_n_rows(t); row++)
         if (is_kind(t, row, kind))
-            rc = add_line(h, t, row, e);
+            rc = add_line(h, t, row, on_other_host, e);
     table_free(t);
     return rc;
 }
 
-struct hba *server_hba_build(const struct table *rules, const struct table *maps, struct err *e)
+struct hba *server_hba_build(const struct table *rules, const struct table *maps,
+                             bool on_other_host, struct err *e)
 {
     struct hba *h = hba_new();
-    int rc = h ? add_lines(h, rules, "rule", e) : err_set(e, ERR_NOMEM, "out of memory");
+    int rc =
+        h ? add_lines(h, rules, "rule", on_other_host, e) : err_set(e, ERR_NOMEM, "out of memory");
     if (rc == 0 && maps)
-        rc = add_lines(h, maps, "map", e);
+        rc = add_lines(h, maps, "map", on_other_host, e);
     if (rc == 0)
         return h;
     hba_unref(h);

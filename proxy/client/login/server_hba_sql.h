@@ -37,25 +37,34 @@ bool server_hba_state_parse(const struct table *rows, struct server_hba_state *o
 /* Returns true if the server of `now` is another one than that of `seen`, or has reloaded since. */
 bool server_hba_reloaded(const struct server_hba_load *seen, const struct server_hba_load *now);
 
-/* Writes the second query, which reads the files from the server's disk. */
-void server_hba_files_sql(const struct server_hba_state *state, char sql[SERVER_HBA_SQL_MAX]);
+/* Writes the second query, which reads the files from the server's disk. It fails if one of them cannot be read. */
+void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
+                          char sql[SERVER_HBA_SQL_MAX]);
 
-/* What its rows say about the two files. An error means that the server does not use the file as it is on disk: it has an invalid
- * line, or was edited after the last reload (which only a superuser can see). The text quotes no line and says what to do. */
+/* What its rows say about the two files. The texts of the errors quote no line and say what to do. */
 struct server_hba_files {
     struct server_hba_load load;
+    /* The file is invalid, so the server has not loaded it. */
     struct err rules, maps;
+    /* A file was written after the last reload, which only a superuser can see. */
+    bool edited;
+    /* The server sees the session come over a Unix socket, or from its own address. That address; empty for the socket. */
+    bool from_own_host;
+    char own_address[64];
     /* The rows have a line of pg_ident.conf. That file is read only if a valid rule uses a map. */
     bool has_maps;
 };
+/* What to tell of files that differ from those that the server has loaded. */
+extern const struct err server_hba_edited;
 /* False: the rows are not a complete result of that query. */
 bool server_hba_files_parse(const struct table *rows, struct server_hba_files *out) MUST_CHECK;
 
 /* Returns true if two such results have the same rules and maps, wherever their lines stand. */
 bool server_hba_same_lines(const struct table *a, const struct table *b);
 
-/* Builds a set from the rules of one such result and the maps of another, or of the same. maps may be NULL: none. Returns the set
- * with one reference, or NULL and e. */
-struct hba *server_hba_build(const struct table *rules, const struct table *maps, struct err *e);
+/* Builds a set from the rules of one such result and the maps of another, or of the same. maps may be NULL: none. on_other_host is
+ * that of hba_rows.h. Returns the set with one reference, or NULL and e. */
+struct hba *server_hba_build(const struct table *rules, const struct table *maps,
+                             bool on_other_host, struct err *e);
 
 #endif

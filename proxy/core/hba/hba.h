@@ -37,6 +37,7 @@ struct hba_rule {
     bool clientname_dn;             /* the certificate's name is its DN, not its CN */
     const char *map;                /* NULL: none */
     bool by_address;                /* it applies to some TCP addresses and not to all */
+    bool trust_withheld;            /* it says trust, but the method is md5: see hba_rows.h */
     const char *unsupported;        /* why it cannot be honoured and what to do; NULL: it can */
 };
 
@@ -101,7 +102,9 @@ struct hba_result hba_map_user(const struct hba *h, const char *map, const char 
 
 /* An IPv4 address that came over an IPv6 socket becomes IPv4. Whatever is neither (NULL too) is HBA_UNIX. */
 struct hba_address hba_address_of(const struct sockaddr *address);
-/* The same for a numeric address as text. False: it is none. */
+/* Returns true for 127.0.0.0/8 and ::1. */
+bool hba_address_is_loopback(const struct hba_address *a);
+/* As hba_address_of, for a numeric address as text. False: it is none. */
 bool hba_address_parse(const char *text, struct hba_address *out) MUST_CHECK;
 
 /* Returns an empty set, which matches nothing, with one reference; NULL without memory. */

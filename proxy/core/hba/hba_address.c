@@ -29,6 +29,12 @@ struct hba_address hba_address_of(const struct sockaddr *address)
     return without_mapping(a);
 }
 
+bool hba_address_is_loopback(const struct hba_address *a)
+{
+    static const uint8_t v6[16] = {[15] = 1};
+    return a->family == HBA_IPV4 ? a->bytes[0] == 127 : memcmp(a->bytes, v6, sizeof(v6)) == 0;
+}
+
 bool hba_address_read(struct slice text, struct hba_address *out)
 {
     char copy[INET6_ADDRSTRLEN + 32];

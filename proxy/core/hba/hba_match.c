@@ -87,12 +87,6 @@ static enum answer match_names(struct matching *m, const struct hba_names *names
     return best;
 }
 
-static bool is_loopback(const struct hba_address *a)
-{
-    static const uint8_t v6[16] = {[15] = 1};
-    return a->family == HBA_IPV4 ? a->bytes[0] == 127 : memcmp(a->bytes, v6, sizeof(v6)) == 0;
-}
-
 static bool interface_has(const struct hba_interface *i, const struct hba_address *a, bool network)
 {
     const size_t n = a->family == HBA_IPV4 ? 4 : 16;
@@ -110,7 +104,7 @@ static enum answer match_hosts(struct matching *m, enum hba_hosts hosts)
     if (hosts == HBA_HOSTS_ANY)
         return ANSWER_YES;
     if (hosts == HBA_HOSTS_LOOPBACK)
-        return answer_of(is_loopback(&login->address));
+        return answer_of(hba_address_is_loopback(&login->address));
     if (!login->interfaces)
         return answer_undecided(m, "the network interfaces for samehost and samenet are not "
                                    "known; write the addresses");

@@ -63,8 +63,7 @@ static int push_text(struct hba_line *l, const char *text, const char *names_lik
 static bool is_kept_option(const char *option)
 {
     const struct slice s = slice_of(option);
-    return slice_starts(s, "map=") || slice_starts(s, "clientcert=") ||
-           slice_starts(s, "clientname=");
+    return slice_starts(s, "map=") || slice_starts(s, "clientcert=");
 }
 
 /* Appends the elements as one field. wanted may be NULL: then all are taken, and there must be one. */
@@ -122,6 +121,27 @@ static int add_unreadable_rule(struct hba *h, const struct hba_line *l, struct e
     return hba_append_rule(h, &entry, e);
 }
 
+static bool is_for_own_host(const struct hba_entry *entry)
+{
+    return entry->via == HBA_VIA_UNIX || entry->hosts != HBA_HOSTS_ANY ||
+           (entry->rule.by_address && hba_address_is_loopback(&entry->network));
+}
+
+static void adapt_to_server(struct hba_entry *entry, const struct hba_server *server)
+{
+    struct hba_rule *rule = &entry->rule;
+    if (rule->map && !rule->unsupported && server->version < HBA_VERSION_WITH_MAPS)
+        rule->unsupported = "PostgreSQL shows its user name maps only since version 15; use "
+                            "auth_hba_file and auth_ident_file";
+    /* With verify-full, the certificate proves who the client is. Method md5 takes both kinds of stored password. */
+    if (server->on_other_host && rule->method == HBA_TRUST && !rule->unsupported &&
+        rule->clientcert != HBA_CLIENTCERT_VERIFY_FULL && is_for_own_host(entry)) {
+        rule->method = HBA_MD5;
+        rule->method_name = "md5";
+        rule->trust_withheld = true;
+    }
+}
+
 int hba_add_row(struct hba *h, const struct hba_server *server, const struct hba_row *row,
                 struct err *e)
 {
@@ -132,6 +152,8 @@ int hba_add_row(struct hba *h, const struct hba_server *server, const struct hba
     int rc = push_row(&l, server, row, e);
     if (rc == 0)
         rc = hba_line_add_rule(h, &l, e);
+    if (rc == 0)
+        adapt_to_server(&h->entries[h->n_entries - 1], server);
     if (rc == ERR_INVALID)
         rc = add_unreadable_rule(h, &l, e);
     hba_line_fini(&l);

@@ -8,12 +8,17 @@
 #include "replication/base/err.h"
 #include "hba.h"
 
+/* The first version with pg_ident_file_mappings. */
+enum { HBA_VERSION_WITH_MAPS = 150000 };
+
 /* Arrays are in PostgreSQL's text form, {a,"b c"}, here and in the rows. NULL is SQL's null. */
 struct hba_server {
     int version; /* server_version_num */
     const char
         *keyword_databases;    /* those named all, sameuser, samerole, samegroup or replication */
     const char *keyword_roles; /* those named all, or +anything */
+    /* The server trusts its own host, not tanist's: a trust line for local, the loopback, samehost or samenet asks for the password. */
+    bool on_other_host;
 };
 
 /* A row whose type is null is a line that the server could not parse: it refuses every login that reaches it. The column error is not
@@ -22,8 +27,7 @@ struct hba_row {
     const char *file; /* NULL: pg_hba.conf */
     int line;
     const char *type, *database, *user_name, *address, *netmask, *auth_method;
-    const char
-        *options; /* only map, clientcert and clientname are read, and nothing else is kept */
+    const char *options; /* only map and clientcert are read, and nothing else is kept */
 };
 
 /* A row whose map_name is null could not be parsed: it refuses in every map. */

@@ -71,6 +71,9 @@ static const struct {
         {"differs", EFFECT_REFUSED,
          "this tanist names the cluster or its nodes differently from the other members",
          "correct what tanist status names in the list of members"},
+    [WRITE_NO_RULES] = {"no-rules", EFFECT_REFUSED,
+                        "this tanist does not know the rules of the primary's pg_hba.conf",
+                        "correct what SHOW FAILED_CHECKS names"},
 };
 
 static const struct {
@@ -201,6 +204,9 @@ struct readiness readiness_assess(const struct readiness_facts *f)
     BUG_ON((unsigned)f->etcd >= ETCD_NR);
     BUG_ON((unsigned)f->primary >= PRIMARY_NR);
     struct readiness r = {.write = why_write(f), .failover = why_failover(f)};
+    /* Another reason that refuses logins is probably the cause. */
+    if (f->no_rules && writes[r.write].effect != EFFECT_REFUSED)
+        r.write = WRITE_NO_RULES;
     const enum effect effect = writes[r.write].effect;
     /* A member that is not the leader has no verdict of its own. */
     const bool steady = f->verdict == DECIDE_STEADY || f->verdict == DECIDE_DISCOVERED ||

@@ -40,6 +40,8 @@ struct readiness_facts {
     bool stopping;
     /* A background query fails although the primary runs (SHOW FAILED_CHECKS). */
     bool check_fails;
+    /* auth_hba = server, and the primary's rules are not known. */
+    bool no_rules;
     /* PAUSE holds every database of the cluster. */
     bool paused;
     enum failover_mode mode;
@@ -105,6 +107,7 @@ enum write_reason {
     WRITE_UNREACHABLE,
     WRITE_UNKNOWN_PRIMARY,
     WRITE_DIFFERS,
+    WRITE_NO_RULES,
     WRITE_NR
 };
 
