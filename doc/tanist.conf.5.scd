@@ -101,6 +101,9 @@ A port for clients; several may be given\. The first one is also the port of the
 *tls_min_version* (TLSv1\.2 \| TLSv1\.3; default TLSv1\.2)
 	Oldest TLS version that clients may use\.
 
+*channel_binding* (offer \| disable; default offer)
+	SCRAM-SHA-256-PLUS towards TLS clients\. disable: for a proxy in front that encrypts again with another certificate\.
+
 *proxy_protocol_from* (text)
 	Addresses of proxies such as HAProxy, as a list of addresses and networks (10\.0\.0\.0/8)\. Their connections must begin with a header of the PROXY protocol (version 1 or 2), which carries the client's own address\. Empty: none\.
 
@@ -614,7 +617,7 @@ Authentication of clients\.
 	How long the result of auth\_query is cached, if no role changes meanwhile; longer only while no node can be queried\. Also how long a password that a node has accepted is believed, at most\.
 
 *auth_failure_delay* (duration, at most 1h, or off; default 5s)
-	The longest wait of a login after repeated failures from its address; then it is refused (53300)\. Within this time, 5 wrong passwords of one user are checked, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.
+	How long a login waits after repeated failures from its address\. Then it is refused (53300), unless its user has logged in from there within a day\. Otherwise 5 wrong passwords of one user are checked in this time, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.
 
 ## [admin]
 

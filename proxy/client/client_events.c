@@ -87,12 +87,16 @@ static const struct stream_ops stream_ops = {.on_ready = on_stream_ready,
 static void on_woken(struct loop_task *t)
 {
     struct client *c = CONTAINER_OF(t, struct client, task);
-    if (c->state >= CLIENT_READY)
+    if (c->state >= CLIENT_READY) {
         client_process(c);
-    else if (c->state == CLIENT_RULES)
+    } else if (c->state == CLIENT_RULES) {
         client_rules_apply(c);
-    else
+        /* Input that came during the wait causes no further read event. */
+        if (c->state == CLIENT_AUTH && c->in.n > 0)
+            client_startup_resume(c);
+    } else {
         client_login_on_woken(c);
+    }
 }
 
 /* -- its pool and its session ------------------------------------------------------------------------------------------ */
@@ -307,6 +311,7 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
     c->tls_ctx = entry->tls;
     c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
     c->needs_tls = entry->needs_tls;
+    c->offers_binding = entry->offers_binding;
     c->route_mode = entry->route_mode;
     c->state = entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP;
     c->session.lease.ops = &lease_ops;

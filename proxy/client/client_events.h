@@ -12,7 +12,7 @@ struct worker;
 struct client_entry {
     struct tls_ctx *tls; /* NULL: no TLS */
     int route_mode;      /* enum route_mode */
-    bool needs_tls, local_admin;
+    bool needs_tls, offers_binding, local_admin;
     bool exempt;    /* no limit on clients applies to it */
     bool forwarded; /* it begins with a header of the PROXY protocol */
 };

@@ -20,6 +20,7 @@ static const char *const tls_modes[] = {"off",       "allow",       "prefer", "r
                                         "verify-ca", "verify-full", NULL};
 static const char *const tls_versions[] = {"TLSv1.2", "TLSv1.3", NULL};
 static const char *const channel_bindings[] = {"disable", "prefer", "require", NULL};
+static const char *const listen_bindings[] = {"offer", "disable", NULL};
 static const char *const route_modes[] = {"auto", "primary", "replica", NULL};
 static const char *const pool_modes[] = {"session", "transaction", "statement", NULL};
 static const char *const backend_pids[] = {"virtual", "server", NULL};
@@ -184,6 +185,10 @@ static const struct conf_setting listen_rows[] = {
     {ROW(struct listen_conf, tls_min_version), .type = CONF_ENUM, .def = "TLSv1.2",
      .values = tls_versions, .flags = CONF_RELOAD,
      .doc = "Oldest TLS version that clients may use."},
+    {ROW(struct listen_conf, channel_binding), .type = CONF_ENUM, .def = "offer",
+     .values = listen_bindings, .flags = CONF_RELOAD,
+     .doc = "SCRAM-SHA-256-PLUS towards TLS clients. disable: for a proxy in front that encrypts "
+            "again with another certificate."},
     {ROW(struct listen_conf, proxy_protocol_from), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Addresses of proxies such as HAProxy, as a list of addresses and networks "
             "(10.0.0.0/8). Their connections must begin with a header of the PROXY protocol "
@@ -333,8 +338,8 @@ static const struct conf_setting server_tls_rows[] = {
     {ROW(struct server_tls_conf, channel_binding), .type = CONF_ENUM, .def = "prefer",
      .values = channel_bindings, .flags = CONF_RELOAD,
      .doc = "SCRAM-SHA-256-PLUS towards the nodes. prefer: logins are bound unless the node does "
-            "not offer "
-            "or refuses that. require: a node without TLS or with any other method is refused."},
+            "not offer or refuses that. require: a node without TLS or with any other method is "
+            "refused."},
 };
 
 static const struct conf_setting routing_rows[] = {
@@ -519,10 +524,10 @@ static const struct conf_setting auth_rows[] = {
             "is believed, at most."},
     {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "The longest wait of a login after repeated failures from its address; then it is "
-            "refused (53300). Within this time, 5 wrong passwords of one user are checked, and 20 "
-            "of all users at the address. The first 10 and 40 are not delayed. off: no delay, and "
-            "every failure is logged."},
+     .doc = "How long a login waits after repeated failures from its address. Then it is refused "
+            "(53300), unless its user has logged in from there within a day. Otherwise 5 wrong "
+            "passwords of one user are checked in this time, and 20 of all users at the address. "
+            "The first 10 and 40 are not delayed. off: no delay, and every failure is logged."},
 };
 
 static const struct conf_setting admin_rows[] = {

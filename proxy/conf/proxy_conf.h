@@ -28,6 +28,7 @@ enum {
 enum tls_mode { TLS_OFF = 1, TLS_ALLOW, TLS_PREFER, TLS_REQUIRE, TLS_VERIFY_CA, TLS_VERIFY_FULL };
 enum tls_version { TLS_V1_2 = 1, TLS_V1_3 };
 enum channel_binding { BINDING_DISABLE = 1, BINDING_PREFER, BINDING_REQUIRE };
+enum listen_binding { LISTEN_BINDING_OFFER = 1, LISTEN_BINDING_DISABLE };
 enum route_mode { ROUTE_AUTO = 1, ROUTE_PRIMARY, ROUTE_REPLICA };
 enum pool_mode { POOL_SESSION = 1, POOL_TRANSACTION, POOL_STATEMENT };
 enum backend_pid { PID_VIRTUAL = 1, PID_SERVER };
@@ -75,6 +76,7 @@ struct listen_conf { /* [listen NAME] */
     int tls; /* enum tls_mode, towards clients: off, allow/prefer (offered), require (and verify-* of client certs) */
     char tls_cert_file[CONF_PATH_MAX], tls_key_file[CONF_PATH_MAX], tls_ca_file[CONF_PATH_MAX];
     int tls_min_version; /* enum tls_version */
+    int channel_binding; /* enum listen_binding */
     /* Derived from [auth]: rules decide the logins, and may ask for a client certificate. */
     bool has_login_rules;
     char proxy_protocol_from[CONF_NETWORKS_MAX]; /* networks; empty: nobody speaks it */

@@ -62,7 +62,7 @@ static enum throttle_verdict judge_bucket(struct throttle_bucket *b, struct rate
         b->failed_due = latest;
     if (has_turn(b->due, rate, r->now + head_start))
         return THROTTLE_GO;
-    return b->failed_due > r->now ? THROTTLE_FAILED : THROTTLE_BUSY;
+    return has_turn(b->failed_due, rate, r->now) ? THROTTLE_BUSY : THROTTLE_FAILED;
 }
 
 enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
@@ -76,6 +76,10 @@ enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_re
                                     judge_bucket(find_bucket(&t->users, r->keys.user), user, r),
                                 of_address = judge_bucket(
                                     find_bucket(&t->addresses, r->keys.address), address, r);
+    if (of_user != THROTTLE_GO && known && r->waited >= r->delay) {
+        *turn = (struct throttle_turn){0};
+        return THROTTLE_GO;
+    }
     if (of_user != THROTTLE_GO)
         return of_user;
     if (of_address != THROTTLE_GO && !known)

@@ -3,7 +3,8 @@
  * Each check takes a turn before it is made, and a right password gives the turn back. So parallel connections gain nothing, and
  * neither does a client that leaves before the answer. Turns come from two token buckets: that of the user at the address, and a
  * larger one of the address. One misconfigured application therefore empties only its own. A user whose password has recently been
- * right at the address needs no turn of the address. */
+ * right at the address needs no turn of the address, and none at all after waiting for the whole delay: clients with an outdated
+ * password must not lock out those with the new one. throttle_hold() bounds such checks. */
 #ifndef TANIST_CORE_THROTTLE_H
 #define TANIST_CORE_THROTTLE_H
 
@@ -68,14 +69,14 @@ struct throttle_request {
 
 enum throttle_verdict {
     THROTTLE_GO = 1,
-    THROTTLE_BUSY, /* checks that are still running have the turns */
-    THROTTLE_FAILED
+    THROTTLE_BUSY,  /* checks without a verdict have some of the turns */
+    THROTTLE_FAILED /* failures have used all of them */
 };
 
 /* Takes a turn if there is one: THROTTLE_GO, and *turn is set. A login that has waited longer gets its turn earlier. */
 enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
                                     struct throttle_turn *turn) MUST_CHECK;
-/* One of these two follows each turn. */
+/* At most one of these two follows each turn. Without either, the turn is used up but is no failure. */
 void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn);
 void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn,
                    usec_t now);

@@ -40,7 +40,7 @@ enum {
 struct door {
     int listen_index; /* -1: only the control socket */
     bool control;     /* open to the daemon's owner even when the house is full */
-    bool needs_tls;
+    bool needs_tls, offers_binding;
     int route_mode;
     struct tls_ctx *tls;
     char proxies[CONF_NETWORKS_MAX]; /* proxy_protocol_from */
@@ -168,6 +168,7 @@ static bool accept_one(struct sock *s)
                            .tls = s->door.tls,
                            .route_mode = s->door.route_mode,
                            .needs_tls = s->door.needs_tls,
+                           .offers_binding = s->door.offers_binding,
                            .local_admin = admin,
                            .forwarded = networks_have(s->door.proxies, (struct sockaddr *)&from),
                            .exempt = exempt});
@@ -230,6 +231,7 @@ static int want_all(struct wants *w, const struct config *c, const char *control
         new->door.listen_index = i;
         new->door.route_mode = l->route;
         new->door.needs_tls = l->tls >= TLS_REQUIRE;
+        new->door.offers_binding = l->channel_binding == LISTEN_BINDING_OFFER;
         str_copy(new->door.proxies, sizeof(new->door.proxies), l->proxy_protocol_from);
         snprintf(new->place, sizeof(new->place), "%s port %lld", l->address, (long long)l->port);
         if (tls_ctx_listen(l, &new->door.tls, e) < 0)

@@ -5,10 +5,12 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use TlsWire;
 use Wire;
 use BadInput qw(startup sasl_initial ending tls_files);
 use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils qw(append_to_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -18,11 +20,16 @@ unlink $pg->data_dir . '/pg_hba.conf';
 $pg->append_conf('pg_hba.conf', "local all all trust\nhost all old 127.0.0.1/32 md5\nhost all all 127.0.0.1/32 scram-sha-256");
 $pg->reload;
 
+# Reading the system's CA certificates for each handshake would take most of the test's time.
+my %tls = tls_files();
+IO::Socket::SSL::default_ca($tls{tls_cert_file});
+
 my $proxied = PostgreSQL::Test::Cluster::get_free_port();
 my $t = Tanist->new(
     cluster  => $c,
     settings => {
-        'listen main'    => { tls_files() },
+        tanist           => { max_client_conn => 400 },
+        'listen main'    => \%tls,
         'listen proxied' => { address => '127.0.0.1', port => $proxied, proxy_protocol_from => '127.0.0.1' },
         auth             => {
             auth_failure_delay => 'off',
@@ -71,8 +78,8 @@ sub without { my %rest = %all; delete @rest{@_}; return \%rest }
 # Returns a connection that has got the authentication request $kind for its start-up packet.
 sub asked
 {
-    my ($port, $user, $kind) = @_;
-    my $w = Wire->open('127.0.0.1', $port);
+    my ($port, $user, $kind, $tls) = @_;
+    my $w = $tls ? TlsWire->handshake($port) : Wire->open('127.0.0.1', $port);
     $w->send_raw(startup($user));
     my $m = $w->read_message;
     die "no authentication request $kind\n" unless $m->[0] eq 'R' && unpack('N', $m->[1]) == $kind;
@@ -81,21 +88,21 @@ sub asked
 
 sub challenged
 {
-    my ($port) = @_;
-    my $w = asked($port, 'app', 10);
+    my ($port, $tls) = @_;
+    my $w = asked($port, 'app', 10, $tls);
     $w->send_raw($passwords{SASLInitialResponse});
     die "no SCRAM challenge\n" unless unpack('N', $w->read_message->[1]) == 11;
     return $w;
 }
 
-# Sends each message on a connection of its own from $open. Returns the endings by the messages' names.
+# Sends each message on a connection of its own from $open, in one write with its {ahead}. Returns the endings by the messages' names.
 sub endings
 {
     my ($open, $messages) = @_;
     my %ending;
     for my $name (sort keys %$messages) {
         my $w = $open->();
-        $w->send_raw($messages->{$name});
+        $w->send_raw(($w->{ahead} // '') . $messages->{$name});
         $ending{$name} = ending($w);
     }
     return \%ending;
@@ -127,12 +134,15 @@ my @open = grep {
     !$w->closed_in || $w->{in} !~ /\A(?:\x15.{6})?\z/s;
 } sort keys %all;
 is("@open", '', 'TLS handshake');
+state_ok('start-up in TLS', sub { TlsWire->handshake($t->port) }, without(keys %packets), '08P01');
 
 # ---- Authentication ----
 
 my $pg_port = $pg->port;
 state_ok('SCRAM, first step', sub { asked($t->port, 'app', 10) }, without('SASLInitialResponse'), '08P01');
 state_ok('SCRAM, second step', sub { challenged($t->port) }, \%all, '08P01');
+state_ok('SCRAM in TLS, first step', sub { asked($t->port, 'app', 10, 'tls') }, without('SASLInitialResponse'), '08P01');
+state_ok('SCRAM in TLS, second step', sub { challenged($t->port, 'tls') }, \%all, '08P01');
 state_ok('md5', sub { asked($t->port, 'old', 5) }, \%all, '08P01', PasswordMessage => '28P01');
 
 my %compared = (%typed, StartupMessage => $packets{StartupMessage});
@@ -191,6 +201,29 @@ $t->set(auth => method => 'password');
 is(($t->reload)[0], 0, 'method = password');
 poll_until(sub { $t->wire->{auth}{3} });
 state_ok('password', sub { asked($t->port, 'app', 3) }, \%all, '08P01', PasswordMessage => '28P01');
+
+# ---- Waiting for the rules, a node's verdict, and the failure delay ----
+
+# A message that comes in one write with the cause of a wait finds the login waiting.
+sub ahead { my ($wire, $bytes) = @_; $wire->{ahead} = $bytes; return $wire }
+sub reload { my (%auth) = @_; $t->set(auth => %auth); my ($rc, undef, $err) = $t->reload; die $err if $rc; return }
+
+append_to_file($t->dir . '/hba', "host all +other 127.0.0.1/32 reject\nhost all all 127.0.0.1/32 scram-sha-256\n");
+reload(method => undef, auth_hba_file => $t->dir . '/hba');
+state_ok('waiting for the rules', sub { ahead(Wire->open('127.0.0.1', $t->port), startup('stranger' . $strangers++)) }, \%all, '08P01');
+
+reload(method => 'server', cleartext_passwords => 'allow', auth_hba_file => undef);
+my $judged = sub { ahead(asked($t->port, 'old', 3), $passwords{PasswordMessage}) };
+state_ok('waiting for a verdict', $judged, \%all, '08P01');
+
+reload(auth_failure_delay => '1h');
+my $mark = $t->log_offset;
+endings($judged, { map { $_ => '' } 1 .. 10 });
+my %held = map { $_ => $judged->() } keys %all;
+$held{$_}->send_raw($held{$_}{ahead} . $all{$_}) for keys %held;
+eventually_ok(sub { scalar $t->events('client.auth.delayed', $mark) }, 'logins are delayed');
+reload(auth_failure_delay => 'off');
+is_deeply({ map { $_ => ending($held{$_}) } keys %held }, { (map { $_ => '08P01' } keys %all), Terminate => 'closed' }, 'waiting for the failure delay');
 
 is($t->wire->value('SELECT 1'), '1', 'a good client logs in afterwards');
 eventually_ok(sub { !grep { $_->{state} eq 'login' } $t->console('SHOW CLIENTS') }, 'no login is left');

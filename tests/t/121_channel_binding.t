@@ -20,6 +20,8 @@ my %certificates = (
     ed25519 => ['ed25519'],
     tls13   => ['ec']);
 TlsWire::self_signed("$dir/$_", @{ $certificates{$_} }) for keys %certificates;
+# Reading the system's CA certificates for each handshake would take most of the test's time.
+IO::Socket::SSL::default_ca("$dir/sha256.crt");
 
 my $c = TanistCluster->new(replicas => 0);
 my $node = $c->node('pg1');
@@ -73,6 +75,10 @@ subtest 'a proxy between psql and tanist' => sub {
     my $again = TlsProxy->new(%proxy, encrypt => 1);
     like(psql($again->port), qr/SCRAM channel binding check failed/, 'one that encrypts again is noticed');
     is(psql($again->port, channel_binding => 'disable'), '1', 'unless the client does not bind');
+    $t->set('listen sha256', channel_binding => 'disable')->reload;
+    is(psql($again->port), '1', 'or the listener does not offer it');
+    like(psql($port{sha256}, channel_binding => 'require'), qr/channel binding is required/, 'which a client with require notices');
+    $t->set('listen sha256', channel_binding => undef)->reload;
 };
 
 subtest "PostgreSQL's verdicts" => sub {
@@ -156,16 +162,17 @@ for (
     my ($what, $ssl, $warnings, $refused, %proxy) = @$_;
     subtest "a node behind a proxy that $what" => sub {
         towards(TlsProxy->new(port => $node->port, %proxy)->port);
+        $t->set('pool *', query_wait_timeout => undef)->reload;
         my $first = $t->wire;
         $first->query('BEGIN');
         $first->query('SELECT txid_current()');
         is(at_node('app'), $ssl, 'prefer logs in, twice');
         is(scalar $t->events('server.binding.refused', 0), $warnings, "with $warnings warnings");
         is(scalar $t->events(qr/^server\.(?:other_way|login\.failed)$/, 0), 0, 'and without giving up TLS');
-        $t->set(server_tls => channel_binding => 'require')->reload;
+        $t->set('pool *', query_wait_timeout => '1s')->set(server_tls => channel_binding => 'require')->reload;
         like(at_node('given'), $refused, 'require does not');
         my $from = $t->log_offset;
-        $t->set(server_tls => channel_binding => 'disable')->reload;
+        $t->set('pool *', query_wait_timeout => undef)->set(server_tls => channel_binding => 'disable')->reload;
         is(at_node('app', user => 'other'), $ssl, 'disable does');
         is(scalar $t->events('server.binding.refused', $from), 0, 'without a warning');
         $first->terminate;

@@ -8,7 +8,7 @@ use TanistCluster;
 use Tanist;
 use Http;
 use Wire;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -107,13 +107,13 @@ is(verdict(guess('192.0.2.1', 'new')), 'in', 'gets in as soon as it is created')
 # ---- Parallel guesses ----
 
 my ($failed, $mark) = (count('failed'), $t->log_offset);
-my @parallel = map { guess('192.0.2.1', 'web', 'wrong') } 1 .. 29;
+my @parallel = map { guess('192.0.2.1', 'other', 'wrong') } 1 .. 29;
 eventually_ok(sub { count('failed') == $failed + 10 && count('delayed') == 19 }, 'of 29 guesses at once, 10 are checked');
-my $right = is_delayed('the right password is not checked either', '192.0.2.1', 'web');
-my $excess = guess('192.0.2.1', 'web');
+my $right = is_delayed('the right password is not checked either', '192.0.2.1', 'other');
+my $excess = guess('192.0.2.1', 'other');
 is(verdict($excess), '53300', 'an address has an eighth of max_client_conn to wait in');
 like($excess->{error}{M}, qr/too many failed logins/, 'the client is told why');
-is(verdict(guess('192.0.2.2', 'web')), 'in', 'another address is not delayed');
+is(verdict(guess('192.0.2.2', 'other')), 'in', 'another address is not delayed');
 is(verdict(guess('192.0.2.1', 'app')), 'in', 'nor is another user of the address');
 is($session->value('SELECT 1'), '1', 'nor a session');
 is(scalar $t->events('client.auth.delayed', $mark), 1, 'the delay is logged once');
@@ -138,7 +138,24 @@ is(verdict(guess('::ffff:192.0.2.5', 'app')), 'in', 'and differs from others in 
 reload(method => 'server');
 use_up('192.0.2.7', 'web');
 is_delayed('refusals by a node count as well', '192.0.2.7', 'web');
+
+# The node judges nothing while its postmaster is stopped.
+is(verdict(guess('192.0.2.8', 'app', 'wrong')), '28P01', 'one failure before a burst');
+my ($postmaster) = slurp_file($c->node('pg1')->data_dir . '/postmaster.pid') =~ /^(\d+)/;
+my $delayed = count('delayed');
+my $console = $t->wire('tanist', user => 'tanist');
+kill STOP => $postmaster;
+my @burst = eval {
+    guess('192.0.2.9', 'other')->close for 1 .. 10;
+    poll_until(sub { !grep { defined && /^192\.0\.2\.9\b/ } map {@$_} @{ $console->query('SHOW CLIENTS')->{rows} } });
+    map { guess('192.0.2.8', 'app') } 1 .. 60;
+};
+kill CONT => $postmaster;
+is(scalar(grep { verdict($_) eq 'in' } splice @burst), 60, 'a burst of right passwords gets in') or diag $@;
+is(count('delayed'), $delayed, 'and none counts as delayed');
+my $after = guess('192.0.2.9', 'other');
 reload(method => 'scram-sha-256');
+is(count('delayed'), $delayed, 'clients that left while the node judged are no failures');
 
 use_up('2001:db8::1', 'web');
 is_delayed('an IPv6 /64 is one address', '2001:db8::ffff:2', 'web');
@@ -147,8 +164,22 @@ is(verdict(guess('2001:db8:0:1::1', 'web')), 'in', 'the next /64 is another');
 use_up('unix', 'web');
 my $late = is_delayed('a user of the Unix socket is delayed', 'unix', 'web');
 is(($t->cli('status'))[0], 0, 'the command line is not');
+
+# A password was changed, and clients with the old one take all places of their address.
+is(verdict(guess('192.0.2.10', 'web')), 'in', 'a user is known at its address');
+use_up('192.0.2.10', 'web');
+my $held = is_delayed('its new password waits behind the old', '192.0.2.10', 'web');
+$delayed = count('delayed');
+my @outdated = map { guess('192.0.2.10', 'web', 'wrong') } 1 .. 25;
+eventually_ok(sub { count('delayed') == $delayed + 19 }, 'the places are full');
+my $placeless = guess('192.0.2.10', 'web');
+
 reload(auth_failure_delay => '1ms');
-is(verdict($late), '53300', 'a login that has waited for auth_failure_delay is refused');
+is(verdict($held),      'in', 'a known user is checked after auth_failure_delay');
+is(verdict($placeless), 'in', 'also one that had to wait for a place');
+is(scalar(grep { verdict($_) eq '28P01' } @outdated), 25, 'the old password is refused as wrong');
+is(verdict($after), 'in', 'the turns of clients that left come back with time');
+is(verdict($late), '53300', 'any other login is refused after auth_failure_delay');
 is(verdict(guess('unix', 'web')), 'in', 'failures are forgotten with time');
 
 # ---- The mock verifier ----

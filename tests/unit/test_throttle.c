@@ -72,8 +72,8 @@ static void parallel_guesses_are_limited(void **state)
     (void)state;
     for (const usec_t end = now + 20 * DELAY; now < end; now += TICK) {
         for (int i = 0; i < 100; i++) {
-            (void)right(keys(1, 1), DELAY);
-            of_one += wrong(keys(1, 1), DELAY);
+            (void)right(keys(1, 1), DELAY - 1);
+            of_one += wrong(keys(1, 1), DELAY - 1);
             of_many += wrong(keys(2, user++), DELAY);
         }
     }
@@ -93,6 +93,32 @@ static void running_checks_hold_their_turns(void **state)
     throttle_refund(&table, keys(1, 1), turn);
     for (int i = 0; i < 1000; i++)
         assert_true(right(keys(1, 1), 0));
+}
+
+static void some_failures_leave_logins_busy(void **state)
+{
+    struct throttle_turn turn, next;
+    (void)state;
+    for (int i = 1; i < THROTTLE_USER_BURST; i++)
+        assert_true(wrong(keys(1, 1), 0));
+    assert_int_equal(take(keys(1, 1), 0, &turn), THROTTLE_GO);
+    assert_int_equal(take(keys(1, 1), 0, &next), THROTTLE_BUSY);
+    throttle_fail(&table, keys(1, 1), turn, now);
+    assert_int_equal(take(keys(1, 1), 0, &next), THROTTLE_FAILED);
+}
+
+static void known_users_are_checked_after_the_delay(void **state)
+{
+    (void)state;
+    assert_true(right(keys(1, 1), 0));
+    for (int i = 0; i < 100; i++) {
+        assert_true(wrong(keys(1, 1), DELAY));
+        (void)wrong(keys(2, 1), DELAY);
+    }
+    assert_false(right(keys(1, 1), DELAY - 1));
+    assert_true(right(keys(1, 1), DELAY));
+    assert_false(wrong(keys(1, 1), 0));
+    assert_false(right(keys(2, 1), DELAY));
 }
 
 static void one_application_delays_no_other_user(void **state)
@@ -190,6 +216,8 @@ int main(void)
         cmocka_unit_test_setup(typos_are_free_and_forgotten, reset),
         cmocka_unit_test_setup(parallel_guesses_are_limited, reset),
         cmocka_unit_test_setup(running_checks_hold_their_turns, reset),
+        cmocka_unit_test_setup(some_failures_leave_logins_busy, reset),
+        cmocka_unit_test_setup(known_users_are_checked_after_the_delay, reset),
         cmocka_unit_test_setup(one_application_delays_no_other_user, reset),
         cmocka_unit_test_setup(known_users_need_no_turn_of_the_address, reset),
         cmocka_unit_test_setup(the_longest_wait_wins, reset),

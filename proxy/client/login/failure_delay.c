@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -15,6 +16,18 @@
 /* Waiting logins are at most this fraction of max_client_conn. */
 enum { HELD_SHARE = 4, ORIGIN_MAX = 64 };
 
+/* Lists of a worker, and the logins of one list that are tried in vain before the rest is left to the janitor. */
+enum { WAIT_LISTS = 64, MISSES_MAX = 32 };
+
+/* The waiting logins of a worker by a hash of their address, the oldest first. Only that worker changes the lists. */
+struct waiters {
+    struct worker *w;
+    struct list lists[WAIT_LISTS];
+    /* Bit i: list i is to be resumed. msg is on its way while any bit is set. */
+    uint64_t due;
+    struct loop_msg msg;
+};
+
 struct failure_delay {
     struct crypto_key seed;
     /* Guards all that follows. */
@@ -22,6 +35,7 @@ struct failure_delay {
     struct failure_counts counts;
     uint64_t left_out;
     struct throttle table;
+    struct waiters waiters[PROXY_WORKERS_MAX];
 };
 
 struct failure_delay *failure_delay_new(void)
@@ -104,6 +118,80 @@ static struct throttle_keys keys_of(struct client *c)
     return l->keys;
 }
 
+static void resume_list(struct list *list)
+{
+    uint64_t missed_user = 0;
+    enum delay_state missed_state = DELAY_NONE;
+    int misses = 0;
+    /* A resumed login unlinks only itself: a closed client stays linked until it is freed. */
+    LIST_FOR_EACH (at, list) {
+        const struct login_delay *l = LIST_ENTRY(at, struct login_delay, node);
+        struct client *c = l->client;
+        if (c->state != CLIENT_AUTH || (l->keys.user == missed_user && l->state == missed_state))
+            continue;
+        const enum delay_state was = l->state;
+        client_startup_resume(c);
+        if (!c->login || l->state != was)
+            continue;
+        missed_user = l->keys.user;
+        missed_state = was;
+        if (++misses == MISSES_MAX)
+            return;
+    }
+}
+
+static void on_resume(struct loop_msg *m, struct loop *on)
+{
+    struct waiters *own = CONTAINER_OF(m, struct waiters, msg);
+    const struct worker *w = on->data;
+    uv_mutex_lock(&w->proxy->failure_delay->lock);
+    const uint64_t due = own->due;
+    own->due = 0;
+    uv_mutex_unlock(&w->proxy->failure_delay->lock);
+    for (int i = 0; i < WAIT_LISTS && !w->stopping; i++)
+        if (due >> i & 1)
+            resume_list(&own->lists[i]);
+}
+
+/* Under the lock. Makes each worker try its waiting logins from the client's address. */
+static void wake_waiters(struct failure_delay *d, const struct client *c)
+{
+    const unsigned list = c->login->delay.keys.address % WAIT_LISTS;
+    /* The other loops may have ended when this worker stops. */
+    for (int i = 0; i < c->w->proxy->n_workers && !c->w->stopping; i++) {
+        struct waiters *other = &d->waiters[i];
+        if (other->lists[list].count > 0 && (other->due || loop_post(&other->w->loop, &other->msg)))
+            other->due |= UINT64_C(1) << list;
+    }
+}
+
+/* Under the lock. Keeps the lists of waiting logins, and gives back the place of a held one. */
+static void set_state(struct failure_delay *d, struct client *c, enum delay_state state)
+{
+    struct login_delay *l = &c->login->delay;
+    struct waiters *own = &d->waiters[c->w->id];
+    struct list *list = &own->lists[l->keys.address % WAIT_LISTS];
+    const bool waited = failure_delay_holds(c),
+               releases = l->state == DELAY_HELD && state != DELAY_HELD;
+    if (!own->w) {
+        own->w = c->w;
+        own->msg.run = on_resume;
+        for (int i = 0; i < WAIT_LISTS; i++)
+            list_init(&own->lists[i]);
+    }
+    BUG_ON(waited != list_linked(&l->node));
+    l->state = state;
+    l->client = c;
+    if (waited && !failure_delay_holds(c))
+        list_remove(list, &l->node);
+    else if (!waited && failure_delay_holds(c))
+        list_push_back(list, &l->node);
+    if (releases) {
+        throttle_release(&d->table, l->keys);
+        wake_waiters(d, c);
+    }
+}
+
 /* Under the lock. Returns the next state; DELAY_NONE: the login can wait no longer, or has no place to wait. */
 static enum delay_state next_state(struct failure_delay *d, struct client *c, usec_t now)
 {
@@ -119,11 +207,14 @@ static enum delay_state next_state(struct failure_delay *d, struct client *c, us
     if (verdict == THROTTLE_GO)
         return DELAY_CHECKING;
     if (l->state == DELAY_HELD)
-        return r.waited < r.delay ? DELAY_HELD : DELAY_NONE;
+        return r.waited < r.delay || verdict == THROTTLE_BUSY ? DELAY_HELD : DELAY_NONE;
     if (verdict == THROTTLE_BUSY)
         return DELAY_QUEUED;
     const uint32_t places = (uint32_t)(conf->tanist.max_client_conn + HELD_SHARE - 1) / HELD_SHARE;
-    return throttle_hold(&d->table, l->keys, places) ? DELAY_HELD : DELAY_NONE;
+    if (throttle_hold(&d->table, l->keys, places))
+        return DELAY_HELD;
+    /* Clients with an outdated password may have all places. */
+    return throttle_knows(&d->table, l->keys, now) ? DELAY_QUEUED : DELAY_NONE;
 }
 
 bool failure_delay_admits(struct client *c)
@@ -136,9 +227,7 @@ bool failure_delay_admits(struct client *c)
     const struct throttle_keys keys = keys_of(c);
     const usec_t now = worker_now();
     struct failure_delay *d = lock_table(c);
-    l->state = next_state(d, c, now);
-    if (was == DELAY_HELD && l->state != DELAY_HELD)
-        throttle_release(&d->table, keys);
+    set_state(d, c, next_state(d, c, now));
     const bool delayed = was != DELAY_HELD && l->state == DELAY_HELD;
     const bool logs = delayed && throttle_logs_delay(&d->table, keys.address, now);
     d->counts.delayed += delayed;
@@ -162,25 +251,26 @@ bool failure_delay_holds(const struct client *c)
            (c->login->delay.state == DELAY_QUEUED || c->login->delay.state == DELAY_HELD);
 }
 
-enum outcome { OUTCOME_RIGHT, OUTCOME_WRONG, OUTCOME_UNKNOWN };
+enum outcome { OUTCOME_RIGHT, OUTCOME_WRONG, OUTCOME_UNKNOWN, OUTCOME_LEFT };
 
 static void settle_turn(struct client *c, enum outcome outcome)
 {
     struct login_delay *l = &c->login->delay;
-    const enum delay_state was = l->state;
-    l->state = DELAY_NONE;
-    if (was == DELAY_NONE || was == DELAY_QUEUED)
+    if (l->state == DELAY_NONE)
         return;
     const usec_t now = worker_now();
     struct failure_delay *d = lock_table(c);
-    if (was == DELAY_HELD)
-        throttle_release(&d->table, l->keys);
-    else if (outcome == OUTCOME_WRONG)
-        throttle_fail(&d->table, l->keys, l->turn, now);
-    else
-        throttle_refund(&d->table, l->keys, l->turn);
-    if (was == DELAY_CHECKING && outcome == OUTCOME_RIGHT && l->keys.user)
-        throttle_remember(&d->table, l->keys, now);
+    if (l->state == DELAY_CHECKING) {
+        /* A client that left keeps its turn: it may have learned from the missing answer that its password is wrong. */
+        if (outcome == OUTCOME_WRONG)
+            throttle_fail(&d->table, l->keys, l->turn, now);
+        else if (outcome != OUTCOME_LEFT)
+            throttle_refund(&d->table, l->keys, l->turn);
+        if (outcome == OUTCOME_RIGHT && l->keys.user)
+            throttle_remember(&d->table, l->keys, now);
+        wake_waiters(d, c);
+    }
+    set_state(d, c, DELAY_NONE);
     uv_mutex_unlock(&d->lock);
 }
 
@@ -196,7 +286,8 @@ void failure_delay_refund(struct client *c)
 
 void failure_delay_end(struct client *c)
 {
-    settle_turn(c, OUTCOME_WRONG);
+    const bool node_judges = c->login->expect == EXPECT_NOTHING;
+    settle_turn(c, node_judges ? OUTCOME_LEFT : OUTCOME_WRONG);
 }
 
 bool failure_delay_knows(struct client *c)
@@ -214,7 +305,7 @@ bool failure_delay_on_refusal(struct client *c, uint64_t *left_out)
     const struct throttle_keys keys = keys_of(c);
     const usec_t now = worker_now();
     if (c->login)
-        failure_delay_end(c);
+        settle_turn(c, OUTCOME_WRONG);
     struct failure_delay *d = lock_table(c);
     const bool logs =
         !c->w->conf->auth.auth_failure_delay || throttle_logs_refusal(&d->table, keys.address, now);

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replication/base/list.h"
 #include "proxy/core/throttle.h"
 
 struct client;
@@ -13,9 +14,9 @@ struct failure_delay;
 
 enum delay_state {
     DELAY_NONE = 0, /* no password has come, or the login has settled its turn */
-    DELAY_QUEUED,   /* the password waits behind checks that are still running */
-    DELAY_HELD,     /* the password waits because of failures; the login is counted as waiting */
-    DELAY_CHECKING  /* the login has its turn, and has failed unless it says otherwise */
+    DELAY_QUEUED, /* the password waits behind checks without a verdict, or for a place to be held in */
+    DELAY_HELD,    /* the password waits because of failures; the login is counted as waiting */
+    DELAY_CHECKING /* the login has its turn, and has failed unless it says otherwise */
 };
 
 /* A login's part; zero at first. */
@@ -24,6 +25,9 @@ struct login_delay {
     struct throttle_keys keys;
     usec_t held_at;
     struct throttle_turn turn;
+    /* Linked in DELAY_QUEUED and DELAY_HELD. */
+    struct list_node node;
+    struct client *client;
 };
 
 /* Returns NULL without memory or random numbers. */
@@ -32,7 +36,7 @@ struct failure_delay *failure_delay_new(void);
 void failure_delay_free(struct failure_delay *d);
 
 /* To be called before a message that proves a password is used. False: the client was refused, or the message must stay in
- * client.in; the janitor then offers it again while failure_delay_holds(). */
+ * client.in; it is offered again when a turn of its address ends, and by the janitor while failure_delay_holds(). */
 bool failure_delay_admits(struct client *c);
 /* Returns whether the client's password waits for its turn. client.login may be NULL. */
 bool failure_delay_holds(const struct client *c);
@@ -40,7 +44,7 @@ bool failure_delay_holds(const struct client *c);
 void failure_delay_on_success(struct client *c);
 /* The login ends without a verdict on its password, by no fault of the client. */
 void failure_delay_refund(struct client *c);
-/* The login is about to be freed. A turn that was not given back counts as a failure. */
+/* The login is about to be freed. A turn that was not given back counts as a failure, unless a node is still judging. */
 void failure_delay_end(struct client *c);
 
 /* Returns whether this user's password has recently been right at the client's address. Only such a client may learn that the

@@ -16,9 +16,10 @@ static_assert((int)SCRAM_BINDING_MAX >= (int)TLS_HASH_MAX, "a certificate's hash
 /* PostgreSQL refuses a wrong or downgraded channel binding with 28000. */
 static void refuse_binding(struct client *c, const struct err *e)
 {
-    client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION, e->text,
-                       "something between the client and tanist ends TLS; if that is your proxy, "
-                       "give it tanist's certificate or connect with channel_binding=disable");
+    client_auth_refuse(
+        c, ERRRESP_INVALID_AUTHORIZATION, e->text,
+        "something between the client and tanist ends TLS; if that is your proxy, "
+        "give it tanist's certificate, or set channel_binding = disable in [listen]");
 }
 
 void client_sasl_begin(struct client *c)
@@ -27,7 +28,7 @@ void client_sasl_begin(struct client *c)
     uint8_t out[64];
     struct writer w = writer_of(out, sizeof(out));
     struct scram_binding binding = {0};
-    if (c->st.tls)
+    if (c->st.tls && c->offers_binding)
         binding.n = tls_server_end_point(c->st.tls, binding.hash);
     scram_server_init(&c->login->scram, &c->login->verifier, c->login->mock);
     scram_server_offer_binding(&c->login->scram, &binding);

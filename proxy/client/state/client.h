@@ -184,6 +184,7 @@ struct client {
     uint8_t replication;      /* enum relay_kind */
     uint8_t encryption_asked; /* so often */
     bool needs_tls;           /* the listener's port takes no others */
+    bool offers_binding;      /* channel_binding of the listener */
     bool async_counted;       /* among proxy->async_sessions */
     bool console_busy;        /* a command of it is being answered */
     char *names;              /* what these point into */
