@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/bytes.h"
 
 /* For all tables of this file: most keys are numbers, and uthash's own function costs ten times as much for these. */
 static inline unsigned hash_of(const void *key, size_t n)
@@ -193,7 +194,8 @@ void named_unref(struct named *n)
 
 void named_takes(struct named *n, const uint8_t *body, size_t len)
 {
-    if (n->takes || len > NAMED_TAKES_MAX)
+    /* Its users trust the count of parameters that it begins with. */
+    if (n->takes || len > NAMED_TAKES_MAX || len < 2 || len != 2 + 4U * be16(body))
         return;
     n->takes = malloc(len);
     if (n->takes)

@@ -39,6 +39,8 @@ static const struct {
     {"rules", "rule slow.user=slow;rule slow.groups=reports;rule slow.max_in_flight=1;"
               "rule slow.query_timeout=1s;rule slow.max_in_flight_wait=2s;"
               "rule barred.application_name=barred;rule barred.refuse=no"},
+    {"capped", "tanist.workers=2;node pg1.max_in_flight=1;node pg2.max_in_flight=1;"
+               "routing.when_no_replica=wait"},
     {"full", "tanist.max_client_conn=2"},
     {"hba", "auth.method=scram-sha-256;auth.auth_hba=server"},
     {"server", "tanist.workers=2;auth.method=server"},

@@ -289,6 +289,7 @@ WRAP(manager_use_sample); void __wrap_manager_use_sample(struct manager *m, int 
 
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}
+WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
 WRAP(manager_query_leave); void __wrap_manager_query_leave(struct manager *m, int cluster, const char *dbname) {}
 WRAP(manager_unlisten); void __wrap_manager_unlisten(struct manager *m, int cluster, const char *dbname, const char *channel) {}

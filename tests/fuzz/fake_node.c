@@ -31,6 +31,14 @@ struct fake_nodes fake_nodes;
 static struct connection connections[FAKE_CONNECTIONS_MAX];
 static int latest;
 
+static struct {
+    /* The answer to be changed, counted from 1; 0: none. */
+    unsigned countdown;
+    bool replaces;
+    uint8_t type;
+    struct inbuf body;
+} plan;
+
 static const uint8_t SALT[MD5AUTH_SALT] = {1, 2, 3, 4};
 
 const struct scram_verifier *fake_node_verifier(void)
@@ -169,6 +177,27 @@ static void answer_input(struct connection *c)
     }
 }
 
+void fake_nodes_plan(unsigned after, bool replaces, const struct message *m)
+{
+    plan.countdown = after + 1;
+    plan.replaces = replaces;
+    plan.type = m->type;
+    BUG_ON(!inbuf_keep(&plan.body, m->body, m->n));
+}
+
+/* The output from `at` on is whole messages. */
+static void follow_plan(struct peer *p, size_t at)
+{
+    for (size_t total; plan.countdown > 0 && at < p->out.n; at += total) {
+        total = 1 + (size_t)be32(p->out.p + at + 1);
+        if (--plan.countdown > 0)
+            continue;
+        fake_nodes.tampered = true;
+        peer_replace(p, at, plan.replaces ? total : 0,
+                     &(struct message){plan.type, plan.body.p, plan.body.n});
+    }
+}
+
 struct peer *fake_node_peer(char name)
 {
     const int i = name == 's' ? latest : name - 'a';
@@ -184,8 +213,10 @@ bool fake_nodes_turn(void)
         struct peer *p = &c->backend.peer;
         const bool received = peer_receive(p);
         if (received && p->open) {
+            const size_t answered = p->out.n;
             latest = i;
             answer_input(c);
+            follow_plan(p, answered);
         }
         if (!fake_nodes.holding)
             p->released = p->out.n;
@@ -205,4 +236,6 @@ void fake_nodes_reset(void)
     fake_nodes = (struct fake_nodes){0};
     fake_sql_plan(&(struct fake_fault){0});
     latest = 0;
+    plan.countdown = 0;
+    inbuf_free(&plan.body);
 }

@@ -32,6 +32,9 @@ const struct scram_verifier *fake_node_verifier(void);
 
 /* Returns connection 'a', 'b', ..., or for 's' the one that was last sent to. NULL: it is not open. */
 struct peer *fake_node_peer(char name);
+/* After `after` further answers of any connections, m takes the place of the next one, or goes
+ * ahead of it. Copies m, whose type may be 0 for none. Replaces an earlier plan. */
+void fake_nodes_plan(unsigned after, bool replaces, const struct message *m);
 /* Lets every connection read, answer and send. Returns true if anything moved. */
 bool fake_nodes_turn(void);
 /* Closes all connections, and forgets what scripts have set. */

@@ -198,6 +198,8 @@ static void change_state(struct fake_backend *b, struct slice sql)
     }
     const struct slice name = next_word(&rest);
     snprintf(statement, sizeof(statement), LOOK_STATEMENT "%.*s", (int)name.n, name.p);
+    if (name.n == 0)
+        return;
     if (slice_ieq(word, "reset"))
         names_remove(&b->state, name);
     else if (slice_ieq(word, "listen"))

@@ -79,9 +79,11 @@ static void try_rows(char *text, const struct input *in)
 {
     struct hba *h = hba_new();
     struct err e = {0};
-    const struct hba_server server = {strlen(text) % 2 ? 150000 : 180000, "{replication}",
-                                      in->parts[PART_INCLUDED][0] == '{' ? in->parts[PART_INCLUDED]
-                                                                         : NULL};
+    const char *included = in->parts[PART_INCLUDED];
+    const struct hba_server server = {.version = strlen(text) % 2 ? 150000 : 180000,
+                                      .keyword_databases = "{replication}",
+                                      .keyword_roles = included[0] == '{' ? included : NULL,
+                                      .on_other_host = strlen(text) / 2 % 2};
     int n = 0;
     for (char *line; (line = strsep(&text, "\n")); n++) {
         const char *c[COLUMNS];

@@ -48,7 +48,8 @@ static void try_rows(char *text, const char *const parts[PART_NR])
 {
     struct hba *h = hba_new();
     struct err e = {0};
-    const struct hba_server server = {strlen(text) % 2 ? 150000 : 180000, NULL, "{+staff}"};
+    const struct hba_server server = {.version = strlen(text) % 2 ? 150000 : 180000,
+                                      .keyword_roles = "{+staff}"};
     int n = 0;
     for (char *line; (line = strsep(&text, "\n")); n++) {
         struct hba_ident_row row = {.line = n + 1};

@@ -72,6 +72,19 @@ void peer_add_message(struct peer *p, uint8_t type, struct slice body)
     peer_add(p, body);
 }
 
+void peer_replace(struct peer *p, size_t at, size_t n, const struct message *m)
+{
+    struct inbuf rest = {0};
+    BUG_ON(at < p->released || at + n > p->out.n);
+    if (at + n < p->out.n)
+        BUG_ON(!inbuf_keep(&rest, p->out.p + at + n, p->out.n - at - n));
+    p->out.n = at;
+    if (m->type)
+        peer_add_message(p, m->type, (struct slice){(const char *)m->body, m->n});
+    peer_add(p, (struct slice){(const char *)rest.p, rest.n});
+    inbuf_free(&rest);
+}
+
 bool peer_send(struct peer *p)
 {
     BUG_ON(p->released > p->out.n);

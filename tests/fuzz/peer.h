@@ -40,6 +40,9 @@ void peer_add(struct peer *p, struct slice bytes);
 void peer_add_written(struct peer *p, const struct writer *w);
 void peer_add_message(struct peer *p, uint8_t type, struct slice body);
 
+/* Replaces n bytes of the output at `at` by a message, or by nothing if its type is 0. */
+void peer_replace(struct peer *p, size_t at, size_t n, const struct message *m);
+
 /* Sends released bytes. Returns true if the socket took some. */
 bool peer_send(struct peer *p);
 /* Returns true if bytes came, or if the daemon closed its end, which closes the peer. */

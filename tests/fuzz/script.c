@@ -152,7 +152,6 @@ static size_t held_bytes(const struct peer *p, unsigned n)
 /* What the script sends goes ahead of the answers that are held. */
 static void server_line(struct peer *p, char verb, struct slice argument)
 {
-    struct inbuf held = {0};
     const size_t n_held = p->out.n - p->released;
     const unsigned number = script_number(argument, (unsigned)n_held);
     if (change_socket(p, verb))
@@ -162,17 +161,30 @@ static void server_line(struct peer *p, char verb, struct slice argument)
         return;
     }
     fake_nodes.tampered = true;
-    const size_t dropped = verb == '-' ? held_bytes(p, number) : 0;
-    if (n_held > dropped)
-        BUG_ON(!inbuf_keep(&held, p->out.p + p->released + dropped, n_held - dropped));
-    p->out.n = p->released;
+    const size_t before = p->out.n;
+    if (verb == '-') {
+        peer_replace(p, p->released, held_bytes(p, number), &(struct message){0});
+        return;
+    }
+    peer_replace(p, p->released, 0,
+                 &(struct message){(uint8_t)verb, (const uint8_t *)argument.p, argument.n});
     if (verb == '=')
-        peer_add(p, argument);
-    else if (verb != '-')
-        peer_add_message(p, (uint8_t)verb, argument);
-    p->released = p->out.n;
-    peer_add(p, (struct slice){(const char *)held.p, held.n});
-    inbuf_free(&held);
+        peer_replace(p, p->released, FRAME_HEADER, &(struct message){0});
+    p->released += p->out.n - before;
+}
+
+/* "N+MESSAGE" or "N-MESSAGE". */
+static void plan_line(struct slice text)
+{
+    size_t at = 0;
+    while (at < text.n && text.p[at] != '+' && text.p[at] != '-')
+        at++;
+    if (at == text.n)
+        return;
+    const uint8_t *rest = (const uint8_t *)text.p + at + 1;
+    const size_t n = text.n - at - 1;
+    fake_nodes_plan(script_number(text, UINT16_MAX), text.p[at] == '-',
+                    &(struct message){n ? rest[0] : 0, rest + (n > 0), n - (n > 0)});
 }
 
 static void peer_line(struct proxy *p, struct slice line)
@@ -181,6 +193,8 @@ static void peer_line(struct proxy *p, struct slice line)
     const struct slice text = {line.p + 2, line.n - 2};
     if (name >= '0' && name < '0' + FAKE_CLIENTS_MAX)
         client_line(p, &fake_clients[name - '0'], verb, unescape(text));
+    else if (name == 't')
+        plan_line(unescape((struct slice){line.p + 1, line.n - 1}));
     else if (fake_node_peer(name))
         server_line(fake_node_peer(name), verb, unescape(text));
 }
@@ -189,12 +203,9 @@ static void peer_line(struct proxy *p, struct slice line)
 
 static void add_arrival(int fd, struct slice session)
 {
-    struct err e;
     uint8_t *copy = malloc(session.n);
     BUG_ON(!copy || run.n_arrivals == FAKE_CLIENTS_MAX);
     memcpy(copy, session.p, session.n);
-    /* The successor must accept every session that a daemon writes. */
-    BUG_ON(carried_check(copy, session.n, &e) != 0);
     run.arrivals[run.n_arrivals++] = (struct arrival){fd, copy, session.n};
 }
 
@@ -212,7 +223,10 @@ static void hand_over(struct proxy *p)
         const ssize_t n = pread(m.fds[1], session, sizeof(session), 0);
         BUG_ON(m.n_fds != 2 || n <= 0);
         close(m.fds[1]);
-        if (run.n_arrivals < FAKE_CLIENTS_MAX && (size_t)n < sizeof(session))
+        const bool valid = carried_check(session, (size_t)n, &e) == 0;
+        /* The successor must accept every session that a daemon writes of what sound nodes said. */
+        BUG_ON(!valid && !fake_nodes.tampered && (size_t)n < sizeof(session));
+        if (valid && run.n_arrivals < FAKE_CLIENTS_MAX)
             add_arrival(m.fds[0], (struct slice){session, (size_t)n});
         else
             close(m.fds[0]);

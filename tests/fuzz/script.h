@@ -15,6 +15,7 @@
  *     0=BYTES  s=BYTES                  sends bytes as they are
  *     0_  s_                            stops reading, or reads again
  *     0.  s.  0!  s!                    ends its output; closes
+ *     t9+ZI  t9-ZI  t9-                 after 9 more answers: inserts a message, replaces one, drops one
  *     0Qselect 1|  sZI                  any other verb is the type of a message with this body
  *
  * Server connections answer by themselves (fake_sql.h). Commands begin with a colon, and are listed

@@ -188,6 +188,9 @@ enum step_stop client_batch_resume(struct client *c)
     BUG_ON(!c->session.server);
     client_batch_reset(c, c->batch->retry);
     const enum step_stop stop = client_scan(c, &scanned);
+    /* Messages that came during the wait may have closed the client, whose batch is then gone. */
+    if (stop == STEP_CLOSED)
+        return stop;
     c->batch->read = read;
     return stop ? stop : link_ready(c, scanned);
 }

@@ -142,7 +142,8 @@ void expect_describes(struct server *s, const struct frame *f, const uint8_t *ms
     if (f->type == 't') {
         const struct pl_entry *head = pipeline_head(&s->pl);
         signature_begin(&s->sig);
-        if (have == f->total)
+        /* A node that is out of order may send this for any other request of ours. */
+        if (have == f->total && head->kind == PL_DESCRIBE_HIDDEN)
             named_takes((struct named *)(uintptr_t)head->ref, msg + FRAME_HEADER, f->body_len);
     }
     signature_message(&s->sig, f->type);
