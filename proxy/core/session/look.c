@@ -308,7 +308,7 @@ bool look_read_row(struct look_seen *seen, const uint8_t *body, size_t n, struct
 {
     struct msg_row row;
     if (decode_data_row(body, n, &row) == 0 && row.n_columns == 2 &&
-        decode_value_next(&row.values, name) && decode_value_next(&row.values, value))
+        decode_value_next(&row.values, name) && name->p && decode_value_next(&row.values, value))
         return true;
     seen->found |= LOOK_STATE;
     return false;
