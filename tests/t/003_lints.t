@@ -65,7 +65,7 @@ like(lint('calls', 'build'), qr{^[1-9].*run 'make' first}s, 'a missing object');
 # ---- lint-includes ----
 
 put($_, '') for qw(proxy/own.h replication/base/loop.h);
-put('proxy/net/deeper/tls.c', qq{#include <openssl/ssl.h>\n#include "proxy/own.h"\n});
+put('proxy/net/deeper/crypto.c', qq{#include <openssl/ssl.h>\n#include "proxy/own.h"\n});
 put('proxy/core/quiet.c', qq{/* malloc(1) */\nchar q = '"', *s = "time(0)";\n});
 is(lint('includes'), '0 ', 'an adapter in any folder, comments and strings pass');
 
