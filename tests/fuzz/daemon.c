@@ -19,7 +19,8 @@
 
 enum { TURNS_MAX = 3000, SAMPLES_MAX = 3, WAIT_STEPS = 6 };
 
-/* The product may poll a node until a deadline, so time passes in a long exchange. */
+/* The product may poll a node or wait for a sample, so time passes in a long exchange, and the
+ * nodes are sampled. */
 enum { TURNS_TIMELESS = 50, TURN_MS = 50 };
 
 /* libuv reads the machine's clock, so its timers are set this far ahead and never fire by
@@ -167,6 +168,8 @@ void daemon_settle(struct proxy *p)
     int samples = 0;
     for (int turn = 0; turn < TURNS_MAX; turn++) {
         now += turn < TURNS_TIMELESS ? 0 : TURN_MS * USEC_PER_MS;
+        if (turn > 0 && turn % TURNS_TIMELESS == 0)
+            fake_manager_sample();
         bool moved = fake_clients_turn();
         moved |= fake_nodes_turn();
         moved |= fake_manager_turn();
