@@ -329,17 +329,16 @@ enum step_stop client_route_linked(struct client *c)
         c->wait.until = 0;
         return STEP_GOES_ON;
     }
-    const usec_t now = worker_now();
-    const usec_t wait = c->group->rules.freshness_wait;
-    usec_t until = c->wait.until ? c->wait.until : now + wait;
-    if (client_route_mode(c) == ROUTE_REPLICA) /* the primary is no way out */
-        until = now + SAMPLE_WAIT;
+    /* The first sample is part of connecting. After this time the read is routed anew, so it waits
+     * for as long as the replica stays eligible, as it does for the login. */
+    const usec_t wait =
+        client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;
     manager_want_sample(c->w->proxy->manager, c->group->cluster);
     client_let_go(c);
     if (c->state == CLIENT_CLOSED)
         return STEP_CLOSED;
-    if (now < until) {
-        c->wait.until = until;
+    if (wait > 0) {
+        c->wait.until = worker_now() + wait;
         client_route_wait(c, RR_NEW);
         return STEP_QUEUED;
     }
