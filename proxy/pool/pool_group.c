@@ -88,8 +88,12 @@ static void group_free(struct pool_group *g, const char *why)
     for (int i = 0; i < POOL_SLOTS; i++)
         if (g->pools[i])
             pool_discard(g->pools[i], why);
-    while (!list_empty(&g->params))
-        params_unref(LIST_ENTRY(list_pop_front(&g->params), struct params_ref, node));
+    for (struct list_node *n; (n = list_pop_front(&g->params)) != NULL;) {
+        struct params_ref *r = LIST_ENTRY(n, struct params_ref, node);
+        /* A node may report exactly the start-up parameters, and then the set refers to itself. */
+        params_become(&r->told, NULL);
+        params_unref(r);
+    }
     params_unref(g->welcome);
     catalog_unref(g->catalog);
     last_writes_put(g->last_writes);
