@@ -51,7 +51,10 @@ static usec_t first_since(const struct list *l, usec_t now)
 usec_t pool_demand_since(const struct pool *p, usec_t now)
 {
     const usec_t w = first_since(&p->waiters, now);
-    const usec_t l = wants_welcome(p) ? first_since(&p->group->welcome_waiters, now) : now;
+    /* A login that no client waits for keeps its place at a shared limit. Two such pools would
+     * otherwise let each other go first without end. */
+    const usec_t claimed = p->claim.at ? p->claim.since : now;
+    const usec_t l = wants_welcome(p) ? first_since(&p->group->welcome_waiters, claimed) : now;
     return w < l ? w : l;
 }
 
