@@ -70,13 +70,14 @@ static bool restore(struct session *ss)
     char sql[GATHER_SCRATCH / 4];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
+    const struct params *have = params_said(s->params);
     const bool listens = ss->unlisten && !(ss->pinned & TOUCH_LISTEN);
     ss->unlisten = false;
-    if (!listens && (s->params == ss->params || params_equal(&s->params->p, &ss->params->p)))
+    if (!listens && (s->params == ss->params || params_equal(have, &ss->params->p)))
         return false;
     if (listens)
         strbuf_adds(&b, "UNLISTEN *;");
-    if (!params_diff_sql(&s->params->p, &ss->params->p, &b) || !session_ask(ss, sql, on_restored)) {
+    if (!params_diff_sql(have, &ss->params->p, &b) || !session_ask(ss, sql, on_restored)) {
         session_set_pins(ss, ss->pinned | LOOK_STATE);
         return false;
     }
