@@ -243,6 +243,17 @@ sub _not_ready
     return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
 }
 
+# Waits until the quorum has settled with so many members. When quorum mode begins, the replicas reconnect one after the other, and a
+# failover is safe before the last one has.
+sub wait_quorum
+{
+    my ($self, $members) = @_;
+    my $row;
+    true_within(sub { ($row) = $self->console('SHOW CLUSTERS'); ($row->{failover_safe} // '') eq 't' && $members == split /,/, $row->{quorum} // '' })
+        or Carp::croak("the quorum has not settled with $members members: " . ($row->{quorum} // 'none'));
+    return 1;
+}
+
 # Only a part of wait_ready: until these nodes could be promoted. After a change of the primary that is later than they stream or serve
 # reads: tanist must have seen them on the new timeline.
 sub wait_candidates
