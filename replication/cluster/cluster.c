@@ -13,6 +13,7 @@
 #include "cluster_follow.h"
 #include "cluster_node_command.h"
 #include "cluster_node_repair.h"
+#include "cluster_observe.h"
 #include "cluster_outlier.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
@@ -227,6 +228,7 @@ static void on_tick(uv_timer_t *t)
         cluster_probe_all(c);
     if (clock_now(c->clock) < c->settle_until)
         probe_unreadable(c);
+    cluster_sample_lagging(c);
     cluster_follow_tick(c);
     cluster_plan_due(c);
     cluster_decide(c);

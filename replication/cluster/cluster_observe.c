@@ -73,6 +73,18 @@ static void sample_replicas(struct cluster *c, lsn_t flushed)
     }
 }
 
+void cluster_sample_lagging(struct cluster *c)
+{
+    const int w = c->topo.writer;
+    if (w < 0 || c->view.nodes[w].health.verdict != HEALTH_OK || failover_running(&c->failover))
+        return;
+    for (int i = 0; i < c->n_nodes; i++) {
+        const struct view_node *n = &c->view.nodes[i];
+        if (n->health.verdict == HEALTH_OK && n->lag.bytes > 0 && n->lag_class == READ_OK)
+            (void)sample(c, i, false);
+    }
+}
+
 /* Our own loop stood still while the probe ran (a starved or stopped machine): its silence says nothing about the node.
  * Bounded, so that a machine that is always starved still finds out. */
 static bool excused(struct cluster *c, struct node *node, const struct probe_result *r)

@@ -14,5 +14,8 @@ void cluster_hint(struct cluster *c, uint64_t nodes);
 void cluster_connect_failed(struct cluster *c, const char *node, const struct err *e);
 /* Samples the nodes' WAL positions, as soon as `need` allows after the last round. */
 void cluster_want_sample(struct cluster *c, enum sample_need need);
+/* Samples the replicas that were last seen behind, but within the lag limits. Their lag grows with
+ * the clock until they are asked again, and the next probe may be further away than max_lag. */
+void cluster_sample_lagging(struct cluster *c);
 
 #endif

@@ -135,6 +135,8 @@ $c->resume_replay('pg2');
 
 # ---- Time ----
 
+# A heartbeat is WAL: a replica that a busy machine keeps waiting for so long would lag indeed.
+$t->set(failover => heartbeat => 'off');
 $t->set(routing => max_lag => '300ms', max_lag_bytes => '1GB');
 is(($t->reload)[0], 0, 'limits: 300 ms, 1 GB');
 $c->wait_catchup;
@@ -203,13 +205,16 @@ eventually_ok(sub { patient('node=pg2') == $port{pg2} }, 'a user with a wider li
 is(patient('node=pg2 max_lag=100ms'), $port{pg1}, 'but not with a hint for a narrower one');
 is(patient('node=pg2, max_lag=1h'), $port{pg2}, 'with a wide one it may');
 $t->drop_section('pool *.other');
-$t->set(routing => max_lag => '300ms');
-is(($t->reload)[0], 0, 'limits as before');
+is(($t->reload)[0], 0, 'one limit for all users');
 $c->sql('pg2', $_) for 'ALTER SYSTEM RESET recovery_min_apply_delay', 'SELECT pg_reload_conf()';
 ok(lag_is('pg2', 1), 'the delay is over: eligible again');
 ok(gets_reads('pg2'), 'and gets reads');
 
 # ---- The receiver ----
+
+$t->set(failover => heartbeat => undef);
+$t->set(routing => max_lag => '1h');
+is(($t->reload)[0], 0, 'limits that no replica reaches');
 
 # A replica that is cut off its primary, while writes go on: no reads.
 my $conninfo = $c->sql('pg2', 'SHOW primary_conninfo');
@@ -219,7 +224,7 @@ ok($c->poll_sql('pg2', 'SELECT count(*) = 0 FROM pg_stat_wal_receiver'), 'the re
 write_kb(50);
 ok(lag_is('pg2', 0), 'a replica that does not stream and is behind: not eligible');
 is(landings(60)->{ $port{pg2} }, undef, 'no read lands there');
-eventually_ok(sub { lag_row('pg2')->{streaming} eq 'f' }, 'shown as not streaming');
+is(lag_row('pg2')->{streaming}, 'f', 'shown as not streaming');
 $rw->value('UPDATE kv SET v = 1000 WHERE k = 1 RETURNING v');
 is($rw->value('SELECT v FROM kv WHERE k = 1'), '1000', 'who wrote sees it');
 $c->sql('pg2', $_) for "ALTER SYSTEM SET primary_conninfo = \$\$$conninfo\$\$", 'SELECT pg_reload_conf()';
@@ -241,6 +246,8 @@ ok($t->wait_for_event('node.up', $mark, node => 'pg3'), 'it is up');
 ok(gets_reads('pg3'), 'and gets reads');
 
 # No replica within the limit: the primary reads; and when_no_replica = error says why.
+$t->set(routing => max_lag => '300ms');
+is(($t->reload)[0], 0, 'limit: 300 ms');
 $c->pause_replay($_) for qw(pg2 pg3);
 $c->sql('pg1', 'UPDATE kv SET v = 2000 WHERE k = 1', 'app');
 ok(lag_is($_, 0), "$_ is behind") for qw(pg2 pg3);
@@ -257,6 +264,19 @@ $waits->send_message('Q', Wire::cstr('SELECT v FROM kv WHERE k = 1'));
 eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a read waits');
 $c->resume_replay($_) for qw(pg2 pg3);
 is($waits->result->{rows}[0][0], '2000', 'and is answered when a replica is back');
+
+# ---- Between two probes ----
+
+# A replica that was seen behind would seem to fall further behind until its next probe.
+$t->set(routing => max_lag => '1h', when_no_replica => undef);
+$t->set('cluster prod' => check_interval => '1min');
+is(($t->reload)[0], 0, 'a minute between probes');
+$c->pause_replay('pg2');
+$rw->value('UPDATE kv SET v = 3000 WHERE k = 1 RETURNING v');
+is($rw->value('SELECT v FROM kv WHERE k = 1'), '3000', 'a read after a write has the nodes sampled');
+eventually_ok(sub { lag_row('pg2')->{lag_ms} > 500 }, 'a paused replica is seen behind');
+$c->resume_replay('pg2');
+eventually_ok(sub { lag_row('pg2')->{lag_bytes} == 0 }, 'its catching up is seen before the next probe', 30);
 
 $t->stop;
 done_testing();
