@@ -195,8 +195,8 @@ sub wait_topology
 }
 
 # The one definition of "ready", for the start and after each change of the primary: the cluster has a writer and no failover runs, the
-# replicas serve reads and could be promoted, and in quorum mode a failover would lose nothing. Dies with what is missing.
-# Of several members, ask the leader: only it can tell the candidates.
+# replicas serve reads and could be promoted, and in quorum mode they are in the quorum and a failover would lose nothing. Dies with what
+# is missing. Of several members, ask the leader: only it can tell the candidates.
 #
 # Options: writer (any node); replicas (all other nodes that run and are configured); catalog (a database whose reads must be known as
 # reads). at_start leaves out what a test may have prevented on purpose: replicas that do not replay the writer's WAL or are drained,
@@ -232,6 +232,7 @@ sub _not_ready
 
     my $quorum = (($self->{sets}{failover} // {})->{synchronous} // '') eq 'quorum' && @replicas >= 2 && !($o{at_start} && $self->{sets}{coordination});
     return $cluster->{safe_because} if $quorum && !$cluster->{failover_safe};
+    return "$_ is not in the quorum" for $quorum ? $self->_not_in_quorum($cluster, map { $_->{node} } @replicas) : ();
     return if $o{at_start};
 
     for my $name (map { $_->{node} } @replicas) {
@@ -243,15 +244,16 @@ sub _not_ready
     return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
 }
 
-# Waits until the quorum has settled with so many members. When quorum mode begins, the replicas reconnect one after the other, and a
+# Those of these replicas that the quorum of the writer still lacks. When quorum mode begins they reconnect one after the other, and a
 # failover is safe before the last one has.
-sub wait_quorum
+sub _not_in_quorum
 {
-    my ($self, $members) = @_;
-    my $row;
-    true_within(sub { ($row) = $self->console('SHOW CLUSTERS'); ($row->{failover_safe} // '') eq 't' && $members == split /,/, $row->{quorum} // '' })
-        or Carp::croak("the quorum has not settled with $members members: " . ($row->{quorum} // 'none'));
-    return 1;
+    my ($self, $cluster, @names) = @_;
+    my ($sets, $writer) = ($self->{sets}, $cluster->{writer});
+    my %members = map { $_ => 1 } split /[ ,]+/, $cluster->{quorum} // '';
+    my @missing = grep { !$members{$_} && $sets->{"node $_"} } @names;
+    @missing = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @missing if ($sets->{failover}{quorum_zone} // '') eq 'other';
+    return @missing;
 }
 
 # Only a part of wait_ready: until these nodes could be promoted. After a change of the primary that is later than they stream or serve

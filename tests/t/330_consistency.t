@@ -218,6 +218,7 @@ level('session');
 $t->set(failover => mode => 'automatic', synchronous => 'quorum', quorum => 1);
 is(($t->reload)[0], 0, 'quorum mode');
 eventually_ok(\&safe, 'a failover loses nothing');
+$t->wait_ready;
 $run = start_checker(reads => $reads, held => 1, seconds => $TestEnv::test_max / 2);
 trouble($run, 'pg3');
 $t->wait_ready;

@@ -52,7 +52,7 @@ switchover('pg2', 'pg1');
 $t->set(failover => synchronous => 'quorum');
 is(($t->reload)[0], 0, 'quorum mode');
 eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' }, 'a failover is without loss');
-$t->wait_quorum(2);
+$t->wait_ready;
 switchover('pg1', 'pg3');
 
 # A server that cannot be restarted goes on as the primary.

@@ -71,7 +71,6 @@ $nodes->release;
 
 $t->set(failover => catchup_timeout => undef, synchronous => 'quorum');
 $t->reload;
-$t->wait_quorum(2);
 $t->wait_ready;
 switchover('quorum mode', 'pg3', 'pg3', 'stop pg1, start pg1');
 

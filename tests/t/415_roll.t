@@ -71,7 +71,6 @@ is(roll_under_pgbench('raised'), "restart $first, restart $second, stop $primary
 is(of_nodes('pending_restart'), '- - -', 'raised: nothing is pending');
 
 configure(synchronous => 'quorum');
-$t->wait_quorum(2);
 $t->wait_ready;
 ($primary, $first, $second) = (writer(), replicas());
 change($_, $c->names) for 'max_connections = 80', 'max_locks_per_transaction = 128';

@@ -110,7 +110,7 @@ is(ran($mark), 0, 'no failover was started');
 $t->set(failover => synchronous => 'quorum');
 is(($t->reload)[0], 0, 'quorum mode');
 eventually_ok(sub { cluster()->{failover_safe} eq 't' }, 'the quorum is in force');
-$t->wait_quorum(2);
+$t->wait_ready;
 $mark = $t->log_offset;
 is(($t->cli('pause'))[0], 0, 'pause');
 $c->stop('pg1');
