@@ -21,6 +21,7 @@ use Digest::MD5 qw(md5_hex);
 use Fcntl qw(F_GETLEASE F_SETLEASE F_WRLCK LOCK_EX);
 use File::Path qw(remove_tree);
 use IPC::Run ();
+use IPC::SysV qw(IPC_RMID);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Relay;
@@ -29,6 +30,8 @@ use Time::HiRes ();
 use Wire;
 
 my %frozen;    # postmaster pid -> all pids
+# The shared memory of killed servers, by the process that killed them: ids of System V segments, and files.
+my (%left_segments, %left_files);
 
 # Options: name, replicas (2), slots (1: replicas use a slot each), conf (lines for every node), log_statement (none).
 sub new
@@ -312,6 +315,9 @@ sub kill9
     my ($self, $name) = @_;
     my $n = $self->node($name);
     $n->{orphans} = [ $self->pids($name) ];
+    my $maps = join '', map { eval { slurp_file("/proc/$_/maps") } // '' } @{ $n->{orphans} };
+    push @{ $left_segments{$$} }, $maps =~ m{ (\d+) +/SYSV}g;
+    push @{ $left_files{$$} }, $maps =~ m{ (/dev/shm/PostgreSQL\.\d+)$}mg;
     my $at = Time::HiRes::time();
     $n->kill9;
     return $at;
@@ -425,6 +431,9 @@ sub promote { my ($self, $name) = @_; $self->node($name)->promote }
 END {
     my $status = $?;
     kill 'CONT', @$_ for values %frozen;
+    # Linux allows 4096 segments by default; after that no server starts.
+    shmctl $_, IPC_RMID, 0 for @{ $left_segments{$$} // [] };
+    unlink @{ $left_files{$$} // [] };
     $? = $status;
 }
 
