@@ -184,10 +184,11 @@ static int replica_node(const struct line *l, const struct topology *t)
     /* A server that restarted may replay less at first: what is known of it must be newer than the connection. */
     if (here >= 0 && t->nodes[here].replay_at > l->connected_at)
         return here;
-    if (here < 0 && has >= 0)
-        return has;
+    /* The writer is final: a return to a replica would need a new connection, and a sample after it. */
     if (any < 0 || clock_now(m->clock) >= q->replica_until)
         return t->writer;
+    if (here < 0 && has >= 0)
+        return has;
     cluster_want_sample(m->clusters[l->cluster], SAMPLE_AWAITED);
     return -1;
 }

@@ -25,7 +25,7 @@ struct query_spec {
     const char *sql;
     const char *params[QUERY_PARAMS_MAX];
     int n_params;
-    /* A replica that has replayed this position, or the primary if none has within a second. 0: the primary if there is one,
+    /* A replica that has replayed this position, or the primary if none is ready within a second. 0: the primary if there is one,
      * else any readable node. */
     lsn_t replica_at;
     usec_t timeout;

@@ -1,0 +1,30 @@
+# The catalog is loaded from the primary if the login to the replica takes longer than tanist waits for a replica.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use PostgreSQL::Test::Utils qw(slurp_file);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1, conf => 'log_connections = on');
+my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' } });
+$t->start;
+$c->sql('pg1', 'CREATE DATABASE fresh OWNER app');
+$c->wait_catchup;
+
+$c->sql('pg2', 'ALTER SYSTEM SET pre_auth_delay = 1');
+$c->node('pg2')->reload;
+$c->poll_sql('pg2', 'SHOW pre_auth_delay', '1s');
+
+my $mark = $t->log_offset;
+my $w = $t->wire('fresh');
+$w->query('SELECT now()');
+ok($t->wait_for_event('catalog.loaded', $mark), 'the catalog is loaded');
+ok(!$t->find_event('catalog.failed', $mark), 'at the first attempt');
+my $logins = () = slurp_file($c->node('pg2')->logfile) =~ /authorized: user=tanist database=fresh/g;
+cmp_ok($logins, '<=', 1, 'the replica is not tried again');
+$w->terminate;
+$t->stop;
+done_testing();
