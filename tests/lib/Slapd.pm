@@ -62,7 +62,8 @@ sub connections
 {
     my ($self) = @_;
     my $port = sprintf '%04X', $self->{port};
-    my %from = map { $_ => 1 } slurp_file('/proc/net/tcp') =~ /^\s*\d+: (\S+) 0100007F:$port 01 /mg;
+    # No anchor: with ^ and /m, Perl's time grows with the square of the machine's sockets.
+    my %from = map { $_ => 1 } slurp_file('/proc/net/tcp') =~ /: ([0-9A-F]{8}:[0-9A-F]{4}) 0100007F:$port 01 /g;
     return scalar keys %from;
 }
 
