@@ -167,8 +167,22 @@ static bool same_hash(uint64_t seed)
 
 static bool bug_is_found(enum sim_bug bug)
 {
+    /* The seed that is tried first, for bugs that few seeds show. A stale entry only costs time: the output names the new seed. */
+    static const uint64_t known_seed[SIM_BUG_NR] = {
+        [SIM_BUG_SHORT_SWITCHOVER] = 211, [SIM_BUG_NO_SETTLE] = 87,
+        [SIM_BUG_STALE_POSITIONS] = 64,   [SIM_BUG_COUNT_ALL] = 55,
+        [SIM_BUG_STALE_WATCH] = 161,      [SIM_BUG_LATE_FRONTIER] = 118,
+        [SIM_BUG_HASTY_ANSWER] = 187,     [SIM_BUG_NO_SECOND_CHANCE] = 128,
+        [SIM_BUG_IGNORE_PROMOTION] = 57,  [SIM_BUG_LATE_PERMIT] = 83,
+        [SIM_BUG_GONE_IS_DRAINED] = 101,  [SIM_BUG_TIMEOUT_IS_NO] = 208,
+        [SIM_BUG_NO_SECOND_LOOK] = 119,   [SIM_BUG_BROKEN_PROMISE] = 130,
+        [SIM_BUG_REVOKED_CONFIRMS] = 61,  [SIM_BUG_STALE_POST] = 178,
+        [SIM_BUG_OWN_LEASE] = 624,        [SIM_BUG_TRUSTS_BACKUP] = 53,
+    };
     struct sums t = {0};
     struct options o = {.from = 1, .to = BUG_SEEDS_MAX, .run.bug = bug};
+    if (known_seed[bug] && !run_one(&o, known_seed[bug]))
+        return true;
     return !run_seeds(&o, &t);
 }
 
