@@ -449,10 +449,10 @@ static void close_sock(const struct open_sock *o, const struct change *t)
     const bool stays_open = t->given || o->held;
     for (int i = 0; i < BACKLOG && !t->stopping && !stays_open && accept_one(s); i++)
         ;
-    uv_poll_stop(&s->poll);
+    /* uv_close uses the descriptor, whose number another thread may get once it is closed. */
+    uv_close((uv_handle_t *)&s->poll, on_closed);
     close_fd(s, stays_open);
     tls_ctx_unref(s->door.tls);
-    uv_close((uv_handle_t *)&s->poll, on_closed);
 }
 
 static void start_sock(struct sock *s, struct worker *w)
