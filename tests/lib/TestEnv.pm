@@ -247,12 +247,13 @@ sub deadline
     return sub { my $left = $end - time; $left > 0 ? $left : 0 };
 }
 
-# Lines of a daemon's log that a sanitizer, valgrind or BUG_ON wrote.
+# Lines of a daemon's log that a sanitizer, valgrind or BUG_ON wrote, with the top of a sanitizer's stacks.
 sub sanitizer_reports
 {
     my ($text) = @_;
     return grep {
         /ERROR: (?:Address|Leak|UndefinedBehavior)Sanitizer|WARNING: ThreadSanitizer|runtime error:|^BUG\b|event=(?:bug|client\.inconsistent)\b|== ERROR SUMMARY: [1-9]/
+            || /^ {4}#[0-3] /
     } split /\n/, $text;
 }
 
