@@ -75,6 +75,7 @@ sub start
         '--initial-cluster-token', "test-$$-$self->{number}", '--logger', 'zap', '--bcrypt-cost', 4, @tls, @{ $self->{args} });
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
+        TestEnv::own_session();
         $SIG{$_} = 'DEFAULT' for qw(TERM INT ALRM);
         alarm 0;
         delete @ENV{ grep { /^ETCD_/ } keys %ENV };

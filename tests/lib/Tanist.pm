@@ -156,6 +156,7 @@ sub start
     my @command = $self->_command;
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
+        TestEnv::own_session();
         %ENV = (%ENV, %{ $self->{env} // {} });
         delete @ENV{ grep { /^PG(?:HOST|PORT|USER|DATABASE|APPNAME)$/ } keys %ENV };
         open STDIN,  '<',  '/dev/null';

@@ -240,6 +240,14 @@ sub suspend
     return poll_until(sub { !grep { $runs->($_) } glob "/proc/$pid/task/*/stat" });
 }
 
+# For a forked child that becomes a daemon. Linux may share the CPU between sessions (autogroup), and each process of PostgreSQL has its
+# own. In the session of the tests, a daemon beside busy servers stands still for seconds, and its lease expires.
+sub own_session
+{
+    POSIX::setsid() > 0 or POSIX::_exit(126);
+    return;
+}
+
 # A function that says how many seconds are left of `$seconds`.
 sub deadline
 {
