@@ -501,8 +501,10 @@ void cluster_run_drop(struct cluster *c)
         err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
                 c->council->state.writer, c->conf.name);
     else
-        err_set(&e, ERR_CANCELED, "%s is now the leader of cluster %s and continues the command",
-                cluster_decider(c), c->conf.name);
+        err_set(&e, ERR_CANCELED,
+                "this tanist has lost the leader's lease of cluster %s; the next leader may "
+                "continue the command: see tanist status",
+                c->conf.name);
     log_event(LOG_WARNING, "failover.dropped", LOG_KV(RUN_KV(c)), 1, "%s", e.text);
     end_command(c, &e, "");
 }
