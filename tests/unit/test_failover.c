@@ -351,6 +351,36 @@ static void preferred_node_fetches_or_is_passed_over(void **state)
     expect_promoted(1);
 }
 
+/* pg2 was down for a while. It has just received what pg3 has, and has replayed none of that. */
+static void fetch_without_replay(void)
+{
+    start_with_priority();
+    const lsn_t replayed = v.nodes[1].obs.replay_lsn;
+    for (int i = 0; i < 100 && !count[FX_REPOINT]; i++)
+        if (!answer_one())
+            event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+    assert_true(v.nodes[1].obs.receive_lsn == 1400);
+    v.nodes[1].obs.replay_lsn = replayed;
+    v.nodes[1].lag = (struct lag){.known = true, .time = 5 * SEC};
+}
+
+static void preferred_node_has_time_to_replay_what_it_fetched(void **state)
+{
+    (void)state;
+    fetch_without_replay();
+    for (int i = 0; i < 10; i++) {
+        (void)answer_one();
+        now += 20 * MS;
+        event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+    }
+    v.nodes[1].obs.replay_lsn = 1400;
+    expect_promoted(1);
+
+    fetch_without_replay();
+    expect_promoted(2);
+    assert_true(f.moves[f.n_moves - 2].at - 10 * SEC < fp.catchup_timeout);
+}
+
 static void switchover(void **state)
 {
     (void)state;
@@ -928,6 +958,7 @@ int main(void)
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
         cmocka_unit_test(preferred_node_fetches_or_is_passed_over),
+        cmocka_unit_test(preferred_node_has_time_to_replay_what_it_fetched),
         cmocka_unit_test(switchover),
         cmocka_unit_test(switchover_goes_back),
         cmocka_unit_test(switchover_steps_down),

@@ -92,6 +92,18 @@ static bool end_failed_fetch(const struct failover_ctx *c)
     return true;
 }
 
+/* A preferred node must also replay as far as its source: the new choice passes over one whose replay is late. */
+static bool has_fetched(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    const struct observation *candidate = &failover_run_node(c, f->candidate)->obs;
+    if (candidate->sent_at < f->since ||
+        view_position(c->in->view, f->candidate) < view_position(c->in->view, f->source))
+        return false;
+    return f->named >= 0 ||
+           candidate->replay_lsn >= failover_run_node(c, f->source)->obs.replay_lsn;
+}
+
 bool failover_fetch_step(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -106,8 +118,7 @@ bool failover_fetch_step(const struct failover_ctx *c)
     }
     if (f->phase == FETCH_POINT && failover_end_pointed(c, f->source))
         f->phase = FETCH_RECEIVE;
-    if (f->phase == FETCH_RECEIVE && failover_run_node(c, f->candidate)->obs.sent_at >= f->since &&
-        view_position(c->in->view, f->candidate) >= view_position(c->in->view, f->source)) {
+    if (f->phase == FETCH_RECEIVE && has_fetched(c)) {
         failover_run_emit(c, FX_STOP_RECEIVER, f->candidate);
         f->pending |= bit;
         f->phase = FETCH_DETACH;
