@@ -188,15 +188,19 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
         census_failed(arg, e);
 }
 
+static const char *monitor_of(const struct shared_node *n)
+{
+    return n->of->proxy->conf->repl.clusters[n->cluster].monitor;
+}
+
 static void connect_to(struct shared_node *n, const struct topo_node *node)
 {
-    struct proxy *p = n->of->proxy;
-    const struct pgconn_target target = {.conninfo = p->conf->repl.clusters[n->cluster].monitor,
+    const struct pgconn_target target = {.conninfo = monitor_of(n),
                                          .host = node->host,
                                          .addr = node->addr,
                                          .port = node->port,
                                          .server = node->server};
-    n->conn = pgconn_new(&p->loop.uv, on_lost, n);
+    n->conn = pgconn_new(&n->of->proxy->loop.uv, on_lost, n);
     if (n->conn)
         pgconn_connect(n->conn, &target, TIMEOUT, on_connected, n);
 }
@@ -214,6 +218,11 @@ static void step_node(struct shared_node *n, const struct topo_node *node, usec_
     const int64_t server = n->conn ? pgconn_peer(n->conn)->server : 0;
     if (server && node->server && server != node->server)
         disconnect(n);
+    /* The claim ends with its connection, so the next one is due at once. */
+    if (pgconn_outdated(n->conn, monitor_of(n))) {
+        disconnect(n);
+        n->asked_at = 0;
+    }
     const struct node_claim claim = present_claim(n);
     const bool urgent = !n->failing_since && node_share_is_urgent(&n->share, &n->announced, &claim);
     if (now - n->asked_at < (urgent ? INTERVAL_URGENT : INTERVAL) ||

@@ -45,6 +45,8 @@ struct pgconn {
     bool replication;
     struct pgconn_peer peer;
     int64_t expected_server;
+    /* A hash, because the conninfo may hold a password. */
+    uint64_t conninfo_hash;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
     bool graced;       /* the deadline passed once already: see on_timer */
     usec_t due_at;     /* when the timer should fire */
@@ -304,6 +306,7 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
     c->on_connect = cb;
     c->connect_arg = arg;
     c->expected_server = t->server;
+    c->conninfo_hash = slice_hash(slice_of(t->conninfo));
     str_copy(c->peer.addr, sizeof(c->peer.addr), t->addr ? t->addr : "");
     c->state = PGCONN_STATE_CONNECTING;
     c->pq = pgconn_start(t);
@@ -501,6 +504,12 @@ bool pgconn_usable(const struct pgconn *c)
 bool pgconn_busy(const struct pgconn *c)
 {
     return c && (c->state == PGCONN_STATE_CONNECTING || c->state == PGCONN_STATE_QUERY);
+}
+
+bool pgconn_outdated(const struct pgconn *c, const char *conninfo)
+{
+    BUG_ON(!conninfo);
+    return pgconn_usable(c) && c->conninfo_hash != slice_hash(slice_of(conninfo));
 }
 
 int pgconn_server_version(const struct pgconn *c)

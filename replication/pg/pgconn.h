@@ -88,6 +88,8 @@ int pgconn_server_version(const struct pgconn *c); /* 150020; 0 when not connect
 int pgconn_backend_pid(const struct pgconn *c);
 /* Returns borrowed, valid until the close. */
 const struct pgconn_peer *pgconn_peer(const struct pgconn *c);
+/* Returns true if c is idle and was opened with another conninfo than this one. c may be NULL. */
+bool pgconn_outdated(const struct pgconn *c, const char *conninfo);
 
 /* Idempotent; drops what is in flight without its callback. Frees c later; done may be NULL. */
 void pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg);

@@ -342,9 +342,11 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
 
 static void line_step(struct line *l)
 {
+    const struct cluster *c = l->service->m->clusters[l->cluster];
+    if (pgconn_outdated(l->conn, c->conf.monitor))
+        line_disconnect(l);
     if (l->current || list_empty(&l->waiting) || pgconn_busy(l->conn))
         return;
-    const struct cluster *c = l->service->m->clusters[l->cluster];
     const int node = line_node(l);
     if (l->conn && node < 0 && l->on_replica)
         return; /* it, or another one, will have the position soon */

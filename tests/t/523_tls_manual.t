@@ -24,6 +24,8 @@ $c->node('pg1')->restart;
 $t->set('server_tls',   mode    => 'off');
 $t->set('cluster prod', monitor => "'user=tanist dbname=postgres passfile=$etc/monitor.pgpass sslmode=disable'");
 $t->start;
+# The password lookup of a login opens a further connection of the monitor. A login to the console leaves none in a pool.
+$t->wire('tanist')->terminate;
 
 my $at;
 for (split /\n/, $settings =~ s{/etc/tanist/pgpass}{$etc/monitor.pgpass}r =~ s{/etc/tanist}{$etc}gr) {
