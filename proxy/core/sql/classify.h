@@ -79,8 +79,13 @@ enum classify_fact {
     FACT_MORE_PREPARED = 1 << 13, /* several statements name prepared ones */
     /* Names a function of session-level advisory locks, or reaches code that does. TOUCH_LOCKS alone may be a guess. */
     FACT_LOCKS = 1 << 14,
-    FACTS_OF_READS = FACT_NODAL | FACT_TELLS_TIME | FACT_BY_PATH | FACT_BY_VALUE,
-    FACT_NEXT = 1 << 15 /* from here on, others may add theirs */
+    /* The text reaches a user's IMMUTABLE function, so a cached plan may hold a session's value. */
+    FACT_FOLDS_SESSION = 1 << 15,
+    /* Code may set a custom setting whose name is neither in `settings` nor in the catalog. */
+    FACT_UNNAMED_SETTING = 1 << 16,
+    FACTS_OF_READS = FACT_NODAL | FACT_TELLS_TIME | FACT_BY_PATH | FACT_BY_VALUE |
+                     FACT_FOLDS_SESSION | FACT_UNNAMED_SETTING,
+    FACT_NEXT = 1 << 17 /* from here on, others may add theirs */
 };
 
 enum { CLASSIFY_SETTINGS_MAX = 4 };

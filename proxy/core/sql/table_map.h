@@ -51,6 +51,8 @@ enum footprint_fact {
     /* As in enum mentions_fact. */
     FOOTPRINT_MAINTENANCE = 4,
     FOOTPRINT_SEES_DATA = 8,
+    /* The statement reads the system catalogs, itself or through a view or function. */
+    FOOTPRINT_CATALOGS = 16,
 };
 
 /* The tables that a text may read and write. */
