@@ -124,6 +124,9 @@ check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versi
 diff: all $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
 	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
 
+diff-wrapped: all $(B)/tanist-test $(B)/diff ## the same with statements inside of functions, triggers and views (DIFF_STATEMENTS=50000, and as many with lag)
+	DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),50000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential_wrapped.t
+
 diff-shared: all $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
 	DIFF_SHARED=$(or $(DIFF_SHARED),300000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/243_differential_shared.t
 
@@ -299,7 +302,7 @@ compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
 .PHONY: check-upgrade check-all check-release check-changed
-.PHONY: check build-tests unit sim e2e check-version diff diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
+.PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

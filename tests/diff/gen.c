@@ -16,6 +16,7 @@ static struct expansion expansion(struct gen *g, int client, struct buf *out)
                               .features = g->features,
                               .client = client,
                               .n_clients = g->n_clients,
+                              .wrappers = &g->wrappers,
                               .out = out};
 }
 

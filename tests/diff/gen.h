@@ -6,6 +6,7 @@
 
 #include "prng.h"
 #include "step.h"
+#include "wrap.h"
 
 enum { GEN_CLIENTS_MAX = 32, GEN_NAMES = 4, GEN_KINDS = 8 };
 
@@ -24,6 +25,7 @@ struct gen {
     struct prng prng;
     uint64_t features;
     int n_clients;
+    struct wrappers wrappers;
     struct gen_client clients[GEN_CLIENTS_MAX];
 };
 

@@ -31,7 +31,7 @@ NORETURN static void die(const char *what, const char *text)
 
 static bool is_special(const char *name, size_t n)
 {
-    return n > 0 && (name[0] == '#' || (n == 1 && (name[0] == 'i' || name[0] == 'j')));
+    return n > 0 && (name[0] == '#' || (n == 1 && strchr("ijw", name[0])));
 }
 
 void grammar_check(void)
@@ -83,6 +83,11 @@ static void expand_special(struct expansion *x, const char *name)
         buf_addf(x->out, "%d", x->client);
     } else if (name[0] == 'j') {
         buf_addf(x->out, "%u", prng_below(x->prng, (unsigned)x->n_clients));
+    } else if (name[0] == 'w') {
+        const struct wrapper *w =
+            &x->wrappers->of[x->client][prng_below(x->prng, WRAPPERS_PER_CLIENT)];
+        buf_add(x->out, w->call.p, w->call.n);
+        x->pins |= w->pins;
     } else {
         char *end;
         const long lo = strtol(name + 1, &end, 10), hi = strtol(end + 1, NULL, 10);

@@ -1,5 +1,5 @@
-/* Random SQL from rules. A rule's text may name other rules (@name@), the client (@i@), another client (@j@) and
- * numbers (@#1-9@); of the rules of one name one is chosen by weight among those whose feature is switched on. */
+/* Random SQL from rules. A rule's text may name other rules (@name@), the client (@i@), another client (@j@), the call
+ * of one of its wrappers (@w@) and numbers (@#1-9@); of the rules of one name one is chosen by weight among those whose feature is switched on. */
 #ifndef TANIST_DIFF_GRAMMAR_H
 #define TANIST_DIFF_GRAMMAR_H
 
@@ -8,6 +8,7 @@
 
 #include "buf.h"
 #include "prng.h"
+#include "wrap.h"
 
 /* X(NAME, "name"): what can be left out of a run. */
 /* clang-format off */
@@ -43,7 +44,8 @@
     X(LONG, "long")           \
     X(LOGIN, "login")         \
     X(ABRUPT, "abrupt")       \
-    X(OPTIONS, "options")
+    X(OPTIONS, "options")     \
+    X(WRAP, "wrap")
 /* clang-format on */
 
 enum feature {
@@ -70,6 +72,7 @@ struct expansion {
     uint64_t features;
     int client, n_clients;
     unsigned pins, unpins; /* of the rules that were used */
+    const struct wrappers *wrappers;
     struct buf *out;
 };
 

@@ -34,7 +34,7 @@ static const char usage[] =
     "  --only FEATURE,... --without FEATURE,... --lag none|pause --pool-size N (2) --pins "
     "set,temp,... --check N\n"
     "  --differences N (1, then stop) --shrink MS (60000; 0: print the whole history) "
-    "--superuser --exact-unpin\n"
+    "--superuser --exact-unpin --wrap\n"
     "  --concurrent SESSIONS (16 to 64; takes only --statements, --seed and) --period N (40 "
     "rounds)\n";
 
@@ -94,7 +94,8 @@ enum option_value {
     O_CONCURRENT,
     O_PERIOD,
     O_SUPERUSER,
-    O_EXACT_UNPIN
+    O_EXACT_UNPIN,
+    O_WRAP
 };
 
 static const struct option_row {
@@ -122,7 +123,8 @@ static const struct option_row {
             {"concurrent", O_CONCURRENT},
             {"period", O_PERIOD},
             {"superuser", O_SUPERUSER},
-            {"exact-unpin", O_EXACT_UNPIN}};
+            {"exact-unpin", O_EXACT_UNPIN},
+            {"wrap", O_WRAP}};
 
 static bool set_run(struct options *o, int option, const char *arg)
 {
@@ -161,6 +163,9 @@ static bool set_run(struct options *o, int option, const char *arg)
                o->c.n_sessions <= CONCURRENT_SESSIONS_MAX;
     case O_PERIOD:
         o->c.period = (unsigned)number(arg);
+        return true;
+    case O_WRAP:
+        o->r.features |= F(WRAP);
         return true;
     case O_SUPERUSER:
         o->r.superuser = true;
@@ -246,12 +251,11 @@ static struct tester tester;
 
 int main(int argc, char **argv)
 {
-    struct options o = {
-        .t = {.n_clients = 6, .pool_size = 2, .pin_mask = PINS},
-        .r = {.seed = 1, .features = ~UINT64_C(0), .steps = 1000, .shrink_ms = 60000},
-        .c = {.period = 40},
-        .statements = 20000,
-        .differences = 1};
+    struct options o = {.t = {.n_clients = 6, .pool_size = 2, .pin_mask = PINS},
+                        .r = {.seed = 1, .features = ~F(WRAP), .steps = 1000, .shrink_ms = 60000},
+                        .c = {.period = 40},
+                        .statements = 20000,
+                        .differences = 1};
     char *known[KNOWN_MAX];
     int n_known = 0, found = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
@@ -262,7 +266,7 @@ int main(int argc, char **argv)
         concurrent_run(&o.t, &o.c);
         return 0;
     }
-    o.t.sequences = (o.r.features & F(SEQ)) != 0;
+    o.t.sequences = (o.r.features & (F(SEQ) | F(WRAP))) == F(SEQ);
     grammar_check();
     tester_open(&tester, &o.t);
     const uint64_t commits = tester_replica_commits(&tester);

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "proxy/wire/frame.h"
+#include "grammar.h"
 
 struct history {
     struct step *steps;
@@ -57,9 +58,16 @@ static const char *run_last(struct round *r)
     return tester_run(r->t, &r->h.steps[r->h.n - 1]);
 }
 
-static const char *begin(struct round *r)
+static void reset(struct round *r)
 {
     tester_reset(r->t, r->user, r->fresh);
+    if (r->g.features & F(WRAP))
+        tester_define(r->t, (const char *)r->g.wrappers.sql.p);
+}
+
+static const char *begin(struct round *r)
+{
+    reset(r);
     for (int i = 0; i < r->g.n_clients; i++) {
         gen_login(&r->g, i, false, push(&r->h));
         const char *what = run_last(r);
@@ -128,7 +136,7 @@ static const char *end(struct round *r)
 /* Runs the steps that are marked; what differs, or NULL. *last is the step at which it differed. */
 static const char *replay(struct round *r, const bool *keep, size_t *last)
 {
-    tester_reset(r->t, r->user, r->fresh);
+    reset(r);
     for (size_t i = 0; i < r->h.n; i++) {
         const struct step *s = &r->h.steps[i];
         *last = i;
@@ -213,6 +221,12 @@ static void print_place(const struct buf *direct, const struct buf *proxied, con
     }
 }
 
+static void print_step(const struct round *r, const struct step *s)
+{
+    step_print(stdout, s);
+    wrappers_print(&r->g.wrappers, s->client, &s->bytes);
+}
+
 static void print_streams(struct round *r, const struct step *s)
 {
     const bool login = s->kind == STEP_LOGIN;
@@ -229,7 +243,7 @@ static void print_all(struct round *r, const bool *keep, const char *what, size_
 {
     for (size_t i = 0; i <= last && i < r->h.n; i++)
         if (keep[i])
-            step_print(stdout, &r->h.steps[i]);
+            print_step(r, &r->h.steps[i]);
     print_streams(r, &r->h.steps[last < r->h.n ? last : r->h.n - 1]);
     printf("  => %s\n", what);
     fflush(stdout);
@@ -252,15 +266,14 @@ static void report(struct round *r, uint64_t number, const char *what)
     printf("DIFFERENCE (seed %" PRIu64 ", round %" PRIu64 ", user %s, step %zu): %s\n", r->o->seed,
            number, r->user, n, what);
     size_t last = n - 1;
-    if (strstr(what, "port: NoticeResponse 00000") || strstr(what, "53300") ||
-        strstr(what, "no answer"))
+    if (strstr(what, "53300") || strstr(what, "no answer"))
         print_clients(r->t);
     if (r->o->shrink_ms == 0) {
         print_all(r, keep, what, last);
         free(keep);
         return;
     }
-    step_print(stdout, &r->h.steps[last]);
+    print_step(r, &r->h.steps[last]);
     print_streams(r, &r->h.steps[last]);
     if (!still(r, keep, what, &last) && !still(r, keep, what, &last)) {
         printf("  => it did not come again when its history was replayed\n");
@@ -286,6 +299,10 @@ const char *round_run(struct tester *t, const struct round_options *o, uint64_t 
     r.g.prng = prng_of(o->seed, number);
     r.g.features = o->features;
     r.g.n_clients = t->o.n_clients;
+    if (o->features & F(WRAP)) {
+        r.g.features = wrap_choose_features(&r.g.prng, o->features);
+        wrappers_make(&r.g.wrappers, &r.g.prng, r.g.features, r.g.n_clients);
+    }
     const char *w = begin(&r);
     for (unsigned i = 0; !w && !t->apart && i < o->steps; i++)
         w = next(&r, i);
@@ -302,5 +319,6 @@ const char *round_run(struct tester *t, const struct round_options *o, uint64_t 
         w = t->what;
     }
     history_free(&r.h);
+    wrappers_free(&r.g.wrappers);
     return w;
 }

@@ -65,6 +65,7 @@ static const char own[] =
     "CREATE TABLE s@.empty (x int);"
     "CREATE VIEW s@.view AS SELECT id, v FROM s@.t WHERE id > 2;"
     "CREATE SEQUENCE s@.q;"
+    "CREATE TABLE s@.counter@ AS SELECT 0 AS k; CREATE VIEW s@.counted AS TABLE s@.counter@;"
     "CREATE TYPE s@.mood AS ENUM ('sad', 'ok', 'happy');"
     "CREATE TABLE s@.typed (a int2, b int8, c float8, d date, e timestamptz, f interval, g bytea, h uuid, i jsonb, j int[],"
     " k bool, l numeric, m s@.mood, n char(5), o inet);"
@@ -78,7 +79,7 @@ void setup_run(struct link *l, int n_clients)
 {
     struct buf sql = {0};
     setup_end(l, "");
-    buf_adds(&sql, "SET lock_timeout = '20s';");
+    buf_adds(&sql, "SET lock_timeout = '20s'; DROP SCHEMA IF EXISTS app CASCADE;");
     for (int i = 0; i < n_clients; i++)
         buf_addf(&sql, "DROP SCHEMA IF EXISTS s%d, s%db CASCADE;", i, i);
     buf_cstr(&sql, common);

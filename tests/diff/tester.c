@@ -1,11 +1,13 @@
 #include "tester.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/bytes.h"
 #include "setup.h"
 
@@ -416,6 +418,41 @@ void tester_reset(struct tester *t, const char *user, bool fresh)
         (void)link_try(&t->console, "RECONNECT");
     setup_round(&t->twin, &t->primary, t->o.n_clients);
     wait_replayed(t);
+}
+
+void tester_define(struct tester *t, const char *definitions)
+{
+    const char *const pairs[] = {"user", t->user, "client_min_messages", "error", NULL};
+    const int64_t began = now_ms();
+    struct link *both[2] = {&t->direct[0], &t->proxied[0]};
+    struct buf sql = {0};
+    char explain[96];
+    int rc[2];
+    buf_adds(
+        &sql,
+        "SET LOCAL check_function_bodies = off; SET LOCAL lock_timeout = '20s'; SET LOCAL ROLE app;"
+        "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app;");
+    for (int i = 0; i < t->o.n_clients; i++)
+        buf_addf(&sql, "CREATE UNLOGGED TABLE s%d.unlogged (id int, v text);", i);
+    buf_adds(&sql, definitions);
+    buf_addf(&sql,
+             "CREATE FUNCTION app.at%" PRId64 "() RETURNS int STABLE LANGUAGE sql AS 'SELECT 1';",
+             began);
+    buf_cstr(
+        &sql,
+        "GRANT USAGE ON SCHEMA app TO PUBLIC; GRANT ALL ON ALL TABLES IN SCHEMA app TO PUBLIC");
+    open_pair(t, 0, pairs, rc);
+    BUG_ON(rc[0] < 0 || rc[1] < 0);
+    for (int i = 0; i < 2; i++) {
+        link_value(both[i], (const char *)sql.p);
+        link_close(both[i], false);
+    }
+    buf_free(&sql);
+    wait_replayed(t);
+    snprintf(explain, sizeof(explain), "EXPLAIN ROUTE (DATABASE app) SELECT app.at%" PRId64 "()",
+             began);
+    while (t->o.n_replicas && !is_read(t, explain))
+        await_more(began, 10000, "the catalog has the wrappers");
 }
 
 const char *tester_finish(struct tester *t)

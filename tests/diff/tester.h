@@ -47,6 +47,8 @@ struct tester {
 void tester_open(struct tester *t, const struct tester_options *o);
 /* Both worlds as they are at the beginning of a round: nobody is connected. fresh: tanist opens new servers. */
 void tester_reset(struct tester *t, const char *user, bool fresh);
+/* After tester_reset: runs the definitions of wrappers in both worlds, as a client does, and waits until tanist knows them. */
+void tester_define(struct tester *t, const char *definitions);
 /* NULL, or what differs. */
 const char *tester_run(struct tester *t, const struct step *s);
 bool tester_is_pinned(const struct tester *t, int client);

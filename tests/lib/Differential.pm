@@ -1,0 +1,71 @@
+# The two worlds of the differential tester (tests/diff): a cluster behind tanist, and a lone server.
+#
+#   my $d = Differential->new;
+#   $d->run('random sessions', 10_000, '--seed', 1);
+#   $d->tanist->stop;
+package Differential;
+
+use strict;
+use warnings;
+use TestEnv qw($build);
+use TanistCluster;
+use Tanist;
+use IPC::Run ();
+use List::Util qw(sum0);
+use Test::More;
+
+# A lock that is waited for makes an error soon, and the same one on both sides: no vacuum may hold one.
+my $conf = "autovacuum = off\nmax_prepared_transactions = 20\nlock_timeout = 250ms\nmax_standby_streaming_delay = -1\nlog_min_messages = fatal\n";
+
+sub new
+{
+    my ($class) = @_;
+    my $c = TanistCluster->new(replicas => 2, conf => $conf);
+    my $twin = TanistCluster->new(name => 'twin', replicas => 0, conf => $conf)->node('pg1');
+    # Six clients share two connections, so that these change hands. Paused replicas stay eligible, so that a read can be stale.
+    my $t = Tanist->new(
+        cluster  => $c,
+        settings => {
+            tanist   => { log_level => 'info' },
+            'pool *' => { pool_size => 2, query_wait_timeout => '60s', query_wait_notify => 0 },
+            routing  => { max_lag => '1h', max_lag_bytes => '10GB', consistency => undef },
+            failover => { mode => 'manual' },
+        });
+    $t->start;
+    my @options = (
+        '--host', $c->node('pg1')->host, '--primary', $c->node('pg1')->port,
+        (map { ('--replica', $c->node($_)->port) } qw(pg2 pg3)),
+        '--twin-host', $twin->host, '--twin', $twin->port, '--port', $t->port);
+    push @options, '--only', $ENV{DIFF_FEATURES} if $ENV{DIFF_FEATURES};
+    # 13 takes any name for a custom setting, and tanist tracks only those that later versions take.
+    push @options, '--without', 'custom' if $c->version < 14;
+    return bless { tanist => $t, options => \@options }, $class;
+}
+
+sub tanist { my ($self) = @_; return $self->{tanist} }
+
+# By tanist's count: the transactions that the replicas count include the tester's own.
+sub _replica_reads
+{
+    my ($self) = @_;
+    return sum0 map { $_->{reads} } grep { $_->{role} eq 'replica' } $self->tanist->console('SHOW NODES');
+}
+
+# Asserts that no answer differs, and that replicas took part. Output goes to the test's log as it comes.
+sub run
+{
+    my ($self, $what, $statements, @options) = @_;
+    # In case it hangs: 50 statements a second are a tenth of the usual.
+    my $seconds = $ENV{DIFF_SECONDS} // (600 + $statements / 50) * $TestEnv::slow;
+    alarm 240 + $seconds;
+    my $out = '';
+    my $before = $self->_replica_reads;
+    my $show = sub { $out .= $_[0]; (my $text = $_[0]) =~ s/^(?!#)/# /mg; print STDERR $text };
+    my @command = ("$build/diff", @{ $self->{options} }, '--statements', $statements, @options, split ' ', $ENV{DIFF_OPTIONS} // '');
+    ok(IPC::Run::run(\@command, '<', '/dev/null', '>', $show, '2>', $show, IPC::Run::timeout($seconds)), $what) or diag($out);
+    note($1) if $out =~ /(\d+ statements in .*)/;
+    my $reads = $self->_replica_reads - $before;
+    return cmp_ok($reads, '>', 0, "$what: replicas took part, with $reads reads");
+}
+
+1;
