@@ -436,7 +436,8 @@ static const struct conf_setting routing_rows[] = {
      .flags = CONF_RELOAD | CONF_REPEAT,
      .doc = "Comma-separated names of functions that only read although they are declared "
             "volatile; statements that call "
-            "them may go to a replica."},
+            "them may go to a replica. Listing a function that takes a lock or uses the state of "
+            "its server gives wrong answers."},
 };
 
 /* routing_rules_describe takes the rows before `groups` for conditions, and the others for actions. */

@@ -312,10 +312,16 @@ static void config_add_functions(struct config *c, const char *setting, const ch
     char name[CONF_NAME_MAX];
     struct slice item;
     bool writes = strcmp(setting, "write_functions") == 0;
-    while (next_function(&list, name, &item))
+    while (next_function(&list, name, &item)) {
+        if (!writes && (slice_starts(slice_of(name), "pg_advisory_") ||
+                        slice_starts(slice_of(name), "pg_try_advisory_")))
+            conf_diag_add(
+                diags, true, "routing", setting,
+                "%s would run on replicas, so two sessions could hold one lock: remove it", name);
         if (catalog_add_function(&c->functions, slice_of(name), writes) != 0)
             conf_diag_add(diags, false, "routing", setting, "\"%.*s\" is not a function's name",
                           (int)(item.n < 80 ? item.n : 80), item.p);
+    }
 }
 
 static void config_build_functions(struct config *c, struct conf_diags *diags)

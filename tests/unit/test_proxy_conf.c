@@ -300,6 +300,8 @@ static void test_functions(void **state)
     assert_int_equal(catalog_function(f, slice_of("now")), CATALOG_ABSENT);
     config_unref(c);
     assert_true(complains(NODES "[routing]\nread_functions = app.\n", "is not a function's name"));
+    assert_true(complains(NODES "[routing]\nread_functions = pg_try_advisory_lock\n",
+                          "two sessions could hold one lock"));
 }
 
 static void test_complaints(void **state)

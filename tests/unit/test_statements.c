@@ -138,6 +138,10 @@ static void bound(void **state)
 
 static void every_call_on_the_primary_has_advice(void **state)
 {
+    /* Advice with these words can change answers, and must say so. */
+    static const char *const risky[] = {"read_functions", "STABLE",    "hint",
+                                        "consistency",    "max_lag",   "REPEATABLE",
+                                        "FOR UPDATE",     "pool_mode", "transaction_reads"};
     (void)state;
     for (int route = RR_READ; route < RR_NR; route++)
         for (int cls = 0; cls < REASON_NR; cls++)
@@ -147,6 +151,8 @@ static void every_call_on_the_primary_has_advice(void **state)
                 const struct primary_advice a = primary_advice(&call, "f");
                 assert_true(a.reason && *a.reason);
                 assert_true(a.advice && a.advice[strlen(a.advice) - 1] == '.');
+                for (size_t i = 0; i < ARRAY_LEN(risky); i++)
+                    assert_true(!strstr(a.advice, risky[i]) || strstr(a.advice, "answers"));
             }
 }
 

@@ -7,9 +7,13 @@
 #include "route.h"
 
 static const char NOTHING[] = "Nothing to change: only the primary can run it.";
+/* Advice that makes tanist trust the user says what a mistake costs. */
+#define ONLY_READS "reads only tables and takes no lock"
+#define OR_WRONG   "; otherwise that gives wrong answers."
 static const char DECLARE_STABLE[] =
-    "If the function only reads, declare it STABLE or list it in read_functions.";
-static const char USE_HINT[] = "If it only reads, add the hint /* tanist: replica */.";
+    "If the function " ONLY_READS ", declare it STABLE or list it in read_functions" OR_WRONG;
+static const char USE_HINT[] =
+    "If the statement " ONLY_READS ", add the hint /* tanist: replica */" OR_WRONG;
 static const char REDUCE_LAG[] = "Reduce the replicas' lag, or raise freshness_wait.";
 
 /* A class without a row gets USE_HINT. */
@@ -18,19 +22,20 @@ static const struct {
     bool has_name;
 } by_class[REASON_NR] = {
     [REASON_DML] = {NOTHING, false},
-    [REASON_LOCKING] = {"Remove FOR UPDATE or FOR SHARE if the rows need no lock.", false},
+    [REASON_LOCKING] = {"If the rows need no lock, remove FOR UPDATE or FOR SHARE" OR_WRONG, false},
     [REASON_INTO] = {NOTHING, false},
     [REASON_VOLATILE_FUNCTION] = {DECLARE_STABLE, true},
     [REASON_UNKNOWN_FUNCTION] =
         {"Check that the function exists. A new one is known after a moment.", true},
-    [REASON_OPERATOR] = {"If the operator only reads, declare its function STABLE.", true},
-    [REASON_HIDDEN] =
-        {"Declare the functions of casts and operator classes STABLE if they only read.", false},
+    [REASON_OPERATOR] = {"If the operator " ONLY_READS ", declare its function STABLE" OR_WRONG,
+                         true},
+    [REASON_HIDDEN] = {"If the function of a cast or operator class " ONLY_READS
+                       ", declare it STABLE" OR_WRONG,
+                       false},
     [REASON_PRIMARY_RELATION] = {"Make an unlogged table LOGGED. Sequences, statistics and views "
                                  "with volatile functions stay on the primary.",
                                  true},
-    [REASON_TEMP] = {"Use an ordinary table or a WITH query instead of the temporary object.",
-                     false},
+    [REASON_TEMP] = {"Use a WITH query instead of the temporary object.", false},
     [REASON_COPY] = {NOTHING, false},
     [REASON_UTILITY] = {NOTHING, false},
     [REASON_TRANSACTION] = {"If the transaction only reads, begin it READ ONLY.", false},
@@ -46,14 +51,20 @@ static const struct {
 static const struct {
     const char *cause, *advice;
 } by_context[PRIMARY_CONTEXT_NR] = {
-    [PRIMARY_BATCH] = {"batch", "Send it apart from the statements that need the primary."},
+    [PRIMARY_BATCH] = {"batch",
+                       "If the read need not share their transaction, send it apart from the "
+                       "statements that need the primary" OR_WRONG},
     [PRIMARY_TRANSACTION] = {"in-transaction",
                              "Run it before the transaction's first write or now(), in a READ ONLY "
                              "transaction, or outside of one."},
-    [PRIMARY_SERIALIZABLE] = {"serializable", "Use REPEATABLE READ: replicas refuse SERIALIZABLE."},
+    [PRIMARY_SERIALIZABLE] =
+        {"serializable", "Replicas refuse SERIALIZABLE. If the transaction tolerates serialization "
+                         "anomalies, use REPEATABLE READ" OR_WRONG},
     [PRIMARY_PINNED] = {"pinned",
-                        "Release what pins the session (SHOW PINS), or use another session."},
-    [PRIMARY_SESSION_MODE] = {"session-mode", "Set pool_mode = transaction."},
+                        "Release what pins the session (SHOW PINS) when it is no longer needed."},
+    [PRIMARY_SESSION_MODE] =
+        {"session-mode",
+         "If no extension keeps state in the backend, set pool_mode = transaction" OR_WRONG},
     [PRIMARY_LEARNED] =
         {"learned", "A replica refused it as a write. Declare the function that writes VOLATILE."},
 };
@@ -61,15 +72,15 @@ static const struct {
 /* A reason without a row gets a pointer to EXPLAIN ROUTE. */
 static const char *const by_route[RR_NR] = {
     [RR_FORCED_PRIMARY] =
-        "Remove the listener's route, the rule, the setting or the hint that asks "
-        "for the primary.",
+        "If a replica is fresh enough for the read, remove the listener's route, the rule, the "
+        "setting or the hint that asks for the primary" OR_WRONG,
     [RR_SPLIT_OFF] = "Set read_write_split = on.",
     [RR_DIRTY] = "Raise freshness_wait, or use consistency eventual if the read may miss the "
-                 "session's writes.",
+                 "session's writes" OR_WRONG,
     [RR_FLOOR] = REDUCE_LAG,
     [RR_OPEN] = REDUCE_LAG,
     [RR_NEW] = "Raise min_pool_size, so that replicas have connections ready.",
-    [RR_BOUND] = "Reduce the replicas' lag, or raise max_lag.",
+    [RR_BOUND] = "Reduce the replicas' lag, or raise max_lag if the read may be older" OR_WRONG,
     [RR_BACK] = "Check why commits wait on the primary, or raise monotonic_wait.",
     [RR_NO_REPLICA] = "Check SHOW LAG: it says why each replica is not eligible.",
     [RR_SHARE] = "Lower primary_weight.",
@@ -78,7 +89,7 @@ static const char *const by_route[RR_NR] = {
         "Check the replicas' logs. hot_standby_feedback = on prevents most recovery conflicts.",
     [RR_RECENT] =
         "Reduce the replicas' lag, raise freshness_wait, or use consistency session if the "
-        "read may miss other sessions' commits.",
+        "read may miss other sessions' commits" OR_WRONG,
 };
 
 bool primary_token_is_name(const struct classification *k)
@@ -87,6 +98,11 @@ bool primary_token_is_name(const struct classification *k)
     const struct slice t = k->token;
     return by_class[k->reason].has_name && t.n > 0 && t.p[0] != '$' &&
            !(t.p[0] >= '0' && t.p[0] <= '9') && !memchr(t.p, '\'', t.n);
+}
+
+bool primary_is_required(const struct classification *k)
+{
+    return (k->facts & (FACT_LOCKS | FACT_NODAL)) || (k->touches & TOUCH_SEQUENCE);
 }
 
 static bool context_decides(const struct primary_call *call)
@@ -107,6 +123,8 @@ struct primary_advice primary_advice(const struct primary_call *call, const char
         a.cause = classify_reason_name((enum classify_reason)call->cls);
         a.token = by_class[call->cls].has_name && *token ? token : NULL;
         a.advice = by_class[call->cls].advice ? by_class[call->cls].advice : USE_HINT;
+        if (call->required && strstr(a.advice, ONLY_READS))
+            a.advice = NOTHING;
     } else if (context_decides(call)) {
         a.cause = by_context[call->context].cause;
         a.token = call->context == PRIMARY_PINNED ? pin_name((enum pin)call->pin) : NULL;

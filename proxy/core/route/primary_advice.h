@@ -31,6 +31,8 @@ struct primary_call {
     uint8_t context;
     /* enum pin */
     uint8_t pin;
+    /* The result of primary_is_required. */
+    bool required;
 };
 
 struct primary_advice {
@@ -43,6 +45,10 @@ struct primary_advice {
 /* Returns true if the classification's token is a name. Other tokens may be values, which
  * SHOW STATEMENTS must not reveal. */
 bool primary_token_is_name(const struct classification *k);
+
+/* Returns true if the statement is known to lock, or to use the state of its server. No advice
+ * then suggests declaring it a read. */
+bool primary_is_required(const struct classification *k);
 
 /* token: the last one that primary_token_is_name accepted, or "". The result borrows it. */
 struct primary_advice primary_advice(const struct primary_call *call, const char *token);

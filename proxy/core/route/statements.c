@@ -54,6 +54,7 @@ static void note_class(struct statement *row, const struct classification *k)
     row->learned = k && k->reason == REASON_NONE && k->bits == CLASS_UNKNOWN;
     if (row->cls == REASON_NONE || row->cls == REASON_DML)
         return;
+    row->required = primary_is_required(k);
     const size_t n = primary_token_is_name(k) && k->token.n < sizeof(row->token) ? k->token.n : 0;
     if (n > 0)
         memcpy(row->token, k->token.p, n);
@@ -100,6 +101,7 @@ void statements_count(struct statements *s, uint64_t key, const struct statement
         return;
     row->why = run->why;
     row->why.cls = run->read ? REASON_NONE : row->cls;
+    row->why.required = row->required;
     if (UNLIKELY(row->learned))
         row->why.context = PRIMARY_LEARNED;
 }

@@ -30,6 +30,8 @@ struct statement {
     /* Of its latest classification: enum classify_reason, and whether a replica has refused it. */
     uint8_t cls;
     bool learned;
+    /* The result of primary_is_required for that classification. */
+    bool required;
     /* The function, operator or relation that last made it no read; may be empty. */
     char token[64];
     char database[64], user[64];
