@@ -226,13 +226,13 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	Short reads outside of a transaction, from sessions with equal settings, go to a server together on one connection\. off: every request has a connection to itself\.
 
 *pool_size* (number, 1 \.\. 100000; default 20)
-	Maximum number of server connections for each node, database and user, whatever the number of workers\.
+	Maximum number of server connections for each node, database and user, whatever the number of workers\. reserve\_pool\_size says which do not count\.
 
 *min_pool_size* (number, 0 \.\. 100000; default 0)
 	Number of server connections that are kept open to each usable node while a client is connected\. At most pool\_size counts\.
 
 *reserve_pool_size* (number, 0 \.\. 100000, or auto; default auto)
-	Number of connections above pool\_size that a pool may open once a client has waited for reserve\_pool\_timeout, or at once when all server connections of the pool wait for locks (migration tools of many instances that start together)\. auto: as many as pool\_size, for locks only\.
+	Number of connections above pool\_size that a pool may open once a client has waited for reserve\_pool\_timeout, or in place of connections that wait for a lock or are idle in a transaction that has only read\. auto: only in place of those, as far as the other limits allow\. 0: pool\_size is a hard limit\.
 
 *reserve_pool_timeout* (duration, at most 1d, or off; default 5s)
 	How long a client waits before the reserve is used\. 0: it never is\.

@@ -31,6 +31,7 @@
 #include "proxy/client/recovery/server_lost.h"
 #include "proxy/client/own/setting_values.h"
 #include "proxy/client/state/shared_queue.h"
+#include "proxy/client/recovery/stalls.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
 
@@ -240,6 +241,8 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .lost = lost,
                                            .spares = spares,
                                            .give_back = client_lend,
+                                           .use = stalls_use,
+                                           .blocked = stalls_on_blocked,
                                            .home_ended = termination_of_home,
                                            .ended = ended};
 

@@ -252,7 +252,7 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, pool_size), .type = CONF_INT, .def = "20", .min = 1, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Maximum number of server connections for each node, database and user, whatever the "
-            "number of workers."},
+            "number of workers. reserve_pool_size says which do not count."},
     {ROW(struct pool_conf, min_pool_size), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Number of server connections that are kept open to each usable node while a client is "
@@ -260,9 +260,9 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, reserve_pool_size), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
      .doc = "Number of connections above pool_size that a pool may open once a client has waited "
-            "for reserve_pool_timeout, or at once when all server connections of the pool wait for "
-            "locks (migration tools of many instances that start together). auto: as many as "
-            "pool_size, for locks only."},
+            "for reserve_pool_timeout, or in place of connections that wait for a lock or are idle "
+            "in a transaction that has only read. auto: only in place of those, as far as the "
+            "other limits allow. 0: pool_size is a hard limit."},
     {ROW(struct pool_conf, reserve_pool_timeout), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
      .doc = "How long a client waits before the reserve is used. 0: it never is."},

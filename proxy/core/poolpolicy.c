@@ -4,17 +4,56 @@
 
 /* -- sizes -------------------------------------------------------------------------------------------------------- */
 
+static const usec_t IDLE_STUCK_AFTER = 500 * USEC_PER_MS;
+static const usec_t WAIT_STUCK_AFTER = 350 * USEC_PER_MS;
+static const usec_t BLOCKERS_VALID_FOR = 3 * USEC_PER_SEC;
+
+void poolpolicy_note_blockers(struct poolpolicy_lock_wait *w, struct poolpolicy_use use,
+                              uint64_t blockers, usec_t at)
+{
+    BUG_ON(use.kind != USE_RUNNING);
+    if (blockers != w->blockers || w->first_seen < use.since)
+        w->first_seen = at;
+    w->blockers = blockers;
+    w->last_seen = at;
+}
+
+enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
+                                       const struct poolpolicy_lock_wait *w, usec_t now)
+{
+    if (use.kind == USE_RUNNING) {
+        const bool waits =
+            w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;
+        return waits && w->last_seen - w->first_seen >= WAIT_STUCK_AFTER ? STUCK_WAITER : STUCK_NOT;
+    }
+    if (use.kind == USE_UNKNOWN || now - use.since < IDLE_STUCK_AFTER)
+        return STUCK_NOT;
+    return use.kind == USE_IDLE_READER ? STUCK_READER : STUCK_HOLDER;
+}
+
+static int stuck_by_locks(const struct poolpolicy_size *s)
+{
+    return s->stuck[STUCK_WAITER] > 0 ? s->stuck[STUCK_WAITER] + s->stuck[STUCK_HOLDER] : 0;
+}
+
 int poolpolicy_most(const struct poolpolicy_size *s)
 {
     if (s->reserve == POOLPOLICY_RESERVE_AUTO)
-        return s->stuck ? 2 * s->size : s->size;
+        return s->size + s->stuck[STUCK_READER] + stuck_by_locks(s);
     return s->size + s->reserve;
 }
 
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
 {
-    const bool late = s->reserve_timeout > 0 && waited >= s->reserve_timeout;
-    return s->stuck || late ? poolpolicy_most(s) : s->size;
+    const int most = poolpolicy_most(s);
+    if (s->reserve != POOLPOLICY_RESERVE_AUTO && s->reserve_timeout > 0 &&
+        waited >= s->reserve_timeout)
+        return most;
+    /* The queue of a lock can be of any length. It leaves a tenth of the node to other pools. */
+    const bool crowded = s->node_max > 0 && s->node_servers >= s->node_max - s->node_max / 10;
+    const int locks = crowded && stuck_by_locks(s) > s->size ? s->size : stuck_by_locks(s);
+    const int capacity = s->size + s->stuck[STUCK_READER] + locks;
+    return capacity < most ? capacity : most;
 }
 
 int poolpolicy_warm(const struct poolpolicy_size *s)

@@ -10,12 +10,55 @@
 
 /* -- sizes -------------------------------------------------------------------------------------------------------- */
 
-enum { POOLPOLICY_RESERVE_AUTO = -1 }; /* as many as size, only for a pool that is stuck */
+/* What a client does with its server connection, and since when. */
+struct poolpolicy_use {
+    enum {
+        USE_UNKNOWN = 0,
+        USE_RUNNING,
+        USE_IDLE,
+        /* It is idle in a transaction that has only read. */
+        USE_IDLE_READER
+    } kind;
+    usec_t since;
+};
+
+/* What the node has said about the request of a server connection. All zero: nothing. */
+struct poolpolicy_lock_wait {
+    /* A hash of the backends that it waits for; 0: none. */
+    uint64_t blockers;
+    usec_t first_seen, last_seen;
+};
+
+/* Why a server connection that is in use gives its node no work. */
+enum poolpolicy_stuck {
+    STUCK_NOT = 0,
+    /* It is idle in a transaction that has only read. */
+    STUCK_READER,
+    /* It is idle otherwise, and may hold the lock that others wait for. */
+    STUCK_HOLDER,
+    /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
+     * moves, such as that of a hot row. */
+    STUCK_WAITER,
+    STUCK_NR
+};
+
+/* Records the blockers that the running request had at the moment `at`. */
+void poolpolicy_note_blockers(struct poolpolicy_lock_wait *w, struct poolpolicy_use use,
+                              uint64_t blockers, usec_t at);
+/* Judges one server connection. */
+enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
+                                       const struct poolpolicy_lock_wait *w, usec_t now);
+
+/* The reserve has one connection for each that is stuck. */
+enum { POOLPOLICY_RESERVE_AUTO = -1 };
 
 struct poolpolicy_size {
     int size, min, reserve;
     usec_t reserve_timeout; /* 0: the reserve is used by a pool that is stuck only */
-    bool stuck;             /* all of its servers wait for locks */
+    /* The number of its server connections of each kind. */
+    int stuck[STUCK_NR];
+    /* The connections of all pools to its node, and their limit; 0: none. */
+    int node_servers, node_max;
 };
 
 /* How many servers a pool may have while its longest waiting client has waited for so long. */

@@ -15,7 +15,7 @@ enum background_kind {
     BACKGROUND_PASSWORDS, /* auth.c: auth_query */
     BACKGROUND_CATALOG,   /* catalogs.c: functions and relations of one database */
     BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
-    BACKGROUND_LOCKS,     /* stuck.c: whether all connections of a pool wait for locks */
+    BACKGROUND_LOCKS,     /* stuck.c: which connections of a pool wait for locks */
     BACKGROUND_CODE,      /* code_checks.c: whether the code of one database has changed */
     BACKGROUND_HBA,       /* server_hba.c: the primary's pg_hba.conf */
     BACKGROUND_HBA_FILES, /* server_hba.c: the primary has not loaded its files as they are */

@@ -8,6 +8,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
+#include "proxy/core/poolpolicy.h"
 
 struct err;
 struct lease;
@@ -43,6 +44,9 @@ struct lease_ops {
      * And: others need it more. */
     usec_t (*spares)(const struct lease *l, usec_t now);
     void (*give_back)(struct lease *l);
+    /* What it does with its connection; and its request waits for a lock. Both may be NULL. */
+    struct poolpolicy_use (*use)(const struct lease *l);
+    void (*blocked)(struct lease *l);
     /* An administrator has ended its home (home.h). */
     void (*home_ended)(struct server *s);
     /* The connection is not there any more, nor will there be another one: its pool ends, or it was made for one lease. */

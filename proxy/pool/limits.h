@@ -15,6 +15,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
+#include "proxy/core/poolpolicy.h"
 
 struct limits;
 
@@ -28,8 +29,8 @@ struct limit {
     _Atomic uint64_t
         wanted; /* relaxed; bit w: worker w has clients that wait and no server; of a node: and no place */
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
-    _Atomic int64_t stuck_until, stuck_asked; /* relaxed; of a pool: stuck.h */
-    _Atomic int in_flight, places;            /* relaxed; of a node with max_in_flight (spread.h) */
+    _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool: stuck.h */
+    _Atomic int in_flight, places; /* relaxed; of a node with max_in_flight (spread.h) */
     /* Relaxed; of a node. What other processes leave to this one (shares.h); 0: all. */
     _Atomic int share;
     /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */

@@ -104,6 +104,9 @@ struct pool {
     uint32_t grants;
     /* Its part of the demand in the limit of its node. */
     int demand;
+    /* Its part of the counts in its limit, and when its node may next be asked (stuck.h). */
+    int stuck[STUCK_NR];
+    usec_t lock_check_at;
     int asked; /* other workers that have not answered whether they can spare a server */
     struct err last_error; /* of a login, until one succeeds */
 };

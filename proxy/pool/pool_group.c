@@ -10,6 +10,7 @@
 #include "password.h"
 #include "pool_private.h"
 #include "server.h"
+#include "stuck.h"
 #include "proxy/context/worker.h"
 
 enum { GROUPS_MAX = 10000 };
@@ -70,6 +71,7 @@ static void pool_discard(struct pool *p, const char *why)
     close_all(&p->idle, why);
     limit_unclaim(&p->claim);
     pool_set_demand(p, 0);
+    stuck_forget(p);
     if (p->group->welcome_at == p)
         p->group->welcome_at = NULL;
     list_remove(&p->group->w->pools, &p->all);

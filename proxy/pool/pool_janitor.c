@@ -206,8 +206,7 @@ void pool_groups_tick(struct worker *w, usec_t now)
     LIST_FOR_EACH (n, &w->pools) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
         expire_servers(p, now);
-        if (UNLIKELY(p->full == p->limit) && !list_empty(&p->waiters))
-            stuck_ask(p, now);
+        stuck_tick(p, now);
         pool_kick(p);
         pool_set_demand(p, count_demand(p, now));
         p->group->uses_sequences |=

@@ -8,7 +8,6 @@
 #include "lease.h"
 #include "pool_private.h"
 #include "server.h"
-#include "stuck.h"
 #include "proxy/context/worker.h"
 
 enum { BEST_OF = 64 };
@@ -61,11 +60,17 @@ usec_t pool_demand_since(const struct pool *p, usec_t now)
 struct poolpolicy_size pool_sizes(const struct pool *p)
 {
     const struct pool_conf *c = &p->group->conf;
-    return (struct poolpolicy_size){.size = (int)c->pool_size,
-                                    .min = (int)c->min_pool_size,
-                                    .reserve = (int)c->reserve_pool_size,
-                                    .reserve_timeout = c->reserve_pool_timeout,
-                                    .stuck = stuck_is(p->limit)};
+    const struct limit *node = p->limit->shared[LIMIT_NODE];
+    struct poolpolicy_size size = {.size = (int)c->pool_size,
+                                   .min = (int)c->min_pool_size,
+                                   .reserve = (int)c->reserve_pool_size,
+                                   .reserve_timeout = c->reserve_pool_timeout,
+                                   .node_servers = limit_servers(node),
+                                   .node_max =
+                                       atomic_load_explicit(&node->max, memory_order_relaxed)};
+    for (int kind = 0; kind < STUCK_NR; kind++)
+        size.stuck[kind] = atomic_load_explicit(&p->limit->stuck[kind], memory_order_relaxed);
+    return size;
 }
 
 const char *pool_waits_for(const struct pool *p)

@@ -134,6 +134,7 @@ struct server {
     usec_t cancel_at;            /* and what it still does is cancelled then; 0: that has ended */
     /* When the last cancel request for it was begun, with or without success. */
     usec_t cancel_sent_at;
+    struct poolpolicy_lock_wait lock_wait;
     usec_t connected_at, last_used, deadline;
     usec_t ready_at;            /* the login was over */
     uint32_t jitter;            /* its share of server_lifetime's spread */

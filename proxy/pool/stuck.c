@@ -1,145 +1,204 @@
 #include "stuck.h"
 
-#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/loop.h"
 #include "replication/base/str.h"
 #include "replication/service/query.h"
 #include "failed_checks.h"
+#include "lease.h"
 #include "pool.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 
-enum {
-    /* Of a larger pool, only as many connections as fit are looked at. */
-    PIDS_ROOM = 16 * 1024,
-    PID_TEXT_MAX = 12,
-    ASK_EVERY = 1000 * USEC_PER_MS,
-    HOLDS_FOR = 2 * ASK_EVERY + 500 * USEC_PER_MS /* until the next answer, and for logins */
-};
+enum { BACKENDS_MAX = 1024, PID_TEXT_MAX = 12 };
 
-/* Nothing has moved for half a second; who runs something waits for a lock, and somebody does. A session that holds the lock
- * is idle, or idle in its transaction. */
-static const char stuck_sql[] =
-    "SELECT pg_catalog.bool_and(state_change < pg_catalog.clock_timestamp() - interval '0.5 s'"
-    " AND (state <> 'active' OR wait_event_type = 'Lock'))"
-    " AND pg_catalog.bool_or(state = 'active' AND wait_event_type = 'Lock')"
-    " FROM pg_catalog.pg_stat_activity"
-    " WHERE pid = ANY ($1::pg_catalog.int4[])";
+static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
+static const usec_t ASK_EVERY = 150 * USEC_PER_MS;
+static const usec_t TIMEOUT = USEC_PER_SEC;
 
-struct question {
+/* One row for each pid, in order: its blockers, or NULL. The function needs no privilege. */
+static const char blockers_sql[] =
+    "SELECT (SELECT pg_catalog.sum(b) FROM pg_catalog.unnest(pg_catalog.pg_blocking_pids(pid)) b)"
+    " FROM pg_catalog.unnest($1::pg_catalog.int4[]) WITH ORDINALITY p(pid, n) ORDER BY n";
+
+/* The check travels from a worker to the manager and back. */
+struct lock_check {
     struct loop_msg msg;
-    struct proxy *proxy;
-    struct limit *pool; /* a reference */
+    struct worker *w;
+    /* A reference. It finds the pool again, which may have ended meanwhile. */
+    struct limit *limit;
     int cluster;
-    char dbname[CONF_NAME_MAX], user[CONF_NAME_MAX];
-    /* The question visits every worker, which adds its connections of the pool to this array literal. */
-    int worker;
-    size_t pids_len;
-    char pids[PIDS_ROOM];
+    /* The name is empty for the primary. */
+    char replica[TOPO_NAME_MAX];
+    usec_t began;
+    int n;
+    struct backend {
+        uint32_t pid;
+        /* As in struct poolpolicy_lock_wait. */
+        uint64_t blockers;
+    } backends[];
 };
 
-bool stuck_is(const struct limit *pool)
+static struct poolpolicy_use use_of(const struct server *s)
 {
-    const int64_t until = atomic_load_explicit(&pool->stuck_until, memory_order_relaxed);
-    return UNLIKELY(until > 0) && worker_now() < until;
+    const bool known = s->state == SERVER_LINKED && s->lease->ops->use;
+    return known ? s->lease->ops->use(s->lease) : (struct poolpolicy_use){0};
 }
 
-static void question_free(struct question *q)
+/* -- asking the node --------------------------------------------------------------------------- */
+
+static void check_free(struct lock_check *k)
 {
-    limit_unref(q->pool);
-    free(q);
+    limit_unref(k->limit);
+    free(k);
 }
 
-static void on_answer(void *arg, const struct query_result *r, const struct err *e)
+static void record_blockers(struct pool *p, const struct backend *b, usec_t began)
 {
-    struct question *q = arg;
-    const char *stuck = e->code == 0 && query_n_rows(r) == 1 ? query_text(r, 0, 0) : NULL;
-    const usec_t now = worker_now();
-    failed_checks_record(
-        q->proxy, (struct background_check){.kind = BACKGROUND_LOCKS, .cluster = q->cluster}, e);
-    if (stuck && stuck[0] == 't') {
-        if (!stuck_is(q->pool))
-            LOG_AT(LOG_INFO, "pool.stuck", LOG_KV({"database", q->dbname}, {"user", q->user}),
-                   "all server connections wait for locks: the pool uses its reserve");
-        atomic_store_explicit(&q->pool->stuck_until, now + HOLDS_FOR, memory_order_relaxed);
+    LIST_FOR_EACH (n, &p->busy) {
+        struct server *s = LIST_ENTRY(n, struct server, node);
+        if (s->pid != b->pid)
+            continue;
+        const struct poolpolicy_use use = use_of(s);
+        if (use.kind != USE_RUNNING || use.since >= began)
+            return;
+        poolpolicy_note_blockers(&s->lock_wait, use, b->blockers, began);
+        if (b->blockers)
+            s->lease->ops->blocked(s->lease);
+        return;
     }
-    question_free(q);
 }
 
-static void on_question(struct loop_msg *m, struct loop *on)
+static void on_checked(struct loop_msg *m, struct loop *on)
 {
-    struct question *q = CONTAINER_OF(m, struct question, msg);
+    struct lock_check *k = CONTAINER_OF(m, struct lock_check, msg);
+    BUG_ON(on->data != k->w);
+    LIST_FOR_EACH (n, &k->w->pools) {
+        struct pool *p = LIST_ENTRY(n, struct pool, all);
+        if (p->limit != k->limit)
+            continue;
+        p->lock_check_at = worker_now() + ASK_EVERY;
+        for (int i = 0; i < k->n; i++)
+            record_blockers(p, &k->backends[i], k->began);
+    }
+    check_free(k);
+}
+
+static void on_blockers(void *arg, const struct query_result *r, const struct err *e)
+{
+    struct lock_check *k = arg;
+    if (!k->replica[0])
+        failed_checks_record(
+            k->w->proxy, (struct background_check){.kind = BACKGROUND_LOCKS, .cluster = k->cluster},
+            e);
+    if (!r || query_n_rows(r) != k->n) {
+        check_free(k);
+        return;
+    }
+    for (int i = 0; i < k->n; i++) {
+        const char *blockers = query_text(r, i, 0);
+        k->backends[i].blockers = blockers ? slice_hash(slice_of(blockers)) | 1 : 0;
+    }
+    k->msg.run = on_checked;
+    if (!loop_post(&k->w->loop, &k->msg))
+        check_free(k);
+}
+
+static void on_check(struct loop_msg *m, struct loop *on)
+{
+    struct lock_check *k = CONTAINER_OF(m, struct lock_check, msg);
+    char pids[(BACKENDS_MAX + 1) * PID_TEXT_MAX];
+    struct strbuf s;
     struct err e = {0};
     (void)on;
-    (void)str_copy(q->pids + q->pids_len, sizeof(q->pids) - q->pids_len, "}");
-    const struct query_spec spec = {.cluster = q->cluster,
-                                    .sql = stuck_sql,
-                                    .params = {q->pids},
+    strbuf_init(&s, pids, sizeof(pids));
+    for (int i = 0; i < k->n; i++)
+        strbuf_addf(&s, "%c%d", i ? ',' : '{', (int)k->backends[i].pid);
+    strbuf_addc(&s, '}');
+    const struct query_spec spec = {.cluster = k->cluster,
+                                    .node = k->replica[0] ? k->replica : NULL,
+                                    .sql = blockers_sql,
+                                    .params = {pids},
                                     .n_params = 1,
-                                    .timeout = USEC_PER_SEC};
-    if (manager_query(q->proxy->manager, &spec, on_answer, q, &e) < 0)
-        on_answer(q, NULL, &e);
+                                    .timeout = TIMEOUT};
+    if (manager_query(k->w->proxy->manager, &spec, on_blockers, k, &e) < 0)
+        on_blockers(k, NULL, &e);
 }
 
-static void add_pids(struct question *q, const struct list *servers)
+static bool is_slow(struct poolpolicy_use use, usec_t now)
 {
-    LIST_FOR_EACH (n, servers) {
-        const size_t room = sizeof(q->pids) - q->pids_len;
-        if (room < PID_TEXT_MAX + sizeof("}"))
-            return;
-        q->pids_len +=
-            (size_t)snprintf(q->pids + q->pids_len, room, "%s%d", q->pids_len > 1 ? "," : "",
-                             (int)LIST_ENTRY(n, struct server, node)->pid);
-    }
+    return use.kind == USE_RUNNING && now - use.since >= SLOW_AFTER;
 }
 
-static void on_worker(struct loop_msg *m, struct loop *on)
+static bool lacks_connections(const struct pool *p)
 {
-    struct question *q = CONTAINER_OF(m, struct question, msg);
-    const struct worker *w = on->data;
-    LIST_FOR_EACH (n, &w->pools) {
-        const struct pool *p = LIST_ENTRY(n, struct pool, all);
-        if (p->limit != q->pool)
-            continue;
-        add_pids(q, &p->busy);
-        add_pids(q, &p->idle);
-    }
-    const bool last = ++q->worker == q->proxy->n_workers;
-    if (last)
-        q->msg.run = on_question;
-    if (!loop_post(last ? &q->proxy->loop : &q->proxy->workers[q->worker]->loop, &q->msg))
-        question_free(q);
+    return limit_servers(p->limit) > p->group->conf.pool_size ||
+           (p->full == p->limit && !list_empty(&p->waiters)) ||
+           atomic_load_explicit(&p->limit->wanted, memory_order_relaxed) != 0;
 }
 
-/* One worker asks for all. */
-static bool is_due(struct limit *pool, usec_t now)
+static void check_locks(struct pool *p, int room, usec_t now)
 {
-    int64_t last = atomic_load_explicit(&pool->stuck_asked, memory_order_relaxed);
-    return now - last >= ASK_EVERY &&
-           atomic_compare_exchange_strong_explicit(&pool->stuck_asked, &last, now,
-                                                   memory_order_relaxed, memory_order_relaxed);
-}
-
-void stuck_ask(const struct pool *p, usec_t now)
-{
-    const struct pool_group *g = p->group;
-    const struct topology *t = worker_topo(g->w, g->cluster);
-    if (!t || t->writer != p->node ||
-        !is_due(p->limit, now)) /* a replica has few locks to wait for */
+    struct worker *w = p->group->w;
+    const struct topology *t = worker_topo(w, p->group->cluster);
+    if (!t || p->node >= t->n_nodes || (p->node == t->writer && !lacks_connections(p)))
         return;
-    struct question *q = calloc(1, sizeof(*q));
-    if (!q)
+    struct lock_check *k = calloc(1, sizeof(*k) + (size_t)room * sizeof(k->backends[0]));
+    if (!k)
         return;
-    q->msg.run = on_worker;
-    q->pids[q->pids_len++] = '{';
-    q->proxy = g->w->proxy;
-    q->pool = limit_ref(p->limit);
-    q->cluster = g->cluster;
-    (void)str_copy(q->dbname, sizeof(q->dbname), g->dbname);
-    (void)str_copy(q->user, sizeof(q->user), g->user);
-    if (!loop_post(&q->proxy->workers[0]->loop, &q->msg))
-        question_free(q);
+    k->msg.run = on_check;
+    k->w = w;
+    k->limit = limit_ref(p->limit);
+    k->cluster = p->group->cluster;
+    k->began = now;
+    if (p->node != t->writer)
+        (void)str_copy(k->replica, sizeof(k->replica), p->name);
+    LIST_FOR_EACH (n, &p->busy) {
+        const struct server *s = LIST_ENTRY(n, struct server, node);
+        if (k->n < room && is_slow(use_of(s), now))
+            k->backends[k->n++].pid = s->pid;
+    }
+    p->lock_check_at = now + TIMEOUT;
+    if (!loop_post(&w->proxy->loop, &k->msg))
+        check_free(k);
+}
+
+/* -- counting ---------------------------------------------------------------------------------- */
+
+/* Replaces the pool's part of one count. Returns true if the count has risen from zero. */
+static bool set_count(struct pool *p, enum poolpolicy_stuck kind, int count)
+{
+    const int change = count - p->stuck[kind];
+    p->stuck[kind] = count;
+    return change != 0 &&
+           atomic_fetch_add_explicit(&p->limit->stuck[kind], change, memory_order_relaxed) == 0;
+}
+
+void stuck_tick(struct pool *p, usec_t now)
+{
+    int counts[STUCK_NR] = {0}, slow = 0;
+    LIST_FOR_EACH (n, &p->busy) {
+        const struct server *s = LIST_ENTRY(n, struct server, node);
+        const struct poolpolicy_use use = use_of(s);
+        counts[poolpolicy_stuck(use, &s->lock_wait, now)]++;
+        slow += is_slow(use, now);
+    }
+    (void)set_count(p, STUCK_READER, counts[STUCK_READER]);
+    (void)set_count(p, STUCK_HOLDER, counts[STUCK_HOLDER]);
+    if (set_count(p, STUCK_WAITER, counts[STUCK_WAITER]) && lacks_connections(p))
+        LOG_AT(LOG_INFO, "pool.stuck",
+               LOG_KV({"database", p->group->dbname}, {"user", p->group->user}),
+               "server connections to node %s wait for locks: the pool uses its reserve", p->name);
+    if (slow > 0 && now >= p->lock_check_at)
+        check_locks(p, slow < BACKENDS_MAX ? slow : BACKENDS_MAX, now);
+}
+
+void stuck_forget(struct pool *p)
+{
+    for (int kind = 0; kind < STUCK_NR; kind++)
+        (void)set_count(p, (enum poolpolicy_stuck)kind, 0);
 }

@@ -1,22 +1,20 @@
-/* Pools that cannot move by themselves: every server connection waits for a lock, and who could release it waits for a
- * connection. Migration tools do this: all instances of an application start at once and ask for one advisory lock. Such a
- * pool may use its reserve at once.
+/* Server connections that are in use but give their node no work. They do not count against
+ * pool_size (core/poolpolicy.h), so they cannot starve the other clients of their pool.
  *
- * A worker asks while clients wait at pool_size; the manager looks at the pool's own backends on the primary, at most once a second for each pool. */
+ * A transaction that has only read and is idle is known to the worker. A wait for a lock is known
+ * only to the node, so the manager asks it about slow requests: those of a full pool, and those on
+ * a replica, where the lease may prefer another node. Worker's thread. */
 #ifndef TANIST_POOL_STUCK_H
 #define TANIST_POOL_STUCK_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
-struct limit;
 struct pool;
 
-/* Worker's thread: clients wait there because the pool is full. */
-void stuck_ask(const struct pool *p, usec_t now);
+/* Counts the pool's stuck connections into its limit, and asks its node if that is due. */
+void stuck_tick(struct pool *p, usec_t now);
 
-/* Any thread: did all of its connections wait for locks a moment ago? */
-bool stuck_is(const struct limit *pool);
+/* Takes the counts of a pool that ends out of its limit. */
+void stuck_forget(struct pool *p);
 
 #endif

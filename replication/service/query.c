@@ -45,6 +45,8 @@ struct line {
     int cluster;
     bool has_dbname, on_replica;
     char dbname[DBNAME_MAX];
+    /* query_spec.node, or empty. */
+    char only[TOPO_NAME_MAX];
     char node[TOPO_NAME_MAX]; /* connected to */
     struct pgconn *conn;
     usec_t connected_at;
@@ -198,6 +200,10 @@ static int line_node(const struct line *l)
 {
     const struct topology *t = &l->service->m->clusters[l->cluster]->topo;
     const bool crowded = clock_now(l->service->m->clock) < l->crowded_until;
+    if (l->only[0]) {
+        const int node = topology_find(t, l->only);
+        return node >= 0 && t->nodes[node].unreadable != READ_DOWN ? node : -1;
+    }
     /* A writer that only we lost (a replica vetoes) still serves: who knows it from a replica goes on. */
     if (t->writer < 0 ||
         (!l->on_replica && (crowded || t->nodes[t->writer].unreadable == READ_DOWN)))
@@ -259,7 +265,7 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
         l->crowded_until = clock_now(l->service->m->clock) + CROWDED;
     /* A database or a login that the server refuses will not come by waiting; who wants a replica has another choice. */
     const bool final = fail == PGCONN_AUTH || strcmp(e->sqlstate, "3D000") == 0 ||
-                       strcmp(e->sqlstate, "42501") == 0 || l->on_replica;
+                       strcmp(e->sqlstate, "42501") == 0 || l->on_replica || l->only[0];
     while (final && !list_empty(&l->waiting)) {
         struct request *q = request_pop(&l->waiting);
         request_end(l, q, NULL, &l->last_error);
@@ -424,7 +430,8 @@ static struct line *line_find(struct query_service *s, const struct query_spec *
         struct line *l = LIST_ENTRY(n, struct line, link);
         const bool same_db =
             spec->dbname ? l->has_dbname && strcmp(l->dbname, spec->dbname) == 0 : !l->has_dbname;
-        if (l->cluster == spec->cluster && l->on_replica == (spec->replica_at != 0) && same_db)
+        if (l->cluster == spec->cluster && l->on_replica == (spec->replica_at != 0) && same_db &&
+            strcmp(l->only, spec->node ? spec->node : "") == 0)
             return l;
     }
     return NULL;
@@ -447,6 +454,7 @@ static struct line *line_new(struct query_service *s, const struct query_spec *s
     l->has_dbname = spec->dbname != NULL;
     l->used_at = clock_now(s->m->clock);
     str_copy(l->dbname, sizeof(l->dbname), spec->dbname ? spec->dbname : "");
+    str_copy(l->only, sizeof(l->only), spec->node ? spec->node : "");
     list_init(&l->waiting);
     list_push_back(&s->lines, &l->link);
     return l;

@@ -28,6 +28,8 @@ struct query_spec {
     /* A replica that has replayed this position, or the primary if none is ready within a second. 0: the primary if there is one,
      * else any readable node. */
     lsn_t replica_at;
+    /* The name of the only node that may answer; NULL: as replica_at says. */
+    const char *node;
     usec_t timeout;
     /* The connection to dbname stays open for so long from now, for the next query. Meanwhile it
      * blocks a DROP DATABASE that bypasses tanist. 0: it ends with the answer. */

@@ -1,5 +1,4 @@
-# Instances of an application that start at once and wait for one lock, as migration tools do: who has it must get on, although the
-# others hold every server connection of the pool.
+# Server connections that wait for a lock, or are idle in a transaction that has only read, do not starve their pool.
 use strict;
 use warnings;
 use FindBin;
@@ -12,7 +11,7 @@ use IO::Select;
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
-$c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+$c->sql('pg1', 'CREATE TABLE t (a int); CREATE TABLE hot AS SELECT 0 AS a; GRANT ALL ON t, hot TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { 'pool *' => { pool_mode => 'transaction', pool_size => 4, query_wait_timeout => '60s' } });
 $t->start;
 
@@ -60,6 +59,44 @@ send_query($_, 'SELECT pg_sleep(2.5)') for @busy;
 $_->result for @busy;
 my ($d) = grep { $_->{name} eq 'app' } $t->console('SHOW DATABASES');
 cmp_ok($c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'"), '<=', 4, 'clients that wait for work are no reason to grow');
+
+sub connections { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") }
+
+subtest 'reading transactions that are left open' => sub {
+    my @readers = map { $t->wire } 1 .. 13;
+    for my $w (@readers) {
+        $w->value($_) for 'BEGIN', q(SELECT set_config('my.tenant', '1', true)), 'TABLE hot';
+    }
+    is($busy[0]->query('INSERT INTO t VALUES (2)')->{error}, undef, 'a write works beside three times pool_size of them');
+    $_->value('COMMIT') for @readers;
+    eventually_ok(sub { connections() <= 4 }, 'the pool shrinks when they end');
+};
+
+subtest 'a long queue for one table' => sub {
+    my ($holder, @waiters) = map { $t->wire } 1 .. 13;
+    $holder->value('BEGIN; LOCK hot');
+    send_query($_, 'TABLE hot') for @waiters;
+    eventually_ok(sub { $busy[0]->value('INSERT INTO t VALUES (3)'); locked() == 12 }, 'another table is written while all of them wait');
+    $holder->value('COMMIT');
+    $_->result for @waiters;
+    eventually_ok(sub { connections() <= 4 }, 'the pool shrinks');
+};
+
+subtest 'a queue that moves' => sub {
+    my @writers = map { $t->wire } 1 .. 30;
+    send_query($_, 'BEGIN; UPDATE hot SET a = a + 1 RETURNING pg_backend_pid(), pg_sleep(0.05); COMMIT') for @writers;
+    my %backends = map { $_->result->{rows}[0][0] => 1 } @writers;
+    cmp_ok(scalar keys %backends, '<=', 4, 'a hot row does not inflate the pool');
+};
+
+for my $limit ([ 'pool *', reserve_pool_size => 1 ], [ 'tanist', max_db_connections => 5 ]) {
+    my ($section, $name, $value) = @$limit;
+    $t->set($section, $name => $value)->set('pool *', query_wait_timeout => '3s')->reload;
+    $_->value('BEGIN; TABLE hot') for @busy[ 0 .. 4 ];
+    is($busy[5]->query('TABLE hot')->{error}{C}, '53300', "$name bounds the growth");
+    $_->value('COMMIT') for @busy[ 0 .. 4 ];
+    $t->set($section, $name => undef);
+}
 
 $t->stop;
 done_testing();

@@ -8,8 +8,35 @@
 #include "proxy/core/poolpolicy.h"
 #include "replication/base/attrs.h"
 
-#define SEC USEC_PER_SEC
-#define MS  USEC_PER_MS
+#define SEC     USEC_PER_SEC
+#define MS      USEC_PER_MS
+
+#define AUTO_20 .size = 20, .reserve = POOLPOLICY_RESERVE_AUTO
+
+static void test_stuck(void **state)
+{
+    (void)state;
+    const struct poolpolicy_use reader = {USE_IDLE_READER, SEC}, idle = {USE_IDLE, SEC};
+    const struct poolpolicy_use first = {USE_RUNNING, SEC}, next = {USE_RUNNING, 5 * SEC};
+    struct poolpolicy_lock_wait w = {0};
+    assert_int_equal(poolpolicy_stuck(reader, &w, SEC + 100 * MS), STUCK_NOT);
+    assert_int_equal(poolpolicy_stuck(reader, &w, 2 * SEC), STUCK_READER);
+    assert_int_equal(poolpolicy_stuck(idle, &w, 2 * SEC), STUCK_HOLDER);
+    assert_int_equal(poolpolicy_stuck(first, &w, 2 * SEC), STUCK_NOT);
+
+    /* The queue moves, and then stands still. */
+    poolpolicy_note_blockers(&w, first, 7, 2 * SEC);
+    poolpolicy_note_blockers(&w, first, 9, 3 * SEC);
+    assert_int_equal(poolpolicy_stuck(first, &w, 4 * SEC), STUCK_NOT);
+    poolpolicy_note_blockers(&w, first, 9, 4 * SEC);
+    assert_int_equal(poolpolicy_stuck(first, &w, 4 * SEC), STUCK_WAITER);
+
+    /* The finding expires, and says nothing about the next request. */
+    assert_int_equal(poolpolicy_stuck(first, &w, 60 * SEC), STUCK_NOT);
+    assert_int_equal(poolpolicy_stuck(next, &w, 5 * SEC), STUCK_NOT);
+    poolpolicy_note_blockers(&w, next, 9, 6 * SEC);
+    assert_int_equal(poolpolicy_stuck(next, &w, 6 * SEC), STUCK_NOT);
+}
 
 static void test_capacity(void **state)
 {
@@ -25,9 +52,14 @@ static void test_capacity(void **state)
         {{.size = 20, .reserve = 5, .reserve_timeout = 5 * SEC}, 5 * SEC - 1, 20, 0},
         {{.size = 20, .reserve = 5, .reserve_timeout = 5 * SEC}, 5 * SEC, 25, 0},
         {{.size = 20, .reserve = 5, .reserve_timeout = 0}, 100 * SEC, 20, 0}, /* 0 disables it */
-        {{.size = 20, .reserve = 5, .stuck = true}, 0, 25, 0},
-        {{.size = 20, .reserve = 0, .stuck = true}, 0, 20, 0},
-        {{.size = 20, .reserve = POOLPOLICY_RESERVE_AUTO, .stuck = true}, 0, 40, 0},
+        {{.size = 20, .reserve = 5, .stuck[STUCK_WAITER] = 20}, 0, 25, 0},
+        {{.size = 20, .reserve = 5, .stuck[STUCK_READER] = 2}, 0, 22, 0},
+        {{.size = 20, .reserve = 0, .stuck[STUCK_WAITER] = 20}, 0, 20, 0},
+        {{AUTO_20, .stuck[STUCK_READER] = 60, .node_servers = 99, .node_max = 100}, 0, 80, 0},
+        {{AUTO_20, .stuck[STUCK_WAITER] = 60, .node_servers = 89, .node_max = 100}, 0, 80, 0},
+        {{AUTO_20, .stuck[STUCK_WAITER] = 60, .node_servers = 90, .node_max = 100}, 0, 40, 0},
+        {{AUTO_20, .stuck[STUCK_HOLDER] = 20}, 0, 20, 0},
+        {{AUTO_20, .stuck = {[STUCK_HOLDER] = 19, [STUCK_WAITER] = 1}}, 0, 40, 0},
         {{.size = 20, .reserve = POOLPOLICY_RESERVE_AUTO, .reserve_timeout = 1}, 9 * SEC, 20, 0},
         {{.size = 20, .min = 7}, 0, 20, 7},
         {{.size = 5, .min = 7}, 0, 5, 5},
@@ -291,10 +323,11 @@ static void test_clean(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_capacity),    cmocka_unit_test(test_node_budget),
-        cmocka_unit_test(test_lifetime),    cmocka_unit_test(test_server),
-        cmocka_unit_test(test_yields),      cmocka_unit_test(test_yields_settle),
-        cmocka_unit_test(test_client_over), cmocka_unit_test(test_clean),
+        cmocka_unit_test(test_stuck),         cmocka_unit_test(test_capacity),
+        cmocka_unit_test(test_node_budget),   cmocka_unit_test(test_lifetime),
+        cmocka_unit_test(test_server),        cmocka_unit_test(test_yields),
+        cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_client_over),
+        cmocka_unit_test(test_clean),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,6 +56,10 @@ static void settle_batch(struct client *c, uint8_t status)
     if (UNLIKELY(c->batch->ruled))
         client_rules_done(c);
     c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
+    /* set_config() is a volatile function too. */
+    c->tx_has_written = status != TX_IDLE &&
+                        (c->tx_has_written || (c->batch->each & CLASS_WRITE) ||
+                         ((c->batch->each & CLASS_UNKNOWN) && !(c->batch->facts & FACT_BY_VALUE)));
     c->tx_implicit =
         status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
         (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);

@@ -147,6 +147,8 @@ struct client {
     bool tx_implicit;
     /* A statement of it may have shown or made a commit. */
     bool tx_saw_data;
+    /* It has run more than reads and settings. */
+    bool tx_has_written;
     bool on_replica;
     bool tx_session;   /* it may have changed settings */
     uint8_t tx_commit; /* enum classify_commit; only while worker->weak */

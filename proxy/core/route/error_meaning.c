@@ -30,6 +30,7 @@ static const struct {
     {"0A000", "RevalidateCachedQuery", MEANS_TRY_PRIMARY},
     {"3F000", NULL, MEANS_TRY_PRIMARY},
     {"42", NULL, MEANS_TRY_PRIMARY},
+    {"55P03", NULL, MEANS_TRY_PRIMARY},
 
     {"0A000", NULL, WRITES},
     {"25006", NULL, WRITES},

@@ -1,0 +1,36 @@
+#include "stalls.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/route_options.h"
+#include "retry.h"
+
+struct poolpolicy_use stalls_use(const struct lease *l)
+{
+    const struct client *c = client_of(l);
+    BUG_ON(!c->session.server);
+    if (c->state != CLIENT_READY)
+        return (struct poolpolicy_use){0};
+    if (c->batch->started)
+        return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
+    if (c->phase != PHASE_IDLE)
+        return (struct poolpolicy_use){0};
+    const bool reader = c->session.tx != TX_IDLE && !c->tx_has_written &&
+                        c->session.pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION;
+    return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->ready_at};
+}
+
+void stalls_on_blocked(struct lease *l)
+{
+    struct client *c = client_of(l);
+    const struct batch *b = c->batch;
+    BUG_ON(!c->session.server);
+    if (!c->on_replica || client_route_mode(c) == ROUTE_REPLICA || c->phase != PHASE_SENT)
+        return;
+    if (b->read && !b->retry && b->sent == BATCH_WHOLE && b->error == BATCH_FINE && !b->delivered &&
+        !b->cancel_sent && client_request(c)->retained.n > 0)
+        client_retry(c);
+}
