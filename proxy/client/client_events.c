@@ -107,7 +107,9 @@ static void granted(struct lease *l, struct server *s)
 {
     struct client *c = client_of(l);
     BUG_ON(c->session.server != s);
-    l->asked_at = 0;
+    /* A request may have to give the connection back, so its clock runs until it is sent. */
+    if (c->state != CLIENT_READY)
+        lease_stop_clock(l);
     if (UNLIKELY(c->phase == PHASE_DOUBT))
         client_doubt_on_server(c);
     else if (c->state == CLIENT_READY)

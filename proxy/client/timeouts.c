@@ -20,6 +20,7 @@
 #include "proxy/client/request/idle_move.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/rule_limits.h"
+#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/recovery/termination.h"
@@ -30,6 +31,24 @@ enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 static bool waits_for_room(const struct client *c)
 {
     return c->session.lease.in && c->session.lease.in == &c->w->spread[c->group->cluster].room;
+}
+
+/* Returns when a request that no node may serve is given up; 0: never. Each new snapshot routes a
+ * held read again, and it may then wait for a sample before it is held again. */
+static usec_t hold_deadline(const struct client *c)
+{
+    const struct lease *l = &c->session.lease;
+    const struct worker *w = c->w;
+    const int cluster = c->group->cluster;
+    if (LIKELY(!l->held_at) || (l->in != &w->held[cluster] &&
+                                (l->in != &w->fresh[cluster] || c->wait.kind != AWAITS_FRESH)))
+        return 0;
+    if (c->wait.hold_reason != RR_NO_REPLICA ||
+        (client_route_mode(c) == ROUTE_REPLICA &&
+         w->conf->routing.when_no_replica != NO_REPLICA_WAIT))
+        return l->held_at + w->conf->repl.failover.client_hold;
+    const usec_t timeout = c->group->conf.query_wait_timeout;
+    return timeout ? l->held_at + timeout : 0;
 }
 
 static enum poolpolicy_over judge(const struct client *c, usec_t now)
@@ -45,14 +64,16 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
     const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
     const bool capped = c->rules && client_rules_wait(c);
+    const bool queued = c->session.lease.at != NULL || waits_for_room(c);
     const struct poolpolicy_client v = {
-        .waiting = c->session.lease.at != NULL || waits_for_room(c),
+        .waiting = queued,
         .held = c->session.lease.in != NULL || capped,
         .notified = c->wait.notified || capped,
         .running = running,
         .commits = client_xid_commits(c),
         .in_transaction = c->session.tx != TX_IDLE,
-        .waited_since = c->session.lease.asked_at,
+        .waited_since = queued ? c->session.lease.asked_at : lease_waits_since(&c->session.lease),
+        .held_until = hold_deadline(c),
         .query_since = c->batch->started,
         .transaction_since = c->tx_since ? c->tx_since
                              : running   ? c->batch->started
@@ -99,6 +120,15 @@ static void on_wait_over(struct client *c)
         client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, text, advice);
     else
         client_error(c, ERRRESP_TOO_MANY_CONNECTIONS, text, advice);
+}
+
+static void on_hold_over(struct client *c)
+{
+    client_wait_end(c);
+    client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                 c->batch->read ? "no node may serve this read now" : "there is no primary now",
+                 "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on "
+                 "the console.");
 }
 
 static void notify(struct client *c)
@@ -166,39 +196,13 @@ static void send_unfinished(struct client *c)
         client_wake(c);
 }
 
-static void look(struct client *c, usec_t now)
+static void enforce_limits(struct client *c, usec_t now)
 {
-    /* A woken client is between two states. The next tick sees where it has got to. */
-    if (UNLIKELY(client_woken(c)))
-        return;
-    if (UNLIKELY(c->hangup.at))
-        hangup_tick(c, now);
-    if (c->state == CLIENT_CLOSED)
-        return;
-    if (UNLIKELY(c->doubt != NULL)) {
-        client_doubt_tick(c, now);
-        return;
-    }
-    if (UNLIKELY(c->termination.event.at)) {
-        termination_tick(c, now);
-        return;
-    }
-    if (c->state < CLIENT_READY && c->deadline && now > c->deadline) {
-        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "login took longer than client_login_timeout",
-                     NULL);
-        return;
-    }
-    if (UNLIKELY(c->state == CLIENT_AUTH) && failure_delay_holds(c)) {
-        client_startup_resume(c);
-        return;
-    }
-    if (!c->group || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ||
-        (c->state < CLIENT_READY && !c->session.lease.at))
-        return;
-    if (UNLIKELY(c->rules != NULL) && client_rules_tick(c, now))
-        return;
     const enum poolpolicy_over over = judge(c, now);
     switch (over) {
+    case POOLPOLICY_OVER_HOLD:
+        on_hold_over(c);
+        return;
     case POOLPOLICY_OVER_WAIT:
         on_wait_over(c);
         return;
@@ -237,6 +241,40 @@ static void look(struct client *c, usec_t now)
             idle_move_tick(c);
         return;
     }
+}
+
+static void look(struct client *c, usec_t now)
+{
+    /* A woken client is between two states. The next tick sees where it has got to. */
+    if (UNLIKELY(client_woken(c)))
+        return;
+    if (UNLIKELY(c->hangup.at))
+        hangup_tick(c, now);
+    if (c->state == CLIENT_CLOSED)
+        return;
+    if (UNLIKELY(c->doubt != NULL)) {
+        client_doubt_tick(c, now);
+        return;
+    }
+    if (UNLIKELY(c->termination.event.at)) {
+        termination_tick(c, now);
+        return;
+    }
+    if (c->state < CLIENT_READY && c->deadline && now > c->deadline) {
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "login took longer than client_login_timeout",
+                     NULL);
+        return;
+    }
+    if (UNLIKELY(c->state == CLIENT_AUTH) && failure_delay_holds(c)) {
+        client_startup_resume(c);
+        return;
+    }
+    if (!c->group || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ||
+        (c->state < CLIENT_READY && !c->session.lease.at))
+        return;
+    if (UNLIKELY(c->rules != NULL) && client_rules_tick(c, now))
+        return;
+    enforce_limits(c, now);
 }
 
 /* By slot, not by the list: closing one client may close any other. Their number is a power of two. */

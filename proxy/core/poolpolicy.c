@@ -115,6 +115,8 @@ enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
 {
     if (c->waiting && over(t->query_wait, c->waited_since, now))
         return POOLPOLICY_OVER_WAIT;
+    if (c->held_until && now >= c->held_until)
+        return POOLPOLICY_OVER_HOLD;
     /* Within a transaction a request may wait too, if its server was lost; the transaction's own time goes on. */
     if (c->transaction_since && !c->commits && over(t->transaction, c->transaction_since, now))
         return POOLPOLICY_OVER_TRANSACTION;

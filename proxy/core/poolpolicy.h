@@ -108,6 +108,7 @@ bool poolpolicy_yields(const struct poolpolicy_claim *c);
 enum poolpolicy_over {
     POOLPOLICY_OVER_NONE = 0,
     POOLPOLICY_OVER_WAIT,             /* query_wait_timeout */
+    POOLPOLICY_OVER_HOLD,             /* held_until */
     POOLPOLICY_OVER_NOTIFY,           /* query_wait_notify */
     POOLPOLICY_OVER_TRANSACTION,      /* transaction_timeout */
     POOLPOLICY_OVER_IDLE_TRANSACTION, /* idle_transaction_timeout */
@@ -134,6 +135,7 @@ struct poolpolicy_client {
     bool commits;  /* so far has it got: whoever ended it now could not tell how it ended */
     bool in_transaction;
     usec_t waited_since;      /* when waiting or held */
+    usec_t held_until;        /* 0: no hold ends */
     usec_t query_since;       /* when running */
     usec_t transaction_since; /* 0: it is in none */
     usec_t canceled_at;       /* 0: not by us */

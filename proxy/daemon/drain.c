@@ -121,7 +121,7 @@ static void release_held(struct worker *w, int cluster)
         const bool notified = c->wait.notified;
         client_wait_end(c);
         /* query_wait_timeout begins with the queue of a pool. */
-        lease_stop_clock(&c->session.lease);
+        lease_stop_queue_clock(&c->session.lease);
         client_process(c);
         if (c->session.lease.in != l)
             continue;

@@ -117,28 +117,6 @@ static void on_mail(struct loop *l, int slot, void *item)
 
 /* -- janitor ---------------------------------------------------------------------------------------------------------- */
 
-static void expire_held(struct worker *w, int cluster, usec_t now)
-{
-    const usec_t hold = w->conf->repl.failover.client_hold;
-    while (!list_empty(&w->held[cluster])) {
-        struct client *c =
-            LIST_ENTRY(list_first(&w->held[cluster]), struct client, session.lease.node);
-        if (now - c->session.lease.since < hold)
-            return;
-        client_wait_end(c);
-        if (c->doubt) {
-            client_doubt_step(c);
-            if (c->session.lease.in)
-                return; /* its own time is not over */
-            continue;
-        }
-        client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
-                     c->batch->read ? "no node may serve this read now" : "there is no primary now",
-                     "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on "
-                     "the console.");
-    }
-}
-
 static void on_janitor(uv_timer_t *t)
 {
     struct worker *w = t->data;
@@ -146,7 +124,6 @@ static void on_janitor(uv_timer_t *t)
     pool_groups_tick(w, now);
     verdicts_tick(w, now);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
-        expire_held(w, i, now);
         drain_check(w, i, now);
         permit_tick(w, i, now);
     }

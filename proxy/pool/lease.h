@@ -67,15 +67,27 @@ struct lease {
     struct server *home; /* home.h; NULL: none */
     struct server *last; /* that it had, and nobody since; NULL: none */
     enum lease_homing homing;
+    /* When its request first found no node to wait at; 0: never. */
+    usec_t held_at;
 };
 
 void lease_wait(struct lease *l, struct list *queue);
 /* Does nothing if it does not wait. */
 void lease_leave(struct lease *l);
+/* Returns when its request began to wait for anything; 0: it has not waited. */
+static inline usec_t lease_waits_since(const struct lease *l)
+{
+    return l->held_at ? l->held_at : l->asked_at;
+}
 /* Ends the time that counts against query_wait_timeout. The next lease_wait begins it anew. */
-static inline void lease_stop_clock(struct lease *l)
+static inline void lease_stop_queue_clock(struct lease *l)
 {
     l->asked_at = 0;
+}
+/* Ends that time and the one that counts against client_hold: the request is sent or answered. */
+static inline void lease_stop_clock(struct lease *l)
+{
+    l->asked_at = l->held_at = 0;
 }
 /* Before it or its last server ends. NULL is fine. */
 void lease_forget_last(struct lease *l);

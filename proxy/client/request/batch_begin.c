@@ -49,9 +49,11 @@ bool client_batch_reads(const struct client *c)
 
 static void hold(struct client *c, const struct route_out *r)
 {
-    c->wait.reason = (uint8_t)r->reason;
+    c->wait.reason = c->wait.hold_reason = (uint8_t)r->reason;
     c->group->stats.held++;
     client_wait_in(c, &c->w->held[c->group->cluster]);
+    if (!c->session.lease.held_at)
+        c->session.lease.held_at = c->session.lease.since;
 }
 
 /* PostgreSQL treats statements differently once a pipeline has executed one: it refuses VACUUM, and since version 18 a Query does

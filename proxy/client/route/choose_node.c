@@ -224,7 +224,7 @@ static void begin_routing(struct client *c, usec_t now)
     const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
                                       .catch_up = c->w->conf->routing.catch_up_wait};
     /* A read that is held until a replica has a write must not chase later writes. */
-    const usec_t asked_at = c->wait.reason == RR_RECENT ? c->session.lease.asked_at : 0;
+    const usec_t asked_at = c->wait.reason == RR_RECENT ? lease_waits_since(&c->session.lease) : 0;
     c->reads.began = now;
     c->reads.need = c->batch->read ? need_of(c, asked_at ? asked_at : now) : (struct route_need){0};
     c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);

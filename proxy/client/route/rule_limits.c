@@ -147,7 +147,7 @@ static void on_slot(struct rule_claim *claim)
     if (is_parked(c)) {
         client_wait_end(c);
         /* query_wait_timeout begins with the queue of a pool. */
-        lease_stop_clock(&c->session.lease);
+        lease_stop_queue_clock(&c->session.lease);
     } else {
         /* Its message is not inspected again. */
         r->batch.waited += worker_now() - r->waits_since;

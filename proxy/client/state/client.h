@@ -94,6 +94,8 @@ struct wait {
     enum client_awaits kind; /* the same */
     uint8_t reason;          /* enum route_reason, of the wait or of the node that was chosen */
     bool notified;           /* query_wait_notify */
+    /* The reason of its last hold, which decides how long it may last. */
+    uint8_t hold_reason;
 };
 
 /* Where its reads went, for choose_node.c. */

@@ -10,7 +10,7 @@
 void client_lease_waits(struct lease *l)
 {
     struct client *c = client_of(l);
-    if (l->asked_at == 0)
+    if (lease_waits_since(l) == 0)
         c->wait.notified = false;
     if (c->state == CLIENT_READY && c->phase != PHASE_DOUBT)
         phase_move(c, PHASE_QUEUED);
