@@ -8,5 +8,5 @@ CREATE ROLE tanist LOGIN SUPERUSER PASSWORD :'monitor';
 CREATE ROLE replicator LOGIN REPLICATION PASSWORD :'replication';
 END
 # In the data directory, so that the replica copies them: it needs them when it becomes the primary.
-printf '%s\n' 'wal_log_hints = on' 'wal_keep_size = 256MB' >>"$PGDATA/postgresql.conf"
+printf '%s\n' 'wal_log_hints = on' 'hot_standby_feedback = on' 'wal_keep_size = 256MB' >>"$PGDATA/postgresql.conf"
 echo "host replication replicator all scram-sha-256" >>"$PGDATA/pg_hba.conf"

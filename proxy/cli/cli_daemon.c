@@ -220,7 +220,8 @@ static const char live_sql[] =
     " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
     " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
     " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl'),"
-    " pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'select')";
+    " pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'select'),"
+    " pg_catalog.current_setting('hot_standby_feedback')";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
@@ -317,6 +318,13 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
         fprintf(stderr,
                 "warning: pg_rewind cannot work on node %s, so it will need a new copy after a "
                 "failover: set wal_log_hints = on, and restart it\n",
+                n->name);
+    if (facts && c->repl.n_nodes > 1 && c->routing.read_write_split &&
+        strcmp(table_get(facts, 0, 8), "on") != 0)
+        fprintf(stderr,
+                "warning: as a replica, node %s cancels long reads (40001) when vacuum removes "
+                "rows that they need: set hot_standby_feedback = on, and reload it. The cost: the "
+                "primary keeps dead rows until those reads end\n",
                 n->name);
     *any_tls |= facts && strcmp(table_get(facts, 0, 6), "on") == 0;
     table_free(facts);
