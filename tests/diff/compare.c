@@ -106,7 +106,7 @@ static const char *past_schema(const char *at, const char *begin)
     const size_t n = sizeof(before) - 1;
     if (at < begin + n || memcmp(at - n, before, n) != 0)
         return at;
-    const size_t word = strcspn(at, ".( \n");
+    const size_t word = strcspn(at, ".( \n\"");
     return at[word] == '.' ? at + word + 1 : at;
 }
 
@@ -214,7 +214,7 @@ static bool same(struct oids *o, const uint8_t *d, const uint8_t *p)
     if (d[0] == 't')
         return same_types(o, reader_of(d + FRAME_HEADER, n - 4),
                           reader_of(p + FRAME_HEADER, m - 4));
-    if (d[0] == 'E')
+    if (d[0] == 'E' || d[0] == 'N')
         return same_error(d, p);
     return n == m && memcmp(d + 1, p + 1, n) == 0;
 }
