@@ -31,7 +31,7 @@ my @all;
 my $count = 0;
 
 # Options: cluster (a TanistCluster; its nodes are configured), settings (section => { name => value }, over the
-# defaults below; undef as value takes a line out), conf (the whole file as text, instead), conninfo (no file at all),
+# base settings below; undef as value takes a line out), conf (the whole file as text, instead), conninfo (no file at all),
 # args (more arguments of serve), env, program (the path of the binary), name, host (127.0.0.1), run (what its command begins with, as for a network namespace).
 sub new
 {
@@ -51,7 +51,7 @@ sub new
     if ($o{cluster}) {
         my $pass = "$self->{dir}/monitor.pgpass";
         _write($pass, "*:*:*:tanist:tanist-secret\n", 0600);
-        $self->{sets} = $self->_defaults($pass);
+        $self->{sets} = $self->_base_settings($pass);
     }
     $self->set($_, %{ $o{settings}{$_} }) for keys %{ $o{settings} // {} };
     $self->write_conf;
@@ -59,25 +59,23 @@ sub new
     return $self;
 }
 
-sub _defaults
+# The settings of every test: where things are and who may use the console. All else is at its
+# default, as users get it; a test that needs another value sets it and says why.
+sub _base_settings
 {
     my ($self, $passfile) = @_;
     my $c = $self->{cluster};
     my %s = (
-        tanist => { workers => 2, state_dir => $self->{dir}, log_level => 'debug', log_format => 'logfmt', stop_timeout => 0 },
+        # Two workers are the default on four cores; a single one would hide what crosses threads.
+        # The debug log has events that tests wait for.
+        tanist         => { workers => 2, log_level => 'debug', state_dir => $self->{dir} },
         'listen main'  => { address => $self->{host}, port => $self->{port} },
-        'cluster prod' => {
-            monitor        => "'user=tanist dbname=postgres passfile=$passfile'",
-            check_interval => '200ms',
-            check_timeout  => 3000 * $TestEnv::slow . 'ms',
-        },
-        'database *' => { cluster     => 'prod' },
-        'pool *'     => { pool_mode   => 'transaction', pool_size => 20 },
-        routing      => { consistency => 'session', eject_after => 3000 * $TestEnv::slow . 'ms' },
-        failover     => { mode        => 'automatic' },
-        auth         => { method      => 'scram-sha-256' },
-        admin        => { admin_users => 'postgres,tanist', stats_users => 'app' },
+        'cluster prod' => { monitor => "'user=tanist dbname=postgres passfile=$passfile'" },
+        'database *'   => { cluster => 'prod' },
+        admin          => { admin_users => 'postgres,tanist', stats_users => 'app' },
     );
+    # A daemon under a sanitizer or valgrind would take its own slowness for that of a node.
+    $s{'cluster prod'}{check_timeout} = $s{routing}{eject_after} = '9s' if $TestEnv::slow > 1;
     for my $n ($c->names) {
         $s{"node $n"} = { cluster => 'prod', host => '127.0.0.1', port => $c->node($n)->port };
     }
@@ -306,7 +304,7 @@ sub wait_exit
     return $self->{pid} ? undef : $self->{status};
 }
 
-# Options: signal (TERM), check (1: a test that it ended well).
+# Options: signal (TERM; INT does not wait for open transactions), check (1: a test that it ended well).
 sub stop
 {
     my ($self, %o) = @_;
@@ -547,7 +545,7 @@ sub rss_kb
 END {
     my $status = $?;
     for my $t (@all) {
-        my $end = $t->_runs ? $t->stop(check => 0) : $t->{unnoticed} && $t->{status} != POSIX::SIGKILL() ? $t->{status} : 0;
+        my $end = $t->_runs ? $t->stop(signal => 'INT', check => 0) : $t->{unnoticed} && $t->{status} != POSIX::SIGKILL() ? $t->{status} : 0;
         my @reports = sanitizer_reports($t->log_text(0));
         next if $end eq '0' && !@reports;
         diag("$t->{name} ended with status $end; ", join("\n", @reports), "\nsee $t->{log}");
