@@ -114,23 +114,25 @@ $(B)/sysconfdir: have-tools
 
 DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev libpcre2-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
-DEPS_RUN := postgresql-15 postgresql-client-15 perl util-linux
+# MAJOR is the version of the PostgreSQL that is installed, else of the distribution's (tests/tools/deps).
+DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR
+DEPS_RUN := perl util-linux
 # What `make check` needs, and what all other tests need.
-DEPS_CHECK := $(DEPS_RUN) postgresql-server-dev-15 libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
-DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-15 libipc-run-perl libcmocka-dev libpg-query-dev \
-	clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-14-dev valgrind git openssl bzip2 libfaketime locales
+DEPS_CHECK := $(DEPS_RUN) $(DEPS_SERVER) libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
+DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-MAJOR libipc-run-perl libcmocka-dev libpg-query-dev \
+	clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev valgrind git openssl bzip2 libfaketime locales
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2
 DEPS_TEST += openssh-client libwrap0 slapd
 DEPS_TEST += libio-socket-ssl-perl
 DEPS_TEST += check-postgres etcd-server etcd-client
-DEPS_TEST += patroni python3-etcd postgresql-15-repmgr
-DEPS_TEST += postgresql-15-hypopg postgresql-15-postgis-3 postgresql-15-postgis-3-scripts
+DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr
+DEPS_TEST += postgresql-MAJOR-hypopg postgresql-MAJOR-postgis-3 postgresql-MAJOR-postgis-3-scripts
 
 # Before the first file is compiled: a clear word instead of a compiler's.
 have-tools:
 	@printf '\043include <uthash.h>\n' | $(CC) -E - >/dev/null 2>&1 && pkg-config --exists $(PKGS) 2>/dev/null || { \
-	  echo "The compiler ($(CC)) or a library is missing. On Debian 12, 'make deps-build' installs what the build needs:" >&2; \
+	  echo "The compiler ($(CC)) or a library is missing. On Debian, 'make deps-build' installs what the build needs:" >&2; \
 	  echo "  $(DEPS_BUILD)" >&2; exit 1; }
 
 deps-build: ## install only what the build needs
@@ -139,7 +141,7 @@ deps-build: ## install only what the build needs
 deps-check:
 	@tests/tools/deps $(DEPS_BUILD) $(DEPS_CHECK)
 
-deps: ## install the missing Debian 12 packages (root or sudo)
+deps: ## install the missing Debian packages (root or sudo)
 	@tests/tools/deps $(DEPS_BUILD) $(DEPS_CHECK) $(DEPS_TEST)
 	@tests/tools/sshd >/dev/null || echo "sshd cannot be had: the tests do without it" >&2
 	@tests/tools/promtool >/dev/null || echo "promtool cannot be had: the tests do without it" >&2
@@ -155,7 +157,7 @@ deps-page:
 	@tests/page/install $(B)/page playwright-core@1.66.1 axe-core@4.14.1 || true
 
 deps-demo:
-	@tests/tools/deps $(DEPS_BUILD) $(DEPS_RUN)
+	@tests/tools/deps $(DEPS_BUILD) $(DEPS_RUN) $$(contrib/demo/pg-bindir >/dev/null 2>&1 || echo $(DEPS_SERVER))
 
 # ---- Demo ------------------------------------------------------------------------------------------------------
 

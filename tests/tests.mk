@@ -2,6 +2,7 @@
 #
 # Variables: TESTS=tests/t/100_wire.t or a group of tests/schedule (for e2e)   E2E_JOBS=files at once
 #            SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target   FUZZ="session etcd" (default: all)
+#            PG_CONFIG=that of the server to test with (default: see contrib/demo/pg-bindir)
 
 # ---- Test programs ---------------------------------------------------------------------------------------------
 
@@ -65,8 +66,6 @@ $(B)/unit/test_classify_oracle.t $(B)/classify_oracle: TEST_LIBS += -lpg_query
 
 # ---- Tests -----------------------------------------------------------------------------------------------------
 
-# The server of the end-to-end tests: Debian 12's, even if PATH has another.
-export PG_CONFIG ?= $(firstword $(wildcard /usr/lib/postgresql/15/bin/pg_config) pg_config)
 export TANIST_BUILD := $(abspath $(B))
 # Files, or groups of tests/schedule. E2E_JOBS of them run at once (default: one more than there are cores).
 TESTS ?= all
@@ -106,7 +105,7 @@ check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, o
 build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
 
 unit: $(UNIT_BIN) ## build and run the unit tests
-	@CMOCKA_MESSAGE_OUTPUT=TAP prove -j$$(nproc) --exec '' $(UNIT_BIN)
+	@prove -j$$(nproc) --exec tests/tools/run-unit $(UNIT_BIN)
 
 # Sanitizers learn nothing from planted bugs, and these take longest.
 sim: $(B)/sim ## run the failover simulator over SEEDS

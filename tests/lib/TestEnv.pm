@@ -97,6 +97,38 @@ sub run_as_other
     POSIX::_exit($status & 127 ? 128 + ($status & 127) : $status >> 8);
 }
 
+sub major_of { my ($bindir) = @_; return `$bindir/initdb --version` =~ /\) (\d+)/ ? $1 : 0 }
+
+# Puts the server under test into PATH, and PostgreSQL's Perl modules for tests into @INC.
+sub use_postgresql
+{
+    chomp($server_bindir = `\Q$top\E/contrib/demo/pg-bindir`);
+    die "there is no server that this user can run\n" if $?;
+    $ENV{PATH} = "$server_bindir:$ENV{PATH}";
+
+    # Modules of 15 and later drive servers of every version. Older ones lack functions, and some
+    # builds have none.
+    my ($tools, $pgxs);
+    for my $bindir (grep { -x "$_/initdb" } glob('/usr/lib/postgresql/*/bin'), $server_bindir) {
+        $pgxs = `$bindir/pg_config --pkglibdir` =~ s{\n}{/pgxs}r;
+        next unless -d "$pgxs/src/test/perl" && major_of($bindir) >= 15;
+        $tools = $bindir;
+        last;
+    }
+    die "PostgreSQL's Perl modules for tests are missing; run 'make deps-check'\n" unless $tools;
+    $ENV{PG_REGRESS} = "$pgxs/src/test/regress/pg_regress";
+    unshift @INC, "$pgxs/src/test/perl";
+    return if $tools eq $server_bindir || major_of($server_bindir) >= 15;
+
+    # Older clients lack pipelines, the count of failed transactions and values of
+    # target_session_attrs.
+    my $links = "$shared/bin-" . major_of($tools);
+    mkdir $links;
+    symlink "$tools/$_", "$links/$_" for qw(pgbench psql);
+    $ENV{PATH} = "$links:$ENV{PATH}";
+    return;
+}
+
 BEGIN {
     $| = 1;
     $top    = abs_path(dirname(__FILE__) . '/../..');
@@ -115,24 +147,7 @@ BEGIN {
     die "$shared must be a folder of this user\n" if -l $shared || !-d _ || !-o _;
     $ENV{PG_TEST_PORT_DIR} ||= "$shared/ports";
 
-    # No fallback from PG_CONFIG: a run on another version must not pass on 15.
-    my ($pg_config) = ($ENV{PG_CONFIG} || (), (grep { -x } '/usr/lib/postgresql/15/bin/pg_config'), 'pg_config');
-    chomp(my ($bindir, $pkglibdir) = `$pg_config --bindir --pkglibdir`);
-    $bindir = dirname($pg_config) if -x dirname($pg_config) . '/initdb';    # Debian's pg_config of 13 does not notice that it was moved
-    die "$pg_config: no server installation that this user can run; try 'make deps'\n" unless $pkglibdir && -x "$bindir/initdb";
-    $server_bindir   = $bindir;
-    $ENV{PATH}       = "$bindir:$ENV{PATH}";
-    # Tests use what clients have since 15: pipelines, the count of failed transactions, all values of target_session_attrs.
-    if (`$bindir/pgbench --version` =~ /\) 1[34]\./) {
-        mkdir "$shared/bin";
-        symlink "/usr/lib/postgresql/15/bin/$_", "$shared/bin/$_" for qw(pgbench psql);
-        $ENV{PATH} = "$shared/bin:$ENV{PATH}";
-    }
-    # The Perl modules of 15 drive servers of every version: those of 13 and 14 lack functions, and some builds have none.
-    ($pkglibdir) = grep { -d "$_/pgxs/src/test/perl" } '/usr/lib/postgresql/15/lib', $pkglibdir
-        or die "PostgreSQL's Perl modules for tests are missing; run 'make deps'\n";
-    $ENV{PG_REGRESS} = "$pkglibdir/pgxs/src/test/regress/pg_regress";
-    unshift @INC, "$pkglibdir/pgxs/src/test/perl";
+    use_postgresql();
 
     # Sanitized builds and valgrind are several times slower.
     $slow = $build =~ /-(?:address|thread)$/ || $ENV{TANIST_WRAPPER} ? 3 : 1;

@@ -12,8 +12,8 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $bin = '/usr/lib/postgresql/15/bin';
-plan skip_all => "needs Debian's postgresql-15" unless -x '/usr/bin/pg_createcluster' && -x "$bin/initdb";
+my ($bin, $major) = `PG_CONFIG= $TestEnv::top/contrib/demo/pg-bindir` =~ m{^(/usr/lib/postgresql/(\d+)/bin)$};
+plan skip_all => "needs Debian's PostgreSQL" unless $bin;
 my $dir = PostgreSQL::Test::Utils::tempdir_short();
 my $sshd = Sshd->new("$dir/key") or plan skip_all => $Sshd::missing;
 local %ENV = (%ENV, PATH => $sshd->bin . ":$ENV{PATH}", PG_CLUSTER_CONF_ROOT => "$dir/etc", RUNTIME_DIRECTORY => $dir);
@@ -24,9 +24,9 @@ my $program = NodeProgram->new(config => "$dir/node.conf", monitor => 'user=tani
 mkdir "$dir/etc";
 for my $name (keys %port) {
     my @settings = (wal_log_hints => 'on', fsync => 'off', shared_buffers => '16MB', external_pid_file => "$dir/$name.pid");
-    system_or_bail('pg_createcluster', 15, $name, '-d', "$dir/$name", '-p', $port{$name}, '-s', $dir, '-l', "$dir/$name.log", '--locale=C',
+    system_or_bail('pg_createcluster', $major, $name, '-d', "$dir/$name", '-p', $port{$name}, '-s', $dir, '-l', "$dir/$name.log", '--locale=C',
         '--createclusterconf=/dev/null', (map { ('-o', "$settings[2 * $_]=$settings[2 * $_ + 1]") } 0 .. $#settings / 2), qw(-- -N));
-    append_to_file("$dir/etc/15/$name/postgresql.conf", "listen_addresses = '127.0.0.1'\n");
+    append_to_file("$dir/etc/$major/$name/postgresql.conf", "listen_addresses = '127.0.0.1'\n");
 }
 
 END {
@@ -56,8 +56,8 @@ $program->ends(0, 'start', 'start', 'one', ROLE => 'primary');
 sql('one', "CREATE ROLE tanist LOGIN SUPERUSER PASSWORD 'tanist-secret'; CREATE TABLE t (i int)");
 $r = $program->ends(0, 'check', 'check', 'one', from => 'one');
 is("$r->{manager} $r->{data_directory}", "pg_ctlcluster $dir/one", 'finds the cluster by its port');
-like($r->{warning}, qr{Write manual into $dir/etc/15/one/start.conf}, 'and warns of a start at boot');
-system_or_bail("echo manual >$dir/etc/15/one/start.conf");
+like($r->{warning}, qr{Write manual into $dir/etc/$major/one/start.conf}, 'and warns of a start at boot');
+system_or_bail("echo manual >$dir/etc/$major/one/start.conf");
 is($program->run('check', 'one')->{warning}, undef, 'until that is off');
 $program->ends(77, 'a port without a cluster is refused', 'status', 'one', PORT => 1);
 

@@ -1,4 +1,4 @@
-# The Debian package, installed on a clean Debian 12 by the commands of doc/install.md. The work is done by tests/package/run, as it
+# The Debian package, installed on a clean Debian by the commands of doc/install.md. The work is done by tests/package/run, as it
 # needs root and no server of the test library.
 use strict;
 use warnings;
