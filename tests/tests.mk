@@ -3,6 +3,7 @@
 # Variables: TESTS=tests/t/100_wire.t or a group of tests/schedule (for e2e)   E2E_JOBS=files at once
 #            SIM_SEEDS=1000 or SEEDS=1..1000 (for sim)   T=seconds of each fuzz target   FUZZ="session etcd" (default: all)
 #            PG_CONFIG=that of the server to test with (default: see contrib/demo/pg-bindir)
+#            STRICT_SKIPS=1 (a skip that tests/skips does not list is a failure)
 
 # ---- Test programs ---------------------------------------------------------------------------------------------
 
@@ -70,6 +71,7 @@ export TANIST_BUILD := $(abspath $(B))
 # Files, or groups of tests/schedule. E2E_JOBS of them run at once (default: one more than there are cores).
 TESTS ?= all
 RUN_E2E = tests/tools/run-e2e $(if $(E2E_JOBS),--jobs $(E2E_JOBS))
+PROVE_SKIPS := PERL5LIB=tests/lib$${PERL5LIB:+:$$PERL5LIB} prove --harness SkipHarness
 # SIM_SEEDS=100000 is short for SEEDS=1..100000.
 SEEDS ?= 1..$(or $(SIM_SEEDS),1000)
 
@@ -105,7 +107,7 @@ check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, o
 build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
 
 unit: $(UNIT_BIN) ## build and run the unit tests
-	@prove -j$$(nproc) --exec tests/tools/run-unit $(UNIT_BIN)
+	@$(PROVE_SKIPS) -j$$(nproc) --exec tests/tools/run-unit $(UNIT_BIN)
 
 # Sanitizers learn nothing from planted bugs, and these take longest.
 sim: $(B)/sim ## run the failover simulator over SEEDS
@@ -144,7 +146,7 @@ chaos-members: all $(B)/chaos ## the same with several tanists that agree by etc
 	  --nodes $(or $(NODES),3) --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
 
 check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
-	prove -I tests/lib --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
+	$(PROVE_SKIPS) --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
 
 # Sanitized builds are compiled for one run, which -O2 would not repay.
 asan tsan: export CFLAGS := -Og -g1
@@ -289,7 +291,7 @@ lint-runbook: ## the runbook has each alert and all that `tanist status` advises
 
 lint-page: ## types, size and vendored files of the page in the browser (typescript from npm)
 	@if tests/page/install $(B)/page-lint typescript@7.1.2 prettier@3.10.3 uplot@1.6.32; then tests/page/lint $(B)/page-lint; \
-	else echo "lint-page: skipped"; fi
+	else tests/tools/skipped lint-page "its npm packages are missing"; fi
 
 format: ## apply clang-format
 	clang-format -i $(C_FILES)

@@ -10,7 +10,7 @@ use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my ($major) = `postgres --version` =~ /(\d+)/;
-plan skip_all => "PostgreSQL $major does not keep logical slots in step" if $major < 17;
+plan skip_all => 'logical slots are synchronized since PostgreSQL 17' if $major < 17;
 
 my $c = TanistCluster->new(replicas => 2, conf => "wal_level = logical\nsync_replication_slots = on\n");
 my $subscriber = TanistCluster->new(name => 'subscriber', replicas => 0, conf => "wal_retrieve_retry_interval = 100ms\n");
