@@ -75,7 +75,7 @@ sub _base_settings
         admin          => { admin_users => 'postgres,tanist', stats_users => 'app' },
     );
     # A daemon under a sanitizer or valgrind would take its own slowness for that of a node.
-    $s{'cluster prod'}{check_timeout} = $s{routing}{eject_after} = '9s' if $TestEnv::slow > 1;
+    $s{'cluster prod'}{check_timeout} = $s{routing}{eject_after} = "${TestEnv::slow}s" if $TestEnv::slow > 1;
     for my $n ($c->names) {
         $s{"node $n"} = { cluster => 'prod', host => '127.0.0.1', port => $c->node($n)->port };
     }

@@ -19,6 +19,7 @@ CREATE TABLE t AS SELECT generate_series(1, 10000) AS a; ANALYZE t; ALTER TABLE 
 CREATE FUNCTION advise() RETURNS void LANGUAGE plpgsql AS $$ BEGIN PERFORM hypopg_create_index('CREATE INDEX ON t (a)'); END $$;
 SQL
 $c->wait_catchup;
+# The node of a read shows its class only if no write before it can keep it from the replica.
 my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' } });
 $t->start;
 wait_catalog($t, 'app');

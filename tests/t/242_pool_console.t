@@ -350,6 +350,6 @@ ok(!$r->{error} || $r->{error}{C} =~ /^(?:08007|40001)$/, 'and the query is answ
 $w[1]->query("BEGIN; $write");
 send_query($p, 'PAUSE');
 eventually_ok(sub { row('STATE', key => 'paused')->{value} eq 'yes' }, 'a PAUSE that waits');
-$t->stop;
+$t->stop(signal => 'INT');
 ok($p->closed_in(30), 'does not keep the daemon');
 done_testing();

@@ -18,7 +18,9 @@ GRANT ALL ON free, locked TO app;
 SQL
 $c->wait_catchup;
 
-my %settings = (tanist => { workers => 1 }, routing => { consistency => 'eventual' });
+# Only the clients of one worker share a connection.
+# The scenes play on the replica, however late a busy machine makes it.
+my %settings = (tanist => { workers => 1 }, routing => { freshness_wait => '10s' });
 my $t;
 
 sub counted { my ($what) = @_; return sum0 map { $_->{"total_shared_$what"} } $t->console('SHOW STATS') }

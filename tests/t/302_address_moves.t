@@ -52,7 +52,7 @@ subtest 'a load balancer in front of two replicas' => sub {
     $relays{ro}->set(to => $port{pg3});
     eventually_ok(sub { push @open, [ begin($t, 'READ ONLY') ]; shift @open if @open > 15; $open[-1][1] eq 'pg3' },
         'the node moves when its server is out of the balancer');
-    $t->stop;
+    $t->stop(signal => 'INT');
 };
 
 subtest 'roles that cannot run the plain query' => sub {
@@ -91,7 +91,7 @@ subtest 'the address of the primary leads to a promoted replica' => sub {
 
     eventually_ok(sub { node_row($idle, 'db')->{timeline} == 2 }, 'follow mode notices the move without a new server connection');
     is((begin($idle, 'READ WRITE'))[1], 'pg2', 'its writes go to the new server');
-    $_->stop for $busy, $idle;
+    $_->stop(signal => 'INT') for $busy, $idle;
 };
 
 subtest 'an action does not reach the wrong server' => sub {

@@ -30,6 +30,7 @@ my %name = reverse %port;
 my $t = Tanist->new(
     cluster  => $c,
     settings => {
+        # Shares are counted, so no replica may drop out unless the test takes it out.
         'cluster prod' => { check_timeout => '1min' },
         routing => { slow_start => 'off', eject_after => 'off', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s', read_functions => 'hold' },
     });
@@ -120,7 +121,7 @@ sub shares_are
 # ---- Sessions ----
 
 # This comes first: after a load, a node may be owed so many reads that it gets every session.
-# At level session, one would also move when WAL is written that another replica replays first.
+# Above level eventual, one would also move when WAL is written that another replica replays first.
 reconfigure(routing => { balance_by => 'session', consistency => 'eventual' });
 my (%homes, @sessions);
 for (1 .. 8) {
@@ -137,7 +138,7 @@ $t->console("DRAIN $home");
 isnt($name{ $moved->value('SELECT here()') }, $home, 'its node is drained: the session goes on elsewhere');
 $t->console("UNDRAIN $home");
 $_->[0]->terminate for @sessions;
-reconfigure(routing => { balance_by => undef, consistency => 'session' });
+reconfigure(routing => { balance_by => undef, consistency => undef });
 
 # ---- Shares ----
 
@@ -149,10 +150,11 @@ reconfigure(routing => { consistency => 'eventual', balance => undef });
 %got = shares_are('eventual', 8, 1000, %equal);
 
 # These three leave debts between the nodes, which a change of the topology clears.
-reconfigure(routing => { consistency => 'session' });
+reconfigure(routing => { consistency => undef });
 bench_start(1);
 reads_until(sub { my %more = @_; 4 == grep { $more{$_} > 1000 } @replicas }, 'a session that never pauses uses all of them');
 bench_stop();
+# Only at level eventual is the choice free for each read.
 reconfigure(routing => { consistency => 'eventual', balance => 'random' });
 %got = shares_are('random', 8, 2000, %equal);
 reconfigure(routing => { balance => 'latency' });
@@ -160,10 +162,11 @@ reconfigure(routing => { balance => 'latency' });
 is($got{pg1}, 0, 'latency: nothing on the primary');
 cmp_ok($got{$_}, '>', 0, "reads on $_") for @replicas;
 
-reconfigure(routing => { consistency => 'session', balance => undef },
+reconfigure(routing => { consistency => undef, balance => undef },
     'node pg3' => { weight => 2 }, 'node pg4' => { weight => 4 }, 'node pg5' => { weight => 0 });
 %got = shares_are('weights 1, 2, 4 and 0', 8, 2000, pg2 => 1, pg3 => 2, pg4 => 4);
 reconfigure(map { ("node $_" => { weight => 1 }) } @replicas);
+# At a higher level, a read on the primary would raise the floor for the next one.
 reconfigure(routing => { primary_weight => 1, consistency => 'eventual' });
 %got = shares_are('primary_weight: it has a share', 10, 1000, %equal, pg1 => 1);
 cmp_ok((map { $_->{count} } grep { $_->{reason} eq 'primary-share' } $t->console('SHOW ROUTES'))[0], '>', $got{pg1} / 2, 'and SHOW ROUTES says why');

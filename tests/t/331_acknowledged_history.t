@@ -82,7 +82,7 @@ sub set_delay
     $c->sql($_, "ALTER SYSTEM SET recovery_min_apply_delay = '$delay'; SELECT pg_reload_conf()") for @names;
 }
 
-my %settings = (tanist => { log_level => 'info', workers => 3 }, routing => { consistency => undef, max_lag => 0, max_lag_bytes => 0, freshness_wait => '200ms' });
+my %settings = (tanist => { log_level => 'info', workers => 3 }, routing => { max_lag => 0, max_lag_bytes => 0, freshness_wait => '200ms' });
 
 # ---- The checker finds planted faults ----
 

@@ -22,6 +22,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         routing           => { max_lag  => '0', max_lag_bytes => '0', freshness_wait => '10s' },
+        # The primary must not count as down while the test suspends the monitor's backends.
         'cluster prod'    => { check_timeout => '1min' },
         'pool app.other'  => { consistency => 'primary' },
     });
@@ -33,7 +34,7 @@ eventually_ok(sub { node() eq 'pg2' }, 'reads are on the replica');
 # ---- Simple protocol ----
 
 is($w->value('SHOW tanist.node'), 'pg2', 'tanist.node: where the last statement ran');
-is($w->value('SHOW tanist.consistency'), 'session', 'the level as configured');
+is($w->value('SHOW tanist.consistency'), 'acknowledged', 'the level as configured');
 is($w->value('SHOW tanist.route'), 'auto', 'the route as configured');
 my $r = $w->query(q(SET tanist.consistency = 'primary'));
 is_deeply($r->{tags}, ['SET'], 'SET is answered');
@@ -81,7 +82,7 @@ $w->query('ROLLBACK');
 # ---- Extended protocol ----
 
 $r = $w->extended('SHOW tanist.consistency');
-is_deeply($r->{rows}, [ ['session'] ], 'SHOW by the extended protocol') or diag(explain($r));
+is_deeply($r->{rows}, [ ['acknowledged'] ], 'SHOW by the extended protocol') or diag(explain($r));
 $r = $w->extended(q(SET tanist.consistency TO 'global'));
 is_deeply($r->{tags}, ['SET'], 'SET by the extended protocol');
 is($w->extended('SHOW tanist.consistency')->{rows}[0][0], 'global', 'is in force');
@@ -98,7 +99,9 @@ $other->terminate;
 
 # ---- The floor ----
 
-my $reader = $t->wire;
+# At the default level these sessions would see the write without any floor.
+my %at_session = (parameters => { options => '-c tanist.consistency=session' });
+my $reader = $t->wire('app', %at_session);
 eventually_ok(sub { node($reader) eq 'pg2' }, 'another session reads on the replica');
 is(node($reader), 'pg2', 'and again');
 # What a session saw by a connection of which nothing is known yet is bounded by the primary's position: the replica gets there.
@@ -114,7 +117,7 @@ is(($t->reload)[0], 0, 'a short freshness_wait: from here on reads wait for the 
 is_deeply($reader->query("SET tanist.floor = '$floor'")->{tags}, ['SET'], 'until it takes over the token');
 is($reader->value('SELECT v FROM kv WHERE k = 1'), '42', 'then it sees what the other one wrote');
 is($reader->value('SHOW tanist.node'), 'pg1', 'on the primary');
-my $waits = $t->wire;
+my $waits = $t->wire('app', %at_session);
 $waits->query("SET tanist.floor = '$floor'");
 $c->resume_replay('pg2');
 eventually_ok(sub { node($reader) eq 'pg2' }, 'and on the replica when that has it');

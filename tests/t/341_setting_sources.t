@@ -24,6 +24,7 @@ my $t = Tanist->new(
     settings => {
         tanist  => { workers => 1 },
         'pool *' => { pool_size => 1 },
+        # The level is the subject here, and at eventual the node of a read depends on nothing else.
         routing => { consistency => 'eventual', transaction_reads => 'replica', max_lag => '0', max_lag_bytes => '0' } });
 $t->start;
 

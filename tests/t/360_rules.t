@@ -20,7 +20,7 @@ my $t = Tanist->new(
     settings => {
         http            => { port            => $http_port },
         failover        => { mode            => 'manual' },
-        routing         => { consistency     => undef, max_lag => 'off', max_lag_bytes => '1MB', freshness_wait => '2s' },
+        routing         => { max_lag => 'off', max_lag_bytes => '1MB', freshness_wait => '2s' },
         'node pg3'      => { group           => 'reports' },
         'listen second' => { address         => '127.0.0.1', port => $second_port, proxy_protocol_from => '127.0.0.2' },
     });
@@ -248,7 +248,6 @@ subtest 'check' => sub {
 subtest 'a restart' => sub {
     rules(a => { listener => 'second', groups => 'reports' });
     my $w = $t->wire('app', port => $second_port);
-    $t->set('tanist', stop_timeout => '30s');
     $t->reload;
     my $old = $t->takeover;
     is($t->ended($old), 0, 'the old process has passed its sessions on');

@@ -24,7 +24,6 @@ sub pool_connections { return $c->sql($_[0], "SELECT count(*) FROM pg_stat_activ
 
 sub writer { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{writer} // '' }
 sub epoch { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{epoch} }
-sub check_timeout { my ($value) = @_; $t->set('cluster prod', check_timeout => $value); return $t->reload }
 
 sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row }
 
@@ -55,8 +54,6 @@ sub failover
     $long->query('BEGIN');
     is($long->query("INSERT INTO load.rows VALUES ('long.$how', 1)")->{error}, undef, "$how: and a third one");
 
-    # A lookup has ten seconds, and leaves a frozen node only when that is down: after two check_timeouts.
-    check_timeout('1500ms');
     my $lock = Wire->connect(host => $c->node($old)->host, port => $c->node($old)->port, user => 'postgres');
     $lock->query('SELECT pg_advisory_lock(1)');
     my $login = Wire->open($t->host, $t->port);
@@ -77,7 +74,6 @@ sub failover
     }
     ok($login->login('late-secret'), "$how: the login succeeds") or diag(explain($login->{error}));
     $_->close for $login, $lock;
-    check_timeout(3 * $TestEnv::slow . 's');
     ok($load->wait_acks(5), "$how: every client goes on over its connection") or return;
 
     # The open blocks.

@@ -4,6 +4,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
+use Routes qw(role_of);
 use Tanist;
 use Load;
 use Relay;
@@ -98,15 +99,16 @@ $relay->set(mode => 'pass');
 is($w0->result->{error}, undef, 'refused: healed, the write is done');
 is(promoted($mark), 0, 'refused: nothing was promoted');
 wait_steady();
-my $epoch = cluster_row()->{epoch};
+# Without the primary, a table can be read only if the position of its last write is known.
+my $reader = $t->wire;
+poll_until(sub { role_of($reader, 'SELECT count(*) FROM load.rows') eq 'replica' });
 $mark = $t->log_offset;
 $relay->set(mode => 'drop');
 my $e = verdict('down-vetoed', $mark);
 ok($e, 'the veto is an event');
 like($e->{vetoed_by} // '', qr/^pg[23]$/, 'and says who hears the primary');
 my $w = waiting_write('veto');
-my $reader = $t->wire;
-is($reader->value('SELECT count(*) FROM load.rows WHERE client = \'none\''), '0', 'veto: reads go on');
+is($t->wire->value(q(SELECT count(*) FROM load.rows WHERE client = 'main')), '1', 'veto: reads go on, and see the last write');
 # What was swallowed meanwhile never comes, so those connections have to end.
 $relay->set(mode => $_) for qw(reset pass);
 is($w->result->{error}, undef, 'healed: the write is done');
@@ -187,7 +189,7 @@ $t->wait_ready(replicas => [ $other, $third ]);
 
 $t->set(failover => mode => 'automatic');
 reload_ok('failover.mode = automatic');
-$epoch = cluster_row()->{epoch};
+my $epoch = cluster_row()->{epoch};
 $mark = $t->log_offset;
 $c->kill9($new);
 ok($t->wait_for_event('failover.held', $mark), 'a failover begins');

@@ -13,7 +13,7 @@ my @steps = qw(holding revoking choosing catchup promote announcing repointing r
 my $c = TanistCluster->new(replicas => 3);
 $c->sql('pg1', 'CREATE TABLE acked(i int PRIMARY KEY)', 'app');
 $c->sql('pg1', 'ALTER TABLE acked OWNER TO app', 'app');
-my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0 }, 'cluster prod' => { check_timeout => 1000 * $TestEnv::slow . 'ms' } });
+my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0 } });
 
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub safe { return cluster()->{failover_safe} eq 't' }

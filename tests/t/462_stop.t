@@ -14,7 +14,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $http = PostgreSQL::Test::Cluster::get_free_port();
-my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http } });
+my $t = Tanist->new(cluster => $c, settings => { http => { port => $http } });
 $t->start;
 
 # What a client hears that asks for nothing.
@@ -53,7 +53,8 @@ $busy->query('BEGIN');
 is(($t->cli('stop', '--yes'))[0], 0, 'tanist stop');
 is(told($busy), '57P01', 'a transaction that does not end in time is cut');
 is($t->wait_exit, 0, 'and the daemon has ended');
-$t->set(tanist => stop_timeout => '60s');
+# This is longer than the test waits, so the timeout cannot be what ends the daemon.
+$t->set(tanist => stop_timeout => '1h');
 $t->start;
 $busy = $t->wire;
 $busy->query('BEGIN');

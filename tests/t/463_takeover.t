@@ -16,6 +16,7 @@ use Time::HiRes qw(time);
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $http = PostgreSQL::Test::Cluster::get_free_port();
+# The old process must keep its clients until the test ends them.
 my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http }, routing => { max_lag => 'off' } });
 
 my $takeover_mark;
@@ -72,13 +73,15 @@ $s->query('PREPARE made AS SELECT 43');
 $s->query('LISTEN jobs');
 $c->wait_catchup;
 $c->pause_replay('pg2');
-my $wrote = $t->wire;
+# At level session, only the floor that the session takes along keeps it from the replica.
+my $wrote = $t->wire('app', parameters => { options => '-c tanist.consistency=session' });
 $wrote->value('INSERT INTO t VALUES (5)');
 my $before = $s->{backend_pid};
 $old = takeover();
 is(ended($old), 0, 'a process with an idle session ends soon');
 my $count = 'SELECT count(*) FROM t WHERE a = 5';
-poll_until(sub { $t->safe_psql('app', $count) eq '0' });
+poll_until(sub { $t->safe_psql('app', $count, options => '-c tanist.consistency=session') eq '0' });
+is($t->safe_psql('app', $count), '1', 'at the default level, a new session sees what the old process has acknowledged');
 is($wrote->value($count), '1', 'a session reads its own write, while new sessions read from a replica that lacks it');
 $wrote->terminate;
 $c->resume_replay('pg2');

@@ -22,6 +22,7 @@ my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 my $t = Tanist->new(
     cluster  => $c,
+    # The test waits for stop_timeout to pass.
     settings => { tanist => { stop_timeout => '2s' }, 'listen main' => { tls => 'allow', tls_cert_file => "$dir/crt", tls_key_file => "$dir/key" } });
 $t->start;
 

@@ -11,7 +11,7 @@ use Socket qw(SOCK_DGRAM);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
-my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' } });
+my $t = Tanist->new(cluster => $c);
 my $path = $t->dir . '/notify';
 my $socket = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => $path) or die "$path: $!\n";
 $socket->blocking(0);

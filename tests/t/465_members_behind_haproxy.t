@@ -27,7 +27,7 @@ my $c    = TanistCluster->new(replicas => 0);
 sub member
 {
     my ($name) = @_;
-    my $t = Tanist->new(cluster => $c, name => $name, settings => { tanist => { stop_timeout => '60s' }, http => { port => free_port() } });
+    my $t = Tanist->new(cluster => $c, name => $name, settings => { http => { port => free_port() } });
     $t->set('listen main', proxy_protocol_from => '127.0.0.0/8');
     $t->set('coordination', etcd => $etcd->urls, name => $name, address => '127.0.0.1:' . $t->port, patience => '60s');
     $t->start;

@@ -12,7 +12,7 @@ use Test::More;
 
 my $c    = TanistCluster->new(replicas => 0);
 my $http = PostgreSQL::Test::Cluster::get_free_port();
-my $t    = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s' }, http => { port => $http } });
+my $t    = Tanist->new(cluster => $c, settings => { http => { port => $http } });
 
 sub readyz { return HTTP::Tiny->new->get("http://127.0.0.1:$http/readyz")->{status} }
 

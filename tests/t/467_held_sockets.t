@@ -16,7 +16,7 @@ use Test::More;
 my $c   = TanistCluster->new(replicas => 0);
 my $dir = PostgreSQL::Test::Utils::tempdir_short();
 my $own = PostgreSQL::Test::Cluster::get_free_port();
-my $t   = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '60s', unix_socket_dir => $dir }, 'listen own' => { port => $own } });
+my $t   = Tanist->new(cluster => $c, settings => { tanist => { unix_socket_dir => $dir }, 'listen own' => { port => $own } });
 
 my $path = "$dir/.s.PGSQL." . $t->port;
 my $tcp  = IO::Socket::INET->new(LocalAddr => $t->host, LocalPort => $t->port, Listen => 16, ReuseAddr => 1) or die "listen: $!\n";

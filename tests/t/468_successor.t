@@ -15,6 +15,7 @@ use Socket qw(SOCK_DGRAM SOL_SOCKET SO_PEERCRED);
 use Test::More;
 
 my $c      = TanistCluster->new(replicas => 0);
+# An old process must never end merely because stop_timeout has passed.
 my $t      = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '600s' } });
 my $dir    = abs_path($t->dir);
 my $notify = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => "$dir/notify") or die "$dir/notify: $!\n";

@@ -20,7 +20,6 @@ my $far = Relay->new(port => $c->node('pg2')->port);
 my $t = Tanist->new(cluster => $c);
 $t->set('node pg2', port => $far->port);
 $t->set(failover => client_hold => '5min');    # however slow this machine is
-$t->set('cluster prod', check_timeout => 1000 * $TestEnv::slow . 'ms');
 $t->start;
 $t->wait_ready(catalog => 'app');
 

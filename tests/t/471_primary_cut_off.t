@@ -18,7 +18,6 @@ my $relay = Relay->new(port => $c->node('pg1')->port);
 my $t = Tanist->new(cluster => $c);
 $t->set('node pg1', port => $relay->port);
 $t->set(failover => client_hold => '5min');    # however slow this machine is
-$t->set('cluster prod', check_timeout => 1000 * $TestEnv::slow . 'ms');
 $t->start;
 $t->wait_ready(catalog => 'app');
 

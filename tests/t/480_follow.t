@@ -4,12 +4,14 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
+use Routes qw(role_of);
 use Tanist;
 use Load;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
+$c->sql('pg1', 'CREATE TABLE quiet AS SELECT 7 AS a; GRANT SELECT ON quiet TO app', 'app');
 Load->prepare($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'follow' } });
 $t->start;
@@ -34,8 +36,9 @@ my %before = map { $_ => auto_conf($_) } $c->names;
 
 # ---- The primary dies, the other manager promotes ----
 
+# Until the catalog is loaded, a write counts for every table.
+poll_until(sub { role_of($t->wire, 'SELECT a FROM quiet') eq 'replica' });
 my $load = Load->new(tanist => $t, writers => 3, readers => 2);
-ok($t->wait_for_event('catalog.loaded'), 'the catalog is loaded');
 ok($load->wait_acks(5), 'clients are at work');
 my $mark = $t->log_offset;
 $c->kill9('pg1');
@@ -44,7 +47,10 @@ $c->gone('pg1');
 my $client = $t->wire;
 $client->send_message('Q', Wire::cstr("INSERT INTO load.rows VALUES ('main', 1)"));
 eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a write waits');
-is($t->wire->value(q(SELECT count(*) FROM load.rows WHERE client = 'none')), '0', 'reads go on');
+# The replicas may lack the last commits, so at the default level a read of load.rows would wait.
+is($t->wire->value('SELECT a FROM quiet'), '7', 'reads of a table that was not written go on');
+is($t->safe_psql('app', q(SELECT count(*) FROM load.rows WHERE client = 'none'), options => '-c tanist.consistency=session'),
+    '0', 'at level session, so do the others');
 is((grep { $t->events($_, $mark) } qw(failover.detected failover.promote.sent)), 0, 'nothing is done about it');
 my ($rc, $out, $err) = $t->cli('failover', '--yes');
 is($rc, 4, 'a command to do it is refused');

@@ -29,7 +29,6 @@ sub refuses { my ($reason) = @_; return "$reason: status 6, readyz 503, login 57
 my $relay = Relay->new(port => $c->node('pg1')->port);
 my ($leader, $other) = (member('leader'), member('other', decide => 'off'));
 $other->set('node pg1', port => $relay->port);
-$_->set('cluster prod', check_timeout => 1500 * $TestEnv::slow . 'ms') for $leader, $other;
 $_->start for $leader, $other;
 eventually_ok(sub { Readiness::cluster($other)->{failover_safe} }, 'the quorum is formed');
 Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well") for $leader, $other;

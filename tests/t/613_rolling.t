@@ -23,7 +23,7 @@ $c->sql('pg1', 'CREATE TABLE t (client int, n int, PRIMARY KEY (client, n)); GRA
 $c->wait_catchup;
 
 my @t = map {
-    my $t = Tanist->new(cluster => $c, settings => { tanist => { stop_timeout => '10s' }, coordination => { etcd => $etcd->urls, name => "t$_", patience => '60s' } });
+    my $t = Tanist->new(cluster => $c, settings => { coordination => { etcd => $etcd->urls, name => "t$_", patience => '60s' } });
     $t->set('coordination', address => $t->host . ':' . $t->port);
     $t
 } 1 .. 3;

@@ -8,7 +8,7 @@ use TanistCluster;
 use Tanist;
 use Load;
 use NodeRepair;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
 
@@ -35,6 +35,8 @@ my $s = $load->stop;
 is(Load::describe(map { @$_ } @$s{qw(errors closed died)}), '', 'no client saw an error');
 is($nodes->calls, 'restart pg2, stop pg1, start pg1', 'the actions');
 $nodes->all_follow($leader, 'pg2');
+# The member that gets the command first plans the roll from its own probes.
+poll_until(sub { ($other->cli('roll', '--dry-run'))[0] == 0 });
 
 $nodes->before('restart', 'pg1', 'block; exit');
 my $roll = IPC::Run::start([ $TestEnv::binary, qw(roll --yes -c), $other->conf_file ], '>&', \$out);
