@@ -246,11 +246,6 @@ static void on_close_defer(uv_handle_t *h)
 
 static void on_timer(uv_timer_t *t)
 {
-    uv_close((uv_handle_t *)t, on_close_defer);
-}
-
-static void on_second_timer(uv_timer_t *t)
-{
     struct loop *l = t->loop->data;
     struct receiver *r = l->data;
     assert_int_equal(r->frees, 3); /* one in each turn after the close */
@@ -273,14 +268,14 @@ static void deferred_frees(void **state)
     uv_timer_init(&l.uv, &one);
     uv_timer_init(&l.uv, &two);
     one.data = g;
-    uv_timer_start(&one, on_timer, 0, 0);
+    uv_close((uv_handle_t *)&one, on_close_defer);
     /* Two frees defer themselves again; the wakes give them their turns. */
     uv_async_send(&l.wake);
     uv_run(&l.uv, UV_RUN_NOWAIT);
     uv_run(&l.uv, UV_RUN_NOWAIT);
     uv_run(&l.uv, UV_RUN_NOWAIT);
     uv_run(&l.uv, UV_RUN_NOWAIT);
-    uv_timer_start(&two, on_second_timer, 0, 0);
+    uv_timer_start(&two, on_timer, 0, 0);
     loop_run_here(&l);
     assert_int_equal(r.frees, 3);
     loop_fini(&l);
