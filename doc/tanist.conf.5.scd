@@ -340,7 +340,7 @@ Where statements go, and which replicas may serve reads\.
 	Where a READ COMMITTED transaction runs while it only reads\. replica: each read is routed like one outside of a transaction\. With its first other statement, or one that calls now(), the transaction begins again on the primary, which the client does not see\. Transactions that begin like the last four that wrote begin there\. READ ONLY transactions use replicas in any case\.
 
 *table_lock_wait* (duration, at most 1h, or off; default 2s)
-	How long ALTER TABLE and the like wait for transactions that have read the table on a replica to move to the primary and lock it there\. Then the statement is sent anyway\. off: such reads take no locks\.
+	How long ALTER TABLE and the like are held back until the locks of readers on replicas are taken on the primary\. Then the statement is sent anyway\. Its wait for those locks ends by lock\_timeout\. off: DDL does not wait for readers on replicas\.
 
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.

@@ -18,6 +18,7 @@
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/own/hangup.h"
 #include "proxy/client/state/kept_request.h"
@@ -245,6 +246,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .give_back = client_lend,
                                            .use = stalls_use,
                                            .blocked = stalls_on_blocked,
+                                           .standins_part = replica_locks_part,
                                            .home_ended = termination_of_home,
                                            .ended = ended};
 

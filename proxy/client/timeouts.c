@@ -13,6 +13,7 @@
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/request/cancel_request.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/login/login.h"
@@ -274,7 +275,10 @@ static void look(struct client *c, usec_t now)
         return;
     if (UNLIKELY(c->rules != NULL) && client_rules_tick(c, now))
         return;
-    enforce_limits(c, now);
+    if (UNLIKELY(c->lock_request != NULL))
+        replica_locks_tick(c, now);
+    if (!client_woken(c))
+        enforce_limits(c, now);
 }
 
 /* By slot, not by the list: closing one client may close any other. Their number is a power of two. */

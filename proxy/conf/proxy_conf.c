@@ -366,9 +366,9 @@ static const struct conf_setting routing_rows[] = {
             "case."},
     {ROW(struct routing_conf, table_lock_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long ALTER TABLE and the like wait for transactions that have read the table on a "
-            "replica to move to the primary and lock it there. Then the statement is sent anyway. "
-            "off: such reads take no locks."},
+     .doc = "How long ALTER TABLE and the like are held back until the locks of readers on "
+            "replicas are taken on the primary. Then the statement is sent anyway. Its wait for "
+            "those locks ends by lock_timeout. off: DDL does not wait for readers on replicas."},
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "

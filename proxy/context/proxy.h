@@ -73,6 +73,7 @@ struct proxy {
     struct shares *shares;
     struct last_writes_registry *last_writes;
     struct read_locks read_locks;
+    struct standins *standins;
     struct control *control;
     struct listeners *listeners;
     /* The context of conf->server_tls, which the workers share; NULL if TLS is off. */

@@ -26,6 +26,7 @@
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/shares.h"
+#include "proxy/pool/standins.h"
 #include "listener.h"
 #include "proxy/client/request/members.h"
 #include "reload.h"
@@ -70,6 +71,7 @@ void proxy_shutdown(struct proxy *p)
     successor_close(p->successor);
     takeover_close(p->takeover);
     shares_close(p->shares);
+    standins_close(p->standins);
     control_stop(p->control);
     lookups_close(p->lookups);
     for (int i = 0; i < p->n_workers; i++)
@@ -201,7 +203,8 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->member = members_own(p->members);
     p->hub = hub_new(p);
     p->shares = shares_new(p);
-    if (!p->hub || !p->shares)
+    p->standins = standins_new(p);
+    if (!p->hub || !p->shares || !p->standins)
         return err_set(e, ERR_NOMEM, "no memory to start");
     rc = tls_ctx_server(&p->conf->server_tls, &p->server_tls, e);
     if (rc == 0)
@@ -257,6 +260,7 @@ static void proxy_fini(struct proxy *p)
     failure_delay_free(p->failure_delay);
     mock_verifiers_free(p->mock_verifiers);
     shares_free(p->shares);
+    standins_free(p->standins);
     limits_free(p->limits);
     last_writes_registry_free(p->last_writes);
     loop_fini(&p->loop);

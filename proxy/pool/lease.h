@@ -9,6 +9,7 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "proxy/core/poolpolicy.h"
+#include "standins.h"
 
 struct err;
 struct lease;
@@ -47,6 +48,8 @@ struct lease_ops {
     /* What it does with its connection; and its request waits for a lock. Both may be NULL. */
     struct poolpolicy_use (*use)(const struct lease *l);
     void (*blocked)(struct lease *l);
+    /* May be NULL. */
+    struct standins_part (*standins_part)(const struct lease *l);
     /* An administrator has ended its home (home.h). */
     void (*home_ended)(struct server *s);
     /* The connection is not there any more, nor will there be another one: its pool ends, or it was made for one lease. */

@@ -1,5 +1,6 @@
-/* Stand-ins for the ACCESS SHARE locks that transactions would hold on the primary if they had not read on a replica. All workers
- * share one table, without a lock. Tables that share an entry only cause a needless move to the primary. */
+/* Which tables DDL is about to lock, and how many transactions that may write have read each on a
+ * replica. All workers share one table, without a lock. Tables that share an entry only cause a
+ * needless move to the primary. */
 #ifndef TANIST_POOL_READ_LOCKS_H
 #define TANIST_POOL_READ_LOCKS_H
 
@@ -12,6 +13,13 @@
 
 enum { READ_LOCKS_NR = 4096 };
 
+struct exclusion {
+    /* The number of open transactions whose DDL names the table. */
+    _Atomic int32_t announced;
+    /* Until then a session is known to wait for it behind a stand-in lock. */
+    _Atomic usec_t queued_until;
+};
+
 /* All zero is an empty table. All atomics are relaxed: they publish nothing else. */
 struct read_locks {
     struct read_lock {
@@ -19,10 +27,29 @@ struct read_locks {
         /* The number of holders that were waited for in vain. */
         _Atomic int32_t overdue;
         _Atomic usec_t wanted_until;
+        struct exclusion exclusion;
     } entries[READ_LOCKS_NR];
+    /* The sum of all entries. */
+    struct exclusion any;
 };
 
-/* In all functions, database is any hash of the database. */
+/* Returns the hash that all other functions take as `database`. */
+uint32_t read_locks_database(int cluster, const char *dbname);
+
+/* Counts a transaction whose DDL names these tables (by = 1), or its end (by = -1). */
+void read_locks_announce(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                         int by);
+
+/* Records that a session waits for these tables. Only the manager's thread calls it. */
+void read_locks_queue(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                      usec_t until);
+
+/* True if one of these tables is announced or waited for at `now`. */
+bool read_locks_excluded(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                         usec_t now);
+
+/* True if no table of any database is announced, or was waited for after `since`. */
+bool read_locks_quiet(struct read_locks *l, usec_t since);
 
 /* A transaction has read these tables, which it does not hold yet. */
 void read_locks_take(struct read_locks *l, uint32_t database, const struct slotset *tables);

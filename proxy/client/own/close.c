@@ -11,6 +11,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
@@ -78,6 +79,8 @@ void client_close(struct client *c, const char *why)
     client_replay_free(c);
     if (c->rules)
         client_rules_free(c);
+    if (c->lock_request)
+        replica_locks_settle(c, true);
     client_async_end(c);
     if (c->group) {
         c->group->n_clients--;

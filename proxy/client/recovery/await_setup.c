@@ -158,7 +158,7 @@ static void on_answered(struct session *ss, const struct err *refused)
 static bool must_wait(const struct client *c)
 {
     const struct server *s = c->session.server;
-    return s->pl.turns > 0 || c->batch->setup == BATCH_SETUP_FAILED ||
+    return s->pl.turns > 0 || c->batch->cancel_sent || c->batch->setup == BATCH_SETUP_FAILED ||
            (s->setups > 0 && client_request(c)->retained.n == 0);
 }
 

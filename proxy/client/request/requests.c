@@ -16,6 +16,7 @@
 #include "batch_begin.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "copy_in.h"
@@ -246,6 +247,8 @@ static struct step step_linked(struct client *c, const struct frame *f)
         return leave(c, before);
     }
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
+        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+    if (UNLIKELY(c->lock_request != NULL) && !replica_locks_admit(c))
         return send_inspected(c, f, STEP_AWAITS_PERMIT);
     if (!c->on_replica)
         track_writes_send(c);

@@ -11,6 +11,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
@@ -55,6 +56,8 @@ static void settle_batch(struct client *c, uint8_t status)
     cost_end(c, now);
     if (UNLIKELY(c->batch->ruled))
         client_rules_done(c);
+    if (UNLIKELY(c->lock_request != NULL))
+        replica_locks_settle(c, status == TX_IDLE);
     c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
     /* set_config() is a volatile function too. */
     c->tx_has_written = status != TX_IDLE &&

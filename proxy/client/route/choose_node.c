@@ -12,6 +12,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "route_wait.h"
@@ -257,7 +258,8 @@ struct route_out client_route(struct client *c)
     if (!c->wait.until)
         begin_routing(c, now);
     uint32_t load[TOPO_NODES_MAX];
-    const struct route_in in = input(c, now, load);
+    struct route_in in = input(c, now, load);
+    in.locked = in.read && replica_locks_divert(c);
     if (!in.topo)
         return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
     const struct route_out out = route_decide(&in);

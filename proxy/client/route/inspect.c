@@ -13,6 +13,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "deferred_begin.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
@@ -186,6 +187,8 @@ static void inspect_sql(struct client *c, struct slice sql)
         k = local_note_query(c, sql, k, &fresh);
     if (c->begin.text && (k->each & CLASS_READ))
         table_locks_note(c, sql, opts.backslash);
+    if (k->bits != CLASS_READ)
+        replica_locks_note(c, sql, k, opts.backslash);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add(c, k);
@@ -315,6 +318,8 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
         if (c->begin.text && (k->each & CLASS_READ))
             table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
+        if (k->bits != CLASS_READ)
+            replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
         batch_add(c, k);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)

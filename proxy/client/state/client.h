@@ -32,6 +32,7 @@ struct client_rules;
 struct doubt;
 struct extended;
 struct limit;
+struct lock_request;
 struct login;
 struct params_ref;
 struct pool;
@@ -158,6 +159,8 @@ struct client {
     uint8_t parsed;    /* enum client_parsed */
     struct begin begin;
     struct tracked_writes writes;
+    /* replica_locks.h; NULL: it has run no DDL. */
+    struct lock_request *lock_request;
     struct doubt *doubt;   /* commit_in_doubt.h; NULL: none */
     struct replay *replay; /* transaction_replay.h; NULL: none */
     struct inbuf notes;    /* notifications that wait for its end */

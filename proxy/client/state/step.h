@@ -23,7 +23,7 @@ enum step_stop {
     STEP_AWAITS_SERVER,
     /* The client must read the answers that are buffered for it. */
     STEP_AWAITS_CLIENT,
-    /* It keeps its server connection and waits for a write lease or for the cap of a rule. */
+    /* It keeps its server connection and waits for a write lease, a rule's cap or stand-in locks. */
     STEP_AWAITS_PERMIT
 };
 

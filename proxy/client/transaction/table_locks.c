@@ -24,7 +24,7 @@ static const usec_t WANTED_FOR = USEC_PER_SEC;
 
 static uint32_t database_of(const struct client *c)
 {
-    return (uint32_t)slice_hash(slice_of(c->group->dbname)) + (uint32_t)c->group->cluster;
+    return read_locks_database(c->group->cluster, c->group->dbname);
 }
 
 /* -- readers ---------------------------------------------------------------------------------------------------------- */

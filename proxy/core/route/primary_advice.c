@@ -87,6 +87,7 @@ static const char *const by_route[RR_NR] = {
     [RR_FULL] = "Raise max_in_flight of the replicas, or add one.",
     [RR_RETRY] =
         "Check the replicas' logs. hot_standby_feedback = on prevents most recovery conflicts.",
+    [RR_LOCKED] = "Keep transactions with DDL short, and set lock_timeout in them.",
     [RR_RECENT] =
         "Reduce the replicas' lag, raise freshness_wait, or use consistency session if the "
         "read may miss other sessions' commits" OR_WRONG,

@@ -311,6 +311,8 @@ static enum route_reason needs_primary(const struct route_in *in)
         return RR_FORCED_PRIMARY;
     if (!in->split)
         return RR_SPLIT_OFF;
+    if (UNLIKELY(in->locked) && !no_primary(in))
+        return RR_LOCKED;
     return in->read ? RR_NONE : RR_WRITE;
 }
 

@@ -40,7 +40,9 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_RETRY, "retry", "it failed on a replica and runs again on the primary")                   \
     X(RR_ONLY_REPLICA, "replica-only", "the listener serves reads only")                           \
     X(RR_GOES_ON, "goes-on", "where its transaction began, or its session is bound")               \
-    X(RR_RECENT, "recent-write", "no replica has replayed the last write to a table that it reads")
+    X(RR_RECENT, "recent-write",                                                                   \
+      "no replica has replayed the last write to a table that it reads")                           \
+    X(RR_LOCKED, "table-lock", "DDL holds or waits for a table that it may read")
 
 enum route_reason {
     RR_NONE = 0,
@@ -87,7 +89,9 @@ struct route_in {
     bool force_primary;      /* listener, setting or hint */
     bool force_replica;      /* the listener's route = replica */
     bool retry;              /* failed on a replica: the primary now */
-    bool split;              /* read_write_split */
+    /* DDL holds or waits for a table that it may read. */
+    bool locked;
+    bool split; /* read_write_split */
     enum consistency level;
     struct route_need need;
     usec_t now;

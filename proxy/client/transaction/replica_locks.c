@@ -1,0 +1,166 @@
+#include "replica_locks.h"
+
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/sql/exclusive_locks.h"
+#include "proxy/core/sql/lock_commands.h"
+#include "proxy/pool/catalogs.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/read_locks.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/state/track_writes.h"
+
+struct lock_request {
+    /* Each batch with DDL goes through these states in order. */
+    enum { LOCKS_NOTED = 1, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
+    usec_t asked_at;
+    uint32_t database;
+    /* The tables that the transaction has announced (pool/read_locks.h). */
+    struct slotset tables;
+    char reindexed[STANDINS_NAMES_MAX];
+};
+
+static void announce_tables(struct client *c, struct slice sql, bool backslash)
+{
+    struct lock_request *r = c->lock_request;
+    struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
+    exclusive_locks_add(&locks, sql, backslash);
+    if (slotset_empty(&locks.tables))
+        return;
+    slotset_add(&locks.tables, SLOT_ANY_WRITE);
+    const struct slotset added = slotset_without(locks.tables, &r->tables);
+    slotset_merge(&r->tables, &added);
+    read_locks_announce(&c->w->proxy->read_locks, r->database, &added, 1);
+}
+
+void replica_locks_note(struct client *c, struct slice sql, const struct classification *k,
+                        bool backslash)
+{
+    if (LIKELY(k->n_statements == 1 &&
+               (k->reason == REASON_DML || k->reason == REASON_TRANSACTION ||
+                k->reason == REASON_LOCKING || k->reason == REASON_VOLATILE_FUNCTION)))
+        return;
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    char reindexed[STANDINS_NAMES_MAX];
+    struct strbuf names;
+    strbuf_init(&names, reindexed, sizeof(reindexed));
+    strbuf_adds(&names, c->lock_request ? c->lock_request->reindexed : "");
+    if (!t || t->n_nodes < 2 || c->w->conf->routing.table_lock_wait == 0 ||
+        !lock_commands_find(sql, backslash, &names))
+        return;
+    if (!c->lock_request) {
+        c->lock_request = calloc(1, sizeof(*c->lock_request));
+        if (!c->lock_request)
+            return;
+        c->lock_request->database = read_locks_database(c->group->cluster, c->group->dbname);
+    }
+    c->lock_request->state = LOCKS_NOTED;
+    (void)str_copy(c->lock_request->reindexed, sizeof(reindexed),
+                   names.truncated ? LOCK_COMMANDS_ALL : reindexed);
+    announce_tables(c, sql, backslash);
+}
+
+static void let_run(struct client *c)
+{
+    c->lock_request->state = LOCKS_RUNNING;
+    client_wake(c);
+}
+
+static void on_standins(struct worker *w, const struct standins_asker *asker)
+{
+    struct client *c = client_find(w, asker->slot, asker->serial);
+    const struct lock_request *r = c ? c->lock_request : NULL;
+    if (r && r->state == LOCKS_ASKED && r->asked_at == asker->asked_at)
+        let_run(c);
+}
+
+bool replica_locks_admit(struct client *c)
+{
+    struct lock_request *r = c->lock_request;
+    BUG_ON(!r || !c->session.server);
+    if (r->state == LOCKS_NOTED && !c->on_replica) {
+        r->asked_at = worker_now();
+        const struct standins_asker asker = {c->slot, c->session.serial, r->asked_at, on_standins};
+        r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
+    }
+    return r->state != LOCKS_ASKED;
+}
+
+bool replica_locks_cancel(struct client *c)
+{
+    BUG_ON(!c->lock_request);
+    if (c->lock_request->state != LOCKS_ASKED || !c->session.server || batch_opened(c->batch))
+        return false;
+    /* await_setup reports the error, and fails the transaction. */
+    c->batch->cancel_sent = true;
+    let_run(c);
+    return true;
+}
+
+void replica_locks_tick(struct client *c, usec_t now)
+{
+    const struct lock_request *r = c->lock_request;
+    BUG_ON(!r);
+    if (c->phase == PHASE_IDLE || c->phase == PHASE_LOST) {
+        replica_locks_settle(c, c->session.tx == TX_IDLE || !c->session.server);
+    } else if (r->state == LOCKS_ASKED &&
+               now - r->asked_at >= c->w->conf->routing.table_lock_wait) {
+        LOG_AT(LOG_WARNING, "locks.failed", LOG_KV({"database", c->group->dbname}),
+               "DDL may not wait for readers on replicas: a node did not answer within "
+               "table_lock_wait");
+        let_run(c);
+    }
+}
+
+void replica_locks_settle(struct client *c, bool transaction_ends)
+{
+    struct lock_request *r = c->lock_request;
+    BUG_ON(!r);
+    r->state = LOCKS_SETTLED;
+    r->reindexed[0] = '\0';
+    if (!transaction_ends)
+        return;
+    read_locks_announce(&c->w->proxy->read_locks, r->database, &r->tables, -1);
+    free(r);
+    c->lock_request = NULL;
+}
+
+/* -- readers ----------------------------------------------------------------------------------- */
+
+static bool is_in_block(const struct client *c)
+{
+    return c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
+}
+
+bool replica_locks_divert(const struct client *c)
+{
+    struct read_locks *locks = &c->w->proxy->read_locks;
+    if (LIKELY(read_locks_quiet(locks, c->ready_at)) || client_route_mode(c) == ROUTE_REPLICA)
+        return false;
+    struct slotset tables = track_writes_reads(c);
+    slotset_add(&tables, SLOT_ANY_TABLE);
+    /* The later statements of a transaction may read any table. */
+    if (is_in_block(c))
+        slotset_add(&tables, SLOT_ANY_WRITE);
+    return read_locks_excluded(locks, read_locks_database(c->group->cluster, c->group->dbname),
+                               &tables, worker_now());
+}
+
+struct standins_part replica_locks_part(const struct lease *l)
+{
+    const struct client *c = client_of(l);
+    const struct lock_request *r = c->lock_request;
+    if (!c->on_replica)
+        return (struct standins_part){.reindexed =
+                                          r && r->state != LOCKS_SETTLED ? r->reindexed : NULL};
+    /* A transaction that may write takes its locks itself (table_locks.h), or its write would wait
+     * behind the DDL that waits for it. */
+    if (is_in_block(c) && !c->begin.read_only && client_route_mode(c) != ROUTE_REPLICA)
+        return (struct standins_part){0};
+    return (struct standins_part){.reads_since = c->tx_since ? c->tx_since : c->batch->started};
+}

@@ -1,0 +1,41 @@
+/* DDL meets the readers on replicas as it would on one server. Worker's thread.
+ *
+ * The statement is held back until the primary has stand-ins for their locks (pool/standins.h).
+ * Later reads of its tables run on the primary until its transaction ends, and queue there. */
+#ifndef TANIST_CLIENT_REPLICA_LOCKS_H
+#define TANIST_CLIENT_REPLICA_LOCKS_H
+
+#include <stdbool.h>
+
+#include "replication/base/str.h"
+#include "proxy/pool/standins.h"
+
+struct classification;
+struct client;
+struct lease;
+
+/* Notes a text that the batch runs. It makes client.lock_request if the text may lock a table. */
+void replica_locks_note(struct client *c, struct slice sql, const struct classification *k,
+                        bool backslash);
+
+/* Returns true if the inspected batch must not begin on a replica, because it might overtake DDL. */
+bool replica_locks_divert(const struct client *c);
+
+/* The operation `standins_part` of a client's lease. */
+struct standins_part replica_locks_part(const struct lease *l);
+
+/* The following functions need client.lock_request. */
+
+/* Returns true if the next message may go to the linked connection. Else the client is woken. */
+bool replica_locks_admit(struct client *c);
+
+/* Returns true if it has taken a cancel request for a batch that is held back. */
+bool replica_locks_cancel(struct client *c);
+
+/* Ends a wait after table_lock_wait, and a request whose batch has ended without a server. */
+void replica_locks_tick(struct client *c, usec_t now);
+
+/* Takes in the end of a batch. The end of the transaction frees the request. */
+void replica_locks_settle(struct client *c, bool transaction_ends);
+
+#endif

@@ -1,0 +1,293 @@
+#include "standins_primary.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/pg/pgconn.h"
+#include "replication/publish/publish.h"
+#include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/sql/mentions.h"
+#include "read_locks.h"
+
+enum { SQL_MAX = 11 * STANDIN_RELATIONS_MAX + STANDINS_NAMES_MAX + 4096 };
+
+static const usec_t QUEUED_FOR = 500 * USEC_PER_MS;
+/* The default of deadlock_timeout: a shorter lock_timeout ends the wait first. */
+static const usec_t DEADLOCK_AFTER = USEC_PER_SEC;
+
+/* The comment explains the connection to whoever finds it among the blockers of a migration. */
+static const char preamble_sql[] =
+    "/* tanist: locks of readers on replicas */ SET search_path = pg_catalog; SET jit = off;"
+    " SET idle_in_transaction_session_timeout = 0;";
+
+/* Rows: OID, finding, name. A relation is lockable, contended, awaited (with its name and those of
+ * its ancestors), or a suspect. An index counts only if it is to be rebuilt. The commands with
+ * CONCURRENTLY wait for the holder's transaction instead of the lock. */
+static const char survey_sql[] =
+    " l AS MATERIALIZED (SELECT * FROM pg_locks WHERE database IS NULL"
+    "  OR database = (SELECT oid FROM pg_database WHERE datname = current_database())),"
+    " rel AS (SELECT c.oid, coalesce(indrelid, c.oid) AS tab FROM pg_class c"
+    "  LEFT JOIN pg_index ON indexrelid = c.oid, arg WHERE c.oid = ANY (oids)),"
+    " tree AS (SELECT oid, tab FROM rel"
+    "  UNION SELECT oid, inhparent FROM tree JOIN pg_inherits ON inhrelid = tab),"
+    " wanted AS (SELECT * FROM rel WHERE oid = tab OR oid IN (SELECT t.oid FROM arg, tree t"
+    "  JOIN pg_class c ON c.oid = ANY (ARRAY[t.oid, t.tab])"
+    "  JOIN pg_namespace n ON n.oid = relnamespace WHERE names <> '{}' AND names && ARRAY['*',"
+    "  encode(convert_to(relname, getdatabaseencoding()), 'hex'),"
+    "  encode(convert_to(nspname, getdatabaseencoding()), 'hex')])),"
+    " conflict AS (SELECT oid, granted AND mode <> 'ShareUpdateExclusiveLock' AS granted"
+    "  FROM wanted JOIN l ON relation = tab AND locktype = 'relation'"
+    "  WHERE mode = 'AccessExclusiveLock' OR (mode = 'ShareLock' AND oid <> tab)"
+    "  OR (mode = 'ShareUpdateExclusiveLock'"
+    "  AND pid IN (SELECT pid FROM l WHERE locktype = 'virtualxid' AND NOT granted)))"
+    " SELECT oid, CASE WHEN oid IN (SELECT oid FROM conflict) THEN 'c' ELSE 'l' END, ''::name"
+    "  FROM wanted"
+    " UNION ALL SELECT t.oid, 'a', relname FROM tree t JOIN pg_class c ON c.oid = tab"
+    "  WHERE t.oid IN (SELECT oid FROM conflict WHERE NOT granted)"
+    " UNION ALL SELECT relation, 's', '' FROM l WHERE locktype = 'relation' AND granted"
+    "  AND mode = 'AccessExclusiveLock' AND pid IN (SELECT pid FROM l WHERE NOT granted)";
+
+/* LOCK needs a privilege, refuses materialized views and descends into views. table_to_xmlschema()
+ * keeps its ACCESS SHARE lock without these limits; PREPARE serves where the server lacks XML.
+ * Only planning locks an index, but would run users' functions as the monitor's role. So REINDEX is
+ * held up by ROW EXCLUSIVE on the table. No prepared statement is ever planned or executed. */
+static const char lock_sql[] =
+    " LOOP BEGIN"
+    "  t := (SELECT indrelid FROM pg_index WHERE indexrelid = r);"
+    "  IF t IS NOT NULL THEN EXECUTE 'PREPARE standin AS DELETE FROM ONLY ' || t;"
+    "  ELSE BEGIN PERFORM table_to_xmlschema(r, false, false, '');"
+    "   EXCEPTION WHEN feature_not_supported THEN"
+    "   EXECUTE 'PREPARE standin AS SELECT FROM ONLY ' || r; END;"
+    "  END IF; DEALLOCATE ALL; held := held || r::oid;"
+    " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP;"
+    " PERFORM set_config('tanist.held', held::text, true); END$$;"
+    " SELECT unnest(current_setting('tanist.held')::oid[])";
+
+static void run_step(struct standins_primary *p);
+
+static void close_connection(struct standins_primary *p, int i)
+{
+    if (p->connections[i].conn)
+        pgconn_close(p->connections[i].conn, NULL, NULL);
+    p->connections[i].conn = NULL;
+    standin_plan_released(&p->plan, i);
+}
+
+void standins_primary_close(struct standins_primary *p)
+{
+    for (int i = 0; i < STANDIN_CONNECTIONS; i++)
+        close_connection(p, i);
+}
+
+static const struct topo_node *primary_of(const struct standins_primary *p)
+{
+    const struct topology *t = publish_current(p->proxy->publish, p->cluster);
+    const struct topo_node *node = t && t->writer >= 0 ? &t->nodes[t->writer] : NULL;
+    return node && (node->addr[0] || node->host[0] == '/') ? node : NULL;
+}
+
+static void next_step(struct standins_primary *p)
+{
+    p->step = standin_plan_next(&p->plan, ((1U << STANDIN_CONNECTIONS) - 1) & ~p->failed);
+    if (p->step.kind == STANDIN_DONE)
+        p->adjusted(p);
+    else
+        run_step(p);
+}
+
+/* -- answers ----------------------------------------------------------------------------------- */
+
+/* The rest of the round makes do with the connections that are open. */
+static void fail_step(struct standins_primary *p, const struct err *e)
+{
+    close_connection(p, p->step.connection);
+    for (int i = 0; i < STANDIN_CONNECTIONS; i++)
+        p->failed |= p->connections[i].conn ? 0 : 1U << i;
+    if (!p->error.code)
+        p->error = *e;
+    if (p->step.kind == STANDIN_DONE)
+        p->adjusted(p);
+    else
+        next_step(p);
+}
+
+static uint32_t oid_at(const struct pgresult *r, int row)
+{
+    const char *text = pgresult_text(r, row, 0);
+    uint64_t oid = 0;
+    if (text)
+        (void)str_to_u64(text, &oid);
+    return (uint32_t)oid;
+}
+
+static void read_survey(struct standins_primary *p, const struct pgresult *res)
+{
+    const usec_t now = worker_now();
+    struct slotset queued = {0};
+    struct strbuf suspects;
+    bool overdue = false;
+    strbuf_init(&suspects, p->suspects, sizeof(p->suspects));
+    for (int row = 0; pgresult_cols(res) == 3 && row < pgresult_rows(res); row++) {
+        const char *finding = pgresult_text(res, row, 1), *name = pgresult_text(res, row, 2);
+        struct standin_relation *r = standin_plan_find(&p->plan, oid_at(res, row));
+        if (!finding || !name)
+            continue;
+        if (*finding == 's' && suspects.n + sizeof(",4294967295") < sizeof(p->suspects)) {
+            strbuf_addf(&suspects, ",%u", oid_at(res, row));
+        } else if (r && *finding == 'l') {
+            r->state = STANDIN_LOCKABLE;
+            r->awaited_at = 0;
+        } else if (r && *finding == 'c') {
+            r->state = STANDIN_CONTENDED;
+        } else if (r && *finding == 'a' && r->held_by) {
+            r->awaited_at = r->awaited_at ? r->awaited_at : now;
+            overdue |= now - r->awaited_at >= DEADLOCK_AFTER;
+            slotset_add(&queued, slot_of_key(mentions_key(slice_of(name))));
+        }
+    }
+    /* Suspects that did not fit must not keep their deadlock for ever. */
+    if (suspects.n + sizeof(",4294967295") >= sizeof(p->suspects))
+        (void)str_copy(p->suspects, sizeof(p->suspects), ",NULL");
+    if (!overdue)
+        p->suspects[0] = '\0';
+    if (!slotset_empty(&queued))
+        read_locks_queue(&p->proxy->read_locks, read_locks_database(p->cluster, p->dbname), &queued,
+                         now + QUEUED_FOR);
+}
+
+static void read_held(struct standins_primary *p, const struct pgresult *res)
+{
+    const unsigned bit = 1U << p->step.connection;
+    for (int row = 0; row < pgresult_rows(res); row++) {
+        struct standin_relation *r = standin_plan_find(&p->plan, oid_at(res, row));
+        if (r)
+            r->held_by |= bit;
+    }
+}
+
+static void on_answer(void *arg, const struct pgresult *res, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct standins_primary *p = arg;
+    if (fail != PGCONN_OK) {
+        fail_step(p, e);
+        return;
+    }
+    if (p->step.kind == STANDIN_DONE) {
+        read_survey(p, res);
+    } else if (p->step.kind == STANDIN_LOCK) {
+        read_held(p, res);
+        p->in_transaction |= 1U << p->step.connection;
+    } else {
+        standin_plan_released(&p->plan, p->step.connection);
+        p->in_transaction &= ~(1U << p->step.connection);
+    }
+    next_step(p);
+}
+
+/* -- steps ------------------------------------------------------------------------------------- */
+
+static void add_oids(const struct standins_primary *p, enum standin_state state, struct strbuf *s)
+{
+    const char *separator = "";
+    strbuf_adds(s, "'{");
+    for (int i = 0; i < p->plan.n; i++) {
+        const struct standin_relation *r = &p->plan.relations[i];
+        if (r->readers && r->state == state) {
+            strbuf_addf(s, "%s%u", separator, r->oid);
+            separator = ",";
+        }
+    }
+    strbuf_adds(s, "}'::oid[]");
+}
+
+/* A simple query under READ COMMITTED leaves no snapshot that would hold back vacuum. */
+static void send_step(struct standins_primary *p)
+{
+    char sql[SQL_MAX];
+    struct strbuf s;
+    strbuf_init(&s, sql, sizeof(sql));
+    strbuf_adds(&s, p->step.kind == STANDIN_RELEASE ? "ROLLBACK" : preamble_sql);
+    if (p->step.kind == STANDIN_DONE) {
+        BUG_ON(p->reindexed[strspn(p->reindexed, "0123456789abcdef,*")]);
+        strbuf_adds(&s, " WITH RECURSIVE arg(oids, names) AS (SELECT ");
+        add_oids(p, STANDIN_IGNORED, &s);
+        strbuf_addf(&s, ", string_to_array('%s', ',')),%s", p->reindexed, survey_sql);
+    } else if (p->step.kind == STANDIN_LOCK) {
+        if (!(p->in_transaction >> p->step.connection & 1))
+            strbuf_adds(&s, " BEGIN ISOLATION LEVEL READ COMMITTED;");
+        strbuf_adds(&s, " SET LOCAL lock_timeout = 100; DO $$DECLARE r regclass; t regclass;"
+                        " held oid[] := '{}'; BEGIN FOREACH r IN ARRAY ");
+        add_oids(p, STANDIN_CHOSEN, &s);
+        strbuf_adds(&s, lock_sql);
+    }
+    BUG_ON(s.truncated);
+    pgconn_query(p->connections[p->step.connection].conn,
+                 &(struct pgconn_query){.sql = sql, .timeout = STANDINS_TIMEOUT}, on_answer, p);
+}
+
+static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    const struct standin_connection *c = arg;
+    (void)e;
+    (void)fail;
+    close_connection(c->of, (int)(c - c->of->connections));
+}
+
+static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    if (fail == PGCONN_OK)
+        send_step(arg);
+    else
+        fail_step(arg, e);
+}
+
+static void run_step(struct standins_primary *p)
+{
+    struct standin_connection *c = &p->connections[p->step.connection];
+    const struct topo_node *node = primary_of(p);
+    if (c->conn) {
+        send_step(p);
+        return;
+    }
+    c->of = p;
+    c->conn = node ? pgconn_new(&p->proxy->loop.uv, on_lost, c) : NULL;
+    if (!c->conn) {
+        p->adjusted(p);
+        return;
+    }
+    const struct pgconn_target target = {.conninfo =
+                                             p->proxy->conf->repl.clusters[p->cluster].monitor,
+                                         .host = node->host,
+                                         .addr = node->addr,
+                                         .port = node->port,
+                                         .server = node->server,
+                                         .dbname = p->dbname};
+    p->in_transaction &= ~(1U << p->step.connection);
+    pgconn_connect(c->conn, &target, STANDINS_TIMEOUT, on_connected, p);
+}
+
+void standins_primary_adjust(struct standins_primary *p)
+{
+    const struct topo_node *node = primary_of(p);
+    bool read = false;
+    p->failed = 0;
+    p->suspects[0] = '\0';
+    p->step = (struct standin_step){STANDIN_DONE, 0};
+    for (int i = 0; i < STANDIN_CONNECTIONS; i++) {
+        const struct pgconn *conn = p->connections[i].conn;
+        BUG_ON(pgconn_busy(conn));
+        if (conn && (!node || !pgconn_usable(conn) || pgconn_peer(conn)->server != node->server))
+            close_connection(p, i);
+        else if (conn)
+            p->step.connection = i;
+    }
+    for (int i = 0; i < p->plan.n; i++)
+        read |= p->plan.relations[i].readers != 0;
+    if (read)
+        run_step(p);
+    else
+        next_step(p);
+}
