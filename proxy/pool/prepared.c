@@ -124,6 +124,13 @@ NOINLINE void pstmt_rests(struct pstmt *p)
         pstmt_free(c, LIST_ENTRY(list_first(&c->unused), struct pstmt, unused));
 }
 
+unsigned pstmt_literals(struct pstmt *p)
+{
+    if (UNLIKELY(p->literals == 0))
+        p->literals = (uint8_t)literals_of((struct slice){p->sql, p->sql_len}, p->backslash);
+    return p->literals;
+}
+
 bool pstmt_has_room(const struct pstmt_cache *c, const struct named_map *own, size_t len,
                     size_t max, size_t sessions)
 {
@@ -361,10 +368,10 @@ void sstmt_clear(struct sstmt_set *s)
 void sstmt_name(const struct sstmt *e, char out[PSTMT_NAME_MAX])
 {
     static const char digits[] = "0123456789abcdef";
-    const size_t prefix = sizeof(PSTMT_NAME_PREFIX) - 1;
+    const size_t prefix = sizeof(PSTMT_NAME_MARK) - 1;
     const unsigned bits = 64 - (unsigned)__builtin_clzll(e->no | 1);
     char *p = out + prefix + (bits + 3) / 4;
-    memcpy(out, PSTMT_NAME_PREFIX, prefix);
+    memcpy(out, PSTMT_NAME_MARK, prefix);
     *p = '\0';
     for (uint64_t no = e->no; p > out + prefix; no >>= 4)
         *--p = digits[no & 15];

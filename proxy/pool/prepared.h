@@ -20,6 +20,7 @@
 #include "replication/base/list.h"
 #include "replication/base/str.h"
 #include "proxy/core/sql/classify.h"
+#include "proxy/core/sql/literals.h"
 
 enum {
     PSTMT_CACHE_MAX = 4096,
@@ -30,8 +31,10 @@ enum {
     NAMED_LEN_MAX = 63      /* PostgreSQL looks at no more bytes of a name (NAMEDATALEN - 1) */
 };
 
-#define PSTMT_NAME_PREFIX  "tanist_"
-#define PSTMT_NAME_UNKNOWN "tanist_no_such_statement" /* never prepared */
+#define PSTMT_NAME_PREFIX "tanist_"
+/* Statements on a server have this mark and a hexadecimal number. No bare identifier has it. */
+#define PSTMT_NAME_MARK    PSTMT_NAME_PREFIX "~"
+#define PSTMT_NAME_UNKNOWN PSTMT_NAME_MARK "0" /* never prepared */
 
 struct pstmt_cache;
 
@@ -46,6 +49,7 @@ struct pstmt {
     struct classification cls; /* its slices point into sql */
     usec_t learned_until;      /* a replica refused it: not a read up to then */
     bool backslash;            /* standard_conforming_strings is off in its sessions */
+    uint8_t literals;          /* of pstmt_literals; 0: not asked yet */
     uint16_t n_types;
     uint32_t sql_len;
     char sql[]; /* text, NUL, then n_types big-endian OIDs */
@@ -84,6 +88,9 @@ static inline void pstmt_assign(struct pstmt **at, struct pstmt *p)
     pstmt_unref(old);
 }
 
+/* Returns bits of enum literals for the text. */
+unsigned pstmt_literals(struct pstmt *p);
+
 struct named_map;
 /* May a session that has these names prepare len bytes more, when all texts of the worker's sessions may take max? One session
  * gets a part of it at most; once all of it is taken, each still gets its even share. */
@@ -107,6 +114,7 @@ struct named {
     uint64_t sid;      /* what servers know it as; of a PREPARE: how much DDL went before */
     uint64_t making;   /* the sid under which a server prepares it at this moment */
     uint64_t settings; /* what of the session's settings counted when it was parsed */
+    uint64_t encoding; /* a hash of its client_encoding; 0: not known */
     uint64_t sig;      /* of its first analysis; 0: not known yet */
     bool own;          /* not to be shared: nobody knows the settings that it was parsed under */
     bool changed;      /* prepared again (as making), it came out different */
@@ -176,7 +184,7 @@ void sstmt_forget(struct sstmt_set *s, uint64_t id);
 struct sstmt *sstmt_evict(struct sstmt_set *s, size_t max);
 void sstmt_put_back(struct sstmt_set *s, struct sstmt *e);
 void sstmt_clear(struct sstmt_set *s);
-/* The name on the server: "tanist_" and the number. */
+/* The name on the server: PSTMT_NAME_MARK and the number. */
 void sstmt_name(const struct sstmt *e, char out[PSTMT_NAME_MAX]);
 
 /* The names that a server has as SQL knows them, each with what it stands for (sql_names.c). Few, or none. */

@@ -7,6 +7,7 @@
 
 #include "replication/base/list.h"
 #include "holds.h"
+#include "proxy/core/session/backend_caches.h"
 #include "proxy/core/session/pipeline.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/core/session/signature.h"
@@ -94,8 +95,6 @@ struct server {
     enum login_order order; /* of the messages of its login */
     uint8_t misses;         /* logins that reached another server */
     uint32_t key_no;        /* of the key that it logged in with: struct group_role */
-    uint64_t
-        written_by; /* serial of the client that wrote last, so whose currval() it has; 0: none */
     uint64_t noted_by; /* serial of the client whose notifications may be under way; 0: anybody's */
     uint64_t defaults; /* proxy->defaults at login */
     uint32_t pid;
@@ -114,6 +113,12 @@ struct server {
     bool unsure;       /* it may have settings that params does not tell */
     uint16_t
         knew; /* so many bytes of the group's names were known when code first set there what it liked; KNEW_ALL: it never did */
+    /* These belong to session/discards.h. */
+    struct cached_numbers numbers;
+    struct cached_plans plans;
+    uint64_t plans_catalog;
+    /* Each value of standard_conforming_strings that its queries have had is a bit. */
+    uint8_t string_syntaxes;
     struct sstmt_set prepared;
     struct sqlname_set sqlnames;
     uint64_t

@@ -36,6 +36,8 @@ static void discard(struct server *s)
     s->params = NULL;
     s->used_by = 0;
     s->unsure = false;
+    s->numbers = (struct cached_numbers){0};
+    s->plans = (struct cached_plans){0};
     /* An extension that has taken over the role (set_user) refuses this, but does not notice DISCARD ALL. */
     ask(s, "RESET role");
     if (s->state == SERVER_CLEANING)

@@ -109,7 +109,7 @@ static struct pstmt *statement_of(struct session *ss, const struct carried_state
 static uint64_t sid_of(const struct session *ss, const struct named *n, bool made)
 {
     if (made)
-        return session_ddl_now(ss);
+        return session_made_sid(ss, n);
     return n->own || n->sig == 0 ? session_fresh_sid(ss->w)
                                  : signature_mix(n->stmt->id, n->settings, n->sig);
 }
@@ -128,7 +128,8 @@ static bool take_name(struct session *ss, struct reader *r, bool made)
         return false;
     n->settings = s.settings;
     n->sig = s.result;
-    n->own = s.own;
+    n->own = s.own || (pstmt_literals(n->stmt) & LITERALS_TIME);
+    n->encoding = session_encoding(ss);
     n->sid = sid_of(ss, n, made);
     if (s.takes.n > 0)
         named_takes(n, (const uint8_t *)s.takes.p, s.takes.n);

@@ -18,12 +18,10 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/catalog_watch.h"
-#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/decode.h"
 #include "proxy/context/worker.h"
 #include "session.h"
 
@@ -55,7 +53,7 @@ static bool needs_reset(const struct session *ss, const struct server *s)
     struct pool_group *g = ss->group;
     const bool begins = ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
-        (begins && g->custom.len > 0))
+        (begins && (g->custom.len > 0 || g->custom.unnamed)))
         return true;
     return s->unsure || !catalogs_verified(g, s->used_by ? s->used_since : USEC_NEVER);
 }
@@ -98,12 +96,13 @@ bool session_can_share(const struct session *ss, const struct server *s)
 {
     BUG_ON(s->pool->group != ss->group);
     return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
-           !needs_reset(ss, s) && !may_run_older_code(s);
+           !needs_reset(ss, s) && !may_run_older_code(s) && discards_allow_sharing(ss, s);
 }
 
 void session_shares(struct server *s)
 {
     mark_used(s, SEVERAL);
+    s->plans.made_by = CACHE_SEVERAL;
 }
 
 /* No program tells '' from NULL in tanist.*, so these names are no reason to replace a connection. */
@@ -141,22 +140,12 @@ void session_leaves_all(struct server *s, const struct session *ss)
         stray(s, n);
 }
 
-void session_learn_named(struct pool_group *g, const struct classification *k)
+void session_learn_name(struct pool_group *g, struct slice name)
 {
-    for (unsigned i = 0; i < k->n_settings; i++)
-        if (look_name_is_custom(k->settings[i]) && !settings_has_prefix(k->settings[i]))
-            look_name_add(&g->custom, k->settings[i]);
-}
-
-void session_learn_values(struct pool_group *g, const uint8_t *rest, size_t len)
-{
-    struct msg_bind_rest r;
-    struct slice value;
-    if (decode_bind_rest(rest, len, &r) < 0)
-        return;
-    while (decode_value_next(&r.params, &value))
-        if (value.n <= LEX_NAME_MAX && look_name_is_custom(value))
-            look_name_add(&g->custom, value);
+    g->custom.unnamed |= name.n == 0;
+    if (g->custom.len < LOOK_NAMES_OPTIONAL && name.n <= SETTING_NAME_MAX &&
+        look_name_is_custom(name) && !settings_has_prefix(name))
+        look_name_add(&g->custom, name);
 }
 
 static NOINLINE bool knows_other_names(const struct session *ss, const struct server *s)
@@ -178,5 +167,6 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
 
 bool session_would_notice(const struct session *ss, const struct server *s)
 {
-    return UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s);
+    return (UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s)) ||
+           discards_cannot_help(ss, s);
 }

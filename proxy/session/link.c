@@ -3,6 +3,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "proxy/session/prepared/expect.h"
@@ -13,6 +14,10 @@ void session_link(struct session *ss, struct server *s)
     BUG_ON(ss->server != NULL);
     ss->server = s;
     ss->matched = false;
+    /* Another session may have parsed the same text at another time or in another encoding. */
+    if (ss->unnamed && s->unnamed == ss->unnamed->id && s->used_by != ss->serial &&
+        pstmt_literals(ss->unnamed) != LITERALS_KNOWN)
+        server_forget_unnamed(s);
 }
 
 static struct server *unlink_server(struct session *ss)
@@ -26,13 +31,14 @@ static struct server *unlink_server(struct session *ss)
 
 void session_give_back(struct session *ss, struct server_left left, usec_t now)
 {
+    discards_interrupted(ss);
     struct server *s = unlink_server(ss);
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;
     left.discard |= expect_forget(s);
     /* A rollback does not undo nextval(). */
-    if (left.dirty || left.discard)
-        s->written_by = ss->serial;
+    if (left.dirty && (ss->tx_wrote || (ss->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))))
+        s->numbers.mixed = true;
     if (left.discard)
         session_leaves_all(s, ss);
     /* Answers to the reads of other sessions may be owed. */

@@ -2,6 +2,7 @@
 #include "session.h"
 
 #include "replication/base/log.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -112,6 +113,12 @@ static void refill(struct session *ss)
     session_over(ss);
 }
 
+static bool discarded_all(const struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    return (b->facts & FACT_DISCARDS_ALL) && b->n_statements == 1 && b->completed == 1;
+}
+
 void session_look(struct session *ss)
 {
     struct server *s = ss->server;
@@ -123,7 +130,9 @@ void session_look(struct session *ss)
         ask.objects &= ~(unsigned)TOUCH_LISTEN; /* a home listens to more, and goes on to */
         sticky |= TOUCH_LISTEN;
     }
-    if (UNLIKELY(ss->facts & FACT_ALL_SETTINGS))
+    if (!discarded_all(ss))
+        sticky |= (ss->pinned | ss->touches) & LOOK_SETTING;
+    if (UNLIKELY((ss->facts & FACT_ALL_SETTINGS) || (ss->touches & LOOK_SETTING)))
         session_composes(s);
     if (UNLIKELY(s->tx != TX_IDLE) && advisory_locks_settle(ss))
         return;

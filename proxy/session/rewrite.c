@@ -54,11 +54,11 @@ static void find_parsed(struct session *ss, struct target *t)
 
 static void find_other(struct session *ss, struct target *t)
 {
-    const size_t prefix = sizeof(PSTMT_NAME_PREFIX) - 1;
+    const size_t prefix = sizeof(PSTMT_NAME_MARK) - 1;
     char name[NAMED_LEN_MAX + 1];
     t->named = named_find(&ss->made, t->name);
     t->facts.meaning = t->named ? NAME_MADE : NAME_UNKNOWN;
-    t->facts.reserved = t->name.n >= prefix && memcmp(t->name.p, PSTMT_NAME_PREFIX, prefix) == 0;
+    t->facts.reserved = t->name.n >= prefix && memcmp(t->name.p, PSTMT_NAME_MARK, prefix) == 0;
     t->facts.maybe_made = (ss->touches & TOUCH_PREPARED) != 0;
     if (LIKELY(ss->server->sqlnames.n == 0))
         return;
@@ -95,9 +95,12 @@ static enum rewrite fail_instead(struct session *ss, enum entry_tag tag)
 {
     if (!session_expect(ss, PL_DESCRIBE, 0, tag))
         return REWRITE_NO_ROOM;
-    send_describe(ss, tag == TAG_CHANGED
-                          ? PSTMT_NAME_PREFIX "refuses: cached plan must not change result type"
-                          : PSTMT_NAME_PREFIX "refuses: max_prepared_memory is used up");
+    static const char *const names[] = {
+        [TAG_CHANGED] = PSTMT_NAME_PREFIX "refuses: cached plan must not change result type",
+        [TAG_REFUSED] = PSTMT_NAME_PREFIX "refuses: max_prepared_memory is used up",
+        [TAG_MISREAD] = PSTMT_NAME_PREFIX "refuses: the text would be read differently"};
+    BUG_ON(tag >= ARRAY_LEN(names) || !names[tag]);
+    send_describe(ss, names[tag]);
     return REWRITE_REPLACED;
 }
 
@@ -176,7 +179,9 @@ static enum rewrite parse_as_planned(struct session *ss, enum name_plan plan, st
         return REWRITE_NO_ROOM;
     n->batch_no = ss->batch_no;
     n->settings = ss->params ? params_analysis_key(&ss->params->p) : 0;
-    n->own = ss->pin != PIN_NONE || unsettled || (ss->batch->bits & CLASS_SESSION);
+    n->encoding = ss->batch->bits & CLASS_SESSION ? 0 : session_encoding(ss);
+    n->own = ss->pin != PIN_NONE || unsettled || (ss->batch->bits & CLASS_SESSION) ||
+             (pstmt_literals(p) & LITERALS_TIME);
     if (!(plan == PLAN_PROBE ? parse_probing(ss, n) : session_prepare(ss, n, PL_PARSE, TAG_PARSED)))
         return REWRITE_NO_ROOM;
     n->sid = n->making;
@@ -206,6 +211,8 @@ static enum rewrite rewrite_parse(struct session *ss, const struct msg_parse *m,
     if (!p)
         return REWRITE_NO_ROOM;
     ss->group->stats.client_parses++;
+    if (p->cls.bits & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN))
+        discards_add_plans(ss);
     const enum rewrite verdict = parse_as_planned(ss, plan, m->name, p, unsettled);
     pstmt_unref(p);
     return verdict;
@@ -274,6 +281,8 @@ static enum rewrite use_statement(struct session *ss, struct target *t, char nam
         return REWRITE_NO_ROOM;
     if (plan == PLAN_WAIT)
         return REWRITE_WAITS;
+    if ((plan == PLAN_VERIFY || plan == PLAN_PREPARE) && session_would_misread(ss, n))
+        return fail_instead(ss, TAG_MISREAD);
     if (plan == PLAN_VERIFY)
         return verify_result(ss, n);
     if (plan == PLAN_REFUSE_CHANGED)
@@ -301,6 +310,20 @@ static enum rewrite use_statement(struct session *ss, struct target *t, char nam
                        REWRITE_RENAMED);
 }
 
+/* A statement that reads pg_prepared_statements must find the session's statements under their own
+ * names, itself too, and none of ours. */
+static enum rewrite bind_view_of_names(struct session *ss, struct target *t,
+                                       char name[PSTMT_NAME_MAX])
+{
+    if (!session_prepare_close_all(ss))
+        return REWRITE_NO_ROOM;
+    if (t->facts.meaning == NAME_UNNAMED)
+        return use_statement(ss, t, name);
+    session_note_any_name(ss);
+    return unless_full(session_names_within(ss) && session_expect(ss, PL_BIND, 0, TAG_NONE),
+                       REWRITE_AS_IS);
+}
+
 /* Portals may have names of any length. */
 static void send_bind_head(struct gather *g, const struct msg_bind *m, const char *name)
 {
@@ -325,9 +348,15 @@ static enum rewrite rewrite_bind(struct session *ss, const struct msg_bind *m, c
     char name[PSTMT_NAME_MAX];
     struct target t = find_target(ss, NAME_BIND, m->statement);
     struct pstmt *p = text_of(ss, &t);
-    if (UNLIKELY(p && (p->cls.facts & FACT_LATER)))
-        session_learn_values(ss->group, rest, n);
-    const enum rewrite verdict = use_statement(ss, &t, name);
+    const uint32_t owed = ss->server->pl.n;
+    if (!discards_before_bind(ss, p ? &p->cls : NULL))
+        return REWRITE_NO_ROOM;
+    /* A statement of ours may have evicted the client's. */
+    if (UNLIKELY(ss->server->pl.n != owed))
+        t = find_target(ss, NAME_BIND, m->statement);
+    const enum rewrite verdict = UNLIKELY(p && (p->cls.touches & TOUCH_NAMES))
+                                     ? bind_view_of_names(ss, &t, name)
+                                     : use_statement(ss, &t, name);
     if (verdict == REWRITE_WAITS || verdict == REWRITE_NO_ROOM)
         return verdict;
     if (UNLIKELY(p && (p->cls.facts & FACT_DEALLOCATES))) {
@@ -346,6 +375,7 @@ static enum rewrite rewrite_describe(struct session *ss, struct slice given)
 {
     char name[PSTMT_NAME_MAX];
     struct target t = find_target(ss, NAME_DESCRIBE, given);
+    discards_add_plans(ss);
     const enum rewrite verdict = use_statement(ss, &t, name);
     if (verdict == REWRITE_RENAMED)
         send_describe(ss, name);

@@ -24,7 +24,9 @@
 enum {
     /* Who asks for currval() does so right behind the INSERT. One that wrote so often without asking never will, it seems. */
     ASKED_WITHIN_MS = 50,
-    UNASKED_MAX = 8
+    UNASKED_MAX = 8,
+    /* These facts of a prepared statement hold for its EXECUTE. */
+    FACTS_EXECUTED = FACT_SYNC_COMMIT | FACT_LOCKS | FACT_FOLDS_SESSION | FACT_UNNAMED_SETTING
 };
 
 void session_init(struct session *ss, struct worker *w, const struct session_ops *ops)
@@ -146,7 +148,7 @@ void session_parsed(struct session *ss, const struct classification *k)
     struct session_prepared *p = &ss->prepared;
     p->touches |= k->touches & ~(unsigned)TOUCH_EXECUTE;
     p->releases |= k->releases;
-    p->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE | FACT_SYNC_COMMIT | FACT_LOCKS);
+    p->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE | FACTS_EXECUTED);
     p->defines |= k->defines;
 }
 
@@ -166,14 +168,15 @@ static bool only_listens(const struct classification *k)
     return k->touches == TOUCH_LISTEN && !k->releases && k->bits == CLASS_SESSION;
 }
 
-static void note_setting(struct session *ss, struct slice name)
+bool session_note_setting(struct session *ss, struct slice name)
 {
     if (!ss->names)
         ss->names = calloc(1, sizeof(*ss->names));
     if (ss->names)
         look_name_add(ss->names, name);
-    if (!ss->names || ss->names->full)
-        ss->facts |= FACT_ALL_SETTINGS;
+    const bool noted = ss->names && !ss->names->full;
+    ss->facts |= noted ? 0U : FACT_ALL_SETTINGS;
+    return noted;
 }
 
 static void note_changes(struct session *ss, const struct classification *k)
@@ -181,6 +184,9 @@ static void note_changes(struct session *ss, const struct classification *k)
     unsigned t = k->touches;
     const unsigned all = k->facts & FACT_ALL_SETTINGS;
     ss->releases |= k->releases;
+    /* DISCARD SEQUENCES may run on another connection than the session's last write did. */
+    if ((k->releases & TOUCH_SEQUENCE) && !(ss->server && session_owns(ss, ss->server)))
+        ss->discards.numbers_at = 0;
     ss->unlistens |= ((t | k->releases) & TOUCH_LISTEN) && !only_listens(k);
     if ((t | k->releases) & (TOUCH_PREPARED | TOUCH_EXECUTE | TOUCH_NAMES))
         session_note_names(ss, k);
@@ -191,13 +197,15 @@ static void note_changes(struct session *ss, const struct classification *k)
     ss->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE);
     if (t & TOUCH_PREPARED) {
         ss->prepared.touches |= t & ~(unsigned)(TOUCH_PREPARED | TOUCH_EXECUTE);
-        ss->prepared.facts |= k->prepared.n > 0 ? k->facts & FACT_LOCKS : 0U;
+        ss->prepared.facts |= k->prepared.n > 0 ? k->facts & FACTS_EXECUTED : 0U;
+        ss->prepared.defines |= k->prepared.n > 0 && k->n_statements == 1 ? k->defines : 0;
         ss->ran_prepare |= k->prepared.n > 0 && (k->bits & CLASS_SESSION) && !(t & TOUCH_EXECUTE);
     }
     ss->local_tanist_setting |= (t & TOUCH_LOCAL) && names_tanist_setting(k);
     if ((t & TOUCH_LOCAL) && (leaves_name(ss, k) || all || ss->local_tanist_setting))
         t |= TOUCH_SETTINGS;
-    session_learn_named(ss->group, k);
+    for (unsigned i = 0; i < k->n_settings; i++)
+        session_learn_name(ss->group, k->settings[i]);
     ss->asks |= t & (TOUCH_CUSTOM | TOUCH_SETTINGS | TOUCH_LOCAL) ? TOUCH_SETTINGS : 0U;
     if ((t & TOUCH_CUSTOM) && !(t & (TOUCH_SETTINGS | TOUCH_LOCAL)))
         ss->asks |= TOUCH_CUSTOM;
@@ -219,16 +227,28 @@ static void note_changes(struct session *ss, const struct classification *k)
             ss->facts |= kind == LOOK_NAME_OTHER ? FACT_ALL_SETTINGS : 0U;
             continue;
         }
-        note_setting(ss, k->settings[i]);
+        (void)session_note_setting(ss, k->settings[i]);
         if (slice_ieq(k->settings[i], "role"))
-            note_setting(ss, slice_of("session_authorization"));
+            (void)session_note_setting(ss, slice_of("session_authorization"));
     }
+}
+
+/* Code of the database may set a custom setting that no session-state query asks for. */
+static bool sets_unknown_name(const struct session *ss, const struct classification *k)
+{
+    return (k->facts & FACT_UNNAMED_SETTING) ||
+           (ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY &&
+            (k->bits & (CLASS_WRITE | CLASS_UNKNOWN)));
 }
 
 void session_note_statement(struct session *ss, const struct classification *k, bool runs)
 {
     if (UNLIKELY(k->touches | k->releases) && runs)
         note_changes(ss, k);
+    if (runs && ss->group) {
+        discards_note(ss, k);
+        ss->touches |= UNLIKELY(sets_unknown_name(ss, k)) ? LOOK_SETTING : 0U;
+    }
     if (UNLIKELY(ss->made.all != NULL) && k->defines && runs)
         session_defines(ss);
     /* The session's channels must be on the server before its first savepoint, or a rollback to that takes them away. */
@@ -282,6 +302,9 @@ void session_forget(struct session *ss)
 {
     session_settle_unnamed(ss);
     session_noticed_nothing(ss);
+    /* Numbers that an earlier connection still has may not be the latest. */
+    if (ss->tx_wrote || (ss->discards.uses & DISCARD_SEQUENCES))
+        ss->discards.numbers_at = 0;
     ss->tx_wrote = false;
     ss->pinned &= ~(unsigned)TOUCH_SEQUENCE;
     ss->pin = look_pin(ss->pinned);
@@ -319,36 +342,26 @@ void session_free(struct session *ss)
 
 bool session_owns(const struct session *ss, const struct server *s)
 {
-    return s->written_by == ss->serial;
+    return s->numbers.written_by == ss->serial && ss->discards.numbers_at == s->id;
 }
 
-/* Nobody can ask a server what currval() would say, nor tell it. So the session stays on the server that it wrote on last,
- * if nobody else has written there since; if somebody has, that one's values are forgotten rather than told. True: they must be. */
-static bool claim_sequences(struct session *ss)
+/* A number cannot be copied to another backend. Once a session asks for that of an earlier
+ * transaction, the writers of its pool keep their connections. */
+static void claim_sequences(struct session *ss)
 {
     struct server *s = ss->server;
-    ss->asks &= ~(unsigned)TOUCH_SEQUENCE;
     ss->group->uses_sequences = true;
     atomic_store_explicit(&s->pool->limit->sequences, true, memory_order_relaxed);
-    if (!session_owns(ss, s))
-        return true;
-    session_set_pins(ss, ss->pinned | TOUCH_SEQUENCE);
-    return false;
-}
-
-/* Behind a failure its server has forgotten already what others had there: before the transaction. */
-static bool ask_sequence(struct session *ss)
-{
-    if (ss->tx_wrote || ss->pin != PIN_NONE || session_owns(ss, ss->server) || session_failed(ss)) {
-        ss->asks &= ~(unsigned)TOUCH_SEQUENCE;
-        return true;
-    }
-    return !claim_sequences(ss) || server_hide(ss->server, "DISCARD SEQUENCES");
+    if (session_owns(ss, s))
+        session_set_pins(ss, ss->pinned | TOUCH_SEQUENCE);
 }
 
 bool session_precede(struct session *ss, struct slice next)
 {
-    if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && next.p[0] == MSG_F_QUERY && !ask_sequence(ss))
+    if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && !ss->tx_wrote && ss->pin == PIN_NONE &&
+        !session_owns(ss, ss->server) && !session_failed(ss))
+        claim_sequences(ss);
+    if (!discards_precede(ss, next.p[0] == MSG_F_QUERY || next.p[0] == MSG_F_FUNCTION_CALL))
         return false;
     if (UNLIKELY(ss->asks & TOUCH_MODULE) && !modules_load(ss))
         return false;
@@ -359,7 +372,8 @@ bool session_precede(struct session *ss, struct slice next)
 
 void session_wrote(struct session *ss)
 {
-    ss->server->written_by = ss->serial;
+    numbers_add(&ss->server->numbers, ss->serial, session_owns(ss, ss->server));
+    ss->discards.numbers_at = ss->server->id;
     ss->wrote = true;
     if (LIKELY(!ss->group->uses_sequences) || ss->group->conf.pool_mode == POOL_SESSION)
         return;
@@ -445,15 +459,6 @@ static bool add_settings(struct session *ss, bool afresh, bool as_query, struct 
     return params_diff_sql(have, want, sql);
 }
 
-/* Who writes here next would find what somebody else's currval() was, and so would who asks for it where a transaction has failed. In
- * front of BEGIN, since it takes a snapshot. */
-static bool must_forget_sequences(const struct session *ss)
-{
-    const struct server *s = ss->server;
-    return UNLIKELY(ss->group->uses_sequences) && (!ss->batch->read || begins(ss)) &&
-           s->written_by && !session_owns(ss, s);
-}
-
 static NOINLINE enum session_sent send_difference(struct session *ss, struct slice next,
                                                   bool afresh)
 {
@@ -474,11 +479,9 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
     if (as_query)
         return session_ask(ss, sql, on_applied) ? SESSION_WAIT : SESSION_FAILED;
 
-    const bool forgets = must_forget_sequences(ss);
-    if (forgets)
-        s->written_by = 0;
-    if ((UNLIKELY(ss->asks & TOUCH_SEQUENCE) && claim_sequences(ss)) || forgets)
-        strbuf_adds(&b, ";DISCARD SEQUENCES");
+    discards_add_setup(ss, discards_at_link(ss), &b);
+    if (UNLIKELY(ss->asks & TOUCH_SEQUENCE))
+        claim_sequences(ss);
     if (UNLIKELY(ss->asks & TOUCH_MODULE))
         modules_add_load(ss, &b);
     if (b.truncated || (b.n > 0 && !setup_send_committed(ss, sql)))
@@ -496,7 +499,7 @@ enum session_sent session_send(struct session *ss, struct slice next)
     const bool afresh = session_takes_over(ss);
     if (LIKELY(ss->server->params == ss->params && !afresh &&
                !(ss->asks & (TOUCH_SEQUENCE | TOUCH_MODULE)) && ss->subs.count == 0 &&
-               !needs_names(ss) && !must_forget_sequences(ss)))
+               !needs_names(ss) && !discards_at_link(ss)))
         return SESSION_SENT;
     return send_difference(ss, next, afresh);
 }

@@ -18,10 +18,12 @@
 #include "replication/base/list.h"
 #include "proxy/core/route/freshness.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/sql/setting_names.h"
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/prepared/names.h"
+#include "discards.h"
 
 struct batch;
 struct classification;
@@ -117,6 +119,10 @@ struct session {
     unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
     /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
     struct look_names *modules;
+    struct discards discards;
+    /* A Query that is too long to inspect is passing (named_settings.h). */
+    bool in_long_query;
+    struct setting_stream long_query;
 
     /* What its transaction may have changed, and what a look at the server has found (look.c). */
     struct look_names *names;   /* settings; NULL: none */
@@ -276,9 +282,9 @@ void session_leaves_settings(struct server *s, const struct params *then);
 void session_leaves_all(struct server *s, const struct session *ss);
 /* Does its batch ask for custom settings, and would it see there that others have had some? */
 bool session_would_notice(const struct session *ss, const struct server *s);
-/* Names to ask for, since no view of PostgreSQL lists them: besides those that the catalog has (catalogs.c), those that a text shows, and those that come as values for it (len bytes of Bind behind its names). */
-void session_learn_named(struct pool_group *g, const struct classification *k);
-void session_learn_values(struct pool_group *g, const uint8_t *rest, size_t len);
+/* Lets all sessions of the group be asked for this name after code has run, if it is that of a
+ * custom setting and leaves room for the catalog's names. */
+void session_learn_name(struct pool_group *g, struct slice name);
 
 /* What must come before the first message of a batch on a server that is linked already. next: what is to be sent, as far as it is
  * there. False: no room. */

@@ -17,7 +17,9 @@ enum {
 };
 
 void session_noticed_nothing(struct session *ss);
-/* Records a write on the linked connection, which now has the session's currval() and lastval() and nobody else's. */
+/* Lets the next session-state query ask for this setting. Returns false if there is no room. */
+bool session_note_setting(struct session *ss, struct slice name);
+/* Records a write on the linked connection, which now has the session's currval() and lastval(). */
 void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after a look at the transaction's end? */
 bool session_refills(const struct session *ss, uint8_t status);

@@ -24,6 +24,8 @@ void session_use_batch(struct session *ss, const struct batch *b, struct batch_n
 void session_batch_reset(struct session *ss)
 {
     ss->asks = 0;
+    ss->discards.uses = ss->discards.sent = 0;
+    ss->discards.alone = ss->in_long_query = false;
     session_names_reset(ss);
 }
 
@@ -42,6 +44,9 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
         server_forget_unnamed(s);
     ss->setup_failures = 0;
+    /* Code of the batch may have changed settings before it made a plan. */
+    if (ss->discards.uses)
+        discards_add_plans(ss);
     ss->tx_wrote |= (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) != 0;
     /* The statement that would have reset the role has failed, or is undone. */
     if (status == TX_FAILED)
@@ -61,7 +66,7 @@ void session_transaction_ends(struct session *ss, bool on_replica)
 {
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
-    ss->tx_wrote = false;
+    ss->tx_wrote = ss->discards.unsettled = false;
 }
 
 unsigned session_take_defines(struct session *ss)

@@ -35,7 +35,7 @@ static const char *const messages[] = {
     "", "ZI", "ZT", "ZE", "1", "2", "3", "n", "I", "s", "c", "dx", "G|||", "H|||", "W|||", "T||", "t||",
     "t\\ff\\ff", "V||||", "CCOMMIT|", "CDISCARD ALL|", "CDEALLOCATE|", "C~1", "Sa|b|", "S~4|~4|",
     "D|\\01|||\\01x", "D|\\02|||\\05?temp||||", "D|\\02\\ff\\ff\\ff\\ff||||", "D~9", "R||||", "K~0",
-    "ESERROR|C40001|Mx||", "ESERROR|C26000|M\"tanist_1\"||", "ESERROR|C57014|M~9||", "E|",
+    "ESERROR|C40001|Mx||", "ESERROR|C26000|M\"tanist_~1\"||", "ESERROR|C57014|M~9||", "E|",
     "ESFATAL|C57P01|Mx||", "NSNOTICE|M~9||", "NRSyncRepWaitForLSN||", "A||||c|~4|"};
 /* clang-format on */
 

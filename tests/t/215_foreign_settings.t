@@ -52,6 +52,7 @@ GRANT ALL ON visits TO app;
 SQL
 
 # The bytes set my.tenant to 3. Whoever uses the server next finds nothing, in whatever way it asks.
+# A session that is pinned by this leaves first, since the pool has one connection.
 my %ask = (
     'by a function'          => sub { text($_[0]->query(q(SELECT recall('tenant')))) },
     'by a policy'            => sub { text($_[0]->query(q(SELECT string_agg(id, ' ') FROM rented))) },
@@ -70,7 +71,9 @@ sub hidden
     for my $ask (sort keys %ask) {
         my @errors = grep { $_ } map { $one->send_raw($_); $one->result->{error} } @set;
         is(join(' ', map { $_->{M} } @errors), '', "$what: set");
+        $one->terminate if $one->value('SHOW tanist.pin');
         is($ask{$ask}->($other), '', "$what: another session that asks $ask finds nothing");
+        $one = $t->wire if !$one->{socket};
     }
     $_->terminate for $one, $other;
 }
@@ -106,8 +109,9 @@ $t->reload;
     my ($one, $other) = ($t->wire, $t->wire);
     my @names = map { sprintf 'a_rather_long_name_of_a_setting_%03d', $_ } 1 .. 250;
     $one->query(join ';', map { "SELECT set_config('my.$_', 'x', false)" } @names[ $_ * 50 .. $_ * 50 + 49 ]) for 0 .. 4;
+    $one->terminate;
     is(text($other->query("SELECT count(*) FROM unnest('{" . join(',', @names) . "}'::text[]) n WHERE recall(n) <> ''")), '0', 'of 250 names another session finds none');
-    $_->terminate for $one, $other;
+    $other->terminate;
 }
 $t->stop;
 done_testing;

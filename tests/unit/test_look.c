@@ -35,7 +35,7 @@ static void test_names(void **state)
     assert_string_equal(n, "work_mem");
     assert_false(look_name_next(&l, &at, &n));
     char name[20];
-    for (int i = 0; i < 100; i++) {
+    for (int i = 0; i < 1000; i++) {
         snprintf(name, sizeof(name), "name_%d", i);
         look_name_add(&l, slice_of(name));
     }

@@ -225,7 +225,11 @@ static const struct {
     {"", "-c a\\'b=1", "SELECT pg_catalog.set_config('a''b','1',false)"},
     {"-c a\\\"b=1", "", "RESET \"a\"\"b\";"},
     {"", "-c a=", "SELECT pg_catalog.set_config('a','',false)"},
-    {"-c x.y=1", "-c x.y= -c a=1", "RESET \"x.y\";SELECT pg_catalog.set_config('a','1',false)"},
+    {"-c x.y=1", "-c x.y= -c a=1",
+     "RESET \"x.y\";SELECT pg_catalog.set_config(n,'',false) FROM (VALUES ('x.y')) e(n) WHERE "
+     "CASE WHEN pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.<>) '' THEN n "
+     "OPERATOR(pg_catalog.<>) ALL(ARRAY(SELECT name FROM pg_catalog.pg_show_all_settings())) END;"
+     "SELECT pg_catalog.set_config('a','1',false)"},
     {"-c x.y=", "-c x.y=", ""},
     {"-c a=", "-c a=", ""},
 };

@@ -231,7 +231,7 @@ static void test_set_evicts_the_least_recently_used(void **state)
     assert_int_equal(gone->id, 102);
     assert_null(sstmt_find(&s, 102));
     sstmt_name(gone, name);
-    assert_string_equal(name, "tanist_2");
+    assert_string_equal(name, "tanist_~2");
     sstmt_put_back(&s, gone); /* its Close was skipped: still the next to go */
     assert_ptr_equal(sstmt_evict(&s, 5), gone);
     struct sstmt *again = sstmt_add(&s, 102);

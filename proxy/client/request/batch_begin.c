@@ -32,6 +32,9 @@ static bool role_is_serializable(const struct client *c)
 bool client_batch_reads(const struct client *c)
 {
     const unsigned bits = c->batch->bits;
+    /* A session that is pinned to a replica could not write. */
+    if (UNLIKELY(c->session.touches & LOOK_SETTING))
+        return false;
     if (UNLIKELY(c->session.params->serializable) || role_is_serializable(c))
         return false;
     if (c->session.deferred)

@@ -4,6 +4,7 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/named_settings.h"
 #include "proxy/session/prepared/expect.h"
 #include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/decode.h"
@@ -287,6 +288,7 @@ static struct step step_rest(struct client *c)
     if (c->session.server && !c->forward_drop) {
         client_aim(c);
         gather_ref(&c->w->gather, c->view, n);
+        named_settings_feed(&c->session, (struct slice){(const char *)c->view, n});
     }
     c->forward_left -= (uint32_t)n;
     c->forward_drop = c->forward_drop && c->forward_left > 0;

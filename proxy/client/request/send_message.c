@@ -1,6 +1,7 @@
 #include "send_message.h"
 
 #include "proxy/pool/pool.h"
+#include "proxy/session/named_settings.h"
 #include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/encode.h"
 #include "proxy/client/state/client.h"
@@ -28,6 +29,11 @@ static struct step send_simple(struct client *c, const struct frame *f)
     session_query_sent(&c->session);
     if (refused)
         return client_rules_fail_instead(c, f);
+    if (UNLIKELY(f->total > CLIENT_INSPECT_MAX)) {
+        const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
+        named_settings_feed(&c->session,
+                            (struct slice){(const char *)c->view + FRAME_HEADER, have});
+    }
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
     return session_expect(&c->session, PL_QUERY, 0, TAG_QUERY) ? forward_message(c, f)

@@ -1,4 +1,5 @@
 /* Errors from servers: what the client hears of them, and which of its reads runs on another node instead. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +9,7 @@
 #include "proxy/core/commit/loss.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/prepared/expect.h"
+#include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
@@ -130,14 +132,20 @@ static const struct errresp timed_out = {.code = ERRRESP_QUERY_CANCELED,
 /* An error that names a prepared statement names it as the client does. */
 static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
 {
-    static const char mark[] = "\"" PSTMT_NAME_PREFIX;
-    const uint8_t *at = memmem(msg, total, mark, sizeof(mark) - 1);
-    const uint8_t *from = at ? at + 1 : NULL;
-    const uint8_t *to = from ? memchr(from, '"', (size_t)(msg + total - from)) : NULL;
+    static const char mark[] = PSTMT_NAME_MARK;
+    /* Translated messages have other quotes, so the name ends with its digits. */
+    const uint8_t *from = memmem(msg, total, mark, sizeof(mark) - 1);
+    const uint8_t *to = from ? from + sizeof(mark) - 1 : NULL;
+    while (to && to < msg + total && isxdigit(*to))
+        to++;
     const struct pl_entry *head = pipeline_head(&k->s->pl);
     const struct named *n = to ? name_of(k->s) : NULL;
     if (head && (head->tag == TAG_CHANGED || head->tag == TAG_REFUSED)) {
         pass_own(k, head->tag == TAG_CHANGED ? &errresp_changed : &no_memory);
+        return;
+    }
+    if (head && head->tag == TAG_MISREAD) {
+        pass_own(k, &session_misread_error);
         return;
     }
     struct rule_error ruled;

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "proxy/core/route/hint.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/modules.h"
+#include "proxy/session/named_settings.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
@@ -179,6 +181,7 @@ static void inspect_sql(struct client *c, struct slice sql)
         fresh.bits = fresh.each = CLASS_UNKNOWN;
         k = &fresh;
     }
+    const bool sets = named_settings_matter(k);
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
         c->batch->tx = k->tx;
     if (UNLIKELY(k->defines & DEFINES_DATABASE))
@@ -192,14 +195,18 @@ static void inspect_sql(struct client *c, struct slice sql)
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add(c, k);
+    if (UNLIKELY(sets))
+        named_settings_note(&c->session, k, sql, (struct slice){0});
 }
 
 void client_inspect_nothing(struct client *c, uint8_t type)
 {
     if (type == 'Q' || type == 'F')
         batch_add(c, type == 'Q' ? &anything : &call);
-    if (type == 'Q')
+    if (type == 'Q') {
         session_note_any_name(&c->session);
+        named_settings_begin_long(&c->session);
+    }
     batch_unknown(c);
     c->batch->facts |= BATCH_COMMITS | BATCH_PARTIAL;
     if (UNLIKELY(c->rules != NULL))
@@ -217,7 +224,12 @@ static void classify_stmt(const struct client *c, struct pstmt *p)
 {
     const struct catalog *cat = catalog_of(c);
     if (p->sql_len > CLIENT_INSPECT_MAX) {
+        struct setting_stream words = {0};
+        if (p->cls.n_statements > 0)
+            return;
         p->cls = anything;
+        if (setting_stream_feed(&words, (struct slice){p->sql, p->sql_len}))
+            p->cls.touches |= TOUCH_FUNCTION;
         return;
     }
     const struct classify_opts opts = opts_of(c);
@@ -258,12 +270,29 @@ static void note_made(struct client *c)
                                      .touches = TOUCH_EXECUTE,
                                      .reason = REASON_PREPARED};
     batch_add(c, &k);
+    named_settings_note(&c->session, &k, slice_of(""), (struct slice){0});
 }
 
 static void note_transaction(struct client *c, const struct pstmt *st)
 {
     c->batch->tx = st->cls.tx;
     client_begin_note(c, (struct slice){st->sql, st->sql_len}, &st->cls);
+}
+
+/* Notes what only the text and its values show. A COPY can have any reason, such as its table. */
+static void note_bound_text(struct client *c, const struct pstmt *st, struct slice values)
+{
+    const struct slice sql = {st->sql, st->sql_len};
+    if (UNLIKELY(named_settings_matter(&st->cls)))
+        named_settings_note(&c->session, &st->cls, sql, values);
+    if (LIKELY(!(st->cls.bits & (CLASS_WRITE | CLASS_UNKNOWN))))
+        return;
+    struct lexer lx;
+    lex_init(&lx, sql, st->backslash);
+    struct lex_token t = lex_next(&lx);
+    while (t.kind == LEX_SEMI)
+        t = lex_next(&lx);
+    c->batch->facts |= lex_is(&t, "copy") ? BATCH_COPIES : 0U;
 }
 
 static int inspect_parse(struct client *c, const struct frame *f, const uint8_t *body)
@@ -293,8 +322,10 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
         session_parsed(&c->session, &st->cls);
     remember(&c->batch->parsed, st);
     /* Too many statements to tell apart count as if all were executed. */
-    if (!session_foresee(&c->session, p.name, st))
+    if (!session_foresee(&c->session, p.name, st)) {
         batch_add(c, &st->cls);
+        note_bound_text(c, st, (struct slice){0});
+    }
     pstmt_unref(st);
     return 0;
 }
@@ -321,6 +352,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (k->bits != CLASS_READ)
             replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
         batch_add(c, k);
+        note_bound_text(c, st, (struct slice){(const char *)body + b.rest_off, have - b.rest_off});
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
             cost_parameters(c, body + b.rest_off, b.rest_len);
@@ -395,6 +427,7 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
         return inspect_target(c, f, body);
     case 'F':
         batch_add(c, &call);
+        named_settings_note_call(&c->session, (struct slice){(const char *)body, have});
         return 0;
     default:
         return 0;

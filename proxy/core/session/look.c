@@ -21,6 +21,7 @@ static const char *const pins[PIN_NR] = {
     [PIN_SEQUENCE] = "sequence",
     [PIN_STATE] = "unknown-state",
     [PIN_ROLE] = "role",
+    [PIN_SETTING] = "custom-setting",
 };
 
 const char *pin_name(enum pin p)
@@ -35,17 +36,12 @@ enum pin look_pin(unsigned found)
         unsigned bit;
         enum pin pin;
     } rows[] = {
-        {TOUCH_TEMP, PIN_TEMP},
-        {TOUCH_LOCKS, PIN_ADVISORY},
-        {TOUCH_CURSORS, PIN_CURSOR_HOLD},
-        {TOUCH_LISTEN, PIN_LISTEN},
-        {TOUCH_PREPARED, PIN_PREPARE},
-        {TOUCH_LOAD, PIN_LOAD},
-        {TOUCH_SEED, PIN_SEED},
-        {TOUCH_FUNCTION, PIN_FUNCTION},
-        {TOUCH_SEQUENCE, PIN_SEQUENCE},
-        {LOOK_STATE, PIN_STATE},
-        {LOOK_ROLE, PIN_ROLE},
+        {TOUCH_TEMP, PIN_TEMP},           {TOUCH_LOCKS, PIN_ADVISORY},
+        {TOUCH_CURSORS, PIN_CURSOR_HOLD}, {TOUCH_LISTEN, PIN_LISTEN},
+        {TOUCH_PREPARED, PIN_PREPARE},    {TOUCH_LOAD, PIN_LOAD},
+        {TOUCH_SEED, PIN_SEED},           {TOUCH_FUNCTION, PIN_FUNCTION},
+        {LOOK_SETTING, PIN_SETTING},      {TOUCH_SEQUENCE, PIN_SEQUENCE},
+        {LOOK_STATE, PIN_STATE},          {LOOK_ROLE, PIN_ROLE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
         if (found & rows[i].bit)
@@ -242,9 +238,9 @@ static const struct {
     {TOUCH_PREPARED, NULL,
      "SELECT '" LOOK_STATEMENT "' OPERATOR(pg_catalog.||) name,CASE WHEN from_sql THEN statement "
      "END FROM pg_catalog.pg_prepared_statements WHERE "
-     "pg_catalog.left(name,7) OPERATOR(pg_catalog.<>) 'tanist_' UNION ALL SELECT '?none','' WHERE "
-     "NOT EXISTS(SELECT FROM pg_catalog.pg_prepared_statements WHERE pg_catalog.left(name,7) "
-     "OPERATOR(pg_catalog.=) 'tanist_')"},
+     "pg_catalog.left(name,8) OPERATOR(pg_catalog.<>) 'tanist_~' UNION ALL SELECT '?none','' WHERE "
+     "NOT EXISTS(SELECT FROM pg_catalog.pg_prepared_statements WHERE pg_catalog.left(name,8) "
+     "OPERATOR(pg_catalog.=) 'tanist_~')"},
 };
 
 static void add_objects(struct strbuf *out, unsigned asked)

@@ -27,21 +27,26 @@ enum pin {
     PIN_SEED,
     PIN_FUNCTION,
     PIN_SEQUENCE,
-    PIN_STATE, /* its state could not be read, or is too much to carry */
-    PIN_ROLE,  /* its role is not the one that its settings name */
+    PIN_STATE,   /* its state could not be read, or is too much to carry */
+    PIN_ROLE,    /* its role is not the one that its settings name */
+    PIN_SETTING, /* it may have a custom setting whose name is not known */
     PIN_NR
 };
 
 const char *pin_name(enum pin p); /* short token: "temporary-object" */
-/* The reason to name for bits of enum classify_touch that were found; LOOK_STATE and LOOK_ROLE besides. */
-enum { LOOK_STATE = 1 << 30, LOOK_ROLE = 1 << 29 };
+/* The reason to name for bits of enum classify_touch that were found; these besides. */
+enum { LOOK_STATE = 1 << 30, LOOK_ROLE = 1 << 29, LOOK_SETTING = 1 << 28 };
 enum pin look_pin(unsigned found);
+
+/* Names that can be done without are added only to a list of fewer bytes than this. */
+enum { LOOK_NAMES_OPTIONAL = 900 };
 
 /* Names of settings, each once, in lower case, NUL-terminated one after another. */
 struct look_names {
     uint16_t len;
-    bool full; /* one did not fit */
-    char text[510];
+    bool full;    /* one did not fit */
+    bool unnamed; /* one was set whose name is not known */
+    char text[4092];
 };
 
 enum look_name {

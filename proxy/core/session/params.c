@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "settings.h"
 
 /* Above it the SQL is a list of values instead of calls, which is a third as long. */
 enum { CALLS_MAX = 16 };
@@ -77,6 +78,37 @@ uint64_t params_analysis_key(const struct params *p)
             if (name_cmp(n, names[i]) == 0)
                 key = (key * UINT64_C(0x9e3779b97f4a7c15)) ^ slice_hash(slice_of(v)) ^ (i + 1);
     return key;
+}
+
+/* Literals are read, and the use of schemas and inlined functions is allowed, only once. */
+static const char *const plan_settings[] = {"array_nulls",
+                                            "datestyle",
+                                            "intervalstyle",
+                                            "lc_monetary",
+                                            "role",
+                                            "session_authorization",
+                                            "timezone",
+                                            "timezone_abbreviations",
+                                            "transform_null_equals",
+                                            "xmloption"};
+
+bool params_shapes_plans(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(plan_settings); i++)
+        if (slice_ieq(name, plan_settings[i]))
+            return true;
+    return false;
+}
+
+uint64_t params_plan_key(const struct params *set, const struct params *reported)
+{
+    uint64_t key = 0;
+    for (size_t i = 0; i < ARRAY_LEN(plan_settings); i++) {
+        const char *value = params_get(reported, plan_settings[i]);
+        value = value ? value : params_get(set, plan_settings[i]);
+        key = key * UINT64_C(0x9e3779b97f4a7c15) + (value ? slice_hash(slice_of(value)) : 1);
+    }
+    return key | 1;
 }
 
 static void params_cut(struct params *p, uint32_t from, uint32_t to)
@@ -242,6 +274,27 @@ static void add_pair(struct strbuf *out, const char *name, const char *value, bo
     strbuf_addc(out, ')');
 }
 
+/* RESET leads to the default of a custom setting, which the session may have emptied. A setting
+ * that a module defines on this server may not take an empty value. */
+static void add_emptied(struct strbuf *out, const struct params *have, const struct params *want)
+{
+    uint32_t at = 0, before = 0;
+    const char *n, *v;
+    bool first = true;
+    while (params_next(want, &at, &n, &v)) {
+        const char *old = get_next(have, &before, n);
+        if (!params_left_behind(n, v) || (old && !*old) || settings_has_prefix(slice_of(n)))
+            continue;
+        strbuf_adds(out, first ? "SELECT pg_catalog.set_config(n,'',false) FROM (VALUES (" : "),(");
+        strbuf_add_sql_literal(out, n);
+        first = false;
+    }
+    if (!first)
+        strbuf_adds(out, ")) e(n) WHERE CASE WHEN pg_catalog.current_setting(n,true) "
+                         "OPERATOR(pg_catalog.<>) '' THEN n OPERATOR(pg_catalog.<>) ALL(ARRAY("
+                         "SELECT name FROM pg_catalog.pg_show_all_settings())) END;");
+}
+
 /* What is set by set_config(), or is to be by RESET because it is empty. */
 static void add_changed(struct strbuf *out, const struct params *have, const struct params *want)
 {
@@ -257,6 +310,7 @@ static void add_changed(struct strbuf *out, const struct params *have, const str
         else
             changed += !is_identity(n);
     }
+    add_emptied(out, have, want);
     bool first = true;
     const bool many = changed > CALLS_MAX;
     if (many)

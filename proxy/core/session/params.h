@@ -43,6 +43,12 @@ static inline bool params_equal(const struct params *a, const struct params *b)
  * role and row_security: PostgreSQL itself analyses a prepared statement again when these have changed. */
 uint64_t params_analysis_key(const struct params *p);
 
+/* Returns true if a cached plan may depend on this setting without PostgreSQL noticing a change. */
+bool params_shapes_plans(struct slice name);
+/* Returns a hash, never 0, of those settings. What a server has reported counts before what is
+ * set, so that a default equals the same value by SET. */
+uint64_t params_plan_key(const struct params *set, const struct params *reported);
+
 /* A RESET leaves this of a setting that no extension has defined; where one has, it may not be a value at all. RESET says
  * the same there, and makes it known to a server that has not heard of it. */
 bool params_left_behind(const char *name, const char *value);

@@ -47,6 +47,11 @@ enum catalog_fact {
     CATALOG_FACT_LIKE = 16,  /* LIKE, ILIKE or SIMILAR TO may be a volatile operator */
     CATALOG_FACT_PARTLY =
         128, /* replicas do not have all of its relations: there are unlogged or foreign ones */
+    /* The database has a sequence, and one that hands several numbers to a backend at once. */
+    CATALOG_FACT_SEQUENCES = 256,
+    CATALOG_FACT_CACHED_SEQUENCES = 512,
+    /* Some code has EFFECT_UNNAMED_SETTING. */
+    CATALOG_FACT_HIDDEN = 1024,
 };
 
 struct catalog {

@@ -256,6 +256,7 @@ static const char sql_facts[] =
     " THEN 32 ELSE 0 END"
     " + CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384 AND ev_action::text LIKE '%:commandType 1 %')"
     " THEN 64 ELSE 0 END"
+    " + (SELECT coalesce(pg_catalog.max(CASE seqcache WHEN 1 THEN 256 ELSE 768 END), 0) FROM pg_catalog.pg_sequence)"
     " + CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_class WHERE relkind = 'f' OR relpersistence = 'u') THEN 128 ELSE 0 END";
 
 /* Custom settings by their names, since no view has them: in calls and commands within bodies of functions, and in the stored

@@ -84,7 +84,15 @@ void expect_over(struct server *s, const struct pl_entry *e)
         else
             sstmt_put_back(&s->prepared, (struct sstmt *)(uintptr_t)e->ref);
         return;
+    case TAG_SEQUENCES:
+        s->numbers.mixed |= e->fate != PL_DONE;
+        return;
+    case TAG_PLANS:
+        if (e->fate != PL_DONE)
+            s->plans.folded_by = CACHE_SEVERAL;
+        return;
     case TAG_NONE:
+    case TAG_MISREAD:
     case TAG_FAILS:
     case TAG_CHANGED:
     case TAG_REFUSED:

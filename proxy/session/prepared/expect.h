@@ -30,6 +30,9 @@ enum entry_tag {
     TAG_DROPPED,     /* struct named: what the server had under its name, out of sqlnames already */
     TAG_FAILS,       /* nothing: a query of ours that is to fail */
     TAG_EVICTED,     /* struct sstmt, out of the set already */
+    TAG_MISREAD,     /* nothing: the request in place of one that session_would_misread */
+    TAG_SEQUENCES,   /* nothing: our DISCARD SEQUENCES */
+    TAG_PLANS,       /* nothing: our DISCARD PLANS */
     TAG_XID          /* nothing: our question for a transaction id, or for what became of one */
 };
 

@@ -18,14 +18,18 @@ uint64_t session_made_id(const struct named *n)
     return signature_mix(n->stmt->id, n->settings, n->sid);
 }
 
-uint64_t session_ddl_now(const struct session *ss)
+uint64_t session_made_sid(const struct session *ss, const struct named *n)
 {
+    if (pstmt_literals(n->stmt) & LITERALS_TIME)
+        return session_fresh_sid(ss->w);
     return atomic_load_explicit(&ss->w->proxy->ddl, memory_order_relaxed);
 }
 
 static uint64_t parsed_id(const struct named *n)
 {
-    return signature_mix(n->stmt->id, n->settings, n->sig) | 2;
+    return signature_mix(n->stmt->id, n->settings,
+                         pstmt_literals(n->stmt) & LITERALS_TIME ? n->sid : n->sig) |
+           2;
 }
 
 bool session_means(const struct session *ss, const struct sqlname *e)
@@ -59,6 +63,18 @@ static bool expect_given(struct session *ss, enum pl_kind kind, struct named *n,
     return session_expect(ss, kind, (uint64_t)(uintptr_t)n, TAG_GIVEN);
 }
 
+/* Returns true if the server must not be given n. A request that uses the name gets the reason. */
+static bool withhold_misread(struct session *ss, struct named *n)
+{
+    uint8_t msg[ERRRESP_SIZE_MAX];
+    if (LIKELY(!session_would_misread(ss, n)))
+        return false;
+    struct writer w = writer_of(msg, sizeof(msg));
+    errresp_write(&w, &session_misread_error);
+    session_keep_refusal(ss, n, msg, w.n);
+    return true;
+}
+
 static bool make(struct session *ss, struct named *n)
 {
     struct gather *g = &ss->w->gather;
@@ -75,7 +91,7 @@ static bool make_all(struct session *ss)
 {
     struct named *n, *tmp;
     HASH_ITER(hh, ss->made.all, n, tmp)
-    if (!sqlname_find(&ss->server->sqlnames, n->name) && !make(ss, n))
+    if (!sqlname_find(&ss->server->sqlnames, n->name) && !withhold_misread(ss, n) && !make(ss, n))
         return false;
     return true;
 }
@@ -83,7 +99,7 @@ static bool make_all(struct session *ss)
 static bool give(struct session *ss, struct named *n, bool within)
 {
     struct gather *g = &ss->w->gather;
-    if (sqlname_find(&ss->server->sqlnames, n->name))
+    if (sqlname_find(&ss->server->sqlnames, n->name) || withhold_misread(ss, n))
         return true;
     if (!expect_given(ss, within ? PL_PARSE_HIDDEN : PL_PARSE_QUIET, n, parsed_id(n)) ||
         !session_prepare_send(ss, n->stmt, n->name))

@@ -161,3 +161,42 @@ bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
     gather_wrote(&ss->w->gather, &w);
     return session_expect(ss, PL_PARSE_HIDDEN, (uint64_t)(uintptr_t)n, TAG_MADE);
 }
+
+bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql, enum entry_tag tag)
+{
+    char name[PSTMT_NAME_MAX];
+    if (!session_prepare_ours(ss, sid, sql, name) ||
+        !session_expect(ss, PL_BIND_HIDDEN, 0, TAG_NONE) ||
+        !session_expect(ss, PL_EXECUTE_HIDDEN, 0, tag) ||
+        !session_expect(ss, PL_CLOSE_HIDDEN, 0, TAG_NONE))
+        return false;
+    struct writer w = gather_writer(&ss->w->gather, 4 * PSTMT_NAME_MAX + 64);
+    encode_bind_head(&w, name, name, ENCODE_BIND_REST_EMPTY);
+    encode_bind_rest_empty(&w);
+    encode_execute(&w, name, 0);
+    encode_close(&w, 'P', name);
+    gather_wrote(&ss->w->gather, &w);
+    return true;
+}
+
+uint64_t session_encoding(const struct session *ss)
+{
+    const char *name = params_get(params_said(ss->told), "client_encoding");
+    return name ? slice_hash(slice_of(name)) : 0;
+}
+
+bool session_would_misread(const struct session *ss, const struct named *n)
+{
+    const unsigned literals = pstmt_literals(n->stmt);
+    return ((literals & LITERALS_BACKSLASH) && n->stmt->backslash != params_backslash(ss->told)) ||
+           ((literals & LITERALS_ENCODING) && n->encoding && n->encoding != session_encoding(ss));
+}
+
+/* Drivers prepare a statement again when they get this code and routine. */
+const struct errresp session_misread_error = {
+    .code = ERRRESP_FEATURE_NOT_SUPPORTED,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "client_encoding or standard_conforming_strings has changed since the statement "
+               "was prepared",
+    .hint = "Prepare the statement again.",
+    .routine = "RevalidateCachedQuery"};

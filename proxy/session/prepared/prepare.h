@@ -10,6 +10,7 @@
 #include "proxy/core/session/pipeline.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
 #include "expect.h"
 
 struct session;
@@ -24,9 +25,21 @@ bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind, enu
     MUST_CHECK;
 
 /* A statement of our own and its name on the server, where it is made if need be. */
-enum { SID_TAKEN = 1, SID_XID }; /* no statement of a client has these */
+enum { SID_TAKEN = 1, SID_XID, SID_SEQUENCES, SID_PLANS }; /* no statement of a client has these */
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;
+
+/* Executes such a statement amid the client's extended messages, and leaves the unnamed statement
+ * and portal alone. Its error is the client's. tag is that of its Execute. */
+bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql, enum entry_tag tag)
+    MUST_CHECK;
+
+/* Returns the value for named.encoding of a statement that the session prepares now. */
+uint64_t session_encoding(const struct session *ss);
+/* Returns true if a server would now read other characters in n than when it was prepared. */
+bool session_would_misread(const struct session *ss, const struct named *n);
+/* The client gets this error then. */
+extern const struct errresp session_misread_error;
 
 /* Closes a name; the caller expects the answer. */
 void session_prepare_close(struct session *ss, const char *name);

@@ -16,6 +16,7 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
+#include "prepare.h"
 #include "proxy/session/session.h"
 
 enum {
@@ -186,7 +187,8 @@ static struct named *seen_made(struct session *ss, struct slice name, struct sli
     const struct named *before = named_find(&ss->made, name);
     const bool same = before && before->stmt == n->stmt;
     n->settings = same ? before->settings : params_analysis_key(&ss->params->p);
-    n->sid = same ? before->sid : session_ddl_now(ss);
+    n->encoding = same ? before->encoding : session_encoding(ss);
+    n->sid = same ? before->sid : session_made_sid(ss, n);
     return n;
 }
 

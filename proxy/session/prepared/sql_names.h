@@ -22,8 +22,9 @@ bool session_names_within(struct session *ss) MUST_CHECK;
 uint64_t session_made_id(const struct named *n);
 /* Returns true if the session means by this name what the server has. */
 bool session_means(const struct session *ss, const struct sqlname *e);
-/* Returns the count of DDL so far. */
-uint64_t session_ddl_now(const struct session *ss);
+/* Returns the sid for a new statement of PREPARE. Sessions share it until the next DDL, unless its
+ * text holds the time. */
+uint64_t session_made_sid(const struct session *ss, const struct named *n);
 
 /* Take in the answer to a session-state query: its beginning, one statement, and its end. look->found tells if there are too many
  * to be carried. ok: all is known. */

@@ -1,0 +1,47 @@
+/* The names of the settings that a text sets. PostgreSQL lists custom settings nowhere, so only
+ * those with a known name can follow a session to another connection. Pure; linear time. */
+#ifndef TANIST_CORE_SETTING_NAMES_H
+#define TANIST_CORE_SETTING_NAMES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/str.h"
+
+struct msg_bind_rest;
+
+enum { SETTING_NAME_MAX = 127 };
+
+enum setting_scope {
+    SETTING_SESSION = 1,
+    SETTING_LOCAL,
+    /* The text only defines code that sets it. */
+    SETTING_DEFINED
+};
+
+struct setting_search {
+    /* The session's standard_conforming_strings is off. */
+    bool backslash;
+    /* The parameters of the text; NULL if they are not known. */
+    const struct msg_bind_rest *values;
+    /* Takes each name, lent for the call. An empty name is computed, too long or not ASCII. */
+    void (*found)(void *arg, struct slice name, enum setting_scope scope);
+    void *arg;
+};
+
+/* Finds SET and set_config() in statements, in the bodies of DO and CREATE, and in the strings of
+ * a body that has EXECUTE. */
+void setting_names_scan(const struct setting_search *search, struct slice sql);
+
+/* The search in a Query that is too long to keep, and passes in pieces. It begins zeroed. */
+struct setting_stream {
+    uint8_t state;
+    uint8_t word_n;
+    char word[sizeof("set_config")];
+};
+
+/* Takes the next piece. Returns true if it ends words that may change the session in a way that
+ * no query shows: set_config, setseed, LOAD, or SET of a custom setting. Strings count as code. */
+bool setting_stream_feed(struct setting_stream *st, struct slice piece);
+
+#endif

@@ -1,0 +1,204 @@
+#include "discards.h"
+
+#include "replication/base/bug.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/pool/catalog_ref.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/prepared/prepare.h"
+#include "session.h"
+
+enum { WRITES = CLASS_WRITE | CLASS_UNKNOWN };
+
+static const char *const statements[] = {
+    [DISCARD_SEQUENCES] = "DISCARD SEQUENCES",
+    [DISCARD_PLANS] = "DISCARD PLANS",
+    [DISCARD_SEQUENCES | DISCARD_PLANS] = "DISCARD SEQUENCES;DISCARD PLANS",
+};
+
+static const struct catalog *catalog_of(const struct session *ss)
+{
+    return ss->group->catalog ? &ss->group->catalog->cat : NULL;
+}
+
+static uint64_t plan_key(const struct session *ss)
+{
+    return ss->discards.unsettled ? PLANS_KEY_UNKNOWN : ss->discards.key;
+}
+
+static void refresh_key(struct session *ss)
+{
+    struct discards *d = &ss->discards;
+    const struct params *reported = params_said(ss->told);
+    const uint64_t of = ss->params->p.hash * 3 + reported->hash;
+    if (LIKELY(d->key_of == of && d->key != PLANS_KEY_UNKNOWN))
+        return;
+    d->key_of = of;
+    d->key = params_plan_key(&ss->params->p, reported);
+}
+
+/* A writer begins without foreign numbers, so that it can ask for its own later. Each discard
+ * wastes the rest of a sequence's CACHE, so a database with such a sequence waits for the first
+ * currval(). unusual: the statement may reach a sequence that the catalog lacks. */
+static bool separates_numbers(const struct session *ss, bool unusual)
+{
+    const struct catalog *cat = catalog_of(ss);
+    if (ss->group->uses_sequences || !cat)
+        return true;
+    return !(cat->facts & CATALOG_FACT_CACHED_SEQUENCES) &&
+           (unusual || (cat->facts & CATALOG_FACT_SEQUENCES));
+}
+
+/* DISCARD takes a snapshot, so it must not go ahead of SET, SHOW or LOCK, which take none. */
+static bool runs_queries(const struct classification *k)
+{
+    if (!(k->each & (CLASS_READ | WRITES)) || k->empty)
+        return false;
+    return k->n_statements > 1 || (k->reason != REASON_SESSION &&
+                                   !(k->reason == REASON_UTILITY && slice_ieq(k->token, "lock")));
+}
+
+static unsigned caches_of(const struct session *ss, const struct classification *k)
+{
+    if (!runs_queries(k))
+        return 0;
+    const bool unusual = k->n_statements == 1 && ((k->each & CLASS_UNKNOWN) || k->defines ||
+                                                  (k->footprint.facts & FOOTPRINT_NEW_TARGET));
+    const bool numbers =
+        (k->touches & TOUCH_SEQUENCE) || ((k->each & WRITES) && separates_numbers(ss, unusual));
+    return DISCARD_PLANS | (numbers ? DISCARD_SEQUENCES : 0U);
+}
+
+void discards_note(struct session *ss, const struct classification *k)
+{
+    refresh_key(ss);
+    ss->discards.uses |= (uint8_t)caches_of(ss, k);
+}
+
+static unsigned foreign_caches(const struct session *ss, const struct server *s)
+{
+    return (numbers_are_foreign(&s->numbers, session_owns(ss, s)) ? DISCARD_SEQUENCES : 0U) |
+           (plans_are_foreign(&s->plans, ss->serial, plan_key(ss)) ? DISCARD_PLANS : 0U);
+}
+
+static void mark_discarded(struct session *ss, unsigned due)
+{
+    struct server *s = ss->server;
+    /* The session loses its own numbers too, so the pool's writers are kept apart from now on. */
+    if ((due & DISCARD_SEQUENCES) && (ss->asks & TOUCH_SEQUENCE))
+        ss->group->uses_sequences = true;
+    if (due & DISCARD_SEQUENCES)
+        s->numbers = (struct cached_numbers){0};
+    if (due & DISCARD_PLANS)
+        s->plans = (struct cached_plans){0};
+}
+
+static unsigned string_syntax(const struct session *ss)
+{
+    return 1U << params_backslash(ss->told);
+}
+
+void discards_add_plans(struct session *ss)
+{
+    BUG_ON(!ss->server);
+    refresh_key(ss);
+    plans_add(&ss->server->plans, ss->serial, plan_key(ss),
+              (ss->batch->facts & FACT_FOLDS_SESSION) != 0);
+    ss->server->string_syntaxes |= (uint8_t)string_syntax(ss);
+}
+
+unsigned discards_at_link(struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    struct server *s = ss->server;
+    BUG_ON(!s);
+    refresh_key(ss);
+    /* An earlier catalog may not have known a function that was folded. */
+    if (UNLIKELY(s->plans_catalog != catalog_id(catalog_of(ss)))) {
+        s->plans_catalog = catalog_id(catalog_of(ss));
+        s->plans.folded_by = s->plans.made_by;
+    }
+    /* Statements may follow that nobody has seen yet. */
+    unsigned uses = ss->discards.uses;
+    if (ss->deferred || (b->bits & (CLASS_TX_BEGIN | CLASS_UNKNOWN)) || (b->facts & BATCH_FLUSH))
+        uses |= DISCARD_PLANS;
+    if ((ss->deferred || (b->bits & CLASS_TX_BEGIN)) && separates_numbers(ss, false))
+        uses |= DISCARD_SEQUENCES;
+    return uses & foreign_caches(ss, s);
+}
+
+void discards_add_setup(struct session *ss, unsigned due, struct strbuf *sql)
+{
+    BUG_ON(due >= ARRAY_LEN(statements));
+    if (due)
+        strbuf_addf(sql, ";%s", statements[due]);
+    mark_discarded(ss, due);
+}
+
+bool discards_precede(struct session *ss, bool simple)
+{
+    struct discards *d = &ss->discards;
+    d->alone = true;
+    unsigned due = simple ? d->uses & foreign_caches(ss, ss->server) : 0;
+    /* A failed transaction refuses DISCARD, and with it a Query that would end that transaction
+     * and go on. Only a foreign number is worth that. */
+    if (UNLIKELY(session_failed(ss)))
+        due &= ss->asks & TOUCH_SEQUENCE ? DISCARD_SEQUENCES : 0U;
+    if (UNLIKELY(due) && !server_hide(ss->server, statements[due]))
+        return false;
+    d->sent = (uint8_t)due;
+    mark_discarded(ss, due);
+    if ((simple && d->uses) || UNLIKELY(ss->sql->naming || ss->made.all))
+        discards_add_plans(ss);
+    return true;
+}
+
+/* VACUUM and its like are refused behind another statement of their pipeline. */
+static bool must_come_first(const struct session *ss, const struct classification *k)
+{
+    return k->reason == REASON_UTILITY && ss->tx == TX_IDLE && ss->batch->asked == 0 &&
+           !(k->touches & TOUCH_SEQUENCE) && !(k->facts & FACT_FOLDS_SESSION) &&
+           !slice_ieq(k->token, "call") && !slice_ieq(k->token, "do");
+}
+
+static NOINLINE bool discard_within(struct session *ss, unsigned due)
+{
+    mark_discarded(ss, due);
+    return (!(due & DISCARD_SEQUENCES) ||
+            session_prepare_run(ss, SID_SEQUENCES, statements[DISCARD_SEQUENCES], TAG_SEQUENCES)) &&
+           (!(due & DISCARD_PLANS) ||
+            session_prepare_run(ss, SID_PLANS, statements[DISCARD_PLANS], TAG_PLANS));
+}
+
+bool discards_before_bind(struct session *ss, const struct classification *k)
+{
+    if (!ss->discards.alone || (k && !runs_queries(k)))
+        return true;
+    const unsigned due = ss->discards.uses & foreign_caches(ss, ss->server);
+    if (UNLIKELY(due) && !(k && must_come_first(ss, k)) && !discard_within(ss, due)) {
+        ss->server->close_after = true;
+        return false;
+    }
+    discards_add_plans(ss);
+    return true;
+}
+
+void discards_interrupted(struct session *ss)
+{
+    BUG_ON(!ss->server);
+    if (ss->discards.sent & DISCARD_SEQUENCES)
+        ss->server->numbers.mixed = true;
+    if (ss->discards.sent & DISCARD_PLANS)
+        ss->server->plans.folded_by = CACHE_SEVERAL;
+}
+
+bool discards_allow_sharing(const struct session *ss, const struct server *s)
+{
+    return !(ss->batch->facts & FACT_FOLDS_SESSION) && s->plans.folded_by == 0 &&
+           plan_key(ss) != PLANS_KEY_UNKNOWN && s->plans.key == plan_key(ss);
+}
+
+bool discards_cannot_help(const struct session *ss, const struct server *s)
+{
+    return ss->discards.uses && (s->string_syntaxes & ~string_syntax(ss)) &&
+           s->last_of != &ss->lease;
+}

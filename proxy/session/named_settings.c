@@ -1,0 +1,126 @@
+#include "named_settings.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "proxy/core/session/batch.h"
+#include "proxy/core/session/settings.h"
+#include "proxy/core/sql/sqllex.h"
+#include "proxy/pool/catalog_ref.h"
+#include "proxy/pool/pool.h"
+#include "proxy/wire/decode.h"
+#include "session_private.h"
+
+/* These OIDs are the same in every version: pg_proc.dat, transam.h. */
+enum { OID_SETSEED = 1599, OID_SET_CONFIG = 2078, OID_FIRST_NORMAL = 16384 };
+
+static void on_setting(void *arg, struct slice name, enum setting_scope scope)
+{
+    struct session *ss = arg;
+    session_learn_name(ss->group, name);
+    if (scope == SETTING_DEFINED)
+        return;
+    ss->discards.unsettled |= name.n == 0 || params_shapes_plans(name);
+    if (name.n > 0 && (!memchr(name.p, '.', name.n) || settings_has_prefix(name)))
+        return;
+    /* A local setting leaves only an empty value, which is not worth a pin. */
+    if (scope == SETTING_LOCAL) {
+        if (name.n > 0 && (ss->touches & TOUCH_SETTINGS) &&
+            (!ss->names || ss->names->len < LOOK_NAMES_OPTIONAL))
+            (void)session_note_setting(ss, name);
+        return;
+    }
+    ss->touches |= TOUCH_SETTINGS;
+    if (name.n == 0 || !session_note_setting(ss, name))
+        ss->touches |= LOOK_SETTING;
+}
+
+static void scan_statement(struct session *ss, const struct named *n)
+{
+    const struct setting_search search = {
+        .backslash = n->stmt->backslash, .found = on_setting, .arg = ss};
+    setting_names_scan(&search, (struct slice){n->stmt->sql, n->stmt->sql_len});
+}
+
+static void scan_executed(struct session *ss, const struct named_map *map,
+                          const struct classification *k)
+{
+    char buf[LEX_NAME_MAX + 1];
+    struct slice name;
+    const struct named *n, *tmp;
+    if (!(k->facts & FACT_MORE_PREPARED) && k->prepared.n > 0 &&
+        lex_name_written(k->prepared, buf, &name)) {
+        n = named_find(map, name);
+        if (n)
+            scan_statement(ss, n);
+        return;
+    }
+    HASH_ITER(hh, map->all, n, tmp)
+    scan_statement(ss, n);
+}
+
+void named_settings_note(struct session *ss, const struct classification *k, struct slice sql,
+                         struct slice values)
+{
+    struct msg_bind_rest rest;
+    BUG_ON(!ss->group);
+    if (ss->tx == TX_FAILED && !(ss->batch->first & CLASS_TX_EXIT))
+        return;
+    const bool bound =
+        values.n > 0 && decode_bind_rest((const uint8_t *)values.p, values.n, &rest) == 0;
+    const struct setting_search search = {.backslash = params_backslash(ss->told),
+                                          .values = bound ? &rest : NULL,
+                                          .found = on_setting,
+                                          .arg = ss};
+    setting_names_scan(&search, sql);
+    if ((k->touches & TOUCH_EXECUTE) && (ss->prepared.touches & (TOUCH_SETTINGS | TOUCH_LOCAL))) {
+        scan_executed(ss, &ss->made, k);
+        scan_executed(ss, &ss->named, k);
+    }
+}
+
+/* The request may reach any function of the database. */
+static void note_any_function(struct session *ss)
+{
+    const struct catalog_ref *ref = ss->group->catalog;
+    if (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN))
+        ss->touches |= LOOK_SETTING;
+    ss->discards.unsettled = true;
+    ss->discards.uses |= DISCARD_SEQUENCES | DISCARD_PLANS;
+}
+
+void named_settings_note_call(struct session *ss, struct slice body)
+{
+    struct reader r = reader_of(body.p, body.n);
+    struct slice name = {0};
+    const uint32_t oid = read_u32(&r);
+    if (oid >= OID_FIRST_NORMAL)
+        note_any_function(ss);
+    if (oid == OID_SETSEED)
+        ss->touches |= TOUCH_SEED;
+    if (oid != OID_SET_CONFIG)
+        return;
+    for (unsigned formats = read_u16(&r); formats > 0; formats--)
+        (void)read_u16(&r);
+    if (read_u16(&r) == 0 || !decode_value_next(&r, &name) || name.n == 0)
+        return;
+    const bool readable = look_name_is_custom(name) || !memchr(name.p, '.', name.n);
+    on_setting(ss, readable ? name : (struct slice){0}, SETTING_SESSION);
+}
+
+void named_settings_begin_long(struct session *ss)
+{
+    note_any_function(ss);
+    ss->in_long_query = true;
+    ss->long_query = (struct setting_stream){0};
+}
+
+void named_settings_feed(struct session *ss, struct slice piece)
+{
+    if (!ss->in_long_query)
+        return;
+    if (setting_stream_feed(&ss->long_query, piece))
+        ss->touches |= TOUCH_FUNCTION;
+    /* The text ends with a NUL, and data of a COPY may follow. */
+    ss->in_long_query = piece.n == 0 || piece.p[piece.n - 1] != '\0';
+}

@@ -1,0 +1,32 @@
+/* The settings that a session's requests name. The session-state query asks for each custom one.
+ * A session that may set one whose name is unknown, or finds no room, is pinned. Worker's thread. */
+#ifndef TANIST_SESSION_NAMED_SETTINGS_H
+#define TANIST_SESSION_NAMED_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "replication/base/str.h"
+#include "proxy/core/sql/classify.h"
+
+struct session;
+
+/* Returns true if a text of this kind must be given to named_settings_note. */
+static inline bool named_settings_matter(const struct classification *k)
+{
+    return (k->touches & (TOUCH_SETTINGS | TOUCH_LOCAL | TOUCH_EXECUTE)) ||
+           (k->bits & CLASS_SESSION) || (k->defines & DEFINES_CODE) ||
+           (k->bits != CLASS_READ && (k->facts & FACT_BY_VALUE));
+}
+
+/* Notes a text of the batch, behind session_note_statement. values is its Bind behind the names,
+ * as far as that has arrived; it is empty for a Query. */
+void named_settings_note(struct session *ss, const struct classification *k, struct slice sql,
+                         struct slice values);
+/* Notes a FunctionCall with this body. */
+void named_settings_note_call(struct session *ss, struct slice body);
+/* Begins a Query that is too long to inspect. */
+void named_settings_begin_long(struct session *ss);
+/* Takes the next bytes of any message, and searches them if they belong to such a Query. */
+void named_settings_feed(struct session *ss, struct slice piece);
+
+#endif

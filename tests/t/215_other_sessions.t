@@ -1,0 +1,145 @@
+# A session gets no sequence number, plan or statement name of another one or of tanist, and loses no custom setting.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Compare;
+use Wire;
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 0);
+my @databases = qw(numbers cached_simple cached_extended cached_failed);
+$c->sql('pg1', "CREATE DATABASE $_") for @databases;
+$c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE t (a int); CREATE UNLOGGED TABLE staging (a int); CREATE TABLE keywords (update int);
+CREATE ROLE clerk; GRANT clerk TO app;
+CREATE SCHEMA closed; CREATE TABLE closed.t AS SELECT 1 AS a; GRANT USAGE ON SCHEMA closed TO app;
+CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT a FROM closed.t); END';
+CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
+CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
+GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
+ALTER DATABASE app SET my.preset = 'default';
+SQL
+
+# With one worker, sessions that take turns get the same server connection.
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
+$t->start;
+my $cmp = Compare->new(port => sub { $t->wire },
+    direct => sub { Wire->connect(port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret') });
+
+sub run { my ($sql, @values) = @_; return P('', $sql) . B('', '', @values) . E('') }
+sub outcome { my ($r) = @_; return $r->{error} ? $r->{error}{C} : $r->{rows}[0][0] }
+sub send_all { my ($w, @batches) = @_; return (map { $w->send_raw($_); outcome($w->result) } @batches)[-1] }
+sub pair { my ($database) = @_; return map { $t->wire($database) } 1, 2 }
+
+my $other = $t->wire;
+sub other { my @batches = @_; return sub { send_all($other, @batches) } }
+my $NEXT = q(SELECT nextval('q'));
+
+subtest 'the first lastval() of a pool' => sub {
+    my ($one, $two) = pair('numbers');
+    $two->value($NEXT);
+    is(send_all($one, map { Q($_) } 'BEGIN', 'DELETE FROM t', 'SELECT lastval()'), '55000', 'a transaction that has written gets no foreign number');
+    $one->query('ROLLBACK');
+    $two->value($NEXT);
+    is(send_all($one, Q($NEXT), Q('SELECT lastval()')), 3, 'a session gets its own');
+
+    my %asks = (cached_simple => Q('SELECT lastval()'), cached_extended => run('SELECT lastval()') . S());
+    for my $database (sort keys %asks) {
+        ($one, $two) = pair($database);
+        is(join(' ', map { $_->value($NEXT) } $two, $one, $two), '1 2 3', "$database: a change of session wastes no cached numbers");
+        is(send_all($one, Q('BEGIN'), Q('DELETE FROM t'), $asks{$database}), '55000', "$database: no foreign number");
+        $one->query('ROLLBACK');
+        $two->value($NEXT);
+        my $own = $one->value($NEXT);
+        is(send_all($one, $asks{$database}), $own, "$database: later calls get the own number");
+    }
+    ($one, $two) = pair('cached_failed');
+    $two->value($NEXT);
+    send_all($one, Q('BEGIN'), Q('INSERT INTO t VALUES (1/0)'));
+    is(send_all($one, Q('ROLLBACK; SELECT lastval()')), '25P02', 'a text that leaves a failed transaction is refused');
+    is(send_all($one, Q('ROLLBACK'), Q('SELECT lastval()')), '55000', 'and the session goes on');
+};
+
+subtest 'plans' => sub {
+    my $call = Q('SELECT moment(), peek()');
+    my $own  = send_all($other, $call);
+    for my $set (q(TIME ZONE 'Asia/Tokyo'), q(DateStyle = 'ISO, DMY'), 'ROLE clerk') {
+        my %ways = (
+            session  => [ Q("SET $set"), other($call), $call ],
+            local    => [ Q('BEGIN'), Q('DELETE FROM t'), Q("SET LOCAL $set"), $call, Q('COMMIT') ],
+            pipeline => [ Q('BEGIN'), Q('DELETE FROM t'), run("SET LOCAL $set") . run('SELECT moment(), peek()') . S(), Q('COMMIT') ],
+            text     => [ Q("BEGIN; SET LOCAL $set; SELECT moment(), peek()"), Q('COMMIT') ]);
+        for my $way (sort keys %ways) {
+            $cmp->same("$set, $way: a function is planned under the session's settings", @{ $ways{$way} });
+            is(send_all($other, $call), $own, "$set, $way: and under the next session's");
+        }
+    }
+    $cmp->same('no snapshot is taken early', Q('BEGIN'), Q('LOCK t'), Q('SET LOCAL ROLE clerk'), Q('SHOW role'), Q('LOCK t'),
+        Q('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE'), Q('COMMIT'));
+    $cmp->same('a body is read under the own standard_conforming_strings', Q('SET escape_string_warning = off; SET standard_conforming_strings = off'),
+        other(Q('SELECT escaped()')), Q('SELECT escaped()'));
+    is($other->value('SELECT escaped()'), 4, 'also by the next session');
+
+    my @now = (P('s', q(SELECT 'now'::timestamptz)) . S(), B('', 's') . E('') . S());
+    my ($one, $two) = pair('app');
+    isnt(send_all($one, @now), send_all($two, @now), q(sessions do not share a statement with 'now'));
+
+    for my $case ([ q(client_encoding = LATIN1), "\xc3\xa4" ], [ 'standard_conforming_strings = off', 'a\tb' ]) {
+        my ($set, $text) = @$case;
+        my $w = $t->wire('app', parameters => { client_encoding => 'UTF8' });
+        send_all($w, P('s', "SELECT length('$text')") . S(), Q("PREPARE p AS SELECT length('$text')"), Q("SET $set"));
+        $t->console('RECONNECT');
+        is(send_all($w, $_), '0A000', "$set: a statement is refused rather than read differently") for B('', 's') . E('') . S(), Q('EXECUTE p');
+    }
+};
+
+subtest 'custom settings' => sub {
+    my $long = '/*' . 'x' x 1_200_000 . '*/';
+    my @ways = (
+        [ 'quoted',          0, sub { Q(qq(SET "$_" = 5)) } ],
+        [ 'the ninth',       0, sub { Q(join '', (map { "SET my.before$_ = 1;" } 1 .. 8), "SET $_ = 5") } ],
+        [ 'DO',              0, sub { Q("DO \$\$ BEGIN SET $_ = 5; END \$\$") } ],
+        [ 'DO in quotes',    0, sub { Q("DO 'BEGIN PERFORM set_config(''$_'', ''5'', false); END'") } ],
+        [ 'dynamic SQL',     0, sub { Q("DO \$\$ BEGIN EXECUTE 'SET $_ = ' || 5; END \$\$") } ],
+        [ 'too many',        1, sub { Q(join '', (map { "SET my.a_rather_long_name_$_ = 1;" } 1 .. 200), "SET $_ = 5") } ],
+        [ 'a parameter',     0, sub { run('SELECT set_config($1, $2, false)', $_, 5) . S() } ],
+        [ 'EXECUTE',         0, sub { (Q("PREPARE p AS SELECT set_config('$_', \$1, false)"), Q(q(EXECUTE p('5')))) } ],
+        [ 'a FunctionCall',  0, sub { F(2078, $_, 5, 'f') } ],
+        [ 'a composed name', 1, sub { Q("SELECT set_config('' || '$_', '5', false)") } ],
+        [ 'format()',        1, sub { Q("DO \$\$ BEGIN EXECUTE format('SET %s = 5', '$_'); END \$\$") } ],
+        [ 'beside harmless statements', 0, sub { (Q("SET $_ = 5"), Q("$long UPDATE t SET a = 1"), Q(q(SELECT set_config('my.' || 'x', '1', true)))) } ]);
+    for my $i (0 .. $#ways) {
+        my ($way, $pins, $batches) = @{ $ways[$i] };
+        my $w = $t->wire;
+        send_all($w, map { $batches->() } "my.way$i");
+        $other->query('DELETE FROM t');
+        is($w->value("SELECT current_setting('my.way$i', true)"), 5, "$way: the value stays");
+        is($w->value('SHOW tanist.pin'), $pins ? 'custom-setting' : '', "$way: pin");
+        is(send_all($w, Q('DISCARD ALL'), Q('SHOW tanist.pin')), '', "$way: DISCARD ALL ends the pin") if $pins;
+        $w->terminate;
+    }
+    $cmp->same('a text that is too long to classify', $_, other(Q('DELETE FROM t')), Q('SHOW my.long'))
+        for Q("$long SET my.long = 5"), run("$long SET my.long = 5") . S();
+    $cmp->same('setseed() in such a text', Q("$long SELECT setseed(0.5)"), other(Q('SELECT random()')), Q('SELECT random()'));
+    $cmp->same('an empty value is not the default', Q(q(SET my.preset = '')), other(Q('DELETE FROM t')), Q('SHOW my.preset'));
+};
+
+subtest 'statements and names of tanist' => sub {
+    my $rows = Wire::message('d', "1\n") . Wire::message('c', '') . S();
+    $cmp->same("extended COPY $_", [ run("COPY $_ FROM STDIN") . S(), 'G' ], $rows, Q('SELECT 1')) for 'staging', 'keywords (update)';
+    $t->console('RECONNECT');
+    send_all($other, P('secret', 'SELECT 42') . S());
+    $cmp->same('SQL does not find our names', Q('EXECUTE tanist_1'), Q('DEALLOCATE tanist_1'));
+    $cmp->same('a client may use them', Q('PREPARE tanist_1 AS SELECT 7'), other(Q('EXECUTE tanist_1')), B('', 'tanist_1') . E('') . S());
+    $cmp->same('an error keeps the name of a table', P('s', 'SELECT * FROM tanist_missing') . S());
+    my $view = 'SELECT name FROM pg_prepared_statements ORDER BY 1';
+    $cmp->same('pg_prepared_statements amid a batch', other(B('', 'secret') . E('') . S()), Q('BEGIN'), Q('DELETE FROM t'),
+        P('a', 'SELECT 1') . run($view) . P('v', $view) . B('', 'v') . E('') . B('', 'a') . E('') . S(), Q('COMMIT'), B('', 'v') . E('') . S());
+};
+
+$t->stop;
+done_testing;
