@@ -336,8 +336,8 @@ Where statements go, and which replicas may serve reads\.
 *consistency* (eventual \| session \| bounded \| global \| primary \| acknowledged; default acknowledged)
 	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that this tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
-*transaction_reads* (primary \| replica; default replica)
-	Where a READ COMMITTED transaction runs while it only reads\. replica: each read is routed like one outside of a transaction\. With its first other statement, or one that calls now(), the transaction begins again on the primary, which the client does not see\. Transactions that begin like the last four that wrote begin there\. READ ONLY transactions use replicas in any case\.
+*transaction_reads* (primary \| replica; default primary)
+	Where a READ COMMITTED transaction that may write runs while it only reads\. replica: each read is routed like one outside of a transaction, and with its first other statement the transaction begins again on the primary\. That can change answers: its now() is then later than its first reads (see applications\.md)\. READ ONLY transactions use replicas in any case\.
 
 *table_lock_wait* (duration, at most 1h, or off; default 2s)
 	How long ALTER TABLE and the like are held back until the locks of readers on replicas are taken on the primary\. Then the statement is sent anyway\. Its wait for those locks ends by lock\_timeout\. off: DDL does not wait for readers on replicas\.

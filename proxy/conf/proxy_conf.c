@@ -354,16 +354,13 @@ static const struct conf_setting routing_rows[] = {
          "no commit that this tanist has acknowledged to any client. bounded: as session, and no "
          "commit that is older than max_lag. global: no commit from before the read, whichever "
          "way it reached the primary. primary: reads go to the primary."},
-    {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "replica",
+    {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
-     .doc = "Where a READ COMMITTED transaction runs while it only reads. replica: each read is "
-            "routed "
-            "like one outside of a transaction. With its first other statement, or one that calls "
-            "now(), the "
-            "transaction begins again on the primary, which the client does not see. Transactions "
-            "that begin "
-            "like the last four that wrote begin there. READ ONLY transactions use replicas in any "
-            "case."},
+     .doc = "Where a READ COMMITTED transaction that may write runs while it only reads. replica: "
+            "each read is routed like one outside of a transaction, and with its first other "
+            "statement the transaction begins again on the primary. That can change answers: "
+            "its now() is then later than its first reads (see applications.md). READ ONLY "
+            "transactions use replicas in any case."},
     {ROW(struct routing_conf, table_lock_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long ALTER TABLE and the like are held back until the locks of readers on "

@@ -5,7 +5,7 @@
 #
 # wrong         COUNT times, a program writes on one connection and needs the result on another.
 # reads         A program reads for SECONDS, while pgbench writes 200 rows a second into the table `busy`. Nobody writes `quiet`.
-# transactions  The same in the transactions that each driver begins by default.
+# transactions  The same in the transactions that each driver begins by default, with transaction_reads = replica.
 # pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. No added lag.
 # memory        Growth of tanist's heap for each database in use, with its pool and catalog.
 #
@@ -282,7 +282,13 @@ for my $lag (@lags) {
         $t, \@insert,
         sub {
             measure_reads($t) if chosen('reads');
-            measure_transactions($t) if chosen('transactions');
+            return unless chosen('transactions');
+            # By default these transactions run on the primary.
+            $t->set('routing', transaction_reads => 'replica');
+            $t->reload;
+            measure_transactions($t);
+            $t->set('routing', transaction_reads => 'primary');
+            $t->reload;
         });
 }
 set_lag(0);

@@ -25,7 +25,7 @@ $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => {
         tanist   => { workers => 1, log_level => 'debug' },
         'pool *' => { pool_size => 4 },
-        routing  => { transaction_reads => 'primary', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
+        routing  => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
     });
 $t->start;
 my $replica = $c->node('pg2')->port;
@@ -236,6 +236,17 @@ $d->query($_) for @begin;
 is($d->query('COPY (SELECT * FROM v) TO STDOUT')->{copy}, "8\n", 'in a READ ONLY transaction');
 $d->query('ROLLBACK');
 $_->terminate for $d, $other;
+
+# ---- By default a transaction that may write is the primary's ----
+for my $protocol (qw(query extended)) {
+    $w->$protocol('BEGIN');
+    my ($port, $read_at) = @{ $w->$protocol('SELECT here(), statement_timestamp()')->{rows}[0] };
+    is($port, $primary, "$protocol: a transaction that may write reads on the primary");
+    is($w->value("SELECT now() <= '$read_at'"), 't', 'its now() is not later than that read');
+    $w->$protocol($_) for 'COMMIT', 'BEGIN', 'SET TRANSACTION READ ONLY';
+    is($w->value('SELECT here()'), $replica, 'one that is made READ ONLY reads on the replica');
+    $w->query('COMMIT');
+}
 
 # ---- transaction_reads = replica ----
 $t->set('routing', transaction_reads => 'replica');

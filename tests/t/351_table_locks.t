@@ -1,4 +1,4 @@
-# A transaction that has read a table on a replica and may still write holds that table as it would on one server.
+# With transaction_reads = replica, a transaction that has read a table on a replica and may still write holds that table as it would on one server.
 use strict;
 use warnings;
 use feature 'state';
@@ -35,7 +35,7 @@ SQL
 $c->wait_catchup;
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { routing => { table_lock_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
+    settings => { routing => { transaction_reads => 'replica', table_lock_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
 $t->start;
 my $replica = $c->node('pg2')->port;
 my $monitor = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');

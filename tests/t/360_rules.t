@@ -209,6 +209,8 @@ subtest 'a statement moved to the primary' => sub {
 };
 
 subtest 'a transaction on a replica' => sub {
+    # Only with this setting does an ordinary transaction read there.
+    $t->set('routing', transaction_reads => 'replica');
     rules(moved => { statement => $id, groups => 'reports, default' });
     poll_until(sub { node_of($other, $REPORT) eq 'pg3' });
     $other->value($_) for 'BEGIN', $READ, $REPORT, 'COMMIT';

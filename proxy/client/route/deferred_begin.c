@@ -152,14 +152,11 @@ static bool end_deferred(struct client *c, const struct lone_command *command)
     return true;
 }
 
-/* By the extended protocol, only transaction_reads = replica has a use for a deferred BEGIN.
- *
- * A named statement that was prepared just now gets a server at once. Its program may prepare the next statement in a call that
+/* A named statement that was prepared just now gets a server at once. Its program may prepare the next statement in a call that
  * blocks all of its connections (pgbench -M prepared), and must not wait for a server that only they can free. */
 static bool read_command(const struct client *c, size_t end, struct lone_command *command)
 {
-    if (c->group->rules.transaction_reads != TRANSACTION_READS_REPLICA || !c->batch->stmt ||
-        c->batch->stmt->n_types > 0 || !lone_command_read(c->view, end, command))
+    if (!c->batch->stmt || c->batch->stmt->n_types > 0 || !lone_command_read(c->view, end, command))
         return false;
     if (command->name.n == 0)
         return true;
