@@ -68,7 +68,7 @@ static struct look_ask question(const struct session *ss)
 static bool restore(struct session *ss)
 {
     struct server *s = ss->server;
-    char sql[GATHER_SCRATCH / 4];
+    char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     const struct params *have = params_said(s->params);
@@ -103,7 +103,7 @@ unsigned session_unread_changes(const struct session *ss)
 static void refill(struct session *ss)
 {
     const bool local = ss->refill == REFILL_LOCAL;
-    char sql[GATHER_SCRATCH / 4];
+    char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     if (params_refill_sql(&ss->base->p, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
@@ -122,7 +122,7 @@ static bool discarded_all(const struct session *ss)
 void session_look(struct session *ss)
 {
     struct server *s = ss->server;
-    char sql[GATHER_SCRATCH / 4];
+    char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     struct look_ask ask = question(ss);
     unsigned sticky = (ss->pinned | ss->touches) & SESSION_STICKY;

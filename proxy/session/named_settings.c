@@ -18,8 +18,11 @@ static void on_setting(void *arg, struct slice name, enum setting_scope scope)
 {
     struct session *ss = arg;
     session_learn_name(ss->group, name);
-    if (scope == SETTING_DEFINED)
+    if (scope == SETTING_DEFINED) {
+        ss->defined_unnamed |= name.n == 0 || (look_name_is_custom(name) &&
+                                               ss->group->custom.len >= LOOK_NAMES_OPTIONAL);
         return;
+    }
     ss->discards.unsettled |= name.n == 0 || params_shapes_plans(name);
     if (name.n > 0 && (!memchr(name.p, '.', name.n) || settings_has_prefix(name)))
         return;
@@ -79,8 +82,27 @@ void named_settings_note(struct session *ss, const struct classification *k, str
     }
 }
 
-/* The request may reach any function of the database. */
-static void note_any_function(struct session *ss)
+/* The catalog does not describe the code that the session has defined yet. */
+static bool runs_own_new_code(const struct session *ss, const struct classification *k)
+{
+    const struct catalog_ref *ref = ss->group->catalog;
+    if (k->reason == REASON_UTILITY && k->n_statements == 1 && !slice_ieq(k->token, "call") &&
+        !slice_ieq(k->token, "do"))
+        return false;
+    return (ss->defines & DEFINES_CODE) || !ref ||
+           atomic_load_explicit(&ref->outdated, memory_order_relaxed);
+}
+
+void named_settings_note_code(struct session *ss, const struct classification *k)
+{
+    const bool may_set = (k->bits & (CLASS_WRITE | CLASS_UNKNOWN)) && k->reason != REASON_SESSION;
+    if ((k->facts & FACT_UNNAMED_SETTING) ||
+        (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||
+        (may_set && ss->defined_unnamed && runs_own_new_code(ss, k)))
+        ss->touches |= LOOK_SETTING;
+}
+
+void named_settings_note_unseen(struct session *ss)
 {
     const struct catalog_ref *ref = ss->group->catalog;
     if (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN))
@@ -95,7 +117,7 @@ void named_settings_note_call(struct session *ss, struct slice body)
     struct slice name = {0};
     const uint32_t oid = read_u32(&r);
     if (oid >= OID_FIRST_NORMAL)
-        note_any_function(ss);
+        named_settings_note_unseen(ss);
     if (oid == OID_SETSEED)
         ss->touches |= TOUCH_SEED;
     if (oid != OID_SET_CONFIG)
@@ -110,7 +132,7 @@ void named_settings_note_call(struct session *ss, struct slice body)
 
 void named_settings_begin_long(struct session *ss)
 {
-    note_any_function(ss);
+    named_settings_note_unseen(ss);
     ss->in_long_query = true;
     ss->long_query = (struct setting_stream){0};
 }

@@ -22,6 +22,10 @@ static inline bool named_settings_matter(const struct classification *k)
  * as far as that has arrived; it is empty for a Query. */
 void named_settings_note(struct session *ss, const struct classification *k, struct slice sql,
                          struct slice values);
+/* Notes the code of the database that any statement of the batch reaches. */
+void named_settings_note_code(struct session *ss, const struct classification *k);
+/* Notes a request that was not classified, and may reach any function of the database. */
+void named_settings_note_unseen(struct session *ss);
 /* Notes a FunctionCall with this body. */
 void named_settings_note_call(struct session *ss, struct slice body);
 /* Begins a Query that is too long to inspect. */

@@ -17,6 +17,7 @@
 #include "proxy/session/prepared/expect.h"
 #include "proxy/session/listen/listen.h"
 #include "modules.h"
+#include "named_settings.h"
 #include "session_private.h"
 #include "setup.h"
 #include "proxy/session/prepared/sql_names.h"
@@ -192,8 +193,10 @@ static void note_changes(struct session *ss, const struct classification *k)
         session_note_names(ss, k);
     if (LIKELY(t == 0))
         return;
+    /* An outdated catalog adds TOUCH_SETTINGS even to a SET LOCAL. */
+    const bool set_local = (t & TOUCH_LOCAL) && k->bits == CLASS_SESSION && k->n_statements == 1;
     if ((k->facts & FACT_RESETS) && ss->base->p.n > 0)
-        ss->refill |= t & TOUCH_SETTINGS ? REFILL_SESSION : REFILL_LOCAL;
+        ss->refill |= (t & TOUCH_SETTINGS) && !set_local ? REFILL_SESSION : REFILL_LOCAL;
     ss->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE);
     if (t & TOUCH_PREPARED) {
         ss->prepared.touches |= t & ~(unsigned)(TOUCH_PREPARED | TOUCH_EXECUTE);
@@ -233,21 +236,13 @@ static void note_changes(struct session *ss, const struct classification *k)
     }
 }
 
-/* Code of the database may set a custom setting that no session-state query asks for. */
-static bool sets_unknown_name(const struct session *ss, const struct classification *k)
-{
-    return (k->facts & FACT_UNNAMED_SETTING) ||
-           (ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY &&
-            (k->bits & (CLASS_WRITE | CLASS_UNKNOWN)));
-}
-
 void session_note_statement(struct session *ss, const struct classification *k, bool runs)
 {
     if (UNLIKELY(k->touches | k->releases) && runs)
         note_changes(ss, k);
     if (runs && ss->group) {
         discards_note(ss, k);
-        ss->touches |= UNLIKELY(sets_unknown_name(ss, k)) ? LOOK_SETTING : 0U;
+        named_settings_note_code(ss, k);
     }
     if (UNLIKELY(ss->made.all != NULL) && k->defines && runs)
         session_defines(ss);

@@ -120,6 +120,8 @@ struct session {
     /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
     struct look_names *modules;
     struct discards discards;
+    /* The session has defined code that sets a custom setting whose name was not kept. */
+    bool defined_unnamed;
     /* A Query that is too long to inspect is passing (named_settings.h). */
     bool in_long_query;
     struct setting_stream long_query;

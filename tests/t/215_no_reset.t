@@ -67,6 +67,8 @@ for my $node (qw(pg1 pg2)) {
     $c->sql($node, $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
 }
 $c->wait_catchup;
+
+# Level eventual lets a replica that has not replayed new code serve reads.
 my $t = Tanist->new(cluster => $c, settings => {
         tanist   => { workers          => 1 },
         'pool *' => { pool_size        => 1 },

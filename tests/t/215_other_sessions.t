@@ -21,14 +21,16 @@ CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SEL
 CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
 CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
 GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
+GRANT CREATE ON SCHEMA public TO app;
 ALTER DATABASE app SET my.preset = 'default';
 SQL
 
 # With one worker, sessions that take turns get the same server connection.
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
 $t->start;
-my $cmp = Compare->new(port => sub { $t->wire },
-    direct => sub { Wire->connect(port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret') });
+my %startup;
+my $cmp = Compare->new(port => sub { $t->wire('app', parameters => \%startup) },
+    direct => sub { Wire->connect(port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret', parameters => \%startup) });
 
 sub run { my ($sql, @values) = @_; return P('', $sql) . B('', '', @values) . E('') }
 sub outcome { my ($r) = @_; return $r->{error} ? $r->{error}{C} : $r->{rows}[0][0] }
@@ -105,6 +107,7 @@ subtest 'custom settings' => sub {
         [ 'DO',              0, sub { Q("DO \$\$ BEGIN SET $_ = 5; END \$\$") } ],
         [ 'DO in quotes',    0, sub { Q("DO 'BEGIN PERFORM set_config(''$_'', ''5'', false); END'") } ],
         [ 'dynamic SQL',     0, sub { Q("DO \$\$ BEGIN EXECUTE 'SET $_ = ' || 5; END \$\$") } ],
+        [ 'a new function',  0, sub { (Q("CREATE FUNCTION fresh() RETURNS void LANGUAGE sql AS 'SET $_ = 5'"), Q('SELECT fresh()')) } ],
         [ 'too many',        1, sub { Q(join '', (map { "SET my.a_rather_long_name_$_ = 1;" } 1 .. 200), "SET $_ = 5") } ],
         [ 'a parameter',     0, sub { run('SELECT set_config($1, $2, false)', $_, 5) . S() } ],
         [ 'EXECUTE',         0, sub { (Q("PREPARE p AS SELECT set_config('$_', \$1, false)"), Q(q(EXECUTE p('5')))) } ],
@@ -126,6 +129,13 @@ subtest 'custom settings' => sub {
         for Q("$long SET my.long = 5"), run("$long SET my.long = 5") . S();
     $cmp->same('setseed() in such a text', Q("$long SELECT setseed(0.5)"), other(Q('SELECT random()')), Q('SELECT random()'));
     $cmp->same('an empty value is not the default', Q(q(SET my.preset = '')), other(Q('DELETE FROM t')), Q('SHOW my.preset'));
+
+    local $startup{options} = '-c my.preset=mine -c my.plain=mine';
+    my $show = Q('SHOW my.preset; SHOW my.plain');
+    my $set  = Q('SET my.preset = 1; SET my.plain = 2');
+    $cmp->same("$_ leads to the start-up parameter", $set, Q($_), $show, other(Q('DELETE FROM t')), $show) for 'DISCARD ALL', 'RESET my.preset';
+    $cmp->same("$_ does so in a transaction", $set, Q('BEGIN'), Q('SET LOCAL my.plain = 3'), Q($_), $show, Q('COMMIT'), $show)
+        for 'RESET ALL', 'RESET my.preset', 'SET LOCAL my.preset TO DEFAULT';
 };
 
 subtest 'statements and names of tanist' => sub {
@@ -139,6 +149,13 @@ subtest 'statements and names of tanist' => sub {
     my $view = 'SELECT name FROM pg_prepared_statements ORDER BY 1';
     $cmp->same('pg_prepared_statements amid a batch', other(B('', 'secret') . E('') . S()), Q('BEGIN'), Q('DELETE FROM t'),
         P('a', 'SELECT 1') . run($view) . P('v', $view) . B('', 'v') . E('') . B('', 'a') . E('') . S(), Q('COMMIT'), B('', 'v') . E('') . S());
+};
+
+subtest 'a function that computes the name of a setting' => sub {
+    my $w = $t->wire;
+    $w->value($_) for q(CREATE FUNCTION keep(n text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('my.' || n, '5', false) $$), q(SELECT keep('new'));
+    $other->query('DELETE FROM t');
+    is($w->value('SHOW my.new'), 5, 'the value stays right after CREATE FUNCTION');
 };
 
 $t->stop;

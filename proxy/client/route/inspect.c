@@ -285,6 +285,8 @@ static void note_bound_text(struct client *c, const struct pstmt *st, struct sli
     const struct slice sql = {st->sql, st->sql_len};
     if (UNLIKELY(named_settings_matter(&st->cls)))
         named_settings_note(&c->session, &st->cls, sql, values);
+    if (UNLIKELY(sql.n > CLIENT_INSPECT_MAX))
+        named_settings_note_unseen(&c->session);
     if (LIKELY(!(st->cls.bits & (CLASS_WRITE | CLASS_UNKNOWN))))
         return;
     struct lexer lx;

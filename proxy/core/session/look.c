@@ -265,6 +265,9 @@ bool look_sql(const struct look_ask *ask, struct strbuf *out)
     if (ask->all || (ask->names && ask->names->len))
         add_names(out, ask);
     add_objects(out, ask->objects);
+    if (ask->all && ask->reset && ask->base &&
+        params_add_reset_check(ask->base, " UNION ALL SELECT n,NULL", out))
+        strbuf_adds(out, " WHERE is_reset");
     return !out->truncated;
 }
 

@@ -385,6 +385,31 @@ bool params_encoding_sql(const struct params *have, const struct params *want,
     return params_set(between, name, v, &e) == 0 && !out->truncated;
 }
 
+bool params_add_reset_check(const struct params *base, const char *select, struct strbuf *out)
+{
+    uint32_t at = 0;
+    const char *n, *v;
+    bool first = true;
+    while (params_next(base, &at, &n, &v)) {
+        if (!strchr(n, '.') || settings_has_prefix(slice_of(n)))
+            continue;
+        if (first)
+            strbuf_addf(out,
+                        "%s FROM (SELECT n,v,c,c OPERATOR(pg_catalog.=) "
+                        "pg_catalog.set_config(n,NULL,true) is_reset FROM (SELECT n,v,"
+                        "pg_catalog.current_setting(n,true) c FROM (VALUES ",
+                        select);
+        add_pair(out, n, v, &first);
+    }
+    if (!first)
+        strbuf_adds(out, ") b(n,v) WHERE n OPERATOR(pg_catalog.<>) ALL(ARRAY(SELECT name FROM "
+                         "pg_catalog.pg_settings)) OFFSET 0) c OFFSET 0) r");
+    return !first;
+}
+
+#define REFILL_CUSTOM \
+    " UNION ALL SELECT pg_catalog.set_config(n,CASE WHEN is_reset THEN v ELSE c END,"
+
 bool params_refill_sql(const struct params *base, bool local, bool role, struct strbuf *out)
 {
     uint32_t at = 0;
@@ -398,6 +423,8 @@ bool params_refill_sql(const struct params *base, bool local, bool role, struct 
     }
     strbuf_adds(out, ") b(n,v) WHERE pg_catalog.lower(s.name) OPERATOR(pg_catalog.=) b.n AND "
                      "s.source OPERATOR(pg_catalog.<>) 'session'");
+    (void)params_add_reset_check(
+        base, local ? REFILL_CUSTOM "true)" : REFILL_CUSTOM "NOT is_reset)", out);
     const char *name = role ? params_get(base, "role") : NULL;
     if (name) { /* no view shows it */
         first = true;

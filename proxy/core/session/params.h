@@ -64,6 +64,12 @@ bool params_diff_sql(const struct params *have, const struct params *want, struc
 bool params_refill_sql(const struct params *base, bool local, bool role, struct strbuf *out)
     MUST_CHECK;
 
+/* Adds `select` and a FROM clause with a row for each custom setting of base, if it has any: its
+ * name n, its value v in base, its current value c, and is_reset. Only a comparison with the default
+ * shows a RESET of these, so each has its default for the rest of the transaction. Returns
+ * false if nothing was added. */
+bool params_add_reset_check(const struct params *base, const char *select, struct strbuf *out);
+
 bool params_plain_ascii(const struct params *p);
 
 /* Values are spelled in the client_encoding of their session, and a server reads a query by its own. If that matters, SQL that

@@ -37,6 +37,8 @@ static bool is_name_byte(char c)
 
 static void report_name(const struct walk *w, struct slice name, bool local)
 {
+    if (w->defines && local)
+        return;
     bool readable = name.n <= SETTING_NAME_MAX;
     for (size_t i = 0; readable && i < name.n; i++)
         readable = is_name_byte(name.p[i]);

@@ -15,7 +15,7 @@ enum { SETTING_NAME_MAX = 127 };
 enum setting_scope {
     SETTING_SESSION = 1,
     SETTING_LOCAL,
-    /* The text only defines code that sets it. */
+    /* The text only defines code that sets it for the session. */
     SETTING_DEFINED
 };
 
