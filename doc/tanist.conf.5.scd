@@ -349,7 +349,7 @@ Where statements go, and which replicas may serve reads\.
 	A session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
-	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A read that must run on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
+	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A statement that runs on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
 
 *balance* (least\_busy \| round\_robin \| random \| latency; default least\_busy)
 	How a replica is chosen among those of the nearest zone that may serve a read\. least\_busy: by weight, unless another one has clearly fewer statements running or waiting for its weight\. round\_robin: by weight\. random: by chance and weight\. latency: the faster of two, by what reads have taken lately and what is in flight\.

@@ -381,7 +381,7 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "A replica shows a commit that the primary does not show yet, for example while it "
-            "waits for a synchronous standby. A read that must run on the primary after its "
+            "waits for a synchronous standby. A statement that runs on the primary after its "
             "session has read on a replica waits at most this long until the primary shows as "
             "much; then it goes back in time (reason back-in-time in SHOW ROUTES). Usually this "
             "takes no time or some milliseconds. off: nothing waits."},

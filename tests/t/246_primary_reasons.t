@@ -21,6 +21,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         tanist           => { workers     => 2 },
+        # No lag may add a reason of its own.
         routing          => { consistency => 'eventual', max_lag => '0', max_lag_bytes => '0' },
         'pool app.other' => { pool_mode   => 'session' } });
 $t->start;

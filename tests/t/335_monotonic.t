@@ -23,7 +23,6 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         routing  => { max_lag => '0', max_lag_bytes => '0', monotonic_wait => '1min', freshness_wait => '10s' },
-        'pool *' => { transaction_reads => 'primary' },
         failover => { mode => 'manual' },
     });
 $t->start;
@@ -106,6 +105,16 @@ let_commit($pid);
 is($_->result->{rows}[0][0], 1, 'and sees what the session saw') for $w, $tx;
 is($tx->query('COMMIT')->{tags}[0], 'COMMIT', 'the transaction goes on');
 is(route_count('back-in-time'), 0, 'nothing went back in time');
+
+# ---- A write finds the row that its session has read ----
+
+hang_commits();
+$pid = hanging_commit(2);
+is($w->value($READ), 2, 'a session reads a hanging commit on the replica');
+$w->send_message('Q', Wire::cstr('UPDATE kv SET v = 3 WHERE v = 2'));
+ok(waits_for('primary-behind'), 'its UPDATE waits');
+let_commit($pid);
+is($w->result->{tags}[0], 'UPDATE 1', 'and finds that row');
 
 # ---- Transactions that write for long hold nothing up ----
 

@@ -700,7 +700,7 @@ static void test_own_lag(void **state)
 }
 
 /* What only reads waits until the primary shows what its session has seen on a replica. */
-enum { READ = 1, LOOKS = 2, FORCED = 4, REPLICA = 8, RETRY = 16, WAITS = 32, SHARE = 64 };
+enum { READ = 1, MONOTONIC = 2, FORCED = 4, REPLICA = 8, RETRY = 16, WAITS = 32, SHARE = 64 };
 
 static void test_shown(void **state)
 {
@@ -712,20 +712,20 @@ static void test_shown(void **state)
         usec_t seen, visible, given_up;
         enum route_reason reason;
     } rows[] = {
-        {READ | LOOKS | WAITS, session, 50, 40, 0, RR_SHOWN},
-        {READ | LOOKS | WAITS, session, 50, 51, 0, RR_NO_REPLICA},
-        {READ | LOOKS | WAITS, session, 0, 0, 0, RR_NO_REPLICA},
-        {READ | LOOKS, session, 50, 40, 0, RR_BACK},
-        {READ | LOOKS | WAITS, session, 50, 40, 49, RR_SHOWN},
-        {READ | LOOKS | WAITS, session, 50, 40, 50, RR_BACK},
-        {READ | LOOKS | WAITS, CONSISTENCY_EVENTUAL, 50, 40, 0, RR_NO_REPLICA},
-        {READ | LOOKS | WAITS, CONSISTENCY_GLOBAL, 50, 40, 0, RR_SHOWN},
-        {READ | LOOKS | WAITS | FORCED, CONSISTENCY_PRIMARY, 50, 40, 0, RR_SHOWN},
-        {READ | LOOKS | WAITS | FORCED | REPLICA, session, 50, 40, 0, RR_SHOWN},
-        {READ | LOOKS | WAITS | REPLICA, session, 50, 40, 0, RR_READ},
-        {READ | LOOKS | WAITS | REPLICA | SHARE, session, 50, 40, 0, RR_READ},
-        {READ | LOOKS | WAITS | REPLICA | RETRY, session, 50, 40, 0, RR_SHOWN},
-        {LOOKS | WAITS | REPLICA, session, 50, 40, 0, RR_SHOWN},
+        {READ | MONOTONIC | WAITS, session, 50, 40, 0, RR_SHOWN},
+        {READ | MONOTONIC | WAITS, session, 50, 51, 0, RR_NO_REPLICA},
+        {READ | MONOTONIC | WAITS, session, 0, 0, 0, RR_NO_REPLICA},
+        {READ | MONOTONIC, session, 50, 40, 0, RR_BACK},
+        {READ | MONOTONIC | WAITS, session, 50, 40, 49, RR_SHOWN},
+        {READ | MONOTONIC | WAITS, session, 50, 40, 50, RR_BACK},
+        {READ | MONOTONIC | WAITS, CONSISTENCY_EVENTUAL, 50, 40, 0, RR_NO_REPLICA},
+        {READ | MONOTONIC | WAITS, CONSISTENCY_GLOBAL, 50, 40, 0, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | FORCED, CONSISTENCY_PRIMARY, 50, 40, 0, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | FORCED | REPLICA, session, 50, 40, 0, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | REPLICA, session, 50, 40, 0, RR_READ},
+        {READ | MONOTONIC | WAITS | REPLICA | SHARE, session, 50, 40, 0, RR_READ},
+        {READ | MONOTONIC | WAITS | REPLICA | RETRY, session, 50, 40, 0, RR_SHOWN},
+        {MONOTONIC | WAITS | REPLICA, session, 50, 40, 0, RR_SHOWN},
         {WAITS | REPLICA, session, 50, 40, 0, RR_WRITE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -748,7 +748,7 @@ static void test_shown(void **state)
                                     .split = true,
                                     .when_no_replica = 1,
                                     .read = bits & READ,
-                                    .looks = bits & LOOKS,
+                                    .monotonic = bits & MONOTONIC,
                                     .force_primary = bits & FORCED,
                                     .retry = bits & RETRY,
                                     .level = rows[i].level,

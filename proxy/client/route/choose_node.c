@@ -98,13 +98,6 @@ static void count_bound_read(struct client *c, const struct route_in *in,
         c->reads.kept++;
 }
 
-/* A transaction that may write begins on the primary, but its first statements may read. */
-static bool looks(const struct client *c)
-{
-    const unsigned reads = CLASS_READ | CLASS_TX_BEGIN | CLASS_TX_SAVEPOINT | CLASS_TX_COMMIT;
-    return c->batch->read || (c->batch->bits & ~reads) == 0;
-}
-
 /* Clients that wait in a node's pool are load of that node. Without them, one queue could grow while another stays empty. */
 static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_NODES_MAX])
 {
@@ -127,7 +120,7 @@ static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NO
         .fresh = &c->session.floor,
         .lag = &c->group->lag,
         .read = c->batch->read,
-        .looks = r->monotonic_wait > 0 && looks(c),
+        .monotonic = r->monotonic_wait > 0,
         .barred = worker_bars(w, cluster, now),
         .force_primary = client_route_mode(c) == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
                          (c->batch->facts & BATCH_PRIMARY) || wants_writer(c, t) ||

@@ -202,11 +202,11 @@ static bool may_wait_shown(const struct route_in *in)
     return in->may_wait_shown && (f->seen || f->seen_at > in->given_up);
 }
 
-/* What only reads must not be older there than what the session has seen. */
+/* The primary must show what the session has seen. A write needs that too, to find its rows. */
 static struct route_out read_on_primary(const struct route_in *in, enum route_reason reason)
 {
     struct route_out out = to_primary(in, reason);
-    if (out.kind != ROUTE_TO_NODE || !in->looks || shown(in))
+    if (out.kind != ROUTE_TO_NODE || !in->monotonic || shown(in))
         return out;
     if (may_wait_shown(in))
         return (struct route_out){
@@ -323,7 +323,7 @@ bool route_balances(const struct route_in *in)
 
 bool route_waits(const struct route_in *in)
 {
-    const bool behind = in->looks && !shown(in) && may_wait_shown(in);
+    const bool behind = in->monotonic && !shown(in) && may_wait_shown(in);
     if (needs_primary(in) != RR_NONE)
         return behind;
     const struct field f = survey(in);

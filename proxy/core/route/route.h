@@ -84,7 +84,7 @@ struct route_in {
     struct freshness *fresh; /* brought up to date */
     struct route_lag *lag;   /* NULL: as if not own */
     bool read;               /* safe on a replica */
-    bool looks;              /* only reads, though it may have to run on the primary */
+    bool monotonic;          /* monotonic_wait is not off */
     bool barred;             /* this tanist has no permit to use the writer */
     bool force_primary;      /* listener, setting or hint */
     bool force_replica;      /* the listener's route = replica */
