@@ -23,6 +23,8 @@ sub daemon
     $t->{reads} = PostgreSQL::Test::Cluster::get_free_port();
     # login() polls with a wrong password.
     $t->set(auth => auth_failure_delay => 'off');
+    # A member whose health is polled would delay each stop by 7 s; 465 and 466 test that delay.
+    $t->set(tanist => stop_delay => 0);
     $t->set(http => port => $t->{http}{port});
     $t->set('listen reads', address => '127.0.0.1', port => $t->{reads}, route => 'replica');
     return $t;
