@@ -517,9 +517,9 @@ static const struct conf_setting auth_rows[] = {
             "PostgreSQL only."},
     {ROW(struct auth_conf, auth_cache_ttl), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "How long the result of auth_query is cached, if no role changes meanwhile; longer "
-            "only while no node can be queried. Also how long a password that a node has accepted "
-            "is believed, at most."},
+     .doc = "How long the last result of auth_query stands in for a primary that does not answer; "
+            "longer only while no node can be queried. Also how long a password that a node has "
+            "accepted is believed, at most."},
     {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a login waits after repeated failures from its address. Then it is refused "

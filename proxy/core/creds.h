@@ -20,6 +20,10 @@ struct creds {
     struct password *password;
     /* A verdict login that began then was accepted (verdict.h). 0: a verifier or the settings gave them. */
     usec_t accepted_at;
+    /* The OID of the role that this verdict is about, or 0. */
+    uint32_t role;
+    /* The verifier or verdict was asked for at this time. A later one is never replaced by it. */
+    usec_t read_at;
 };
 
 #endif

@@ -60,6 +60,9 @@ enum {
 int identity_parse(const char *const cols[IDENTITY_COLS - IDENTITY_FIRST], struct identity *out)
     MUST_CHECK;
 
+/* Reads an OID in decimal. Returns false, and leaves *out alone, for any other text and for NULL. */
+bool identity_parse_oid(struct slice text, uint32_t *out);
+
 /* One more element of an array that began with '{' and ends with '}'. */
 void identity_write_name(struct strbuf *b, const char *name);
 

@@ -13,7 +13,6 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/client/arrival.h"
-#include "proxy/client/login/auth.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/client_events.h"
@@ -233,7 +232,7 @@ static void on_server_closed(struct worker *w, int cluster)
 
 static const struct pool_watch watch = {.made = on_group,
                                         .server_closed = on_server_closed,
-                                        .key_refused = auth_forget,
+                                        .key_refused = verdicts_forget,
                                         .roles_moved = client_roles_moved};
 
 struct worker *worker_new(struct proxy *p, int id, struct err *e)

@@ -9,7 +9,7 @@
 #include "replication/base/log.h"
 #include "password.h"
 #include "pool.h"
-#include "roles.h"
+#include "roles_private.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/core/session/carried.h"
@@ -47,12 +47,12 @@ static void wipe_password(struct pool_group *g)
     g->role.due = false;
 }
 
-/* The pause after a refusal was about the key before this one. */
-static void end_back_off(struct pool_group *g)
+void role_key_retry(struct pool_group *g)
 {
     for (int i = 0; i < POOL_SLOTS; i++) {
         struct pool *p = g->pools[i];
-        if (p && strncmp(p->last_error.sqlstate, "28", 2) == 0) {
+        if (p &&
+            (strncmp(p->last_error.sqlstate, "28", 2) == 0 || p->last_error.code == ERR_AGAIN)) {
             p->retry_at = 0;
             err_clear(&p->last_error);
         }
@@ -63,12 +63,12 @@ static bool replace(struct pool_group *g, const struct creds *creds)
 {
     if (creds_equal(&g->creds, creds)) {
         g->creds.accepted_at = creds->accepted_at;
+        g->creds.read_at = creds->read_at;
         return false;
     }
     creds_copy(&g->creds, creds);
     g->role.key_no++;
-    if (creds->accepted_at)
-        end_back_off(g);
+    role_key_retry(g);
     if (g->role.key == ROLE_KEY_REFUSED)
         g->role.key = ROLE_KEY_DOUBTED;
     return true;
@@ -80,6 +80,8 @@ static bool outranks(const struct pool_group *g, const struct creds *creds)
 {
     if (g->creds.kind == CRED_NONE)
         return true;
+    if (creds->read_at < g->creds.read_at && !creds->accepted_at)
+        return false;
     if (creds->accepted_at)
         return creds->accepted_at > g->creds.accepted_at;
     return !role_key_is_password(g) || g->role.key != ROLE_KEY_GOOD;
@@ -285,13 +287,17 @@ static void on_password_refused(struct pool *p)
 void role_key_failed(const struct server *s, struct err *e)
 {
     struct pool_group *g = s->pool->group;
-    /* The key may be of an older verifier or verdict. */
+    /* The key may be of an older verdict. */
     if (refuses_key(s, e))
         g->w->watch->key_refused(g->w, g->cluster, g->user);
     if (!pool_error_is_final(e) || g->replication)
         return;
     if (s->key_no != g->role.key_no && refuses_key(s, e)) {
         err_set(e, ERR_AGAIN, "the password was changed during the login");
+        return;
+    }
+    if (s->connected_at < g->role.altered_at) {
+        err_set(e, ERR_AGAIN, "the role was changed during the login");
         return;
     }
     if (role_key_is_password(g) && !role_key_is_wiped(g) && refuses_key(s, e))
@@ -309,7 +315,8 @@ bool role_spares(const struct server *s)
 {
     struct pool_group *g = s->pool->group;
     if (LIKELY(g->role.key == ROLE_KEY_GOOD) || g->paused || s->close_after ||
-        s->connected_at < g->role.made || !server_current(s))
+        s->role != g->role.now.role ||
+        s->connected_at < roles_look_of(g->w, g->cluster)->distrusted_at || !server_current(s))
         return false;
     if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX)
         return false;

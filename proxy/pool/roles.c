@@ -33,9 +33,7 @@ struct watch {
     struct table *wanted; /* databases and users that are to be asked about; NULL: none */
     struct table *asking; /* the same of the question */
     usec_t asked_at, next_at, moved_at, took;
-    usec_t fresh_until; /* as in struct roles_look */
-    bool goes_on;       /* the question was asked before that */
-    uint64_t defaults;  /* proxy->defaults then */
+    uint64_t defaults; /* proxy->defaults then */
     /* As in struct roles_look. */
     usec_t distrusted_at;
 };
@@ -108,9 +106,10 @@ static void finish(struct watch *k, const struct query_result *r, const struct e
     struct role_news *news = news_of(k, r);
     k->took = took;
     k->next_at = now + pause;
-    k->fresh_until = now + (pause > period ? pause : period) + period / 2;
+    const usec_t fresh_until = now + (pause > period ? pause : period) + period / 2;
     if (news) {
-        news->look = (struct roles_look){.fresh_until = k->fresh_until,
+        news->look = (struct roles_look){.asked_at = k->asked_at,
+                                         .fresh_until = fresh_until,
                                          .defaults = r ? k->defaults : 0,
                                          .moved_at = k->moved_at,
                                          .distrusted_at = k->distrusted_at,
@@ -250,7 +249,6 @@ static void look(struct watch *k)
     if (k->busy)
         return;
     k->busy = true;
-    k->goes_on = worker_now() < k->fresh_until;
     k->asking = k->wanted;
     k->wanted = NULL;
     ask(k);
@@ -272,14 +270,9 @@ void roles_on_want(struct loop_msg *m, struct loop *on)
     free(q);
 }
 
-usec_t roles_watched(const struct roles *r, int cluster)
+bool roles_primary_is_up(const struct topology *t)
 {
-    const struct watch *k = &r->watches[cluster];
-    const usec_t now = worker_now();
-    if (k->distrusted_at)
-        return 0;
-    const bool looks = k->busy && k->goes_on; /* that holds for this moment */
-    return looks && k->fresh_until <= now ? now + 1 : k->fresh_until;
+    return t && t->writer >= 0 && t->nodes[t->writer].unreadable != READ_DOWN;
 }
 
 /* -- life ------------------------------------------------------------------------------------------------------------- */

@@ -2,8 +2,9 @@
  * or else any node that answers, whether a catalog that decides this has changed: every half second while clients are
  * connected. Only then it asks for the databases and users that have pools, and tells the workers.
  *
- * A session's role is that of the moment at which it logged in. Server connections that are older than a change of the role or of
- * its defaults are not used again; the next login after any other change is proven by a login to a node. While the query
+ * A role is known by its OID. Each client and each server connection reads it at its login, and a
+ * group serves only those that have the group's. Server connections that are older than a change of
+ * the defaults are not used again; the next login after any other change is proven by a login to a node. While the query
  * is broken (failed_checks.h), every role counts as changed. */
 #ifndef TANIST_POOL_ROLES_H
 #define TANIST_POOL_ROLES_H
@@ -22,6 +23,7 @@ struct pool_group;
 struct proxy;
 struct roles;
 struct server;
+struct topology;
 struct worker;
 
 /* Can the group log in to the nodes? Unless it surely can, there is no welcome: the next client brings the proof. */
@@ -36,11 +38,14 @@ struct group_role {
     bool known, asked;   /* asked: somebody waits for the answer */
     bool leaves;         /* sessions are to end with their transaction */
     struct identity now; /* if known */
-    usec_t made;         /* older server connections are of another role */
-    usec_t since;        /* those have other defaults, and are not used if there can be new ones */
-    usec_t altered_at;   /* the last change of the role or its defaults was learned then; 0: none */
-    usec_t prove_after;  /* only a younger one can tell the welcome; 0: any */
-    usec_t proven;       /* the one that told it connected then */
+    /* A client has found another role at this time, so logins wait for a later answer. */
+    usec_t expected_at;
+    uint32_t expected;
+    /* Older server connections have other defaults, and are not used if there can be new ones. */
+    usec_t since;
+    usec_t altered_at;  /* the last change of the role or its defaults was learned then; 0: none */
+    usec_t prove_after; /* only a younger one can tell the welcome; 0: any */
+    usec_t proven;      /* the one that told it connected then */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */
     usec_t serializable_until;
     enum role_key key;
@@ -54,12 +59,19 @@ struct group_role {
 /* moved is called when some role of the cluster may log in otherwise than before. */
 struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster));
 void roles_free(struct roles *r);
-/* Before this moment a change would be known. While nobody is connected, nobody looks. */
-usec_t roles_watched(const struct roles *r, int cluster);
+
+/* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
+bool roles_primary_is_up(const struct topology *t);
 
 /* Worker's thread, like all that follows. May the group's clients log in, as it is known who they are? Else the manager is
  * asked, and those that wait for the welcome go on when it has answered. */
 bool roles_known(struct pool_group *g);
+/* Takes the OID that a client has read for the group's user, or 0 for no role. If the group knows
+ * otherwise, roles_known() is false until the manager has asked again. */
+void roles_expect(struct pool_group *g, uint32_t oid);
+/* Returns true if a connection that has just logged in has the group's role. While the manager
+ * gets no answers, one to the primary gives the group its role instead. */
+bool roles_admit(struct server *s);
 /* Returns a moment after which no role or membership of the cluster has changed, as far as a node could be asked. USEC_NEVER: they
  * are not being watched. */
 usec_t roles_unchanged_since(const struct worker *w, int cluster);
@@ -82,6 +94,8 @@ void role_key_configure(struct pool_group *g, const struct config *c);
 /* A server has logged in: does that tell the welcome? Or it could not (e: why; another error if it was about an older key). */
 bool role_key_worked(const struct server *s);
 void role_key_failed(const struct server *s, struct err *e);
+/* Ends the pause after failed logins, whose key or role has been replaced. */
+void role_key_retry(struct pool_group *g);
 /* The next login is to prove that there can be others. */
 void role_key_doubt(struct pool_group *g);
 /* A server is about to be closed although it works. True: it must stay, as perhaps no other one can take its place. */

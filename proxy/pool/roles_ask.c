@@ -25,10 +25,11 @@ bool roles_known(struct pool_group *g)
 {
     const struct roles_look *l = roles_look_of(g->w, g->cluster);
     const uint64_t defaults = atomic_load_explicit(&g->w->proxy->defaults, memory_order_relaxed);
-    if (worker_now() < l->fresh_until && (l->blind || (g->role.known && l->defaults >= defaults)))
+    if (worker_now() < l->fresh_until && l->asked_at >= g->role.expected_at &&
+        (l->blind || (g->role.known && l->defaults >= defaults)))
         return true;
     if (!g->role.asked)
-        want(g->w, g->cluster, g->role.known ? NULL : g);
+        want(g->w, g->cluster, g->role.known && l->asked_at >= g->role.expected_at ? NULL : g);
     g->role.asked = true;
     return false;
 }

@@ -5,6 +5,7 @@
 #include "replication/base/log.h"
 #include "pool.h"
 #include "roles_private.h"
+#include "server.h"
 #include "proxy/context/worker.h"
 
 /* Servers of before are not used again, nor is what they told for some start-up parameters. */
@@ -22,7 +23,7 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
     g->role.now = *is;
     g->role.known = true;
     if (first) /* another worker, which has not heard of the last change yet, may hand over older ones */
-        g->role.since = g->role.made = moved_at;
+        g->role.since = moved_at;
     if (change == 0)
         return first;
     if (change & (IDENTITY_ROLE | IDENTITY_DEFAULTS)) {
@@ -30,7 +31,7 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
         g->role.altered_at = g->role.since;
     }
     if (change & IDENTITY_ROLE)
-        g->role.made = g->role.since;
+        role_key_retry(g);
     role_key_doubt(g);
     LOG_AT(LOG_DEBUG, "roles.changed", LOG_KV({"user", g->user}, {"database", g->dbname}), "%s",
            (change & IDENTITY_ROLE)    ? "the name belongs to another role, or to none"
@@ -42,11 +43,9 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
 /* Nothing is known of the group's role, so only the server's answer to a login counts. */
 static void distrust(struct pool_group *g, usec_t distrusted_at)
 {
-    const bool replaces = g->role.made < distrusted_at;
-    if (replaces) {
+    const bool replaces = g->role.since < distrusted_at;
+    if (replaces)
         renew(g);
-        g->role.made = g->role.since;
-    }
     /* A login that is being proven must get the time to finish. */
     if (replaces || g->role.key == ROLE_KEY_GOOD)
         role_key_doubt(g);
@@ -82,6 +81,39 @@ static void on_news(struct worker *w, const struct role_news *news)
         g->role.asked = false;
         pool_want_welcome(g);
     }
+}
+
+void roles_expect(struct pool_group *g, uint32_t oid)
+{
+    const struct identity *now = &g->role.now;
+    if (g->replication || (now->role == oid && (oid == 0 || now->state == IDENTITY_MAY)))
+        return;
+    /* Clients that keep coming must not put off those that wait for the same role. */
+    if (oid != g->role.expected || g->role.expected_at <= roles_look_of(g->w, g->cluster)->asked_at)
+        g->role.expected_at = worker_now();
+    g->role.expected = oid;
+    /* The manager may get no answer, and then a login to the primary tells the role. */
+    if (g->welcome)
+        role_key_doubt(g);
+}
+
+bool roles_admit(struct server *s)
+{
+    struct pool_group *g = s->pool->group;
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    /* The role may lack the right to the function that tells its OID. */
+    if (s->role == 0)
+        s->role = g->role.now.role;
+    if (g->replication || s->role == g->role.now.role)
+        return true;
+    const bool is_first = !g->role.known && g->role.now.role == 0;
+    const bool of_primary = t && t->writer == s->pool->node;
+    if (!is_first && !(of_primary && roles_look_of(g->w, g->cluster)->blind))
+        return false;
+    g->role.now.role = s->role;
+    g->role.now.state = IDENTITY_MAY;
+    g->w->watch->roles_moved(g->w, g->cluster);
+    return true;
 }
 
 struct delivery {

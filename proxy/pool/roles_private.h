@@ -11,6 +11,7 @@
 
 /* What a worker knows of a cluster. */
 struct roles_look {
+    usec_t asked_at;    /* when the last question was sent */
     usec_t fresh_until; /* later, a login has the manager ask again */
     uint64_t defaults;  /* proxy->defaults that the answer covers */
     usec_t moved_at;    /* before, some role was another; 0: that was never seen */

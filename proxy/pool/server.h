@@ -94,6 +94,7 @@ struct server {
     enum server_identity identity;
     enum login_order order; /* of the messages of its login */
     uint8_t misses;         /* logins that reached another server */
+    uint32_t role;          /* OID of the role that it logged in as */
     uint32_t key_no;        /* of the key that it logged in with: struct group_role */
     uint64_t noted_by; /* serial of the client whose notifications may be under way; 0: anybody's */
     uint64_t defaults; /* proxy->defaults at login */

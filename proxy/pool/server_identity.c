@@ -16,10 +16,15 @@
 #include "reports.h"
 #include "server.h"
 
+/* The rows of the answer differ in their number of columns, and that of the role's OID has three. */
+#define ROLE_SQL \
+    "SELECT pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid, 0, 0"
+
 /* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
  * the last statement is the one that may be denied without harm. */
-static const char IDENTITY_SQL[] = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL
-                                   "; SELECT " TOPO_SERVER_SQL ";" SETTINGS_DEFAULTS_SQL;
+static const char IDENTITY_SQL[] =
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL ";" ROLE_SQL
+    "; SELECT " TOPO_SERVER_SQL ";" SETTINGS_DEFAULTS_SQL;
 
 /* A physical replication connection runs no SQL. */
 static bool is_physical(const struct server *s)
@@ -58,6 +63,14 @@ static bool is_same_history(const struct server *s, struct reader *values)
            (s->pool->node != t->writer || next_value_is(values, n->timeline));
 }
 
+static void take_role(struct server *s, struct reader *values)
+{
+    struct slice value;
+    /* A role that was renamed in this very moment has no OID, and must match no group. */
+    if (!decode_value_next(values, &value) || !identity_parse_oid(value, &s->role))
+        s->role = UINT32_MAX;
+}
+
 void server_identity_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct msg_row row;
@@ -66,6 +79,8 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
         return;
     if (!is_physical(s) && row.n_columns == 2)
         reports_add_default(s, &row.values);
+    else if (!is_physical(s) && row.n_columns == 3)
+        take_role(s, &row.values);
     else if (is_physical(s) ? is_same_history(s, &row.values)
                             : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;

@@ -259,10 +259,13 @@ static void on_ready_for_query(struct server *s)
     node_auth_end(&s->scram);
     if (s->identity == IDENTITY_NOT_ASKED)
         server_identity_ask(s);
-    else if (s->identity == IDENTITY_CONFIRMED)
+    else if (s->identity != IDENTITY_CONFIRMED)
+        on_other_server(s);
+    else if (roles_admit(s))
         on_login_done(s);
     else
-        on_other_server(s);
+        fail(s, ERR_AGAIN, "08001",
+             "the node has another role of this name, which was just dropped or renamed");
 }
 
 /* One complete message of the login. */

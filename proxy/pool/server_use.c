@@ -46,7 +46,8 @@ static bool has_old_defaults(const struct server *s)
 bool server_usable(const struct server *s)
 {
     const struct pool_group *g = s->pool->group;
-    return server_current(s) && s->connected_at >= g->role.since && !has_old_defaults(s) &&
+    return server_current(s) && s->role == g->role.now.role && s->connected_at >= g->role.since &&
+           !has_old_defaults(s) &&
            (LIKELY(s->defaults ==
                    atomic_load_explicit(&s->w->proxy->defaults, memory_order_relaxed)) ||
             roles_settled(g));

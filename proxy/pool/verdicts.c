@@ -211,7 +211,8 @@ static void on_login_done(void *arg, struct verdict_result *result)
             q->first_error = result->err;
         ask_next_node(q);
     } else {
-        result->creds.accepted_at = q->began_at;
+        result->creds.accepted_at = result->creds.read_at = q->began_at;
+        result->creds.role = first_request(q)->role;
         if (result->verdict == VERDICT_ACCEPTED && q->may_cache)
             verdict_cache_put(&v->cache, subject, &q->hash, &result->creds, q->defaults);
         question_end(q, &v->running[cluster], result);
@@ -249,13 +250,14 @@ static struct verdict_terms terms_now(const struct worker *w, int cluster)
 
 /* A login that began before a role changed does not answer for a client that came after. */
 static struct question *find_equal(const struct list *questions, const struct crypto_key *hash,
-                                   const struct verdict_terms *terms)
+                                   const struct verdict_terms *terms, uint32_t role)
 {
     LIST_FOR_EACH (at, questions) {
         struct question *q = LIST_ENTRY(at, struct question, node);
         const bool current =
             !q->began_at || (q->began_at > terms->changed_at && q->defaults == terms->defaults);
-        if (crypto_equal(&q->hash, hash, sizeof(*hash)) && current)
+        if (crypto_equal(&q->hash, hash, sizeof(*hash)) && current &&
+            first_request(q)->role == role)
             return q;
     }
     return NULL;
@@ -285,13 +287,13 @@ static void serve(struct verdicts *v, struct verdict_request *r, const struct cr
     const int cluster = r->subject.cluster;
     const struct verdict_terms terms = terms_now(v->w, cluster);
     const struct creds *accepted = verdict_cache_get(&v->cache, hash, &terms);
-    if (accepted) {
+    if (accepted && (r->role == 0 || r->role == accepted->role)) {
         send_acceptance(r, accepted);
         return;
     }
-    struct question *q = find_equal(&v->running[cluster], hash, &terms);
+    struct question *q = find_equal(&v->running[cluster], hash, &terms, r->role);
     if (!q)
-        q = find_equal(&v->waiting[cluster], hash, &terms);
+        q = find_equal(&v->waiting[cluster], hash, &terms, r->role);
     if (!q)
         q = question_new(v, r, hash);
     if (!q || q->requests.count >= JOINED_MAX) {

@@ -18,6 +18,8 @@ enum { VERDICT_LOGINS_MAX = 4 };
 /* A message to the judging worker, and on the way back its answer. */
 struct verdict_request {
     struct verdict_subject subject;
+    /* The OID of the subject's user, or 0 if it is not known. */
+    uint32_t role;
     /* A reference. */
     struct password *password;
     /* A hash of the client's address. Addresses take turns. */

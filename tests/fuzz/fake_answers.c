@@ -54,7 +54,7 @@ static void add_verifier(struct table *t, const char *user)
     if (user[0] == 'm')
         BUG_ON(md5auth_hash(user, FAKE_PASSWORD, text) != 0);
     if (user[0] != 'x')
-        add_row(t, (const char *[]){user, text, "t", "f"}, 4);
+        add_row(t, (const char *[]){user, text, "t", "f", "10"}, 5);
 }
 
 static void add_catalog(struct table *t)
@@ -109,16 +109,17 @@ static void add_rules(struct table *t)
 /* Every role is a member of "staff", but for those whose names begin with "x". */
 static void add_memberships(struct table *t, const char *user)
 {
-    add_row(t, (const char *[]){"f", "t", "7374616666"}, user[0] == 'x' ? 1 : 3);
+    add_row(t, (const char *[]){"f", "t", "7374616666", "10"}, user[0] == 'x' ? 1 : 4);
 }
 
 struct table *fake_answers_rows(const struct query_spec *q)
 {
     static const char *const columns[SERVER_HBA_COLUMNS] = {"", "", "", "", "", "", "", "", "", ""};
     const struct slice sql = slice_of(q->sql);
-    const bool memberships = slice_starts(sql, "WITH RECURSIVE u AS (SELECT oid, rolcanlogin");
+    const bool memberships = slice_starts(sql, "WITH RECURSIVE u AS (SELECT oid, rolcanlogin") ||
+                             slice_starts(sql, "SELECT pg_is_in_recovery(), rolcanlogin");
     const bool rules = strstr(q->sql, " FROM lines ORDER BY n, kind") != NULL;
-    struct table *t = table_new(columns, memberships ? 3
+    struct table *t = table_new(columns, memberships ? 4
                                          : rules     ? SERVER_HBA_COLUMNS
                                                      : IDENTITY_COLS);
     char version[12];

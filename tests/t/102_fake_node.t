@@ -51,15 +51,12 @@ my %messages = (
     (map { ("length $_" => 'N' . pack('N', $_)) } 3, 40_000, 0x80000000));
 
 # The real server's answer to the query that ends a login.
-my $identity;
-
 sub identity
 {
-    my ($sql) = @_;
-    return $identity if $identity;
-    my $real = Wire->connect(host => $c->node('pg1')->host, port => $c->node('pg1')->port, user => 'app');
+    my ($sql, $role) = @_;
+    my $real = Wire->connect(host => $c->node('pg1')->host, port => $c->node('pg1')->port, user => $role, database => 'app');
     $real->send_message('Q', $sql);
-    return $identity = join '', map { Wire::message(@$_) } $real->read_until('Z');
+    return join '', map { Wire::message(@$_) } $real->read_until('Z');
 }
 
 # What a correct node does to reach each state from the one before it.
@@ -88,7 +85,7 @@ my %step = (
     },
     authenticated => sub { $_[0]->send_raw(auth(0) . $messages{BackendKeyData} . Wire::message('S', "client_encoding\0UTF8\0")) },
     ready         => sub { $_[0]->send_raw($ready); $_[0]{query} = $_[0]->read_message->[1] },
-    session       => sub { $_[0]->send_raw(identity($_[0]{query})); $_[0]{client}->login or die "no session\n" });
+    session       => sub { $_[0]->send_raw(identity(@{ $_[0] }{qw(query role)})); $_[0]{client}->login or die "no session\n" });
 
 # Returns the next connection that begins with an SSLRequest. The others are cancel requests for clients of earlier cases.
 sub tls_request

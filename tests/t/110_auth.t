@@ -38,7 +38,7 @@ for my $n ($c->nodes) {
 }
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { auth => { method => 'scram-sha-256', auth_cache_ttl => '1h', auth_failure_delay => 'off' }, tanist => { log_connections => 'on' } });
+    settings => { auth => { method => 'scram-sha-256', auth_failure_delay => 'off' }, tanist => { log_connections => 'on' } });
 $t->start;
 
 # The error of a login, or the session.
@@ -135,12 +135,7 @@ $w = try_login('app', user => 'moving');
 ok(!$w->{error}, 'moving logs in');
 $c->sql('pg1', q(ALTER ROLE moving PASSWORD 'second'));
 is($w->value('SELECT 1'), '1', 'a session outlives a change of the password');
-# What is cached (here for an hour) cannot be replaced in the middle of SCRAM; but nobody is told that a right password is wrong.
-$w = try_login('app', user => 'moving', password => 'second');
-isnt($w->{error} && $w->{error}{C}, '28P01', 'the new password is not refused');
-# doc/guarantees.md allows "connect again" for a while, not only once.
-poll_until(sub { $w = try_login('app', user => 'moving', password => 'second'); !$w->{error} || $w->{error}{C} ne '57P03' }, 5);
-is_in($w, 'the new password is accepted when the client connects again');
+is_in(try_login('app', user => 'moving', password => 'second'), 'the new password is accepted at once');
 # The servers of the pool are gone: new ones log in with the new key.
 end_backends();
 is_in(try_login('app', user => 'moving', password => 'second'), 'and new servers log in with it');
@@ -179,20 +174,19 @@ $w->value("DROP ROLE late; CREATE ROLE late LOGIN PASSWORD 'late-secret'");
 is_in(try_login('app', user => 'late'), 'a role that was made anew through the port, without a refusal before');
 $w->terminate;
 
-# Wrong passwords in a loop cause few queries.
+# Wrong passwords cause no more queries than right ones.
 $c->sql('pg1', q(ALTER SYSTEM SET log_statement = 'all'));
 $c->node('pg1')->reload;
 $c->poll_sql('pg1', 'SHOW log_statement', 'all');
 my @wrong = map { Wire->open($t->host, $t->port) } 1 .. 40;
 $_->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $_->{user} = 'old', database => 'app')) for @wrong;
 $_->fill(1) for @wrong;
-my ($offset, $began) = (-s $c->node('pg1')->logfile, Time::HiRes::time());
+my $offset = -s $c->node('pg1')->logfile;
 $_->authenticate($_->read_message->[1], 'wrong') for @wrong;
 is(scalar(grep { !$_->login && $_->{error}{C} eq '28P01' } @wrong), 40, '40 wrong passwords at once are refused');
 is(try_login('app', user => 'old', password => 'wrong')->{error}{C}, '28P01', 'and one after the other') for 1 .. 5;
 my $queries = () = PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile, $offset) =~ /\$1 = 'old'/g;
-cmp_ok($queries, '>=', 5, 'each refusal was checked against the server');
-cmp_ok($queries, '<=', 3 + 8 * (Time::HiRes::time() - $began), 'by at most eight queries a second');
+is($queries, 5, 'one query before the exchange, and none after a refusal');
 $c->sql('pg1', 'ALTER SYSTEM RESET log_statement');
 $c->node('pg1')->reload;
 

@@ -1,4 +1,4 @@
-/* The manager's side: the cache of verifiers, and the queries that fill it. */
+/* The manager's side: auth_query for each login, and the last result of each user. */
 #include "auth.h"
 
 #include <stdio.h>
@@ -10,6 +10,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/service/query.h"
+#include "replication/publish/publish.h"
 #include "proxy/pool/failed_checks.h"
 #include "proxy/pool/roles.h"
 #include "proxy/wire/crypto.h"
@@ -23,26 +24,21 @@ enum { ENTRIES_MAX = 10000, KEY_MAX = 80 };
 /* Questions outlive their clients. This many may wait beyond max_client_conn. */
 enum { QUESTIONS_SPARE = 1024 };
 
-/* Wrong passwords in a loop shall not flood the primary: in this time a user causes one query after a refusal, and one before the
- * next login. */
-enum { RECHECK_EVERY_MS = 250 };
+/* A query is overdue after this time, and the last result answers in its place. */
+enum { OVERDUE_MS = 2000, OVERDUE_CHECK_MS = 250 };
 
 /* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. It reads no
  * further column of pg_authid, because a grant may name the columns. */
 static const char STANDING_SQL[] =
-    "SELECT rolname, rolpassword, rolcanlogin,"
-    " (SELECT r.rolvaliduntil < now() FROM pg_roles r WHERE r.rolname = $1)"
-    " FROM pg_authid WHERE rolname = $1";
+    "SELECT rolname, rolpassword, rolcanlogin, expired, role FROM pg_authid,"
+    " (SELECT rolvaliduntil < now(), oid FROM pg_roles WHERE rolname = $1) r(expired, role)"
+    " WHERE rolname = $1";
 
 struct entry {
     UT_hash_handle hh;
     struct auth_store *store;
     usec_t fetched_at; /* 0: never */
     usec_t asked_at;   /* for what is known */
-    /* The last query for a password that did not fit, and the last one ahead of the login that followed. */
-    usec_t rechecked_at, refreshed_at;
-    /* A password did not fit, so the role may be about to get a new one. SCRAM needs that before the exchange. */
-    bool suspect;
     int cluster;
     uint64_t defaults; /* proxy->defaults then: an ALTER ROLE since may have changed the password */
     /* asked_at and defaults of the query that runs. They count only once its row has come. */
@@ -52,6 +48,7 @@ struct entry {
     /* The last query was STANDING_SQL. */
     bool is_default_query;
     enum role_standing standing;
+    struct role_seen role;
     struct question *waiting;
     char verifier[SCRAM_VERIFIER_TEXT_MAX];
     char key[KEY_MAX];
@@ -106,33 +103,32 @@ void auth_free(struct auth_store *a)
     uv_close((uv_handle_t *)&a->timer, on_timer_closed);
 }
 
-/* Until then nobody needs to be asked again, if nothing changes; 0: the next login asks. */
-static usec_t current_until(const struct entry *e)
+/* The last result may stand in for a primary that does not answer, unless it may be outdated. */
+static bool may_stand_in(const struct entry *e)
 {
     const struct proxy *p = e->store->proxy;
-    const usec_t watched = roles_watched(p->roles, e->cluster),
-                 expires = e->fetched_at + p->conf->auth.auth_cache_ttl,
-                 until = watched < expires ? watched : expires;
-    /* A role that is not there may be made at any moment, and its first login shall succeed. So shall that after a grant of LOGIN. */
-    const bool current = e->found && e->standing != STANDING_NO_LOGIN && e->fetched_at &&
-                         e->asked_at > e->store->changed_at[e->cluster] &&
-                         e->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed);
-    return current && worker_now() < until ? until : 0;
+    return e->found && e->standing != STANDING_NO_LOGIN && e->fetched_at &&
+           worker_now() - e->fetched_at < p->conf->auth.auth_cache_ttl &&
+           e->asked_at > e->store->changed_at[e->cluster] &&
+           e->defaults == atomic_load_explicit(&p->defaults, memory_order_relaxed);
+}
+
+static bool is_overdue(const struct entry *e)
+{
+    return e->fetching && worker_now() - e->sent_at > OVERDUE_MS * USEC_PER_MS;
 }
 
 static void answer(struct question *q, const struct entry *e, const struct err *err)
 {
     struct known *k = &q->known;
-    *k = (struct known){.cluster = q->cluster, .found = e && e->found};
+    *k = (struct known){.found = e && e->found};
     q->err = *err;
     q->w->proxy->auth->n_questions--;
     if (e) {
-        k->until = e->suspect ? 0 : current_until(e);
-        k->defaults = e->defaults;
         k->standing = e->standing;
-        k->changes = atomic_load_explicit(&e->store->changes, memory_order_relaxed);
+        k->role = e->role;
+        k->read_at = e->asked_at;
     }
-    str_copy(k->user, sizeof(k->user), q->user);
     if (k->found)
         str_copy(k->verifier, sizeof(k->verifier), e->verifier);
     q->msg.run = q->on_answer;
@@ -140,12 +136,7 @@ static void answer(struct question *q, const struct entry *e, const struct err *
         question_free(q); /* the client's login times out */
 }
 
-static void recheck(struct entry *e);
-
-static bool has_default_query(const struct proxy *p)
-{
-    return strcmp(p->conf->auth.auth_query, CONF_AUTH_QUERY) == 0;
-}
+static void fetch(struct entry *e);
 
 static bool is_true(const struct query_result *r, int col)
 {
@@ -165,6 +156,9 @@ static void take_row(struct entry *e, const struct query_result *r)
     crypto_wipe(e->verifier, sizeof(e->verifier));
     e->found = verifier && e->standing != STANDING_EXPIRED &&
                str_copy(e->verifier, sizeof(e->verifier), verifier);
+    e->role = (struct role_seen){0};
+    if (has_row && e->is_default_query)
+        e->role.known = identity_parse_oid(slice_of(query_text(r, 0, 4)), &e->role.oid);
     e->fetched_at = worker_now();
     e->asked_at = e->sent_at;
     e->defaults = e->sent_defaults;
@@ -223,7 +217,8 @@ static void on_result(void *arg, const struct query_result *r, const struct err 
         }
         q = next;
     }
-    recheck(e);
+    if (e->waiting)
+        fetch(e);
 }
 
 static void drop_idle_entries(struct auth_store *a, bool found)
@@ -261,16 +256,28 @@ static struct entry *entry_get(struct auth_store *a, int cluster, const char *us
 
 static void on_roles_moved(struct proxy *p, int cluster)
 {
-    struct auth_store *a = p->auth;
-    a->changed_at[cluster] = worker_now();
-    forget_known(a);
+    p->auth->changed_at[cluster] = worker_now();
+}
+
+/* A frozen primary answers nothing, and it takes a while until it is declared down. */
+static void on_overdue_timer(uv_timer_t *t)
+{
+    const struct auth_store *a = t->data;
+    for (struct entry *e = a->all; e && !a->proxy->stopping; e = e->hh.next)
+        while (e->waiting && is_overdue(e) && may_stand_in(e)) {
+            struct question *q = e->waiting;
+            e->waiting = q->next;
+            answer(q, e, &(struct err){0});
+        }
+    if (a->n_fetching == 0)
+        uv_timer_stop(t);
 }
 
 static void fetch(struct entry *e)
 {
     struct proxy *p = e->store->proxy;
     struct err err = {0};
-    e->is_default_query = has_default_query(p);
+    e->is_default_query = auth_query_is_default(p->conf);
     const struct query_spec spec = {.cluster = e->cluster,
                                     .sql = e->is_default_query ? STANDING_SQL
                                                                : p->conf->auth.auth_query,
@@ -282,77 +289,27 @@ static void fetch(struct entry *e)
     e->store->n_fetching++;
     e->sent_at = worker_now();
     e->sent_defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed);
+    if (!uv_is_active((uv_handle_t *)&e->store->timer))
+        uv_timer_start(&e->store->timer, on_overdue_timer, OVERDUE_CHECK_MS, OVERDUE_CHECK_MS);
     mock_verifier_refresh(p, e->cluster);
     if (manager_query(p->manager, &spec, on_result, e, &err) < 0)
         on_result(e, NULL, &err);
 }
 
-/* True: *last is now. */
-static bool take_turn(usec_t *last)
-{
-    const usec_t now = worker_now();
-    if (now - *last < RECHECK_EVERY_MS * USEC_PER_MS)
-        return false;
-    *last = now;
-    return true;
-}
-
-static void on_recheck_timer(uv_timer_t *t)
-{
-    const struct auth_store *a = t->data;
-    for (struct entry *e = a->all; e && !a->proxy->stopping; e = e->hh.next)
-        recheck(e);
-}
-
-/* Queries for those who wait after a refusal, now or when it is their turn. */
-static void recheck(struct entry *e)
-{
-    uv_timer_t *timer = &e->store->timer;
-    if (!e->waiting || e->fetching || e->store->proxy->stopping)
-        return;
-    if (take_turn(&e->rechecked_at))
-        fetch(e);
-    else if (!uv_is_active((uv_handle_t *)timer))
-        uv_timer_start(timer, on_recheck_timer, RECHECK_EVERY_MS / 2, 0);
-}
-
-static void on_misfit(struct entry *e, struct question *q)
-{
-    if (!e->suspect && e->found) {
-        e->suspect = true;
-        forget_known(e->store);
-    }
-    if (e->asked_at >= q->since && e->fetched_at >= e->asked_at) {
-        answer(q, e, &(struct err){0});
-        return;
-    }
-    q->next = e->waiting;
-    e->waiting = q;
-    recheck(e);
-}
-
+/* One query runs for a user at a time. All logins that come meanwhile share the next one. */
 static void on_login(struct entry *e, struct question *q)
 {
-    /* A cached answer would tell a stranger that the role exists. */
-    if (q->stranger) {
-        q->next = e->waiting;
-        e->waiting = q;
-        if (!e->fetching)
-            fetch(e);
-        return;
-    }
-    const bool refreshes = e->suspect && !e->fetching && take_turn(&e->refreshed_at);
-    if (refreshes)
-        e->suspect = false;
-    if (current_until(e) && !refreshes) {
+    const bool answers =
+        roles_primary_is_up(publish_current(e->store->proxy->publish, e->cluster)) &&
+        !is_overdue(e);
+    /* A quick answer would tell a stranger that the role exists. */
+    if (!answers && !q->stranger && may_stand_in(e)) {
         answer(q, e, &(struct err){0});
         return;
     }
     q->next = e->waiting;
     e->waiting = q;
-    if (e->suspect)
-        recheck(e);
-    else if (!e->fetching)
+    if (!e->fetching)
         fetch(e);
 }
 
@@ -360,7 +317,7 @@ static void on_login(struct entry *e, struct question *q)
 static bool is_denied(const struct auth_store *a, int cluster)
 {
     const usec_t at = a->denied_at[cluster];
-    return at > a->changed_at[cluster] && has_default_query(a->proxy) &&
+    return at > a->changed_at[cluster] && auth_query_is_default(a->proxy->conf) &&
            worker_now() - at < a->proxy->conf->auth.auth_cache_ttl;
 }
 
@@ -372,15 +329,6 @@ void auth_reloaded(struct auth_store *a)
             (void)failed_checks_record(a->proxy, check, &(struct err){0});
         a->denied_at[i] = 0;
     }
-}
-
-static void on_forget(struct auth_store *a, struct question *q)
-{
-    struct entry *e = entry_get(a, q->cluster, q->user);
-    if (e)
-        e->fetched_at = 0;
-    forget_known(a);
-    free(q);
 }
 
 /* Strangers leave half of the manager's queries to known clients and to the background checks. */
@@ -396,10 +344,6 @@ void auth_on_question(struct loop_msg *m, struct loop *on)
     struct question *q = CONTAINER_OF(m, struct question, msg);
     struct auth_store *a = q->w->proxy->auth;
     struct err err = {0};
-    if (q->forget) {
-        on_forget(a, q);
-        return;
-    }
     a->n_questions++;
     q->does_without = q->may_do_without && is_denied(a, q->cluster);
     if (q->does_without || !*a->proxy->conf->auth.auth_query) { /* or the auth_file has all users */
@@ -410,8 +354,6 @@ void auth_on_question(struct loop_msg *m, struct loop *on)
     if (!e) {
         err_set(&err, ERR_LIMIT, "too many logins wait for auth_query");
         answer(q, NULL, &err);
-    } else if (q->since) {
-        on_misfit(e, q);
     } else {
         on_login(e, q);
     }

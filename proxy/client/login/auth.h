@@ -1,9 +1,10 @@
-/* Who clients are: verifiers of roles, fetched from the nodes by auth_query on the manager's thread, and cached
- * (auth_cache_ttl) until a role changes; each worker has copies of the last ones. Whoever does not fit a cached one is judged by
- * a fresh one. */
+/* The verifiers of roles. The manager's thread runs auth_query after each login has begun, because
+ * a SCRAM exchange with an outdated salt cannot be repeated. An earlier result is used only while
+ * the primary does not answer. */
 #ifndef TANIST_PROXY_AUTH_H
 #define TANIST_PROXY_AUTH_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/err.h"
@@ -18,13 +19,10 @@ void auth_free(struct auth_store *a);
 /* Manager's thread, after a reload: a query that the new method does not need is no longer shown as failing. */
 void auth_reloaded(struct auth_store *a);
 
-/* Worker's thread: client_auth_on_verifier follows, at once if the worker knows it, or if the client is still there. Where pg_authid
+/* Worker's thread: client_auth_on_verifier follows, at once for auth_file, or if the client is still there. Where pg_authid
  * may not be read, client_auth_without_verifier follows instead for method password and for rules. */
 void auth_fetch(struct client *c, int cluster);
-/* The same for a client whose password did not fit: the verifier is read after the client connected. Such queries are rate-limited
- * for each user, so the answer may take a moment. */
-void auth_fetch_fresh(struct client *c, int cluster);
-/* Worker's thread: a node refuses what the cached verifier or verdict of this user gives; ask again next time. */
-void auth_forget(struct worker *w, int cluster, const char *user);
+/* Worker's thread. Returns true if auth_fetch() will also set login.role. */
+bool auth_tells_role(const struct client *c);
 
 #endif

@@ -2,8 +2,8 @@
 #ifndef TANIST_CLIENT_AUTH_PRIVATE_H
 #define TANIST_CLIENT_AUTH_PRIVATE_H
 
-#include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/loop.h"
 #include "proxy/context/proxy.h"
@@ -13,11 +13,11 @@ struct entry;
 
 enum { KNOWN_MAX = 64 };
 
-/* An answer. Workers keep the last ones, by a hash of the user, so that most logins need nobody else's thread. */
+/* A verifier: the answer to a question, or one that a worker has made of a password in auth_file. */
 struct known {
-    usec_t until;               /* no longer; 0: for this login only */
-    uint64_t defaults, changes; /* of the proxy and the store, when it was given */
-    int cluster;
+    /* The query was sent at this time. */
+    usec_t read_at;
+    struct role_seen role;
     bool found;
     enum role_standing standing;
     uint64_t
@@ -36,12 +36,11 @@ struct question {
     int cluster;
     uint32_t slot;
     uint64_t serial;
-    bool forget;
     /* The client has not recently logged in as this user from its address. */
     bool stranger;
     /* The login can go on without a verifier; in the answer: it must, because pg_authid may not be read. */
     bool may_do_without, does_without;
-    /* For a password that did not fit: the answer must come from a query that was sent after this time. 0: any current one will do. */
+    /* The answer must come from a query that was sent after this time. */
     usec_t since;
     struct err err;
     char user[64];
@@ -53,12 +52,11 @@ struct auth_store {
     struct entry *all;
     /* Questions that have no answer yet, and entries whose query runs. */
     int64_t n_questions, n_fetching;
-    /* Runs while a recheck waits for its turn. */
+    /* The timer runs while a query does. */
     uv_timer_t timer;
     usec_t changed_at[REPL_CLUSTERS_MAX]; /* what was asked before may be outdated */
     /* The last auth_query was refused then for want of a right; 0: it was not. */
     usec_t denied_at[REPL_CLUSTERS_MAX];
-    _Atomic uint64_t changes; /* relaxed; workers do not use what they knew before the last one */
     struct known known[PROXY_WORKERS_MAX][KNOWN_MAX]; /* each worker's own */
 };
 
@@ -68,10 +66,9 @@ static inline void question_free(struct question *q)
     free(q);
 }
 
-/* The manager's own entries are not touched. */
-static inline void forget_known(struct auth_store *a)
+static inline bool auth_query_is_default(const struct config *c)
 {
-    atomic_fetch_add_explicit(&a->changes, 1, memory_order_relaxed);
+    return strcmp(c->auth.auth_query, CONF_AUTH_QUERY) == 0;
 }
 
 /* Manager's thread: takes a struct question. */

@@ -34,20 +34,9 @@ void client_auth_refuse_password(struct client *c, const char *reason)
     client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, reason);
 }
 
-static void refuse(struct client *c)
-{
-    client_auth_refuse_password(c, mismatch_reason(c->login));
-}
-
 void client_auth_on_mismatch(struct client *c)
 {
-    struct login *l = c->login;
-    if (l->judged) {
-        refuse(c);
-        return;
-    }
-    l->judged = true;
-    auth_fetch_fresh(c, l->cluster);
+    client_auth_refuse_password(c, mismatch_reason(c->login));
 }
 
 static void ask_md5(struct client *c)
@@ -85,7 +74,6 @@ static bool take_verifier(struct client *c, const char *verifier)
 {
     struct login *l = c->login;
     char made[SCRAM_VERIFIER_TEXT_MAX];
-    l->known = slice_hash(slice_of(verifier));
     l->md5[0] = 0;
     l->mock = !verifier || !use_verifier(l, verifier);
     if (l->mock && !(mock_verifier_text(c, made) && use_verifier(l, made)) &&
@@ -96,37 +84,11 @@ static bool take_verifier(struct client *c, const char *verifier)
     return true;
 }
 
-static void check_password(struct client *c);
-
-/* What it answered was for the old salt if that was SCRAM: it must be asked again, which takes another connection. */
-static void judge_anew(struct client *c, const char *verifier)
-{
-    struct login *l = c->login;
-    const bool is_md5 = verifier && md5auth_is_hash(verifier);
-    if (slice_hash(slice_of(verifier)) == l->known) {
-        refuse(c);
-    } else if (l->expect == EXPECT_PASSWORD || (l->expect == EXPECT_MD5 && is_md5)) {
-        if (take_verifier(c, verifier))
-            check_password(c);
-    } else {
-        failure_delay_refund(c);
-        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "the role's password has just been changed",
-                     "Connect again.");
-    }
-}
-
 void client_auth_on_verifier(struct client *c, const char *verifier, const struct err *e)
 {
     struct login *l = c->login;
     if (c->state != CLIENT_AUTH || !l)
         return;
-    if (l->judged) {
-        if (e && e->code != 0)
-            refuse(c);
-        else
-            judge_anew(c, verifier);
-        return;
-    }
     if (e && e->code != 0 && e->code != ERR_NOTFOUND) {
         char text[ERR_TEXT_MAX + 128];
         snprintf(text, sizeof(text), "cannot look up user \"%s\": %s", c->user, e->text);
@@ -149,15 +111,17 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
 
 void client_auth_without_verifier(struct client *c)
 {
-    if (c->state == CLIENT_AUTH && c->login)
-        server_password_begin(c);
+    if (c->state != CLIENT_AUTH || !c->login)
+        return;
+    c->login->without_verifier = true;
+    c->state = CLIENT_RULES;
+    client_wake(c);
 }
 
-/* The answer is in l->password. */
-static void check_password(struct client *c)
+/* The answer, a password or the response to md5, is followed by a NUL. */
+static void check_password(struct client *c, struct slice pw)
 {
     struct login *l = c->login;
-    const struct slice pw = slice_of(l->password);
     char hash[MD5AUTH_ROOM];
     int rc = ERR_AUTH;
     if (l->expect == EXPECT_MD5) {
@@ -192,11 +156,7 @@ static void on_password(struct client *c, const uint8_t *body, size_t n)
         server_password_check(c, pw);
         return;
     }
-    l->password = strndup(pw.p, pw.n);
-    if (l->password)
-        check_password(c);
-    else
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
+    check_password(c, pw);
 }
 
 /* Method trust-listed: no password is asked for, but auth_file must name the user. */
@@ -220,7 +180,7 @@ void client_auth_begin(struct client *c)
     }
     if (c->login->method == METHOD_TRUST_LISTED)
         admit_if_listed(c);
-    else if (c->login->method == METHOD_SERVER)
+    else if (c->login->method == METHOD_SERVER || c->login->without_verifier)
         server_password_begin(c);
     else
         auth_fetch(c, c->login->cluster);
@@ -240,7 +200,7 @@ size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)
     if (r == FRAME_MORE || f.total > n || !c->login)
         return 0;
     const uint8_t *body = p + FRAME_HEADER;
-    const enum login_expect expect = c->login->judged ? EXPECT_NOTHING : c->login->expect;
+    const enum login_expect expect = c->login->expect;
     const bool proves = expect != EXPECT_NOTHING && expect != EXPECT_SASL_INITIAL;
     if (proves && !failure_delay_admits(c))
         return 0;

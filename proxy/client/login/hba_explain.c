@@ -64,7 +64,10 @@ static void choose(struct explanation *x)
     }
     x->awaited = choice.forced ? &x->forced_role : &x->role;
     BUG_ON(*x->awaited != NULL);
-    lookup_role(x->proxy, hba_choice_cluster(x->conf, &x->request), choice.user, on_role, x);
+    const struct role_lookup what = {.cluster = hba_choice_cluster(x->conf, &x->request),
+                                     .user = choice.user,
+                                     .memberships = true};
+    lookup_role(x->proxy, &what, on_role, x);
 }
 
 static struct hba *rules_for(const struct proxy *p, const struct hba_request *request,

@@ -27,6 +27,7 @@
 #include "home_server.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/role_changed.h"
 #include "replication_relay.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
@@ -44,9 +45,6 @@ void client_login_free(struct client *c)
     failure_delay_end(c);
     if (c->st.tls)
         tls_end_login(c->st.tls);
-    if (c->login->password)
-        crypto_wipe(c->login->password, strlen(c->login->password));
-    free(c->login->password);
     creds_clear(&c->login->creds);
     crypto_wipe(c->login, offsetof(struct login, scram.auth));
     free(c->login);
@@ -162,6 +160,10 @@ void client_login_enter(struct client *c)
     c->group = g;
     g->n_clients++;
     g->stats.logins++;
+    const struct role_seen role = g->forced ? l->forced_role : l->role;
+    c->role = role.oid;
+    if (role.known)
+        roles_expect(g, role.oid);
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
     if (!session_join(&c->session, g, &l->params)) {
@@ -262,6 +264,8 @@ static bool awaits_catalog(const struct pool_group *g)
 
 static void go_on_arrived(struct client *c)
 {
+    if (client_role_replaced(c))
+        return;
     c->state = CLIENT_READY;
     c->ready_at = worker_now();
     lease_stop_clock(&c->session.lease);
@@ -290,6 +294,8 @@ void client_login_welcome(struct client *c)
         go_on_arrived(c);
         return;
     }
+    if (client_role_replaced(c))
+        return;
     if (c->session.params->p.n > 0 && !c->session.params->told && !guess_told(c)) {
         verify_params(c);
         return;
@@ -315,7 +321,8 @@ void client_login_welcome(struct client *c)
     if (c->session.params->unflushed)
         client_async_begin(c);
     c->state = CLIENT_READY;
-    c->role = g->role.now.role;
+    if (c->role == 0)
+        c->role = g->role.now.role;
     c->deadline = 0;
     lease_stop_clock(&c->session.lease);
     c->ready_at = worker_now();

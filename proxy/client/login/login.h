@@ -38,12 +38,18 @@ enum role_standing {
     STANDING_NR
 };
 
+/* The role that had a name when a login began. */
+struct role_seen {
+    bool known;
+    /* The OID is 0 if there was no such role, or if that is not known. */
+    uint32_t oid;
+};
+
 /* What is needed only until the client is in. It begins with what is secret, and only that is wiped. */
 struct login {
     struct creds creds;
     struct scram_verifier verifier;
     char md5[MD5AUTH_ROOM];
-    char *password;            /* or the answer to md5; owned */
     struct scram_server scram; /* the messages that it ends with were on the wire */
     enum auth_method method;
     /* A rule has chosen the method, not [auth] method. */
@@ -53,9 +59,12 @@ struct login {
     enum login_expect expect;
     enum role_standing standing;
     bool console, mock;
-    bool judged;    /* it did not fit the cached verifier; a fresh one decides */
-    uint64_t known; /* hash of the verifier that it was asked by */
-    int cluster;    /* whose roles count */
+    /* The monitor may not read pg_authid, so a node judges the password. */
+    bool without_verifier;
+    /* The roles behind the client's name and behind the user of [database]. They are read before
+     * the password is checked, so that no password of an earlier role leads to a later one. */
+    struct role_seen role, forced_role;
+    int cluster; /* whose roles count */
     uint8_t salt[MD5AUTH_SALT];
     char rule[96]; /* "FILE:LINE" of the rule that chose the method, for the log; empty: none */
     struct login_delay delay;
@@ -79,7 +88,7 @@ void client_auth_refuse(struct client *c, int code, const char *text, const char
 /* authentication.c: the same in PostgreSQL's words for a wrong password. */
 void client_auth_refuse_password(struct client *c, const char *reason);
 
-/* authentication.c: the client's answer does not fit the verifier. A cached one may be outdated, so a fresh one decides. */
+/* authentication.c: the same for an answer that does not fit the verifier. */
 void client_auth_on_mismatch(struct client *c);
 
 /* authentication.c: asks for a password, or lets the client in at once. */

@@ -14,6 +14,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
+#include "auth.h"
 #include "hba_choice.h"
 #include "login.h"
 #include "lookups.h"
@@ -114,11 +115,10 @@ static const struct hba *find_rules(struct client *c)
     return rules;
 }
 
-static const struct looked_up *find_role(const struct attempt *a, const char *user, bool fresh)
+static const struct looked_up *find_role(const struct attempt *a, const char *user)
 {
     struct err e;
-    const struct lookup what = {
-        .kind = LOOKUP_ROLE, .cluster = a->c->login->cluster, .user = user, .fresh = fresh};
+    const struct lookup what = {.kind = LOOKUP_ROLE, .cluster = a->c->login->cluster, .user = user};
     const struct looked_up *role = lookups_get(a->c, &what, &e);
     if (!role && e.code)
         client_fatal(a->c, ERRRESP_CANNOT_CONNECT_NOW, "the roles cannot be looked up now",
@@ -145,7 +145,7 @@ static bool find_line(struct attempt *a)
     while ((a->choice = hba_choose(a->rules, c->w->conf, &a->request, &lookups)).result.outcome ==
            HBA_NEEDS_ROLES) {
         const struct hba_roles **roles = a->choice.forced ? &lookups.forced_roles : &lookups.roles;
-        const struct looked_up *role = find_role(a, a->choice.user, false);
+        const struct looked_up *role = find_role(a, a->choice.user);
         BUG_ON(*roles != NULL);
         if (!role)
             return false;
@@ -173,7 +173,7 @@ static bool check_name(const struct attempt *a, const char *name)
     struct hba_result r = hba_map_user(a->rules, map, name, &login);
     char reason[TEXT_MAX];
     if (r.outcome == HBA_NEEDS_ROLES) {
-        const struct looked_up *role = find_role(a, login.user, false);
+        const struct looked_up *role = find_role(a, login.user);
         if (!role)
             return false;
         login.roles = &role->roles;
@@ -250,16 +250,46 @@ static bool check_role(const struct attempt *a)
     char text[TEXT_MAX];
     if ((!db || db->user[0]) && auth_file_secret(c->w->conf->secrets, c->user))
         return true;
-    const struct looked_up *role = find_role(a, c->user, false);
-    /* A role that was made a moment ago must be able to log in. */
-    if (role && !role->can_login)
-        role = find_role(a, c->user, true);
+    const struct looked_up *role = find_role(a, c->user);
     if (!role || role->can_login)
         return role != NULL;
     snprintf(text, sizeof(text), "role \"%s\" %s", c->user,
              role->exists ? "is not permitted to log in" : "does not exist");
     client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text, NULL);
     return false;
+}
+
+/* A failure leaves the role unknown: then the pool's role is taken, as the last check found it. */
+static bool find_oid(const struct attempt *a, const char *user, struct role_seen *out)
+{
+    struct client *c = a->c;
+    struct err e;
+    /* The rules and the OID are about the same role if one query has read both. */
+    const bool by_rules =
+        a->rules && (hba_needs_roles(a->rules) || c->login->method == METHOD_TRUST);
+    const struct lookup what = {.kind = by_rules ? LOOKUP_ROLE : LOOKUP_ROLE_OID,
+                                .cluster = c->login->cluster,
+                                .user = user};
+    *out = (struct role_seen){0};
+    if (!roles_primary_is_up(worker_topo(c->w, what.cluster)))
+        return true;
+    const struct looked_up *role = lookups_get(c, &what, &e);
+    if (role && !role->from_replica)
+        *out = (struct role_seen){.known = true, .oid = role->oid};
+    return role || e.code != 0;
+}
+
+/* The pool needs the OID of the session's role, and the cache of verdicts that of the client's. */
+static bool find_oids(const struct attempt *a)
+{
+    struct client *c = a->c;
+    struct login *l = c->login;
+    const struct database_conf *db = l->console || c->replication ? NULL : client_login_database(c);
+    if (db && db->user[0] && !find_oid(a, db->user, &l->forced_role))
+        return false;
+    const bool needs_own =
+        (db && !db->user[0]) || l->method == METHOD_SERVER || l->without_verifier;
+    return !needs_own || auth_tells_role(c) || find_oid(a, c->user, &l->role);
 }
 
 /* -- the step --------------------------------------------------------------------------------------------------------- */
@@ -335,6 +365,6 @@ void client_rules_apply(struct client *c)
     const bool local_admin = l->console && c->rights == RIGHTS_ADMIN;
     if (hba_choice_applies(conf) && !local_admin && !pass_rules(&a))
         return;
-    if (l->console || is_served(c))
+    if (local_admin || ((l->console || is_served(c)) && find_oids(&a)))
         client_auth_begin(c);
 }

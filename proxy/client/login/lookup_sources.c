@@ -9,11 +9,12 @@
 #include "replication/base/str.h"
 #include "replication/service/query.h"
 #include "proxy/context/proxy.h"
+#include "proxy/core/identity.h"
 #include "proxy/core/raw_name.h"
 #include "proxy/pool/failed_checks.h"
 
-enum { QUERY_SEC = 10, PASSWD_ROOM = 16 * 1024 };
-enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_NR };
+enum { QUERY_SEC = 10, OID_QUERY_SEC = 2, PASSWD_ROOM = 16 * 1024 };
+enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_NR };
 
 /* Every grant counts, with or without INHERIT and SET, and a superuser has no others: is_member_of_role_nosuper() in acl.c. */
 /* clang-format off */
@@ -23,16 +24,22 @@ enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_NR };
     "  WHERE a.member = m.oid)"                                                                    \
     " SELECT pg_is_in_recovery(), (SELECT rolcanlogin FROM u),"                                    \
     " (SELECT " RAW_NAME_SQL("rolname") " FROM pg_roles r WHERE r.oid = m.oid)"                    \
-    " FROM (SELECT) one LEFT JOIN m ON true"
+    ", (SELECT oid FROM u) FROM (SELECT) one LEFT JOIN m ON true"
+#define OID_SQL(condition)                                                                         \
+    "SELECT pg_is_in_recovery(), rolcanlogin, NULL, oid FROM (SELECT) one"                         \
+    " LEFT JOIN pg_roles ON " condition
 /* clang-format on */
 
 /* Only a name in ASCII is the same in every encoding, and can use the index. */
-static const char ascii_sql[] = ROLE_SQL("rolname = $1::name");
-static const char raw_sql[] = ROLE_SQL(RAW_NAME_SQL("rolname") " = $1");
+#define BY_ASCII "rolname = $1::name"
+#define BY_BYTES RAW_NAME_SQL("rolname") " = $1"
+static const char *const ascii_sql[] = {OID_SQL(BY_ASCII), ROLE_SQL(BY_ASCII)};
+static const char *const raw_sql[] = {OID_SQL(BY_BYTES), ROLE_SQL(BY_BYTES)};
 
 struct role_query {
     struct proxy *proxy;
     int cluster;
+    bool memberships;
     lookup_role_cb done;
     void *arg;
 };
@@ -58,7 +65,7 @@ static struct looked_up *role_of(const struct query_result *r, struct err *e)
     const char **names = (const char **)(v + 1);
     char *name = (char *)(names + n);
     v->from_replica = slice_eq(slice_of(query_text(r, 0, COL_RECOVERY)), "t");
-    v->exists = query_text(r, 0, COL_CAN_LOGIN) != NULL;
+    v->exists = identity_parse_oid(slice_of(query_text(r, 0, COL_OID)), &v->oid);
     v->can_login = slice_eq(slice_of(query_text(r, 0, COL_CAN_LOGIN)), "t");
     v->roles.names = names;
     for (int row = 0; row < n; row++, name += RAW_NAME_MAX + 1)
@@ -74,7 +81,8 @@ static void on_role(void *arg, const struct query_result *r, const struct err *f
     struct err e = *failure;
     free(arg);
     struct looked_up *v = r ? role_of(r, &e) : NULL;
-    q.done(q.arg, v, &e, failed_checks_record(q.proxy, check, &e) == CHECK_BROKEN);
+    q.done(q.arg, v, &e,
+           !q.memberships || failed_checks_record(q.proxy, check, &e) == CHECK_BROKEN);
 }
 
 static bool is_ascii(const char *s)
@@ -84,8 +92,9 @@ static bool is_ascii(const char *s)
     return *s == '\0';
 }
 
-void lookup_role(struct proxy *p, int cluster, const char *user, lookup_role_cb done, void *arg)
+void lookup_role(struct proxy *p, const struct role_lookup *what, lookup_role_cb done, void *arg)
 {
+    const char *user = what->user;
     struct err e;
     char hex[RAW_NAME_HEX_ROOM];
     struct role_query *q = malloc(sizeof(*q));
@@ -94,14 +103,19 @@ void lookup_role(struct proxy *p, int cluster, const char *user, lookup_role_cb 
         done(arg, NULL, &e, false);
         return;
     }
-    *q = (struct role_query){.proxy = p, .cluster = cluster, .done = done, .arg = arg};
+    *q = (struct role_query){.proxy = p,
+                             .cluster = what->cluster,
+                             .memberships = what->memberships,
+                             .done = done,
+                             .arg = arg};
     raw_name_encode(user, hex);
     const bool ascii = is_ascii(user);
-    const struct query_spec spec = {.cluster = cluster,
-                                    .sql = ascii ? ascii_sql : raw_sql,
+    const struct query_spec spec = {.cluster = what->cluster,
+                                    .sql = (ascii ? ascii_sql : raw_sql)[what->memberships],
                                     .params = {ascii ? user : hex},
                                     .n_params = 1,
-                                    .timeout = QUERY_SEC * USEC_PER_SEC};
+                                    .timeout = (what->memberships ? QUERY_SEC : OID_QUERY_SEC) *
+                                               USEC_PER_SEC};
     err_clear(&e);
     if (manager_query(p->manager, &spec, on_role, q, &e) < 0)
         on_role(q, NULL, &e);

@@ -15,6 +15,7 @@ struct proxy;
 struct looked_up {
     /* A role. */
     bool exists, can_login;
+    uint32_t oid;
     /* A replica has answered, whose roles may be older than the primary's. */
     bool from_replica;
     struct hba_roles roles;
@@ -29,9 +30,16 @@ struct looked_up {
 typedef void (*lookup_role_cb)(void *arg, struct looked_up *value, const struct err *e,
                                bool broken);
 
+struct role_lookup {
+    int cluster;
+    const char *user;
+    /* Without memberships the query is cheaper, and its failure refuses no login. */
+    bool memberships;
+};
+
 /* Manager's thread. Reads a role and its memberships, for which every role has the right. Calls done exactly once, possibly from within
  * this call. */
-void lookup_role(struct proxy *p, int cluster, const char *user, lookup_role_cb done, void *arg);
+void lookup_role(struct proxy *p, const struct role_lookup *what, lookup_role_cb done, void *arg);
 
 /* Any thread but a worker's: both may block. They return owned, or NULL and e. */
 struct looked_up *lookup_interfaces(struct err *e) MUST_CHECK;

@@ -63,6 +63,11 @@ struct question {
     bool keeps;
 };
 
+static bool is_role(const struct lookup *what)
+{
+    return what->kind == LOOKUP_ROLE || what->kind == LOOKUP_ROLE_OID;
+}
+
 void lookups_wake(struct list *waiters)
 {
     while (!list_empty(waiters)) {
@@ -124,7 +129,9 @@ static void on_role_question(struct loop_msg *m, struct loop *on)
 {
     struct question *q = CONTAINER_OF(m, struct question, msg);
     (void)on;
-    lookup_role(q->w->proxy, q->what.cluster, q->user, on_role, q);
+    const struct role_lookup what = {
+        .cluster = q->what.cluster, .user = q->user, .memberships = q->what.kind == LOOKUP_ROLE};
+    lookup_role(q->w->proxy, &what, on_role, q);
 }
 
 /* Unlocks the object, and frees it if nobody uses it any more. */
@@ -186,7 +193,7 @@ static bool send_question(struct worker *w, struct entry *e, const struct lookup
     struct question *q = malloc(sizeof(*q));
     if (!q)
         return false;
-    const bool role = what->kind == LOOKUP_ROLE;
+    const bool role = is_role(what);
     *q = (struct question){
         .msg.run = on_role_question,
         .all = w->proxy->lookups,
@@ -253,12 +260,13 @@ static bool serves(const struct entry *e, const struct client *c, const struct l
     /* A failure is the answer for all who have waited for it. */
     if ((e->error.code ? e->answered_at : e->asked_at) >= c->connected_at)
         return true;
-    if (!e->reusable || what->fresh)
+    if (!e->reusable)
         return false;
     const usec_t age = worker_now() - e->asked_at;
-    if (what->kind != LOOKUP_ROLE)
+    if (!is_role(what))
         return age < HOST_TTL;
-    return age < w->conf->auth.auth_cache_ttl && is_unchanged(e, w, what->cluster);
+    return !roles_primary_is_up(worker_topo(w, what->cluster)) &&
+           age < w->conf->auth.auth_cache_ttl && is_unchanged(e, w, what->cluster);
 }
 
 const struct looked_up *lookups_get(struct client *c, const struct lookup *what, struct err *e)

@@ -1,6 +1,7 @@
 /* Each worker's cache of what lookup_sources.h reads. A login that finds its value here needs no other thread.
  *
- * A role is cached as its verifier is: for auth_cache_ttl, or until some role changes (roles.h). What this host says is cached for a
+ * A role is read for each login, like its verifier; the cache serves only while the primary is down.
+ * What this host says is cached for a
  * second. It is read in a detached thread, because a directory service may hang. Owner: the proxy. */
 #ifndef TANIST_CLIENT_LOOKUPS_H
 #define TANIST_CLIENT_LOOKUPS_H
@@ -11,7 +12,7 @@
 struct client;
 struct lookups;
 
-enum lookup_kind { LOOKUP_ROLE = 1, LOOKUP_INTERFACES, LOOKUP_SYSTEM_USER };
+enum lookup_kind { LOOKUP_ROLE = 1, LOOKUP_ROLE_OID, LOOKUP_INTERFACES, LOOKUP_SYSTEM_USER };
 
 struct lookup {
     enum lookup_kind kind;
@@ -20,8 +21,6 @@ struct lookup {
     const char *user;
     /* For a system user. */
     uid_t uid;
-    /* The value must have been read after the client connected. */
-    bool fresh;
 };
 
 /* Manager's thread. Returns NULL without memory. */

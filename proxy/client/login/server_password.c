@@ -114,7 +114,8 @@ static bool fill_subject(const struct client *c, struct verdict_subject *s)
 
 void server_password_check(struct client *c, struct slice password)
 {
-    struct verdict_request r = {.address = c->login->delay.keys.address,
+    struct verdict_request r = {.role = c->login->role.oid,
+                                .address = c->login->delay.keys.address,
                                 .deadline = c->deadline ? c->deadline : worker_now() + VERDICT_WAIT,
                                 .slot = c->slot,
                                 .serial = c->session.serial,

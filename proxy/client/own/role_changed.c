@@ -6,7 +6,7 @@
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
 
-bool client_roles_end(struct client *c)
+static bool end_session(struct client *c, bool needs_server)
 {
     struct pool_group *g = c->group;
     char text[200];
@@ -16,13 +16,27 @@ bool client_roles_end(struct client *c)
         &g->role.now, c->role, (struct identity_names){.user = g->user, .database = g->dbname}, &b);
     if (code == 0)
         return false;
-    if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED ||
-        c->doubt) {
+    const bool busy =
+        c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED || c->doubt;
+    if (busy && !(needs_server && c->role != g->role.now.role)) {
         g->role.leaves = true; /* at the end of its transaction */
         return false;
     }
     client_fatal(c, code, text, code == ERRRESP_ADMIN_SHUTDOWN ? "Connect again." : NULL);
     return true;
+}
+
+bool client_roles_end(struct client *c)
+{
+    const bool waits = !c->session.server && (c->phase == PHASE_QUEUED || c->phase == PHASE_SHARED);
+    return end_session(c, waits || c->doubt);
+}
+
+bool client_role_replaced(struct client *c)
+{
+    const struct group_role *r = &c->group->role;
+    return c->role != 0 && (r->known || r->now.role != 0) && c->role != r->now.role &&
+           end_session(c, true);
 }
 
 /* Closing one client may close any other, so they are found by slot. */

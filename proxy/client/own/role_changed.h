@@ -9,7 +9,10 @@ struct worker;
 
 /* The session's role may not log in any more, or has lost its name: ends it if it is in no transaction. */
 bool client_roles_end(struct client *c);
-/* The same for all sessions of a cluster. */
+/* Ends a session whose role is not its pool's any more, also within a transaction, and returns true
+ * then. The caller is about to give it a server connection, which would be another role's. */
+bool client_role_replaced(struct client *c);
+/* Calls client_roles_end() for all sessions of a cluster. */
 void client_roles_moved(struct worker *w, int cluster);
 
 #endif

@@ -14,6 +14,7 @@
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/role_changed.h"
 #include "proxy/client/route/route_wait.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/server_lease.h"
@@ -133,6 +134,8 @@ enum step_stop client_batch_scan(struct client *c, struct scanned *out)
 enum step_stop client_batch_link(struct client *c, struct scanned scanned)
 {
     BUG_ON(c->phase != PHASE_READ || c->session.server);
+    if (UNLIKELY(c->group->role.leaves) && client_role_replaced(c))
+        return STEP_CLOSED;
     if (c->group->conf.pool_mode == POOL_STATEMENT &&
         (c->batch->bits & (CLASS_TX_BEGIN | CLASS_TX_SAVEPOINT))) {
         client_error(c, ERRRESP_FEATURE_NOT_SUPPORTED,
