@@ -5,6 +5,7 @@
 
 #include "replication/base/base64.h"
 #include "replication/base/bug.h"
+#include "saslprep.h"
 #include "scram_text.h"
 
 /* ---- shared by the roles ---- */
@@ -111,7 +112,11 @@ int scram_text_derive(struct slice password, struct slice salt, uint32_t iterati
                       struct crypto_key *client_key, struct crypto_key *server_key)
 {
     struct crypto_key salted;
-    int rc = crypto_pbkdf2(password, salt, iterations, &salted);
+    struct saslprep prepared;
+    int rc = saslprep_init(&prepared, password);
+    if (rc == 0)
+        rc = crypto_pbkdf2(prepared.text, salt, iterations, &salted);
+    saslprep_fini(&prepared);
     if (rc == 0)
         rc = crypto_hmac(&salted, "Client Key", 10, client_key->b);
     if (rc == 0)

@@ -6,9 +6,7 @@
  * Client role, towards a node: init -> [bind] -> first -> final -> verify.
  *
  * Each step is called once, in order; after an error the object can only be wiped. Nonces come from the caller
- * (SCRAM_NONCE_RAW random bytes in base64). Passwords are used as the bytes they are: SASLprep is the identity for
- * ASCII, and we do not normalise others (PostgreSQL's clients do, so an exotic form may fail from a password; it
- * never fails from keys).
+ * (SCRAM_NONCE_RAW random bytes in base64). Passwords go through saslprep.h.
  *
  * Codes: ERR_PROTO the peer's message is malformed; ERR_AUTH the proof or signature is wrong; ERR_REFUSED asked for
  * something not offered; ERR_STATE keys do not fit this server; ERR_LIMIT a bound; ERR_TLS the channel binding is wrong or
