@@ -98,6 +98,12 @@ A port for clients; several may be given\. The first one is also the port of the
 *tls_ca_file* (text)
 	CA certificates in PEM that client certificates must be signed by; for verify-ca and verify-full, and for login rules with cert or clientcert\.
 
+*tls_crl_file* (text)
+	Revocation lists in PEM for client certificates\. Each CA of a chain then needs a current list\.
+
+*tls_crl_dir* (text)
+	Directory of such lists, prepared with openssl rehash\.
+
 *tls_min_version* (TLSv1\.2 \| TLSv1\.3; default TLSv1\.2)
 	Oldest TLS version that clients may use\.
 
@@ -313,6 +319,12 @@ TLS towards the nodes\.
 
 *ca_file* (text)
 	CA certificates in PEM for verify-ca and verify-full\. Empty: those of the system\.
+
+*crl_file* (text)
+	Revocation lists in PEM for the nodes' certificates, with verify-ca and verify-full\.
+
+*crl_dir* (text)
+	Directory of such lists, prepared with openssl rehash\.
 
 *cert_file* (text)
 	Client certificate in PEM that tanist presents to the nodes\.

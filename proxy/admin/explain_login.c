@@ -7,6 +7,7 @@
 #include "replication/base/map.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "proxy/net/tls.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/context/proxy.h"
 #include "proxy/client/login/hba_explain.h"
@@ -80,6 +81,8 @@ static const char *refusal_by_rule(const struct question *q, const struct hba_re
         return "the line rejects it";
     if (r->rule->clientcert != HBA_CLIENTCERT_OFF && !*q->listener->tls_ca_file)
         return "the line needs a client certificate: set tls_ca_file in [listen]";
+    if (r->rule->needs_crl && tls_listen_lacks_lists(q->listener))
+        return "the primary checks revocation lists: set tls_crl_file in [listen]";
     return NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/hba/hba.h"
 #include "proxy/client/login/server_hba_sql.h"
+#include "proxy/net/tls.h"
 #include "cli_conn.h"
 
 struct hba_check {
@@ -82,12 +83,12 @@ static void warn_of_address_rules(const struct hba_check *k, int primary)
 
 /* ---- With auth_hba = server --------------------------------------------------------------------------------------- */
 
-/* pg_hba_file_rules shows neither clientname nor the quotes around a keyword; only the file itself has them. */
+/* pg_hba_file_rules does not show the quotes around a keyword; only the file itself has them. */
 static const char hidden_lines_sql[] =
     "SELECT pg_catalog.string_agg(n::text, ', ') FROM pg_catalog.regexp_split_to_table("
     "pg_catalog.pg_read_file(pg_catalog.current_setting('hba_file')), E'\\n')"
     " WITH ORDINALITY l(line, n) WHERE line ~"
-    " '^[^#]*(clientname=\"?DN|\"(all|sameuser|samerole|samegroup|replication|[+][^\"]*)\")'";
+    " '^[^#]*(\"(all|sameuser|samerole|samegroup|replication|[+][^\"]*)\")'";
 
 static void warn_of_hidden_lines(const struct hba_check *k, struct cli_conn *conn, const char *node)
 {
@@ -95,7 +96,7 @@ static void warn_of_hidden_lines(const struct hba_check *k, struct cli_conn *con
     struct err e = {0};
     if (cli_conn_query(conn, hidden_lines_sql, k->timeout_s, &t, &e) == 0 && table_get(t, 0, 0))
         fprintf(stderr,
-                "warning: node %s, pg_hba.conf:%s: tanist cannot see clientname=DN or the quotes "
+                "warning: node %s, pg_hba.conf:%s: tanist cannot see the quotes "
                 "around a keyword, and reads the line without them: use auth_hba_file\n",
                 node, table_get(t, 0, 0));
     table_free(t);
@@ -195,6 +196,88 @@ static int check_server_rules(const struct hba_check *k, int primary)
     return errors;
 }
 
+/* ---- What the primary checks besides ------------------------------------------------------------------------------ */
+
+#define CERT_RULES_SQL \
+    "EXISTS (SELECT FROM pg_hba_file_rules() WHERE options::text ~ 'clientcert=')"
+
+/* A condition that the monitoring role may not evaluate counts as false. */
+static bool holds(const struct hba_check *k, struct cli_conn *conn, const char *condition)
+{
+    char sql[512];
+    struct table *t = NULL;
+    struct err e = {0};
+    snprintf(sql, sizeof(sql), "SELECT 1 WHERE %s", condition);
+    const bool yes = cli_conn_query(conn, sql, k->timeout_s, &t, &e) == 0 && table_n_rows(t) > 0;
+    table_free(t);
+    return yes;
+}
+
+static int check_listeners(const struct hba_check *k, struct cli_conn *conn, const char *node)
+{
+    const bool has_crl = holds(k, conn, SERVER_HBA_HAS_CRL_SQL);
+    const bool refuses =
+        has_crl && k->conf->auth.auth_hba == AUTH_HBA_SERVER && holds(k, conn, CERT_RULES_SQL);
+    const bool only_tls13 =
+        holds(k, conn, "current_setting('ssl_min_protocol_version') = 'TLSv1.3'");
+    int errors = 0;
+    for (int i = 0; i < k->conf->n_listens; i++) {
+        const struct listen_conf *l = &k->conf->listens[i];
+        if (has_crl && tls_listen_lacks_lists(l)) {
+            fprintf(stderr,
+                    "%s: node %s has a revocation list, but [listen %s] has none, so it %s "
+                    "certificates: set tls_crl_file or tls_crl_dir\n",
+                    refuses ? "error" : "warning", node, l->name,
+                    refuses ? "refuses all" : "admits revoked");
+            errors += refuses;
+        }
+        if (only_tls13 && l->tls != TLS_OFF && l->tls_min_version != TLS_V1_3)
+            fprintf(
+                stderr,
+                "warning: node %s demands TLSv1.3, but [listen %s] does not: set tls_min_version\n",
+                node, l->name);
+    }
+    return errors;
+}
+
+static bool demands_certificates(const struct config *c)
+{
+    for (int i = 0; i < c->n_listens; i++)
+        if (c->listens[i].tls < TLS_VERIFY_CA)
+            return false;
+    return true;
+}
+
+static int check_other_demands(const struct hba_check *k, int primary)
+{
+    const char *node = table_value(k->nodes, primary, "node");
+    const bool by_server = k->conf->auth.auth_hba == AUTH_HBA_SERVER;
+    const struct {
+        bool applies;
+        const char *condition, *text;
+    } warnings[] = {
+        {!by_server && !*k->conf->auth.auth_hba_file && !demands_certificates(k->conf),
+         CERT_RULES_SQL,
+         "demands client certificates, but tanist does not: set auth_hba = server in [auth]"},
+        {by_server, "current_setting('is_superuser') = 'off' AND " CERT_RULES_SQL,
+         "shows clientname=DN only to a superuser, so tanist compares the CN: if pg_hba.conf has "
+         "that option, use auth_hba_file"},
+        {true, "EXISTS (SELECT FROM pg_database d WHERE to_jsonb(d) ->> 'dathasloginevt' = 'true')",
+         "has login triggers, which fire for server connections and not for each client: do not "
+         "rely on them to refuse clients"}};
+    struct cli_conn *conn = NULL;
+    struct err e = {0};
+    int errors = 0;
+    if (connect_to_row(k, primary, &conn, &e) == 0) {
+        errors = check_listeners(k, conn, node);
+        for (size_t i = 0; i < ARRAY_LEN(warnings); i++)
+            if (warnings[i].applies && holds(k, conn, warnings[i].condition))
+                fprintf(stderr, "warning: node %s %s\n", node, warnings[i].text);
+    }
+    cli_conn_close(conn);
+    return errors;
+}
+
 int cli_hba_check(const struct config *c, const struct table *nodes, int timeout_s)
 {
     const struct hba_check k = {.conf = c, .nodes = nodes, .timeout_s = timeout_s};
@@ -206,6 +289,7 @@ int cli_hba_check(const struct config *c, const struct table *nodes, int timeout
             errors += check_server_rules(&k, row);
         else if (!*c->auth.auth_hba_file)
             warn_of_address_rules(&k, row);
+        errors += check_other_demands(&k, row);
     }
     return errors;
 }

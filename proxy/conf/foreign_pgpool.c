@@ -149,6 +149,7 @@ const struct foreign_name foreign_pgpool[] = {
     NONE("ssl_ca_cert_dir", "Put the certificates into one file, ca_file in section [server_tls]."),
     AS("ssl_cert", "listen", "tls_cert_file"),
     NONE("ssl_ciphers", BY_OPENSSL),
+    AS("ssl_crl_file", "listen", "tls_crl_file"),
     AS("ssl_key", "listen", "tls_key_file"),
     NONE("ssl_passphrase_command", "Give tanist a key without a passphrase."),
     AS("statement_level_load_balance", "routing", "balance_by"),

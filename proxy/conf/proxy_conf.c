@@ -182,6 +182,11 @@ static const struct conf_setting listen_rows[] = {
     {ROW(struct listen_conf, tls_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "CA certificates in PEM that client certificates must be signed by; for verify-ca and "
             "verify-full, and for login rules with cert or clientcert."},
+    {ROW(struct listen_conf, tls_crl_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Revocation lists in PEM for client certificates. Each CA of a chain then needs a "
+            "current list."},
+    {ROW(struct listen_conf, tls_crl_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Directory of such lists, prepared with openssl rehash."},
     {ROW(struct listen_conf, tls_min_version), .type = CONF_ENUM, .def = "TLSv1.2",
      .values = tls_versions, .flags = CONF_RELOAD,
      .doc = "Oldest TLS version that clients may use."},
@@ -328,6 +333,10 @@ static const struct conf_setting server_tls_rows[] = {
          "certificate must be signed by ca_file), verify-full (and carry the node's host name)."},
     {ROW(struct server_tls_conf, ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "CA certificates in PEM for verify-ca and verify-full. Empty: those of the system."},
+    {ROW(struct server_tls_conf, crl_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Revocation lists in PEM for the nodes' certificates, with verify-ca and verify-full."},
+    {ROW(struct server_tls_conf, crl_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Directory of such lists, prepared with openssl rehash."},
     {ROW(struct server_tls_conf, cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Client certificate in PEM that tanist presents to the nodes."},
     {ROW(struct server_tls_conf, key_file), .type = CONF_STRING, .flags = CONF_RELOAD,

@@ -75,6 +75,7 @@ struct listen_conf { /* [listen NAME] */
     int route; /* enum route_mode */
     int tls; /* enum tls_mode, towards clients: off, allow/prefer (offered), require (and verify-* of client certs) */
     char tls_cert_file[CONF_PATH_MAX], tls_key_file[CONF_PATH_MAX], tls_ca_file[CONF_PATH_MAX];
+    char tls_crl_file[CONF_PATH_MAX], tls_crl_dir[CONF_PATH_MAX];
     int tls_min_version; /* enum tls_version */
     int channel_binding; /* enum listen_binding */
     /* Derived from [auth]: rules decide the logins, and may ask for a client certificate. */
@@ -129,6 +130,7 @@ struct
 struct server_tls_conf { /* [server_tls]: towards nodes */
     int mode;            /* enum tls_mode; default prefer */
     char ca_file[CONF_PATH_MAX], cert_file[CONF_PATH_MAX], key_file[CONF_PATH_MAX];
+    char crl_file[CONF_PATH_MAX], crl_dir[CONF_PATH_MAX];
     int min_version;     /* enum tls_version */
     int channel_binding; /* enum channel_binding */
 };

@@ -151,12 +151,31 @@ static void config_check_listen(const struct config *c, int at, struct conf_diag
         conf_diag_add(diags, false, label, "tls_cert_file", "is needed because tls is not off");
     if (!*l->tls_key_file)
         conf_diag_add(diags, false, label, "tls_key_file", "is needed because tls is not off");
-    if (l->tls >= TLS_VERIFY_CA && !*l->tls_ca_file)
+    if ((l->tls >= TLS_VERIFY_CA || *l->tls_crl_file || *l->tls_crl_dir) && !*l->tls_ca_file)
         conf_diag_add(diags, false, label, "tls_ca_file",
                       "is needed to verify client certificates");
     config_check_file(diags, label, "tls_cert_file", l->tls_cert_file);
     config_check_file(diags, label, "tls_key_file", l->tls_key_file);
     config_check_file(diags, label, "tls_ca_file", l->tls_ca_file);
+    config_check_file(diags, label, "tls_crl_file", l->tls_crl_file);
+    config_check_file(diags, label, "tls_crl_dir", l->tls_crl_dir);
+}
+
+static void config_check_server_lists(const struct config *c, struct conf_diags *diags)
+{
+    const struct server_tls_conf *s = &c->server_tls;
+    const char *name = *s->crl_file ? "crl_file" : "crl_dir";
+    if (!*s->crl_file && !*s->crl_dir)
+        return;
+    config_check_file(diags, "server_tls", "crl_file", s->crl_file);
+    config_check_file(diags, "server_tls", "crl_dir", s->crl_dir);
+    if (s->mode < TLS_VERIFY_CA)
+        conf_diag_add(diags, false, "server_tls", name, "needs mode verify-ca or verify-full");
+    for (int i = 0; i < c->repl.n_clusters; i++)
+        if (!strstr(c->repl.clusters[i].monitor, "sslcrl"))
+            conf_diag_add(diags, true, "server_tls", name,
+                          "does not apply to monitor of cluster %s: add sslcrl or sslcrldir there",
+                          c->repl.clusters[i].name);
 }
 
 static void config_check_database(struct config *c, struct database_conf *d,
@@ -261,6 +280,7 @@ static void config_check(struct config *c, struct conf_diags *diags)
     for (int i = 0; i < c->n_pools; i++)
         config_check_pool(&c->pools[i], diags);
     config_check_http(c, diags);
+    config_check_server_lists(c, diags);
     config_check_file(diags, "server_tls", "ca_file", c->server_tls.ca_file);
     config_check_file(diags, "server_tls", "cert_file", c->server_tls.cert_file);
     config_check_file(diags, "server_tls", "key_file", c->server_tls.key_file);

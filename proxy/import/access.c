@@ -38,6 +38,7 @@ void access_drop_unused_files(struct draft *d)
     const char *server = draft_get(d, "server_tls", "mode");
     const bool server_verifies = mode_is(server, "verify"), server_off = mode_is(server, "off");
     if (!mode_is(draft_get(d, "listen main", "tls"), "verify") &&
+        !draft_get(d, "listen main", "tls_crl_file") &&
         !(clients_have_tls(d) && draft_get(d, "auth", "auth_hba_file")))
         draft_unset(d, "listen main", "tls_ca_file");
     if (!clients_have_tls(d)) {

@@ -196,9 +196,9 @@ bool draft_can_name(struct draft *d, const char *section, const struct source_li
 /* The default of these settings would protect less than the source, or mean another server. */
 static bool is_essential(const char *section, const char *name)
 {
-    static const char *const names[] = {"address",     "port",          "host",        "dbname",
-                                        "user",        "password",      "monitor",     "tls",
-                                        "tls_ca_file", "tls_cert_file", "tls_key_file"};
+    static const char *const names[] = {
+        "address", "port", "host",        "dbname",        "user",         "password",
+        "monitor", "tls",  "tls_ca_file", "tls_cert_file", "tls_key_file", "tls_crl_file"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(names[i], name) == 0)
             return true;

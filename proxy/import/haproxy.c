@@ -74,7 +74,7 @@ static bool note_rules(struct haproxy *h, const struct haproxy_section *s)
 /* Notes the options of a `bind` that limit who can connect, and that tanist lacks. */
 static bool note_bind_limits(struct haproxy *h, const struct haproxy_line *bind)
 {
-    static const char *const limits[] = {"interface", "namespace", "crl-file", "accept-proxy"};
+    static const char *const limits[] = {"interface", "namespace", "accept-proxy"};
     const char *version = haproxy_argument(bind, "ssl-min-ver");
     const char *found = version && strcmp(version, "TLSv1.3") == 0 ? "ssl-min-ver" : NULL;
     for (size_t i = 0; i < ARRAY_LEN(limits); i++)
@@ -95,7 +95,8 @@ static bool note_bind_limits(struct haproxy *h, const struct haproxy_line *bind)
 static void take_bind_tls(struct haproxy *h, const struct haproxy_line *bind, const char *section)
 {
     const char *crt = haproxy_argument(bind, "crt"), *ca = haproxy_argument(bind, "ca-file");
-    const char *verify = haproxy_argument(bind, "verify");
+    const char *verify = haproxy_argument(bind, "verify"),
+               *crl = haproxy_argument(bind, "crl-file");
     const bool verifies = verify && strcmp(verify, "none") != 0;
     if (!haproxy_argument(bind, "ssl")) {
         h->passes_tls = h->passes_tls ? h->passes_tls : bind;
@@ -110,6 +111,9 @@ static void take_bind_tls(struct haproxy *h, const struct haproxy_line *bind, co
     }
     if (verifies && ca)
         haproxy_set_file(&h->file, (struct haproxy_tls_file){section, "tls_ca_file", ca, bind},
+                         h->d);
+    if (verifies && crl)
+        haproxy_set_file(&h->file, (struct haproxy_tls_file){section, "tls_crl_file", crl, bind},
                          h->d);
     draft_note(h->d, bind->at, false,
                "Clients now ask for TLS in PostgreSQL's protocol (sslmode=require), not through a "

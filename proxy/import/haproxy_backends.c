@@ -391,6 +391,8 @@ static void take_server_tls(const struct haproxy_file *f, const struct haproxy_s
     const bool checks_name = haproxy_server_option(backend, s->line, "verifyhost") ||
                              haproxy_server_option(backend, s->line, "sni");
     const size_t level = strcmp(verify, "none") == 0 ? 0 : 1 + (size_t)checks_name;
+    if (level > 0)
+        take_server_file(f, s, "crl-file", "crl_file", d);
     for (size_t i = level; before && i < ARRAY_LEN(modes); i++)
         if (strcmp(before, modes[i]) == 0)
             return;
@@ -401,7 +403,7 @@ static void take_server_tls(const struct haproxy_file *f, const struct haproxy_s
     take_server_file(f, s, "crt", "key_file", d);
     draft_note(d, s->line->at, false,
                "tanist asks all nodes for TLS in PostgreSQL's protocol, as section [server_tls] "
-               "says. It does not use a TLS tunnel or a list of revoked certificates.");
+               "says. It does not use a TLS tunnel.");
 }
 
 static void take_server_options(const struct haproxy_backends *all, const struct haproxy_file *f,

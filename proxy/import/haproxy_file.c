@@ -135,7 +135,9 @@ void haproxy_set_file(const struct haproxy_file *f, struct haproxy_tls_file file
 {
     char path[SOURCE_PATH_MAX];
     struct strbuf b;
-    const char *keyword = strstr(file.setting, "ca_file") ? "ca-base" : "crt-base";
+    const char *keyword = strstr(file.setting, "ca_file") || strstr(file.setting, "crl_file")
+                              ? "ca-base"
+                              : "crt-base";
     const char *base = *file.path == '/' ? "" : haproxy_word(haproxy_find_global(f, keyword), 1);
     strbuf_init(&b, path, sizeof(path));
     strbuf_addf(&b, "%s%s%s", base, *base ? "/" : "", file.path);

@@ -121,7 +121,10 @@ static void add_tls_keywords(struct strbuf *b, const struct draft *d)
 {
     static const struct {
         const char *setting, *keyword;
-    } files[] = {{"ca_file", "sslrootcert"}, {"cert_file", "sslcert"}, {"key_file", "sslkey"}};
+    } files[] = {{"ca_file", "sslrootcert"},
+                 {"cert_file", "sslcert"},
+                 {"key_file", "sslkey"},
+                 {"crl_file", "sslcrl"}};
     static const char *const strict[] = {"require", "verify-ca", "verify-full"};
     const char *mode = draft_get(d, "server_tls", "mode");
     for (size_t i = 0; mode && i < ARRAY_LEN(strict); i++)

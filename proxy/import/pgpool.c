@@ -251,8 +251,12 @@ static void take_tls(struct pgpool *p)
                    "Put the certificates into one file. Name it in ca_file of section [server_tls] "
                    "and in sslrootcert of `monitor`.");
     }
-    if (crl)
-        draft_restrict(p->d, crl->at, "tanist reads no list of revoked certificates.");
+    if (crl && cert && key && ca) {
+        access_set_file(p->d, "listen main", "tls_ca_file", ca->value, ca->at);
+        access_set_file(p->d, "listen main", "tls_crl_file", crl->value, crl->at);
+    } else if (crl) {
+        draft_restrict(p->d, crl->at, "Set tls_ca_file and tls_crl_file in section [listen main].");
+    }
 }
 
 /* Appends a condition for the users of pool_passwd, whose lines are "user:password". */

@@ -8,6 +8,7 @@
 
 #include "replication/base/bug.h"
 #include "tls_context.h"
+#include "tls_revocation.h"
 
 struct tls {
     SSL *ssl;
@@ -260,6 +261,11 @@ bool tls_peer_verified(const struct tls *t)
     /* OpenSSL's result is X509_V_OK also if no certificate was sent. */
     return t->established && tls_requests_certificate(t) && SSL_get0_peer_certificate(t->ssl) &&
            SSL_get_verify_result(t->ssl) == X509_V_OK;
+}
+
+bool tls_checks_revocation(const struct tls *t)
+{
+    return tls_revocation_is_checked(SSL_get_SSL_CTX(t->ssl));
 }
 
 int tls_peer_names(const struct tls *t, struct tls_names *out, struct err *e)

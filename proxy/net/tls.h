@@ -22,12 +22,15 @@ struct tls;
  * is ready in that direction (a read may have to wait for writability and the other way round). */
 enum { TLS_WANT_READ = -100, TLS_WANT_WRITE = -101 };
 
-/* Reads certificate, key and CA files. *out is NULL for TLS_OFF (and the result 0). Returns owned. */
+/* Reads certificate, key, CA files and revocation lists. *out is NULL for TLS_OFF (and the result 0). Returns owned. */
 int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct err *e) MUST_CHECK;
 int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
     MUST_CHECK;
 void tls_ctx_ref(struct tls_ctx *ctx); /* NULL (TLS is off) is fine, here too: */
 void tls_ctx_unref(struct tls_ctx *ctx);
+
+/* Reads the files of a listener. Returns true if it verifies clients without a revocation list. */
+bool tls_listen_lacks_lists(const struct listen_conf *conf);
 
 /* Reads the context's files again if they have changed, and have then stood still since the previous call. One thread calls this
  * at intervals, never a worker. Returns 1 if new connections now get the new files, else 0. Files that cannot be used leave the old
@@ -82,6 +85,9 @@ bool tls_requests_certificate(const struct tls *t);
 
 /* Did the peer present a certificate that the CA file verifies? */
 bool tls_peer_verified(const struct tls *t);
+
+/* Returns true if that certificate was also checked against revocation lists. */
+bool tls_checks_revocation(const struct tls *t);
 
 /* Gives the names of that certificate. Returns 0, ERR_NOTFOUND if there is no verified one, or ERR_INVALID if a name has an embedded
  * NUL or is too long. After an error both names are empty. */

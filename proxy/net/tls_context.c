@@ -8,12 +8,13 @@
 #include "replication/base/str.h"
 #include "proxy/conf/proxy_conf.h"
 #include "tls.h"
+#include "tls_revocation.h"
 
 /* A client that reads once for each readiness of its socket must get a whole record: the rest of it would wait inside of its TLS, and the
  * socket would say nothing. libpq has room for so much at least. Source: pqReadData in fe-misc.c. */
 enum { RECORD_MAX = 8192 };
 
-enum tls_file { FILE_CERT, FILE_KEY, FILE_CA, FILE_NR };
+enum tls_file { FILE_CERT, FILE_KEY, FILE_CA, FILE_CRL, FILE_CRL_DIR, FILE_NR };
 
 struct tls_settings {
     bool listener;
@@ -74,7 +75,7 @@ static void tls_set_options(SSL_CTX *s, const struct tls_settings *set)
 {
     SSL_CTX_set_min_proto_version(s,
                                   set->min_version == TLS_V1_3 ? TLS1_3_VERSION : TLS1_2_VERSION);
-    /* No resumption: a ticket would tie connections together for no gain with long-lived sessions. A peer that just
+    /* No resumption: it would skip the revocation lists, for no gain with long-lived sessions. A peer that just
      * closes its socket ends the stream as in plain text; the protocol above has its own lengths. */
     SSL_CTX_set_options(s, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
                                SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -159,6 +160,9 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
         rc = tls_load_pair(s, set->files[FILE_CERT], set->files[FILE_KEY], e);
     if (rc == 0 && set->verify != SSL_VERIFY_NONE)
         rc = tls_load_ca(s, ca, e);
+    if (rc == 0 && set->verify != SSL_VERIFY_NONE)
+        rc = tls_revocation_load(
+            s, (struct tls_revocation){set->files[FILE_CRL], set->files[FILE_CRL_DIR]}, e);
     if (rc != 0) {
         SSL_CTX_free(s);
         return NULL;
@@ -170,20 +174,23 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
 }
 
 /* The stamp changes when a file is written, replaced or removed. stat() follows symbolic links, which certbot and Kubernetes swap. */
+static uint64_t tls_stamp_file(const char *path)
+{
+    struct stat st;
+    if (!*path || stat(path, &st) != 0)
+        return 0;
+    const uint64_t facts[] = {st.st_dev, st.st_ino, (uint64_t)st.st_size,
+                              (uint64_t)st.st_ctim.tv_sec, (uint64_t)st.st_ctim.tv_nsec};
+    return slice_hash((struct slice){(const char *)facts, sizeof(facts)});
+}
+
 static uint64_t tls_stamp(const struct tls_settings *set)
 {
-    uint64_t facts[FILE_NR][5] = {{0}};
-    for (int i = 0; i < FILE_NR; i++) {
-        struct stat st;
-        if (!*set->files[i] || stat(set->files[i], &st) != 0)
-            continue;
-        facts[i][0] = st.st_dev;
-        facts[i][1] = st.st_ino;
-        facts[i][2] = (uint64_t)st.st_size;
-        facts[i][3] = (uint64_t)st.st_ctim.tv_sec;
-        facts[i][4] = (uint64_t)st.st_ctim.tv_nsec;
-    }
-    return slice_hash((struct slice){(const char *)facts, sizeof(facts)});
+    uint64_t stamps[FILE_NR];
+    for (int i = 0; i < FILE_NR; i++)
+        stamps[i] = i == FILE_CRL_DIR ? tls_revocation_stamp(set->files[i], tls_stamp_file)
+                                      : tls_stamp_file(set->files[i]);
+    return slice_hash((struct slice){(const char *)stamps, sizeof(stamps)});
 }
 
 static int tls_ctx_new(const struct tls_settings *set, struct tls_ctx **out, struct err *e)
@@ -220,8 +227,11 @@ int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct 
         set.verify = SSL_VERIFY_PEER;
     str_copy(set.files[FILE_CERT], CONF_PATH_MAX, conf->tls_cert_file);
     str_copy(set.files[FILE_KEY], CONF_PATH_MAX, conf->tls_key_file);
-    if (set.verify != SSL_VERIFY_NONE)
+    if (set.verify != SSL_VERIFY_NONE) {
         str_copy(set.files[FILE_CA], CONF_PATH_MAX, conf->tls_ca_file);
+        str_copy(set.files[FILE_CRL], CONF_PATH_MAX, conf->tls_crl_file);
+        str_copy(set.files[FILE_CRL_DIR], CONF_PATH_MAX, conf->tls_crl_dir);
+    }
     return tls_ctx_new(&set, out, e);
 }
 
@@ -238,6 +248,8 @@ int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, str
     if (conf->mode >= TLS_VERIFY_CA) {
         set.verify = SSL_VERIFY_PEER;
         str_copy(set.files[FILE_CA], CONF_PATH_MAX, conf->ca_file);
+        str_copy(set.files[FILE_CRL], CONF_PATH_MAX, conf->crl_file);
+        str_copy(set.files[FILE_CRL_DIR], CONF_PATH_MAX, conf->crl_dir);
     }
     return tls_ctx_new(&set, out, e);
 }
@@ -282,6 +294,17 @@ SSL *tls_ctx_new_ssl(struct tls_ctx *ctx)
     SSL *ssl = SSL_new(s);
     SSL_CTX_free(s);
     return ssl;
+}
+
+bool tls_listen_lacks_lists(const struct listen_conf *conf)
+{
+    struct tls_ctx *ctx = NULL;
+    struct err e = {0};
+    const bool lacks = tls_ctx_listen(conf, &ctx, &e) == 0 && ctx &&
+                       ctx->settings.verify != SSL_VERIFY_NONE &&
+                       !tls_revocation_is_checked(ctx->in_service);
+    tls_ctx_unref(ctx);
+    return lacks;
 }
 
 bool tls_ctx_verifies_name(const struct tls_ctx *ctx)

@@ -211,6 +211,13 @@ static bool check_certificate(const struct attempt *a)
                            "connection requires a valid client certificate", NULL);
         return false;
     }
+    if (rule->needs_crl && !tls_checks_revocation(tls)) {
+        client_auth_refuse(
+            a->c, ERRRESP_CONFIG_FILE_ERROR,
+            "client certificates can only be checked if a revocation list is available",
+            "the primary has one; set tls_crl_file or tls_crl_dir in [listen]");
+        return false;
+    }
     if (rule->clientcert == HBA_CLIENTCERT_VERIFY_CA && rule->method != HBA_CERT)
         return true;
     const char *name = rule->clientname_dn ? names.dn : names.cn;

@@ -28,7 +28,8 @@ enum {
     STATE_NR
 };
 
-/* The files' rows have a kind, a file, a line and up to seven values. */
+/* The files' rows have a kind, a file, a line and up to seven values. A row of kind crl, which
+ * follows that of the server, says that it has revocation lists. */
 enum { COL_KIND, COL_FILE, COL_LINE, COL_VALUES };
 /* The row of the server has its own address as the file, its version as the line, and these values. */
 enum { COL_EDITED = COL_VALUES + LOAD_NR, COL_KEYWORD_DATABASES, COL_KEYWORD_ROLES };
@@ -103,6 +104,21 @@ static const char edited_sql[] =
     " (pg_stat_file(current_setting('ident_file'), true)).modification > "
     "pg_conf_load_time())::text";
 
+/* The view lacks the option clientname, but a superuser can read it in the file. The expression
+ * joins continued lines, and skips quoted text, in which # begins no comment. */
+static void add_clientname(struct strbuf *b, const char *file)
+{
+    strbuf_addf(
+        b,
+        " || CASE WHEN options::text !~ 'clientcert=' THEN NULL WHEN regexp_replace("
+        "array_to_string((string_to_array(encode(pg_read_binary_file("
+        "coalesce(%s, current_setting('hba_file'))), 'escape'), chr(10)))[line_number:], chr(10)),"
+        " $$\\\\\\\\\\r?\\n$$, '', 'g')"
+        " ~ $$^([^#\"\\n]|\"[^\"\\n]*\")*[ \\t,]\"?clientname\"?=\"?DN$$"
+        " THEN ARRAY['clientname=DN'] END",
+        file);
+}
+
 /* Options may hold passwords, so only two of them leave the server. The maps are read only if a rule uses one: PostgreSQL runs
  * without the file, but the function fails. */
 void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
@@ -125,9 +141,15 @@ void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
         " ARRAY(SELECT rolname FROM pg_roles WHERE rolname = 'all' OR starts_with(rolname, "
         "'+'))::text"
         " UNION ALL SELECT ordinality, 'rule', %s, line_number, type, database::text,"
-        " user_name::text, address, netmask, auth_method, ARRAY(SELECT o FROM unnest(options) o"
-        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))::text FROM rules",
+        " user_name::text, address, netmask, auth_method, (ARRAY(SELECT o FROM unnest(options) o"
+        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))",
         state->superuser ? edited_sql : "'false'", file);
+    if (state->superuser)
+        add_clientname(&b, file);
+    strbuf_adds(&b, ")::text FROM rules"
+                    " UNION ALL SELECT 1, 'crl', NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL, NULL"
+                    " WHERE " SERVER_HBA_HAS_CRL_SQL
+                    " AND EXISTS (SELECT FROM rules WHERE options::text ~ 'clientcert=')");
     if (with_maps && state->version >= HBA_VERSION_WITH_MAPS)
         strbuf_addf(&b,
                     " UNION ALL SELECT ordinality, 'map', %s, line_number, map_name, sys_name,"
@@ -241,7 +263,8 @@ static int add_line(struct hba *h, const struct table *t, int row, bool on_other
     const struct hba_server server = {.version = (int)table_number(t, 0, COL_LINE),
                                       .keyword_databases = table_get(t, 0, COL_KEYWORD_DATABASES),
                                       .keyword_roles = table_get(t, 0, COL_KEYWORD_ROLES),
-                                      .on_other_host = on_other_host};
+                                      .on_other_host = on_other_host,
+                                      .has_crl = is_kind(t, 1, "crl")};
     const char *file = table_get(t, row, COL_FILE), *v[SERVER_HBA_COLUMNS - COL_VALUES];
     const int line = (int)table_number(t, row, COL_LINE);
     for (int i = 0; i < (int)ARRAY_LEN(v); i++)

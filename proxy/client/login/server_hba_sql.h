@@ -13,6 +13,10 @@ struct table;
 
 enum { SERVER_HBA_SQL_MAX = 8192, SERVER_HBA_COLUMNS = 10 };
 
+/* This condition holds if the server checks client certificates against revocation lists. */
+#define SERVER_HBA_HAS_CRL_SQL \
+    "concat(current_setting('ssl_crl_file'), current_setting('ssl_crl_dir', true)) <> ''"
+
 /* When a server loaded its files, as one session sees it. */
 struct server_hba_load {
     /* TOPO_SERVER_SQL; 0: none was seen. */

@@ -35,6 +35,7 @@ struct hba_rule {
     const char *method_name;        /* "ldap" */
     enum hba_clientcert clientcert; /* HBA_CERT implies verify-full */
     bool clientname_dn;             /* the certificate's name is its DN, not its CN */
+    bool needs_crl;                 /* the server checks the certificate against revocation lists */
     const char *map;                /* NULL: none */
     bool by_address;                /* it applies to some TCP addresses and not to all */
     bool trust_withheld;            /* it says trust, but the method is md5: see hba_rows.h */

@@ -63,7 +63,8 @@ static int push_text(struct hba_line *l, const char *text, const char *names_lik
 static bool is_kept_option(const char *option)
 {
     const struct slice s = slice_of(option);
-    return slice_starts(s, "map=") || slice_starts(s, "clientcert=");
+    return slice_starts(s, "map=") || slice_starts(s, "clientcert=") ||
+           slice_starts(s, "clientname=");
 }
 
 /* Appends the elements as one field. wanted may be NULL: then all are taken, and there must be one. */
@@ -130,6 +131,7 @@ static bool is_for_own_host(const struct hba_entry *entry)
 static void adapt_to_server(struct hba_entry *entry, const struct hba_server *server)
 {
     struct hba_rule *rule = &entry->rule;
+    rule->needs_crl = server->has_crl && rule->clientcert != HBA_CLIENTCERT_OFF;
     if (rule->map && !rule->unsupported && server->version < HBA_VERSION_WITH_MAPS)
         rule->unsupported = "PostgreSQL shows its user name maps only since version 15; use "
                             "auth_hba_file and auth_ident_file";

@@ -19,6 +19,8 @@ struct hba_server {
     const char *keyword_roles; /* those named all, or +anything */
     /* The server trusts its own host, not tanist's: a trust line for local, the loopback, samehost or samenet asks for the password. */
     bool on_other_host;
+    /* The server has ssl_crl_file or ssl_crl_dir. */
+    bool has_crl;
 };
 
 /* A row whose type is null is a line that the server could not parse: it refuses every login that reaches it. The column error is not
@@ -27,7 +29,7 @@ struct hba_row {
     const char *file; /* NULL: pg_hba.conf */
     int line;
     const char *type, *database, *user_name, *address, *netmask, *auth_method;
-    const char *options; /* only map and clientcert are read, and nothing else is kept */
+    const char *options; /* only map, clientcert and clientname are read and kept */
 };
 
 /* A row whose map_name is null could not be parsed: it refuses in every map. */
