@@ -100,6 +100,10 @@ $(B)/pages/%.gz: proxy/http/pages/%
 	@mkdir -p $(@D)
 	$(Q)gzip -9nc $< >$@
 
+# Its assembler code takes in the queries. Link-time optimisation would not see their symbols.
+$(B)/proxy/graph/catalog_sql.o: $(wildcard proxy/graph/queries/*.sql)
+$(B)/proxy/graph/catalog_sql.o: ALL_CFLAGS += -fno-lto
+
 # The path of the configuration is compiled in. The stamp changes when SYSCONFDIR does.
 SYSCONF_OBJ := $(call obj,$(shell grep -l 'system_paths\.h"' $(SHELL_SRC)))
 $(SYSCONF_OBJ): $(B)/sysconfdir

@@ -46,7 +46,7 @@ $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 	$(link-test)
 
 # The daemon with the switches of proxy/context/test_switches.h. It is never installed.
-$(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=table_map_build,--wrap=last_writes_announce,--wrap=last_writes_finish
+$(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=graph_add_row,--wrap=last_writes_announce,--wrap=last_writes_finish
 $(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
 	$(link-test)
 
@@ -243,6 +243,9 @@ bench-cpu: bench ## the rows of bench that compare CPU in each protocol (ROUNDS=
 bench-rules: all ## CPU for a statement with one rule and with a thousand (ROUNDS=5 COUNT=20000)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/rules.pl
 
+bench-catalog: all ## the first login to a small database, and the catalog of many tables with views (ROUNDS=5 COUNT=10000)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/catalog.pl
+
 bench-logins: all ## CPU for a login without rules and with a thousand in auth_hba_file (ROUNDS=7 COUNT=1000 OLD=path of an older binary)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) BENCH_OLD='$(abspath $(OLD))' prove -I tests/lib --timer -v tests/bench/logins.pl
 
@@ -305,5 +308,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release check-changed
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

@@ -12,7 +12,7 @@
 #include "proxy/core/sql/table_map.h"
 
 struct catalog_names;
-struct query_result;
+struct graph;
 
 struct catalog_ref {
     _Atomic uint32_t refs;
@@ -43,11 +43,8 @@ static inline bool catalog_is_verified(const struct catalog_ref *r, usec_t since
            !atomic_load_explicit(&r->outdated, memory_order_relaxed);
 }
 
-/* Writes the query for the catalog and the table map. It needs at most CATALOG_REF_SQL_MAX bytes. */
-enum { CATALOG_REF_SQL_MAX = CATALOG_SQL_MAX + 8 * 1024 };
-void catalog_ref_write_sql(struct strbuf *b);
-/* Of the answer to that query. Returns owned; NULL: it does not fit into memory. */
-struct catalog_ref *catalog_ref_new(const struct query_result *r) MUST_CHECK;
+/* Returns the catalog of a graph that is done; owned. NULL: it does not fit into memory. */
+struct catalog_ref *catalog_ref_new(struct graph *g) MUST_CHECK;
 struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */
 /* r uses the names of `other` from now on, if they are the same. Before anybody else has r. */

@@ -9,6 +9,7 @@
 #include "replication/base/log.h"
 #include "replication/service/query.h"
 #include "proxy/core/sql/catalog_watch.h"
+#include "proxy/graph/graph.h"
 #include "catalogs_private.h"
 #include "failed_checks.h"
 #include "pool.h"
@@ -18,8 +19,8 @@
 /* ASKED_MAX: one that takes long shall not hold up all others. */
 enum { DATABASES_MAX = 10000, ASKED_MAX = 2 };
 
-static const usec_t MISS_PAUSE = USEC_PER_SEC;
-static const usec_t TIMEOUT = 30 * USEC_PER_SEC, REPLICA_TIMEOUT = 10 * USEC_PER_SEC;
+/* Reads are on the primary while the catalog is outdated, so they do not wait for the next tick. */
+static const usec_t MISS_PAUSE = USEC_PER_SEC, OUTDATED_PAUSE = 50 * USEC_PER_MS;
 
 struct catalogs *catalogs_new(struct proxy *p)
 {
@@ -39,6 +40,7 @@ void catalogs_free(struct catalogs *c)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
         HASH_DEL(c->all, e);
         catalog_unref(e->current);
+        graph_free(e->graph);
         free(e);
     }
     free(c);
@@ -202,60 +204,20 @@ static void finish_and_go_on(struct entry *e, const struct err *why)
         catalogs_ask_next(c);
 }
 
-static int ask(struct entry *e, const char *sql, lsn_t replica_at, query_cb cb, struct err *err)
+void catalogs_loaded(struct entry *e, struct catalog_ref *ref, const struct err *why)
 {
-    const struct query_spec spec = {.cluster = e->cluster,
-                                    .dbname = e->dbname,
-                                    .sql = sql,
-                                    .replica_at = replica_at,
-                                    .timeout = replica_at ? REPLICA_TIMEOUT : TIMEOUT};
-    return manager_query(e->owner->proxy->manager, &spec, cb, e, err);
-}
-
-static void on_names(void *arg, const struct query_result *r, const struct err *err);
-
-static void ask_names(struct entry *e, lsn_t replica_at)
-{
-    char sql[CATALOG_REF_SQL_MAX];
-    struct strbuf b;
-    struct err err = {0};
-    strbuf_init(&b, sql, sizeof(sql));
-    catalog_ref_write_sql(&b);
-    BUG_ON(b.truncated);
-    e->on_replica = replica_at != 0;
-    if (ask(e, sql, replica_at, on_names, &err) < 0)
-        finish(e, &err);
-}
-
-static void on_names(void *arg, const struct query_result *r, const struct err *err)
-{
-    struct entry *e = arg, *other, *tmp;
-    struct catalog_ref *ref = err->code ? NULL : catalog_ref_new(r);
-    struct err why = *err;
+    struct entry *other, *tmp;
     e->watch.took = worker_now() - e->asked_at;
-    /* What takes too long there takes too long elsewhere, and may not have ended yet. */
-    if (err->code && e->on_replica && err->code != ERR_CANCELED && err->code != ERR_TIMEOUT) {
-        ask_names(e, 0);
-        return;
-    }
-    /* Which custom settings the configuration has is a question for the primary. */
-    if (ref && e->on_replica && ref->cat.settings_n > 0) {
-        catalog_unref(ref);
-        ask_names(e, 0);
-        return;
-    }
     if (!ref) {
-        if (!why.code)
-            err_set(&why, ERR_NOMEM, "it does not fit into memory");
         e->watch.changed = e->current != NULL;
-        finish_and_go_on(e, &why);
+        finish_and_go_on(e, why);
         return;
     }
     HASH_ITER(hh, e->owner->all, other, tmp)
     if (other->current && catalog_share(ref, other->current))
         break;
     atomic_init(&ref->outdated, (e->changed & DEFINES_CODE) != 0);
-    ref->as_of = e->version_asked_at;
+    ref->as_of = e->loading_as_of;
     const bool same_code = e->current && e->code[0] && strcmp(e->code, e->loading_code) == 0;
     ref->code_at = same_code ? e->current->code_at : e->asked_at;
     atomic_init(&ref->verified_since, e->version_asked_at);
@@ -297,16 +259,18 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         finish_and_go_on(e, NULL);
     } else {
         lsn_t lsn = 0;
+        /* A snapshot on the primary keeps VACUUM from cleaning meanwhile. But logins wait for the
+         * first catalog, and reads for one with new code. */
+        const bool urgent = !e->current || (e->changed & DEFINES_CODE);
+        const bool replica = at && !urgent && w->failures == 0 && lsn_parse(at, &lsn);
         /* A replica that has the position of this answer may lack DDL that came since the request. */
-        w->changed = e->changed_at >= e->version_asked_at;
+        w->changed = (replica || !at) && e->changed_at >= e->version_asked_at;
         e->changed = w->changed ? e->changed : 0;
         e->asked_at = worker_now();
+        e->loading_as_of = replica || !at ? e->version_asked_at : e->asked_at;
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         str_copy(e->loading_code, sizeof(e->loading_code), code ? code : "");
-        /* It takes a while on a big catalog, and a snapshot on the primary would keep VACUUM from cleaning meanwhile. */
-        const bool settings = e->current && e->current->cat.settings_n > 0;
-        const bool replica = at && w->failures == 0 && !settings && lsn_parse(at, &lsn);
-        ask_names(e, replica ? lsn_of_insert(lsn) : 0);
+        catalog_load(e, replica ? lsn_of_insert(lsn) : 0);
     }
 }
 
@@ -332,7 +296,11 @@ void catalogs_ask_next(struct catalogs *c)
         e->busy = true;
         e->version_asked_at = worker_now();
         c->n_asked++;
-        if (ask(e, catalog_sql_version, 0, on_version, &err) < 0)
+        const struct query_spec spec = {.cluster = e->cluster,
+                                        .dbname = e->dbname,
+                                        .sql = catalog_sql_version,
+                                        .timeout = CATALOGS_TIMEOUT};
+        if (manager_query(c->proxy->manager, &spec, on_version, e, &err) < 0)
             finish(e, &err);
     }
 }
@@ -390,7 +358,7 @@ static void look(struct catalogs *c, int cluster, usec_t now)
         return;
     *l = (struct look){.of = c, .cluster = cluster, .at = now};
     const struct query_spec spec = {
-        .cluster = cluster, .sql = catalog_sql_moved, .timeout = REPLICA_TIMEOUT};
+        .cluster = cluster, .sql = catalog_sql_moved, .timeout = CATALOGS_REPLICA_TIMEOUT};
     c->looked_at[cluster] = now;
     c->looking[cluster] = manager_query(c->proxy->manager, &spec, on_moved, l, &err) == 0;
     if (!c->looking[cluster])
@@ -507,7 +475,9 @@ void catalogs_unused(struct worker *w, int cluster, const char *dbname)
 void catalogs_miss(struct worker *w, struct pool_group *g)
 {
     const usec_t now = worker_now();
-    if (now - g->missed_at < MISS_PAUSE)
+    const bool outdated =
+        g->catalog && atomic_load_explicit(&g->catalog->outdated, memory_order_relaxed);
+    if (now - g->missed_at < (outdated ? OUTDATED_PAUSE : MISS_PAUSE))
         return;
     g->missed_at = now;
     catalogs_tell(w, &(struct note){.cluster = g->cluster, .missed = g->catalog != NULL}, g->dbname,

@@ -1,4 +1,4 @@
-/* Between catalogs.c and code_checks.c. Manager's thread, but for catalogs_tell. */
+/* Between catalogs.c, catalog_load.c and code_checks.c. Manager's thread, but for catalogs_tell. */
 #ifndef TANIST_POOL_CATALOGS_PRIVATE_H
 #define TANIST_POOL_CATALOGS_PRIVATE_H
 
@@ -7,12 +7,16 @@
 #include "replication/base/loop.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/sql/catalog_watch.h"
+#include "proxy/graph/catalog_sql.h"
 #include "catalog_ref.h"
 #include "failed_checks.h"
 
 struct worker;
 
 enum { KEY_MAX = 80, MOVED_MAX = 48 };
+
+#define CATALOGS_TIMEOUT         (30 * USEC_PER_SEC)
+#define CATALOGS_REPLICA_TIMEOUT (10 * USEC_PER_SEC)
 
 /* One database, on the manager's thread. */
 struct entry {
@@ -33,7 +37,12 @@ struct entry {
     usec_t asked_at;
     /* When the version was last requested, and when a worker last reported DDL. */
     usec_t version_asked_at, changed_at;
+    /* The catalog that is being loaded shows all DDL before this moment. */
+    usec_t loading_as_of;
     struct catalog_ref *current;
+    /* The graph of the next catalog is owned while it is built. */
+    struct graph *graph;
+    struct loop_msg next_slice;
     /* The checks of code keep a connection until then; 0: it is not counted in n_kept. */
     usec_t kept_until;
     unsigned demand; /* in the last tick */
@@ -74,6 +83,12 @@ void catalogs_ask_next(struct catalogs *c);
 /* Worker's thread: sends a copy of the note to the manager, where `run` must free it. The note is dropped without memory. */
 void catalogs_tell(struct worker *w, const struct note *what, const char *dbname,
                    void (*run)(struct loop_msg *m, struct loop *on));
+
+/* Loads the catalog of a busy entry from a replica that has this position, or with 0 from the
+ * primary. It ends with catalogs_loaded(), perhaps from within the call. */
+void catalog_load(struct entry *e, lsn_t replica_at);
+/* Takes the new catalog. If that is NULL, `why` has the reason. e may be gone afterwards. */
+void catalogs_loaded(struct entry *e, struct catalog_ref *ref, const struct err *why);
 
 /* Chooses the databases that are checked, and begins the checks that are due. */
 void code_checks_tick(struct catalogs *c, usec_t now);

@@ -9,7 +9,8 @@
 #include "proxy/client/login/server_hba_sql.h"
 #include "proxy/core/identity.h"
 #include "proxy/core/raw_name.h"
-#include "proxy/core/sql/catalog.h"
+#include "proxy/graph/catalog_sql.h"
+#include "proxy/graph/graph.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "fake_node.h"
@@ -59,31 +60,34 @@ static void add_verifier(struct table *t, const char *user)
 
 static void add_catalog(struct table *t)
 {
-    static const struct {
-        const char *kind, *name;
-        unsigned bits;
-    } names[] = {{"f", "safe", CATALOG_BIT_SAFE},
-                 {"f", "writes", CATALOG_BIT_UNSAFE},
-                 {"f", "sets", CATALOG_BIT_UNSAFE | CATALOG_BIT_LOUD | CATALOG_BIT_SPEAKS},
-                 {"f", "asks", CATALOG_BIT_SAFE | CATALOG_BIT_ASKS},
-                 {"f", "pins", CATALOG_BIT_UNSAFE | CATALOG_BIT_PINS},
-                 {"f", "locks", CATALOG_BIT_UNSAFE | CATALOG_BIT_LOCKS},
-                 {"r", "unlogged", CATALOG_BIT_PRIMARY},
-                 {"r", "triggered", CATALOG_BIT_WRITE_SPEAKS},
-                 {"k", "my.var", CATALOG_BIT_PORTABLE},
-                 {"k", "lib.", CATALOG_BIT_MODULE},
-                 {"s", "my.var", 0},
-                 {"d", "", 0}};
-    char bits[12];
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        snprintf(bits, sizeof(bits), "%u",
-                 names[i].kind[0] == 'd' ? fake_answers.facts % 256 : names[i].bits);
-        add_row(t, (const char *[]){names[i].kind, names[i].name, bits}, 3);
-    }
-    add_row(t, (const char *[]){"t", "t", NULL, "t"}, 4);
-    add_row(t, (const char *[]){"t", "u", NULL, "u"}, 4);
-    add_row(t, (const char *[]){"w", "t", NULL, "u"}, 4);
-    add_row(t, (const char *[]){"S", "writes(", NULL, "update u set a = 1"}, 4);
+    static const char *const rows[][GRAPH_COLUMNS] = {
+        {"function", "f20001", "safe", "s", "sql"},
+        {"function", "f20002", "writes", "s", "sql volatile", "", "", "update u set a = 1"},
+        {"function", "f20003", "sets", "s", "sql volatile", "", "", "set my.var = 1"},
+        {"function", "f20004", "asks", "s", "sql", "", "", "select current_setting('my.var')"},
+        {"function", "f20005", "pins", "s", "sql volatile", "", "", "select isn_weak(true)"},
+        {"function", "f20006", "locks", "s", "sql volatile", "", "", "select pg_advisory_lock(1)"},
+        {"relation", "r20007", "unlogged", "", "temporary"},
+        {"relation", "r20008", "triggered"},
+        {"relation", "r20009", "t"},
+        {"relation", "r20010", "u"},
+        {"edges", "w20009", [GRAPH_USES] = "w20010"},
+        {"module", "", "lib"}};
+    /* Each bit of fake_answers.facts adds one of these. */
+    static const char *const more[][GRAPH_COLUMNS] = {
+        {"edges", "w20008", [GRAPH_USES] = "f20003"},
+        {"edges", "t23", [GRAPH_USES] = "f20003"},
+        {"operator", "o20011", "==>", [GRAPH_USES] = "f20003"},
+        {"edges", "t23", [GRAPH_USES] = "f20002"},
+        {"operator", "o20012", "~~", [GRAPH_USES] = "f20002"},
+        {"database", [GRAPH_TRAITS] = "isolation"},
+        {"database", [GRAPH_TRAITS] = "rules"},
+        {"database", [GRAPH_TRAITS] = "unlogged sequence"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        add_row(t, rows[i], GRAPH_COLUMNS);
+    for (size_t i = 0; i < ARRAY_LEN(more); i++)
+        if (fake_answers.facts >> i & 1)
+            add_row(t, more[i], GRAPH_COLUMNS);
 }
 
 /* No line admits a client without its password. */
@@ -119,9 +123,10 @@ struct table *fake_answers_rows(const struct query_spec *q)
     const bool memberships = slice_starts(sql, "WITH RECURSIVE u AS (SELECT oid, rolcanlogin") ||
                              slice_starts(sql, "SELECT pg_is_in_recovery(), rolcanlogin");
     const bool rules = strstr(q->sql, " FROM lines ORDER BY n, kind") != NULL;
-    struct table *t = table_new(columns, memberships ? 4
-                                         : rules     ? SERVER_HBA_COLUMNS
-                                                     : IDENTITY_COLS);
+    struct table *t = table_new(columns, memberships                   ? 4
+                                         : q->sql == catalog_sql_graph ? GRAPH_COLUMNS
+                                         : rules                       ? SERVER_HBA_COLUMNS
+                                                                       : IDENTITY_COLS);
     char version[12];
     BUG_ON(!t);
     snprintf(version, sizeof(version), "%u", fake_answers.catalog_version);
@@ -137,7 +142,9 @@ struct table *fake_answers_rows(const struct query_spec *q)
         add_row(t, (const char *[]){version, "0/1000", version, version}, 4);
     else if (q->sql == catalog_sql_moved)
         add_row(t, (const char *[]){"6462", version}, 2);
-    else if (slice_starts(sql, "SELECT *, NULL FROM ("))
+    else if (q->sql == catalog_sql_settings)
+        add_row(t, q->params, 1);
+    else if (q->sql == catalog_sql_graph)
         add_catalog(t);
     else if (slice_starts(sql, "SELECT rolname, rolpassword"))
         add_verifier(t, q->params[0]);

@@ -28,6 +28,8 @@
 #include "proxy/core/sql/catalog.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/sql/sqllex.h"
+#include "proxy/graph/catalog_sql.h"
+#include "proxy/graph/graph.h"
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "replication/base/prng.h"
@@ -187,33 +189,29 @@ static void step_out(bool was_idle)
 
 static bool load_catalog(void)
 {
-    static char sql[CATALOG_SQL_MAX];
     const bool idle = PQtransactionStatus(db) == PQTRANS_IDLE;
     if (!step_in())
         return false;
     quiet("SET LOCAL jit = off");
     quiet("SET LOCAL statement_timeout = 0");
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof(sql));
-    catalog_write_sql(&b);
-    PGresult *r = PQexec(db, sql);
-    if (PQresultStatus(r) != PGRES_TUPLES_OK)
+    PGresult *r = PQexec(db, catalog_sql_graph);
+    struct graph *g = graph_new();
+    if (PQresultStatus(r) != PGRES_TUPLES_OK || !g)
         die("catalog");
-    size_t bytes = 0;
-    const int n = PQntuples(r);
-    for (int i = 0; i < n; i++)
-        bytes += (size_t)PQgetlength(r, i, 1) + 1;
-    const size_t cap = catalog_size((size_t)n, bytes);
-    free(catalog_mem);
-    catalog_mem = malloc(cap);
-    if (!catalog_mem || catalog_init(&catalog, catalog_mem, cap) < 0)
-        die("no memory");
-    for (int i = 0; i < n; i++) {
-        const int rc = catalog_add_row(&catalog, PQgetvalue(r, i, 0), slice_of(PQgetvalue(r, i, 1)),
-                                       (unsigned)strtoul(PQgetvalue(r, i, 2), NULL, 10));
-        (void)rc;
+    for (int i = 0; i < PQntuples(r); i++) {
+        const char *cells[GRAPH_COLUMNS];
+        for (int column = 0; column < GRAPH_COLUMNS; column++)
+            cells[column] = PQgetvalue(r, i, column);
+        graph_add_row(g, cells);
     }
-    catalog_seal(&catalog);
+    for (enum graph_state state; (state = graph_step(g)) != GRAPH_DONE;)
+        if (state == GRAPH_NO_MEMORY)
+            die("no memory");
+    free(catalog_mem);
+    catalog_mem = malloc(graph_catalog_size(g));
+    if (!catalog_mem || graph_write_catalog(g, &catalog, catalog_mem) < 0)
+        die("no memory");
+    graph_free(g);
     PQclear(r);
     step_out(idle);
     stale = false;

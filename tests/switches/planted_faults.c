@@ -4,11 +4,10 @@
 #include <string.h>
 
 #include "proxy/pool/last_writes.h"
-#include "proxy/pool/table_map_build.h"
-#include "replication/base/bug.h"
+#include "proxy/graph/graph.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
-__typeof__(table_map_build) __real_table_map_build, __wrap_table_map_build;
+__typeof__(graph_add_row) __real_graph_add_row, __wrap_graph_add_row;
 __typeof__(last_writes_announce) __real_last_writes_announce, __wrap_last_writes_announce;
 __typeof__(last_writes_finish) __real_last_writes_finish, __wrap_last_writes_finish;
 
@@ -18,19 +17,17 @@ static bool is_planted(const char *fault)
     return name && strcmp(name, fault) == 0;
 }
 
-/* "cascade": a write does not reach the table named cascade_child. */
-struct table_map *__wrap_table_map_build(const struct table_row *rows, size_t n)
+/* "cascade": a write does not reach the table named cascade_child. Relations come before edges. */
+void __wrap_graph_add_row(struct graph *g, const char *const cells[GRAPH_COLUMNS])
 {
-    struct table_row *kept = calloc(n + 1, sizeof(*kept));
-    size_t n_kept = 0;
-    BUG_ON(!kept);
-    for (size_t i = 0; i < n; i++)
-        if (!is_planted("cascade") || rows[i].kind != TABLE_ROW_WRITES_THROUGH ||
-            !slice_eq(rows[i].other, "cascade_child"))
-            kept[n_kept++] = rows[i];
-    struct table_map *map = __real_table_map_build(kept, n_kept);
-    free(kept);
-    return map;
+    static char child[16];
+    if (slice_eq(slice_of(cells[GRAPH_NAME]), "cascade_child")) {
+        str_copy(child, sizeof(child), cells[GRAPH_NODE]);
+        child[0] = 'w';
+    }
+    if (!is_planted("cascade") || !child[0] || !cells[GRAPH_USES] ||
+        !strstr(cells[GRAPH_USES], child))
+        __real_graph_add_row(g, cells);
 }
 
 /* "late": the slots of a commit are set after its answer, with the worker's next commit. */

@@ -43,8 +43,9 @@ my $t = Tanist->new(
     settings => {
         'listen primary' => { address => '127.0.0.1', port => $to_primary, route => 'primary' },
         'listen replica' => { address => '127.0.0.1', port => $to_replica, route => 'replica' },
+        # liar() gets to a replica, which refuses it.
         # However busy the machine is: a read waits for its replica, and does not go to the primary instead.
-        routing          => { max_lag => 'off', max_lag_bytes => 0, consistency => 'session', freshness_wait => '10s' },
+        routing          => { max_lag => 'off', max_lag_bytes => 0, read_functions => 'liar', freshness_wait => '10s' },
     });
 $t->start;
 
@@ -170,7 +171,9 @@ my $other = $t->wire;
 eventually_ok(sub { node_of($other, 'SELECT fresh2()') ne 'pg1' }, 'and is soon known as a read to others');
 is(node_of($other, 'SELECT fresh()'), 'pg1', 'the volatile one stays on the primary');
 $w->query('ALTER FUNCTION fresh2() VOLATILE');
-eventually_ok(sub { node_of($other, 'SELECT fresh2()') eq 'pg1' }, 'altered to volatile: on the primary soon');
+is(node_of($other, 'SELECT fresh2()'), 'pg1', 'altered to volatile: on the primary at once');
+eventually_ok(sub { !grep { node_of($_, 'SELECT here()') eq 'pg1' } $w, $other }, 'other reads return to the replicas');
+is(node_of($other, 'SELECT fresh2()'), 'pg1', 'and it stays on the primary');
 $_->terminate for $w, $other;
 
 # ---- A function that lies ----
@@ -325,6 +328,7 @@ for my $round (1 .. 3) {
     $t->console('RECONNECT');
     is(replica(node_of($t->wire('app', port => $to_replica), 'SELECT here()')), 'a replica', "route = replica, new connection $round: never the primary");
 }
+# Only level session lets another session see the past.
 $t->set('routing', consistency => 'session');
 
 # ---- Read your writes ----
@@ -464,7 +468,7 @@ $t->set('node pg3', weight => 0);
 $t->reload;
 eventually_ok(sub { $s = spread(40); ($s->{pg1} // 0) == 0 }, 'all have weight 0: they serve') or diag(explain($s));
 $t->set("node $_", weight => undef) for 'pg2', 'pg3';
-$t->set('routing', consistency => 'session');
+$t->set('routing', consistency => undef);
 
 # ---- Switches ----
 
@@ -474,7 +478,7 @@ eventually_ok(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }, 'read_write_split
 $t->set('routing', read_write_split => 'on', consistency => 'primary');
 $t->reload;
 eventually_ok(sub { $s = spread(20); ($s->{pg1} // 0) == 20 }, 'consistency = primary: the same') or diag(explain($s));
-$t->set('routing', consistency => 'session', write_functions => 'knocks', read_functions => 'here_volatile, set_config');
+$t->set('routing', consistency => undef, write_functions => 'knocks', read_functions => 'here_volatile, set_config');
 is(($t->reload)[0], 0, 'reload with lists of functions');
 $w = $t->wire;
 eventually_ok(sub { node_of($w, 'SELECT here_volatile()') ne 'pg1' }, 'read_functions');

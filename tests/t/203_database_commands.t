@@ -99,7 +99,7 @@ isnt($rc, 0, 'tanist explain, too');
 like($err, qr/there is no database "nowhere"/, 'says why');
 
 # Our own question for the catalog is no session that is in the way, nor does it go on when nobody waits for its answer.
-sub asked { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE datname = 'slow' AND usename = 'tanist' AND query ~ '^SELECT [*].*WITH RECURSIVE' AND state = 'active'") }
+sub asked { return $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE datname = 'slow' AND usename = 'tanist' AND query ~ '^/[*] tanist: catalog graph' AND state = 'active'") }
 $c->sql('pg1', 'CREATE DATABASE slow');
 $c->pause_replay('pg2'); # the primary is asked, then
 my $lock = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'slow', user => 'tanist', password => 'tanist-secret');

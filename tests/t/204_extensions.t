@@ -70,7 +70,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         'pool *' => { pool_size => 1, server_reset_query_always => 'off' },
-        routing  => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' },
+        routing  => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
     });
 $t->start;
 wait_catalog($t, 'app');

@@ -46,7 +46,7 @@ $c->wait_catchup;
 
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { 'pool *' => { pool_size => 2 }, routing => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' } });
+    settings => { 'pool *' => { pool_size => 2 }, routing => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' } });
 $t->start;
 wait_catalog($t, 'app');
 

@@ -57,7 +57,7 @@ $c->sql('pg1', join(';', 'CREATE TABLE doc (id int, t text, j jsonb, tags text[]
     'GRANT ALL ON ALL TABLES IN SCHEMA public TO app'), 'app');
 $c->wait_catchup;
 
-my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' } });
+my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' } });
 $t->start;
 wait_catalog($t, 'app');
 my $w = $t->wire;

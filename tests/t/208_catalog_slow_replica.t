@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use Routes qw(wait_catalog);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
@@ -13,14 +14,16 @@ my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' 
 $t->start;
 $c->sql('pg1', 'CREATE DATABASE fresh OWNER app');
 $c->wait_catchup;
+# The first catalog always comes from the primary.
+my $w = $t->wire('fresh');
+wait_catalog($t, 'fresh');
 
 $c->sql('pg2', 'ALTER SYSTEM SET pre_auth_delay = 1');
 $c->node('pg2')->reload;
 $c->poll_sql('pg2', 'SHOW pre_auth_delay', '1s');
 
 my $mark = $t->log_offset;
-my $w = $t->wire('fresh');
-$w->query('SELECT now()');
+$w->query('CREATE TABLE t (i int)');
 ok($t->wait_for_event('catalog.loaded', $mark), 'the catalog is loaded');
 ok(!$t->find_event('catalog.failed', $mark), 'at the first attempt');
 my $logins = () = slurp_file($c->node('pg2')->logfile) =~ /authorized: user=tanist database=fresh/g;

@@ -25,7 +25,7 @@ $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => {
         tanist   => { workers => 1, log_level => 'debug' },
         'pool *' => { pool_size => 4 },
-        routing  => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
+        routing  => { read_functions => 'liar', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
     });
 $t->start;
 my $replica = $c->node('pg2')->port;

@@ -226,7 +226,7 @@ same('a Query of 1.5 MB', q_("SELECT length('" . 'x' x 1_500_000 . "')"), 1);
 
 # ---- Retries ----
 
-# A function that the catalog says is stable, and that writes: its replica refuses, and the batch runs again on the primary
+# A function that read_functions calls a read, and that writes: its replica refuses, and the batch runs again on the primary
 # with the name that it makes.
 $c->sql('pg1', q(
     CREATE FUNCTION liar() RETURNS int LANGUAGE plpgsql STABLE AS $$
@@ -237,6 +237,7 @@ $c->sql('pg1', q(
     CREATE FUNCTION on_replica() RETURNS bool LANGUAGE sql STABLE AS 'SELECT current_setting(''transaction_read_only'')::bool';
     GRANT EXECUTE ON FUNCTION liar(), on_replica() TO app), 'app');
 $c->wait_catchup;
+$t->set(routing => read_functions => 'liar, on_replica');
 $t->reload;
 {
     my $p = $t->wire;

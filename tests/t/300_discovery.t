@@ -116,7 +116,7 @@ eventually_ok(sub { $t->find_event('catalog.loaded') }, 'and a catalog');
 is($t->wire->value('SELECT count(*) FROM t'), $c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 'and a read');
 
 # A replica is asked for the catalog, so that no snapshot stands in the way of VACUUM; the primary if none has replayed the change.
-sub asked { return join ' ', grep { $c->sql($_, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^SELECT [*].*WITH RECURSIVE'}) > 0 } $c->names }
+sub asked { return join ' ', grep { $c->sql($_, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^/[*] tanist: catalog graph'}) > 0 } $c->names }
 sub changed_and_asked { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); return asked() } # the connection stays for a second
 eventually_ok(sub { changed_and_asked() =~ /^pg[23]$/ }, 'a replica is asked for the catalog');
 $c->pause_replay($_) for qw(pg2 pg3);

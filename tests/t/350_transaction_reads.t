@@ -40,7 +40,7 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         tanist   => { workers => 1 },
-        routing  => { transaction_reads => 'replica', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '30s' },
+        routing  => { transaction_reads => 'replica', read_functions => 'setting', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '30s' },
         failover => { mode => 'manual' },
     });
 $t->start;

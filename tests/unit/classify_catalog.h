@@ -135,10 +135,11 @@ static inline const struct catalog *classify_test_catalog(void)
     for (const char *list = classify_loud_functions; classify_next_word(&list, &word);) {
         const bool safe = word.p[word.n - 1] == 'e';
         rc = catalog_add(&c, word,
-                         CATALOG_BIT_LOUD | (safe ? CATALOG_BIT_SAFE : CATALOG_BIT_UNSAFE));
+                         CATALOG_CALLED(EFFECT_SESSION) |
+                             (safe ? CATALOG_BIT_SAFE : CATALOG_BIT_UNSAFE));
         BUG_ON(rc < 0);
     }
-    rc = catalog_add(&c, slice_of("v_loud"), CATALOG_BIT_SPEAKS);
+    rc = catalog_add(&c, slice_of("v_loud"), CATALOG_NAMED(EFFECT_SESSION));
     BUG_ON(rc < 0);
     catalog_seal(&c);
     return &c;

@@ -183,23 +183,6 @@ static void test_lengths(void **state)
     }
 }
 
-static void test_sql(void **state)
-{
-    (void)state;
-    static char sql[CATALOG_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof(sql));
-    catalog_write_sql(&b);
-    assert_false(b.truncated);
-    const char *const all[] = {sql, catalog_sql_version};
-    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
-        assert_non_null(strstr(all[i], "SELECT"));
-    }
-    assert_non_null(strstr(sql, "'random'"));
-    assert_non_null(strstr(sql, "'nextval'"));
-    assert_non_null(strstr(sql, "|pg_stat_|"));
-}
-
 /* Rows of the query's answer. */
 static void test_rows(void **state)
 {
@@ -207,11 +190,11 @@ static void test_rows(void **state)
     static _Alignas(16) char mem[32768];
     struct catalog c;
     assert_int_equal(catalog_init(&c, mem, sizeof(mem)), 0);
-    const unsigned any = CATALOG_BIT_LOUD;
+    const uint64_t any = CATALOG_CALLED(EFFECT_SESSION);
     assert_int_equal(catalog_add_row(&c, "f", slice_of("quiet"), CATALOG_BIT_SAFE), 0);
     assert_int_equal(catalog_add_row(&c, "f", slice_of("loud"), CATALOG_BIT_UNSAFE | any), 0);
     assert_int_equal(catalog_add_row(&c, "f", slice_of("set_config"), CATALOG_BIT_UNSAFE), 0);
-    assert_int_equal(catalog_add_row(&c, "r", slice_of("v"), CATALOG_BIT_SPEAKS), 0);
+    assert_int_equal(catalog_add_row(&c, "r", slice_of("v"), CATALOG_NAMED(EFFECT_SESSION)), 0);
     assert_int_equal(catalog_add_row(&c, "o", slice_of("==="), CATALOG_BIT_UNSAFE), 0);
     assert_int_equal(catalog_add_row(&c, "o", slice_of("#>#"), CATALOG_BIT_UNSAFE), 0);
     assert_int_equal(catalog_add_row(&c, "o", slice_of(""), CATALOG_BIT_UNSAFE), ERR_INVALID);
@@ -228,12 +211,12 @@ static void test_rows(void **state)
     assert_int_equal(catalog_lookup(&c, slice_of("loud")), CATALOG_BIT_UNSAFE | any);
     assert_int_equal(catalog_lookup(&c, slice_of("set_config")), CATALOG_BIT_UNSAFE);
     assert_int_equal(catalog_lookup(&c, slice_of("dblink_exec")), CATALOG_BIT_UNSAFE | any);
-    assert_int_equal(catalog_lookup(&c, slice_of("v")), CATALOG_BIT_SPEAKS);
-    assert_true(catalog_operator_is_volatile(&c, slice_of("===")));
-    assert_true(catalog_operator_is_volatile(&c, slice_of("===-"))); /* and a sign */
-    assert_true(catalog_operator_is_volatile(&c, slice_of("#>#")));
-    assert_false(catalog_operator_is_volatile(&c, slice_of("==")));
-    assert_false(catalog_operator_is_volatile(&c, slice_of("-")));
+    assert_int_equal(catalog_lookup(&c, slice_of("v")), CATALOG_NAMED(EFFECT_SESSION));
+    assert_true(catalog_operator(&c, slice_of("===")));
+    assert_true(catalog_operator(&c, slice_of("===-"))); /* and a sign */
+    assert_true(catalog_operator(&c, slice_of("#>#")));
+    assert_false(catalog_operator(&c, slice_of("==")));
+    assert_false(catalog_operator(&c, slice_of("-")));
 }
 
 /* Operators that the grammar uses by itself concern every statement; very many are all taken for volatile. */
@@ -250,17 +233,16 @@ static void test_operators(void **state)
     for (int i = 0; i < 100; i++)
         assert_int_equal(catalog_add_row(&c, "o", slice_of("@@@@@@@"), CATALOG_BIT_UNSAFE), 0);
     catalog_seal(&c);
-    assert_true(catalog_operator_is_volatile(&c, slice_of("+")));
+    assert_true(catalog_operator(&c, slice_of("+")));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_answers),   cmocka_unit_test(test_built_in),
-        cmocka_unit_test(test_plain),     cmocka_unit_test(test_many),
-        cmocka_unit_test(test_bounds),    cmocka_unit_test(test_lengths),
-        cmocka_unit_test(test_sql),       cmocka_unit_test(test_rows),
-        cmocka_unit_test(test_operators),
+        cmocka_unit_test(test_answers), cmocka_unit_test(test_built_in),
+        cmocka_unit_test(test_plain),   cmocka_unit_test(test_many),
+        cmocka_unit_test(test_bounds),  cmocka_unit_test(test_lengths),
+        cmocka_unit_test(test_rows),    cmocka_unit_test(test_operators),
     };
     return cmocka_run_group_tests_name("catalog", tests, NULL, NULL);
 }

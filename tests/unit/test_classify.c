@@ -592,7 +592,9 @@ static void test_rows(void **state)
         struct classification c = classify(r->sql);
         bool token = !r->token || slice_eq(c.token, r->token);
         /* What nobody knows may have been made a moment ago, and do anything. */
-        const unsigned any = r->reason == REASON_UNKNOWN_FUNCTION ? TOUCH_ANY : 0;
+        const unsigned any = strstr(r->sql, "u&\"")                 ? TOUCH_ANY | TOUCH_CUSTOM
+                             : r->reason == REASON_UNKNOWN_FUNCTION ? TOUCH_ANY
+                                                                    : 0;
         if (c.bits == r->bits && c.reason == r->reason && c.touches == (r->touches | any) && token)
             continue;
         print_error("[%s] bits %x not %x, %s not %s, at [%.*s], touches %x not %x\n", r->sql,
@@ -765,11 +767,18 @@ static void test_overloads(void **state)
     (void)state;
     static const struct {
         const char *key;
-        unsigned bits;
+        uint64_t bits;
     } names[] = {
-        {"f", 3},         {"f(1)", 3},          {"public.f(1)", 1}, {"old.f(1)", 2},
-        {"f(2)", 2},      {"app.f(2)", 2},      {"f(0)", 1},        {"pg_catalog.f(0)", 1},
-        {"f(3)", 1 | 16}, {"app.f(3)", 1 | 16},
+        {"f", CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE},
+        {"f(1)", CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE},
+        {"public.f(1)", CATALOG_BIT_SAFE},
+        {"old.f(1)", CATALOG_BIT_UNSAFE},
+        {"f(2)", CATALOG_BIT_UNSAFE},
+        {"app.f(2)", CATALOG_BIT_UNSAFE},
+        {"f(0)", CATALOG_BIT_SAFE},
+        {"pg_catalog.f(0)", CATALOG_BIT_SAFE},
+        {"f(3)", CATALOG_BIT_SAFE | CATALOG_CALLED(EFFECT_SESSION)},
+        {"app.f(3)", CATALOG_BIT_SAFE | CATALOG_CALLED(EFFECT_SESSION)},
     };
     static const struct {
         const char *sql, *path;
@@ -814,7 +823,8 @@ static void test_overloads(void **state)
             !!(c.facts & FACT_BY_PATH) != calls[i].by_path)
             fail_msg("%s, path %s: bits %x, by_path %d", calls[i].sql, calls[i].path, c.bits,
                      !!(c.facts & FACT_BY_PATH));
-        assert_int_equal(c.touches != 0, strstr(calls[i].sql, "2, 3)") != NULL);
+        assert_int_equal(c.touches != 0,
+                         strstr(calls[i].sql, "2, 3)") || strstr(calls[i].sql, "U&"));
     }
 }
 

@@ -18,17 +18,17 @@ static int make_catalog(void **state)
     (void)state;
     static const struct {
         const char *kind, *name;
-        unsigned bits;
+        uint64_t bits;
     } rows[] = {
         {"f", "json_table", CATALOG_BIT_SAFE},
         {"f", "system_rows", CATALOG_BIT_SAFE},
-        {"f", "advise", CATALOG_BIT_UNSAFE | CATALOG_BIT_PINS},
-        {"r", "audited", CATALOG_BIT_WRITE_SPEAKS},
-        {"r", "stamped", CATALOG_BIT_WRITE_ASKS},
-        {"r", "rented", CATALOG_BIT_ASKS},
-        {"o", "==>", CATALOG_BIT_UNSAFE | CATALOG_BIT_LOUD},
+        {"f", "advise", CATALOG_BIT_UNSAFE | CATALOG_CALLED(EFFECT_PINS)},
+        {"r", "audited", CATALOG_WRITTEN(EFFECT_SESSION)},
+        {"r", "stamped", CATALOG_WRITTEN(EFFECT_ASKS)},
+        {"r", "rented", CATALOG_NAMED(EFFECT_ASKS)},
+        {"o", "==>", CATALOG_BIT_UNSAFE | CATALOG_CALLED(EFFECT_SESSION)},
         {"k", "#20001", CATALOG_BIT_PRIMARY},
-        {"k", "#20002", CATALOG_BIT_SPEAKS},
+        {"k", "#20002", CATALOG_NAMED(EFFECT_SESSION)},
         {"k", "app.tenant", CATALOG_BIT_PORTABLE},
         {"k", "hnsw.", CATALOG_BIT_MODULE},
         {"d", "", CATALOG_FACT_TRIGGERS},
@@ -62,7 +62,7 @@ static void test_statements(void **state)
         {"insert into audited values (1)", false, TOUCH_ANY},
         {"with x as (delete from s.\"audited\") select 1", false, TOUCH_ANY},
         {"copy audited from stdin", false, TOUCH_ANY},
-        {"update U&\"audit\\0065d\" set a = 1", false, TOUCH_ANY},
+        {"update U&\"audit\\0065d\" set a = 1", false, TOUCH_ANY | TOUCH_CUSTOM},
         {"insert into plain values (1)", false, 0},
         {"show work_mem", false, 0},
         {"commit", false, 0},

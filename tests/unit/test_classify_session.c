@@ -227,7 +227,7 @@ static void test_what_the_catalog_tells(void **state)
         {"do $$begin perform pg_advisory_lock(1); end$$", false, true},
         {"do $$begin create temp table x (a int); end$$", false, true},
         {"do $$begin perform 'x end$$", false, true},
-        {"do 'begin end'", false, true},
+        {"do 'begin end'", false, false},
         {"do language plperl $$ $$", false, true},
         {"do $$ $$ language plperl", false, true},
         {"create table new_table (a int)", false, false},
@@ -256,7 +256,7 @@ static void test_what_the_catalog_tells(void **state)
     assert_int_equal(c.touches, 0);
     classify_sql(slice_of("drop table t"), &own, NULL, &c);
     assert_int_equal(c.touches & TOUCH_ANY, TOUCH_ANY);
-    own.facts = CATALOG_FACT_ALL;
+    own.hidden_effects = EFFECT_SESSION;
     classify_sql(slice_of("select 1"), &own, NULL, &c);
     assert_int_equal(c.touches & TOUCH_ANY, TOUCH_ANY);
     own.facts = CATALOG_FACT_LIKE;
@@ -293,8 +293,8 @@ static void test_defines(void **state)
         {"create database d", DEFINES_DATABASE},
         {"alter database d set work_mem = '1MB'", NAMES | DEFINES_DATABASE | DEFINES_DEFAULTS},
         {"do $$begin perform set_config('a.b', 'c', false); end$$", NAMES},
-        {"do $$begin execute 'create view ' || 'v'; end$$", CODE},
-        {"do 'begin end'", CODE},
+        {"do $$begin execute 'create view ' || 'v'; end$$", CODE | DEFINES_NUMBERS},
+        {"do 'begin end'", 0},
         {"do $$begin perform 1; end$$", 0},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

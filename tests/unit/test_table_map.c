@@ -11,11 +11,44 @@
 
 #include "proxy/core/sql/mentions.h"
 #include "proxy/pool/last_writes.h"
-#include "proxy/pool/table_map_build.h"
+#include "graph_rows.h"
 
-static struct table_row row(char kind, const char *name, const char *other)
+static struct table_map *map_of(struct graph *g)
 {
-    return (struct table_row){(enum table_row_kind)kind, slice_of(name), slice_of(other)};
+    finish_graph(g);
+    struct table_map *m = graph_take_table_map(g);
+    graph_free(g);
+    return m;
+}
+
+static struct table_map *example_map(void)
+{
+    struct graph *g = graph_new();
+    ADD_ROW(g, "relation", "r1", "a");
+    ADD_ROW(g, "relation", "r2", "b");
+    ADD_ROW(g, "relation", "r3", "c");
+    ADD_ROW(g, "relation", "r4", "c_part", "c");
+    ADD_ROW(g, "relation", "r5", "v");
+    ADD_ROW(g, "relation", "r6", "größe");
+    ADD_ROW(g, "relation", "r7", "set");
+    add_uses(g, "w7", "", "w1");
+    ADD_ROW(g, "relation", "r8", "q\"q", "a");
+    ADD_ROW(g, "relation", "r9", "pg_class", "", "builtin");
+    add_uses(g, "r5", "view", "r1");
+    add_uses(g, "r6", "view", "r1");
+    add_uses(g, "w2", "", "f1");
+    add_function(g, "f1", "fire", "plpgsql volatile",
+                 "BEGIN IF true THEN UPDATE s.c SET comment = 1; END IF; PERFORM fire(); END");
+    add_function(g, "f2", "get", "plpgsql",
+                 "DECLARE n int; BEGIN SELECT i INTO n FROM v; /* DELETE FROM a */ RETURN n; END");
+    add_function(g, "f3", "dynamic", "plpgsql volatile", "BEGIN EXECUTE 'x'; END");
+    add_function(g, "f4", "dropping", "plpgsql volatile",
+                 "BEGIN IF x THEN DROP TABLE y; END IF; END");
+    add_function(g, "f5", "report", "plpgsql", "BEGIN RETURN QUERY EXECUTE 'x'; END");
+    add_function(g, "f6", "extension", "c packaged volatile", "");
+    add_function(g, "f7", "perl", "immutable", "");
+    add_function(g, "f8", "early", "sql", "SELECT 1 FROM made_later");
+    return map_of(g);
 }
 
 static unsigned slot_of(const char *name)
@@ -39,26 +72,6 @@ static const char *tables_in(const struct slotset *s, unsigned all, char out[4])
 static void statements_have_footprints(void **state)
 {
     (void)state;
-    const struct table_row rows[] = {
-        row('t', "a", "a"),
-        row('t', "b", "b"),
-        row('t', "c", "c"),
-        row('t', "c_part", "c"),
-        row('t', "v", "v"),
-        row('t', "größe", "größe"),
-        row('u', "v", "a"),
-        row('w', "v", "a"),
-        row('u', "größe", "a"),
-        row('w', "b", "fire("),
-        row('P', "fire(",
-            "BEGIN IF true THEN UPDATE s.c SET comment = 1; END IF; PERFORM fire(); END"),
-        row('p', "get(",
-            "DECLARE n int; BEGIN SELECT i INTO n FROM v; /* DELETE FROM a */ RETURN n; END"),
-        row('P', "dynamic(", "BEGIN EXECUTE 'x'; END"),
-        row('P', "dropping(", "BEGIN IF x THEN DROP TABLE y; END IF; END"),
-        row('p', "report(", "BEGIN RETURN QUERY EXECUTE 'x'; END"),
-        row('A', "extension(", ""),
-    };
     static const struct {
         const char *sql, *reads, *writes;
     } cases[] = {
@@ -88,10 +101,19 @@ static void statements_have_footprints(void **state)
         {"TRUNCATE a", "*", "*"},
         {"SELECT * FROM U&\"\\0061\"", "*", "*"},
         {"SELECT 'unterminated", "*", "*"},
+        {"UPDATE set SET i = 1", "", "a"},
+        {"UPDATE \"q\"\"q\" SET i = 1", "a", "a"},
+        {"SELECT update, execute FROM get()", "a", ""},
+        {"SELECT perl()", "*", ""},
+        {"SELECT early()", "*", ""},
+        {"SELECT * FROM pg_class", "*", ""},
+        {"SELECT * FROM a, s.unheard_of", "*", ""},
+        {"WITH x AS (TABLE a), y (i) AS (TABLE x) SELECT * FROM x JOIN y USING (i, j)", "a", ""},
+        {"SELECT extract(day FROM x), x IS DISTINCT FROM y FROM a ORDER BY x, y", "a", ""},
         {"SET search_path = a", "", ""},
         {"CREATE INDEX ON a (i)", "", ""},
     };
-    struct table_map *m = table_map_build(rows, ARRAY_LEN(rows));
+    struct table_map *m = example_map();
     assert_non_null(m);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct footprint f;
@@ -144,15 +166,15 @@ static void a_full_map_misses_nothing(void **state)
     (void)state;
     enum { PLAIN = 100, ALL = PLAIN + TABLE_MAP_ENTRIES_MAX };
     static char names[ALL][16];
-    static struct table_row rows[ALL];
+    struct graph *g = graph_new();
     for (int i = 0; i < ALL; i++) {
-        snprintf(names[i], sizeof(names[i]), "t%d", i);
-        rows[i] = row('t', names[i], i < PLAIN ? names[i] : "t0");
+        snprintf(names[i], sizeof(names[i]), "r%d", i);
+        ADD_ROW(g, "relation", names[i], names[i], i < PLAIN ? "" : "r0");
     }
-    struct table_map *m = table_map_build(rows, ALL);
+    struct table_map *m = map_of(g);
     int precise = 0;
     for (int i = 0; i < ALL; i++) {
-        const unsigned slot = slot_of(i < PLAIN ? names[i] : "t0");
+        const unsigned slot = slot_of(i < PLAIN ? names[i] : "r0");
         struct footprint f;
         char sql[64];
         snprintf(sql, sizeof(sql), "UPDATE %.15s SET i = 1", names[i]);

@@ -85,7 +85,31 @@ static bool runs_new_code(const struct client *c)
            atomic_load_explicit(&cat->outdated, memory_order_relaxed);
 }
 
-/* k, or a copy with what its text does not show. A read stays one that a replica may answer. */
+/* Adds what code may do that the catalog does not describe yet. */
+static void assume_new_code(const struct client *c, struct classification *k)
+{
+    /* What a transaction does on a replica is not refused for a guess. */
+    const bool on_replica =
+        c->session.tx != TX_IDLE && c->on_replica && !c->session.deferred && c->session.server;
+    const bool reads = k->bits == CLASS_READ;
+    k->touches |= reads || on_replica ? (unsigned)TOUCH_SETTINGS : call.touches;
+    k->facts |= FACT_ALL_SETTINGS;
+    if (!(k->footprint.facts & FOOTPRINT_SEES_DATA))
+        return;
+    const bool only_defines =
+        k->reason == REASON_UTILITY && k->n_statements == 1 && !commits_in_between(k->token);
+    classify_add_effects(k, EFFECT_FOLDS | (reads || only_defines ? 0U : EFFECT_OPAQUE));
+    if (on_replica || !c->group || !c->group->catalog || !track_writes_saw_ddl(c))
+        return;
+    k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
+    /* A new view may show what only the primary has. */
+    if (reads) {
+        k->bits = k->each = k->first = CLASS_UNKNOWN;
+        k->reason = REASON_NO_CATALOG;
+    }
+}
+
+/* k, or a copy with what its text does not show. */
 static const struct classification *
 look_behind(const struct client *c, const struct classification *k, struct classification *copy)
 {
@@ -96,12 +120,8 @@ look_behind(const struct client *c, const struct classification *k, struct class
     *copy = *k;
     if (executes)
         session_executes(&c->session, copy);
-    if (new_code) { /* what a transaction does on a replica is not refused for a guess */
-        const bool reads = k->bits == CLASS_READ || (c->session.tx != TX_IDLE && c->on_replica &&
-                                                     !c->session.deferred && c->session.server);
-        copy->touches |= reads ? (unsigned)TOUCH_SETTINGS : call.touches;
-        copy->facts |= FACT_ALL_SETTINGS;
-    }
+    if (new_code)
+        assume_new_code(c, copy);
     return copy;
 }
 
@@ -131,8 +151,10 @@ static void batch_add(struct client *c, const struct classification *text)
     footprint_merge(&b->footprint, &k->footprint);
     /* The catalog lacks a function, or a replica has refused what looks like a read. */
     if (UNLIKELY(k->bits & CLASS_UNKNOWN) &&
-        (k->reason == REASON_NONE || k->reason == REASON_UNKNOWN_FUNCTION))
+        (k->reason == REASON_NONE || k->reason == REASON_UNKNOWN_FUNCTION)) {
         footprint_add_all(&b->footprint);
+        b->footprint.facts |= FOOTPRINT_OPAQUE_CODE;
+    }
     /* In a transaction that has failed nothing is run before its end. */
     const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
     session_note_statement(&c->session, k, runs);
@@ -146,7 +168,8 @@ static void batch_add(struct client *c, const struct classification *text)
     const bool vouched = UNLIKELY(k->hint.n) && take_hint(c, k->hint);
     if (k->reason != REASON_NONE && !vouched)
         b->facts |= BATCH_DOUBTFUL;
-    if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))
+    if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION ||
+                             k->reason == REASON_NO_CATALOG || !c->group->catalog))
         catalogs_miss(c->w, c->group);
 }
 

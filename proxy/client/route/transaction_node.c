@@ -76,7 +76,8 @@ static bool may_strand(const struct client *c)
     const struct catalog_ref *cat = c->group->catalog;
     return worker_now() < c->group->snapshots_leave_until || !cat ||
            atomic_load_explicit(&cat->outdated, memory_order_relaxed) ||
-           (cat->cat.facts & CATALOG_FACT_PARTLY) || memmem(c->view, c->inspected, "pg_", 3);
+           (cat->cat.facts & CATALOG_FACT_PARTLY) ||
+           (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
 }
 
 /* True if the batch has the first statement of a kind of transaction that always writes. */

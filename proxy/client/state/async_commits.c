@@ -18,15 +18,27 @@ void client_async_begin(struct client *c)
     count(c->w, c->group->cluster, 1);
 }
 
-/* All that have ended on a worker count as one. */
+/* All commits that a worker waits for count as one. */
+static void count_until_flushed(struct client *c)
+{
+    struct unflushed *u = &c->w->unflushed[c->group->cluster];
+    if (!u->at)
+        count(c->w, c->group->cluster, 1);
+    *u = (struct unflushed){.at = worker_now()};
+}
+
+void client_async_once(struct client *c)
+{
+    c->session.floor.dirty_async = true;
+    count_until_flushed(c);
+}
+
 void client_async_end(struct client *c)
 {
     if (!c->async_counted)
         return;
-    struct unflushed *u = &c->w->unflushed[c->group->cluster];
-    if (u->at)
-        count(c->w, c->group->cluster, -1);
-    *u = (struct unflushed){.at = worker_now()};
+    count_until_flushed(c);
+    count(c->w, c->group->cluster, -1);
     c->async_counted = false;
 }
 

@@ -12,6 +12,8 @@ struct worker;
 void client_async_begin(struct client *c);
 /* It ends, but counts until its last commit is flushed. */
 void client_async_end(struct client *c);
+/* Only the commit that has just ended may not be flushed. It counts until it is. */
+void client_async_once(struct client *c);
 /* A snapshot has come, which may show that. */
 void client_async_look(struct worker *w, int cluster);
 /* Does any session of its cluster count, on whatever worker? */

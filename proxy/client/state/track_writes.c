@@ -4,6 +4,7 @@
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
+#include "async_commits.h"
 #include "client.h"
 
 /* Returns 0 without a map. */
@@ -15,6 +16,11 @@ static usec_t map_as_of(const struct client *c)
 static bool is_outdated(const struct client *c, usec_t as_of)
 {
     return as_of <= last_writes_defined_at(c->group->last_writes);
+}
+
+bool track_writes_saw_ddl(const struct client *c)
+{
+    return is_outdated(c, map_as_of(c));
 }
 
 static bool may_commit(const struct client *c)
@@ -62,8 +68,9 @@ void track_writes_send(struct client *c)
         /* A function that writes nothing today may have been replaced. */
         if (!slotset_empty(&slots) ||
             ((b->footprint.facts & FOOTPRINT_SEES_DATA) &&
-             !(b->footprint.facts & FOOTPRINT_MAINTENANCE) && is_outdated(c, map_as_of(c))))
+             !(b->footprint.facts & FOOTPRINT_MAINTENANCE) && track_writes_saw_ddl(c)))
             add_slots(c, slots);
+        t->ran_opaque_code |= (b->footprint.facts & FOOTPRINT_OPAQUE_CODE) != 0;
     }
     if (t->state != TRACKED_WRITING || !may_commit(c))
         return;
@@ -87,9 +94,11 @@ void track_writes_finish(struct client *c, uint8_t status)
         widen_if_outdated(c);
         if (c->session.defines & (DEFINES_NAMES | DEFINES_CODE)) {
             last_writes_define(db, now);
-            catalogs_changed(c->w, c->group, DEFINES_NAMES);
+            catalogs_changed(c->w, c->group, c->session.defines & (DEFINES_NAMES | DEFINES_CODE));
         }
-        last_writes_finish(db, &t->slots, now, c->session.floor.async_commit);
+        if (t->ran_opaque_code)
+            client_async_once(c);
+        last_writes_finish(db, &t->slots, now, c->session.floor.async_commit || t->ran_opaque_code);
         t->state = TRACKED_WRITING;
     }
     if (status == TX_IDLE)
@@ -99,7 +108,7 @@ void track_writes_finish(struct client *c, uint8_t status)
 struct slotset track_writes_reads(const struct client *c)
 {
     struct slotset reads = c->batch->footprint.reads;
-    if (is_outdated(c, map_as_of(c)))
+    if (track_writes_saw_ddl(c))
         slotset_add(&reads, SLOT_ANY_WRITE);
     return reads;
 }

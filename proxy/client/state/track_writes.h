@@ -24,12 +24,16 @@ struct tracked_writes {
     /* The table map that the first write was looked up in was loaded then. */
     usec_t map_as_of;
     enum tracked_state state;
+    /* The transaction has run code that may have turned synchronous_commit off unseen. */
+    bool ran_opaque_code;
 };
 
 /* Call before each message of a batch goes to the primary. */
 void track_writes_send(struct client *c);
 /* The batch is over, and its client has not been told yet. status: that of ReadyForQuery. */
 void track_writes_finish(struct client *c, uint8_t status);
+/* Returns whether DDL has come through this process since the catalog was loaded. */
+bool track_writes_saw_ddl(const struct client *c);
 /* Returns the slots that the present batch may read. */
 struct slotset track_writes_reads(const struct client *c);
 /* Returns what a replica must have for the present batch, which arrived at `began`. */

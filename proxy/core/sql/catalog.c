@@ -20,9 +20,9 @@ static void to_words(struct slice name, uint64_t w[CATALOG_NAME_WORDS])
 }
 
 /* 0 marks a free slot. */
-static uint32_t slot_hash(uint64_t hash)
+static uint16_t slot_hash(uint64_t hash)
 {
-    return (uint32_t)hash | 1;
+    return (uint16_t)(hash >> 24 | 1);
 }
 
 bool catalog_equal(const struct catalog *a, const struct catalog *b)
@@ -30,6 +30,7 @@ bool catalog_equal(const struct catalog *a, const struct catalog *b)
     BUG_ON(!a->sealed || !b->sealed);
     return a->mask == b->mask && a->used == b->used && a->text_n == b->text_n &&
            a->facts == b->facts && a->plain == b->plain && a->any_operator == b->any_operator &&
+           a->hidden_effects == b->hidden_effects && a->ddl_effects == b->ddl_effects &&
            a->operators_n == b->operators_n && a->settings_n == b->settings_n &&
            memcmp(a->operators, b->operators, a->operators_n) == 0 &&
            memcmp(a->settings, b->settings, a->settings_n) == 0 &&
@@ -38,14 +39,14 @@ bool catalog_equal(const struct catalog *a, const struct catalog *b)
 }
 
 static struct catalog_slot *find_slot(const struct catalog *c, const uint64_t *w, size_t n,
-                                      uint32_t hash)
+                                      uint64_t hash)
 {
-    uint32_t i = (hash >> 1) & c->mask;
+    uint32_t i = (uint32_t)hash & c->mask;
     for (uint32_t step = 0; step <= c->mask; step++, i = (i + 1) & c->mask) {
         struct catalog_slot *s = &c->slots[i];
         if (!s->hash)
             return s;
-        if (s->hash != hash || s->len != n)
+        if (s->hash != slot_hash(hash) || s->len != n)
             continue;
         const uint64_t *text = c->text + s->at;
         size_t k = 0;
@@ -60,7 +61,7 @@ static struct catalog_slot *find_slot(const struct catalog *c, const uint64_t *w
 const struct catalog_slot *catalog_probe(const struct catalog *c, const uint64_t *w, size_t n,
                                          uint64_t hash)
 {
-    const struct catalog_slot *s = find_slot(c, w, n, slot_hash(hash));
+    const struct catalog_slot *s = find_slot(c, w, n, hash);
     return s->hash ? s : NULL;
 }
 
@@ -70,7 +71,7 @@ static struct catalog_slot *put(struct catalog *c, struct slice name)
     uint64_t w[CATALOG_NAME_WORDS];
     to_words(name, w);
     const uint64_t hash = catalog_hash(w, name.n);
-    struct catalog_slot *s = find_slot(c, w, name.n, slot_hash(hash));
+    struct catalog_slot *s = find_slot(c, w, name.n, hash);
     if (s->hash)
         return s;
     const uint32_t words = (uint32_t)((name.n + 7) / 8);
@@ -85,7 +86,16 @@ static struct catalog_slot *put(struct catalog *c, struct slice name)
     return s;
 }
 
-int catalog_add(struct catalog *c, struct slice name, unsigned bits)
+static bool is_odd(struct slice name)
+{
+    for (size_t i = 0; i < name.n; i++)
+        if ((uint8_t)name.p[i] > 127 || name.p[i] == '"')
+            return true;
+    /* The server may have cut it in front of a character of four bytes. */
+    return name.n > NAME_MAX_BYTES - 4;
+}
+
+int catalog_add(struct catalog *c, struct slice name, uint64_t bits)
 {
     BUG_ON(!c || c->sealed);
     if (name.n == 0 || name.n > NAME_MAX_BYTES || memchr(name.p, 0, name.n))
@@ -93,7 +103,8 @@ int catalog_add(struct catalog *c, struct slice name, unsigned bits)
     struct catalog_slot *s = put(c, name);
     if (!s)
         return ERR_LIMIT;
-    s->flags = (uint16_t)(s->flags | bits);
+    s->flags |= bits;
+    c->odd_names |= is_odd(name) ? bits : 0;
     return 0;
 }
 
@@ -221,18 +232,20 @@ static bool append(char *list, size_t cap, uint16_t *n, struct slice name)
     return true;
 }
 
-static void add_operator(struct catalog *c, struct slice name, unsigned bits)
+static int add_operator(struct catalog *c, struct slice name, uint64_t bits)
 {
-    const unsigned implied = operator_facts(name);
-    if (bits & CATALOG_BIT_LOUD)
-        c->facts |= implied ? CATALOG_FACT_ALL : CATALOG_FACT_OPERATORS;
-    if (implied && !(bits & CATALOG_BIT_UNSAFE))
-        return;
-    c->facts |= implied;
-    c->any_operator |= !append(c->operators, sizeof(c->operators), &c->operators_n, name);
+    const unsigned implied = operator_facts(name), effects = catalog_if_called(bits);
+    const int rc = catalog_add(c, name, bits);
+    if (rc < 0)
+        return rc;
+    c->hidden_effects |= implied ? effects & ~(unsigned)(EFFECT_PRIMARY | EFFECT_NODAL) : 0U;
+    c->facts |= effects & EFFECT_PRIMARY ? implied : 0U;
+    if (!append(c->operators, sizeof(c->operators), &c->operators_n, name))
+        c->any_operator |= effects;
+    return 0;
 }
 
-int catalog_add_row(struct catalog *c, const char *kind, struct slice name, unsigned bits)
+int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint64_t bits)
 {
     BUG_ON(!c || c->sealed);
     switch (kind ? kind[0] : '\0') {
@@ -245,34 +258,28 @@ int catalog_add_row(struct catalog *c, const char *kind, struct slice name, unsi
     case 'k':
         return catalog_add(c, name, bits);
     case 'o':
-        if (name.n == 0 || name.n > NAME_MAX_BYTES || memchr(name.p, 0, name.n))
-            return ERR_INVALID;
-        add_operator(c, name, bits);
-        return 0;
+        return add_operator(c, name, bits);
     case 's':
         if (name.n == 0 || name.n > NAME_MAX_BYTES || memchr(name.p, 0, name.n))
             return ERR_INVALID;
         (void)append(c->settings, sizeof(c->settings), &c->settings_n, name);
         return 0;
     case 'd':
-        c->facts |= bits;
+        c->facts |= (unsigned)bits;
         return 0;
     default:
         return ERR_INVALID;
     }
 }
 
-bool catalog_operator_is_volatile(const struct catalog *c, struct slice run)
+unsigned catalog_operator(const struct catalog *c, struct slice run)
 {
-    if (!c->operators_n)
-        return c->any_operator;
-    if (c->any_operator)
-        return true;
+    unsigned effects = c->any_operator;
     for (const char *p = c->operators; p < c->operators + c->operators_n; p += strlen(p) + 1) {
         if (memmem(run.p, run.n, p, strlen(p)))
-            return true;
+            effects |= catalog_if_called(catalog_lookup(c, slice_of(p)));
     }
-    return false;
+    return effects;
 }
 
 static uint64_t mix(uint64_t id, const void *p, size_t n)
@@ -283,7 +290,9 @@ static uint64_t mix(uint64_t id, const void *p, size_t n)
 /* What catalog_equal compares. */
 static uint64_t identify(const struct catalog *c)
 {
-    uint64_t id = c->facts | (uint64_t)c->plain << 62 | (uint64_t)c->any_operator << 63;
+    const unsigned whole[] = {c->facts, c->plain, c->any_operator, c->hidden_effects,
+                              c->ddl_effects};
+    uint64_t id = mix(0, whole, sizeof(whole));
     id = mix(id, c->operators, c->operators_n);
     id = mix(id, c->settings, c->settings_n);
     id = mix(id, c->slots, (c->mask + 1) * sizeof(*c->slots));
@@ -299,7 +308,7 @@ void catalog_seal(struct catalog *c)
     c->sealed = true;
 }
 
-unsigned catalog_lookup(const struct catalog *c, struct slice name)
+uint64_t catalog_lookup(const struct catalog *c, struct slice name)
 {
     BUG_ON(!c || !c->sealed);
     if (name.n == 0 || name.n > NAME_MAX_BYTES)
@@ -307,13 +316,13 @@ unsigned catalog_lookup(const struct catalog *c, struct slice name)
     uint64_t w[CATALOG_NAME_WORDS];
     to_words(name, w);
     const struct catalog_slot *s = catalog_find(c, w, name.n, catalog_hash(w, name.n));
-    unsigned bits = s ? s->flags : 0;
+    uint64_t bits = s ? s->flags : 0;
     if (catalog_names_may_prefix(name) && !c->plain)
         bits |= catalog_names_prefix(name);
     return bits;
 }
 
-unsigned catalog_type(const struct catalog *c, uint32_t oid)
+uint64_t catalog_type(const struct catalog *c, uint32_t oid)
 {
     char key[16];
     struct strbuf b;
@@ -324,7 +333,7 @@ unsigned catalog_type(const struct catalog *c, uint32_t oid)
     return catalog_lookup(c, (struct slice){key, b.n});
 }
 
-unsigned catalog_setting(const struct catalog *c, struct slice name)
+uint64_t catalog_setting(const struct catalog *c, struct slice name)
 {
     char folded[NAME_MAX_BYTES];
     const char *dot = memchr(name.p, '.', name.n);
@@ -339,7 +348,7 @@ unsigned catalog_setting(const struct catalog *c, struct slice name)
 
 enum catalog_answer catalog_function(const struct catalog *c, struct slice name)
 {
-    unsigned bits = catalog_lookup(c, name);
+    uint64_t bits = catalog_lookup(c, name);
     if (bits & CATALOG_BIT_UNSAFE)
         return CATALOG_UNSAFE;
     return bits & CATALOG_BIT_SAFE ? CATALOG_SAFE : CATALOG_ABSENT;

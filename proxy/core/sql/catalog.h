@@ -1,6 +1,6 @@
 /* What one database says about its names: which functions are safe to call on a replica, and which relations must be
  * read on the primary. Pure; lives in memory lent by the caller; immutable after catalog_seal, then any thread may look
- * things up. The SQL that loads it is here, running it is the shell's.
+ * things up. It is derived from the catalog graph (graph/graph.h).
  *
  * A function name is safe if every overload in every schema is. If some are and others not, the catalog also has what their
  * calls look like: "name(2)" is all of that name that take two arguments, "schema.name(2)" those of a schema.
@@ -15,6 +15,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
+#include "effects.h"
 
 enum catalog_answer {
     CATALOG_ABSENT = 0, /* not known */
@@ -23,23 +24,19 @@ enum catalog_answer {
 };
 
 struct catalog_slot {
-    uint32_t hash; /* 0: free */
+    uint64_t flags;
     /* Index of its first word in text, and its length in bytes. */
     uint32_t at : 24, len : 8;
-    uint16_t flags;
+    uint16_t hash;            /* 0: free */
     uint8_t word, word_flags; /* of the key word that the bare name is: sqlwords.h */
 };
 
-enum { CATALOG_OPERATORS_BYTES = 256, CATALOG_SETTINGS_BYTES = 510 };
+enum { CATALOG_OPERATORS_BYTES = 256, CATALOG_SETTINGS_BYTES = 3000 };
 
 /* What concerns the whole database. */
 enum catalog_fact {
-    /* A write to some table, or an event trigger, may change the session: see CATALOG_BIT_WRITE_SPEAKS. */
+    /* A write to some table, or an event trigger, may change the session: see CATALOG_WRITTEN. */
     CATALOG_FACT_TRIGGERS = 1,
-    /* Any statement may: a cast or a comparison of built-in types does. */
-    CATALOG_FACT_ALL = 2,
-    /* One of `operators` may. */
-    CATALOG_FACT_OPERATORS = 4,
     CATALOG_FACT_UNSAFE = 8, /* nothing is a read: what no text shows is volatile */
     CATALOG_FACT_ISOLATION =
         32,                  /* transactions may begin with another isolation than READ COMMITTED */
@@ -52,6 +49,8 @@ enum catalog_fact {
     CATALOG_FACT_CACHED_SEQUENCES = 512,
     /* Some code has EFFECT_UNNAMED_SETTING. */
     CATALOG_FACT_HIDDEN = 1024,
+    /* Some code has EFFECT_FOLDS, and dynamic SQL may reach it. */
+    CATALOG_FACT_FOLDS = 2048,
 };
 
 struct catalog {
@@ -65,9 +64,16 @@ struct catalog {
     uint32_t text_n, text_cap;               /* words */
     uint32_t n_functions, n_relations;       /* as added; for SHOW */
     unsigned facts;                          /* enum catalog_fact */
-    char operators[CATALOG_OPERATORS_BYTES]; /* volatile ones, each with a NUL */
+    char operators[CATALOG_OPERATORS_BYTES]; /* those with effects, each with a NUL */
     uint16_t operators_n;
-    bool any_operator; /* there were more: all are taken for volatile */
+    /* Every operator has the effects of those that found no room. */
+    unsigned any_operator;
+    /* Every statement has the effects of casts and comparisons of built-in types. */
+    unsigned hidden_effects;
+    /* Utility commands have the effects of event triggers and TRUNCATE triggers. */
+    unsigned ddl_effects;
+    /* These are the bits of all names that a client can write otherwise: MENTIONS_ODD_NAME. */
+    uint64_t odd_names;
     /* Custom settings (my.var) that functions, policies and views name, each with a NUL; as many as fit. */
     char settings[CATALOG_SETTINGS_BYTES];
     uint16_t settings_n;
@@ -92,43 +98,55 @@ int catalog_init(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 /* The same without the built-in names: for the settings read_functions and write_functions. */
 int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 
-/* What a name means. */
-enum {
-    CATALOG_BIT_SAFE = 1,    /* a function, safe on a replica, one of that name at least */
-    CATALOG_BIT_UNSAFE = 2,  /* a function that is not, the same */
-    CATALOG_BIT_PRIMARY = 4, /* naming it, anywhere, is for the primary */
-    CATALOG_BIT_SPEAKS = 8,  /* naming it, anywhere, may change the session */
-    CATALOG_BIT_TIME = 32,   /* shows when the transaction began */
-    CATALOG_BIT_LOUD = 16,   /* calling it may change the session in any way */
-    CATALOG_BIT_ASKS = 64,   /* naming it, anywhere, may ask for a custom setting */
-    /* Calling it leaves state in the backend that no query can find or copy. */
-    CATALOG_BIT_PINS = 128,
-    /* SPEAKS and ASKS for statements that are not reads: triggers, defaults, rules and cascades of a relation. */
-    CATALOG_BIT_WRITE_SPEAKS = 256,
-    CATALOG_BIT_WRITE_ASKS = 512,
-    /* A custom setting that is not in the server's configuration, so a session has the same value on every node. */
-    CATALOG_BIT_PORTABLE = 1024,
-    /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
-    CATALOG_BIT_MODULE = 2048,
-    /* It reaches code that takes a session-level advisory lock. */
-    CATALOG_BIT_LOCKS = 4096,
-    CATALOG_BITS_MAX = UINT16_MAX,
-};
+/* The bits of a name hold enum effect three times: for a statement that has the name anywhere, that
+ * calls it, and that writes it (triggers, defaults, rules and cascades). */
+#define CATALOG_NAMED(effects)   ((uint64_t)(effects))
+#define CATALOG_CALLED(effects)  ((uint64_t)(effects) << EFFECTS_NR)
+#define CATALOG_WRITTEN(effects) ((uint64_t)(effects) << 2 * EFFECTS_NR)
+#define CATALOG_BIT_PRIMARY      CATALOG_NAMED(EFFECT_PRIMARY)
+/* At least one function of the name is not safe on a replica, or at least one is. */
+#define CATALOG_BIT_UNSAFE CATALOG_CALLED(EFFECT_PRIMARY)
+#define CATALOG_BIT_SAFE   (UINT64_C(1) << 63)
+
+/* The keys that are no names use bits that no write has (EFFECTS_OF_ROUTING). */
+/* A custom setting is not in the server's configuration, so it has one value on every node. */
+#define CATALOG_BIT_PORTABLE CATALOG_WRITTEN(EFFECT_PRIMARY)
+/* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
+#define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
+/* "#oid": the code of this type reads or writes tables. */
+#define CATALOG_BIT_TABLES CATALOG_WRITTEN(EFFECT_TIME)
+_Static_assert(3 * EFFECTS_NR <= 63, "the effects leave room for the other bits");
+
+static inline unsigned catalog_if_named(uint64_t bits)
+{
+    return bits & EFFECTS_ALL;
+}
+
+static inline unsigned catalog_if_called(uint64_t bits)
+{
+    return bits >> EFFECTS_NR & EFFECTS_ALL;
+}
+
+static inline unsigned catalog_if_written(uint64_t bits)
+{
+    return bits >> 2 * EFFECTS_NR & (EFFECTS_ALL - EFFECTS_OF_ROUTING);
+}
 
 /* Names are as stored in the system catalogs (folded already), of 1 to 63 bytes; others are ERR_INVALID. ERR_LIMIT if
  * the memory is used up: drop the catalog then, an incomplete one would be wrong. Bits add up, in whatever order they come. */
-int catalog_add(struct catalog *c, struct slice name, unsigned bits) MUST_CHECK;
+int catalog_add(struct catalog *c, struct slice name, uint64_t bits) MUST_CHECK;
 int catalog_add_function(struct catalog *c, struct slice name, bool is_volatile) MUST_CHECK;
 int catalog_add_relation(struct catalog *c, struct slice name) MUST_CHECK;
-/* A row of the query's answer. ERR_INVALID if it is none. */
-int catalog_add_row(struct catalog *c, const char *kind, struct slice name, unsigned bits)
+/* Adds a name of a kind: "f" function, "r" relation or type, "k" key that is no name, "o" operator,
+ * "s" custom setting, "d" enum catalog_fact without a name. Other kinds are ERR_INVALID. */
+int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint64_t bits)
     MUST_CHECK;
 void catalog_seal(struct catalog *c);
 /* Sealed ones that had the same rows, in the same order. */
 bool catalog_equal(const struct catalog *a, const struct catalog *b);
 
 /* All of it at once; 0: not known. */
-unsigned catalog_lookup(const struct catalog *c, struct slice name);
+uint64_t catalog_lookup(const struct catalog *c, struct slice name);
 
 /* The same for whoever has the name in words already, padded with NUL, and its catalog_hash: NULL or the slot. Prefixes are
  * not looked at. For the classifier, which looks up every name of a statement. */
@@ -158,31 +176,16 @@ static inline const struct catalog_slot *catalog_find(const struct catalog *c, c
 }
 
 /* Bits of the type with this OID; 0 for nearly all. */
-unsigned catalog_type(const struct catalog *c, uint32_t oid);
+uint64_t catalog_type(const struct catalog *c, uint32_t oid);
 /* Bits of a custom setting, whose name may have any case: CATALOG_BIT_PORTABLE, CATALOG_BIT_MODULE. */
-unsigned catalog_setting(const struct catalog *c, struct slice name);
+uint64_t catalog_setting(const struct catalog *c, struct slice name);
 
-/* Whether a run of operator characters may hold a volatile operator. */
-bool catalog_operator_is_volatile(const struct catalog *c, struct slice run);
+/* Returns the effects of the operators that a run of operator characters may hold. */
+unsigned catalog_operator(const struct catalog *c, struct slice run);
 
 /* Whether a function of this (folded) name may be called on a replica. */
 enum catalog_answer catalog_function(const struct catalog *c, struct slice name);
 /* Whether something of this name must be read on the primary. */
 bool catalog_is_primary(const struct catalog *c, struct slice name);
-
-/* Writes the query for the names, for an ordinary role and PostgreSQL 12 and later: rows (kind text, name text, bits int) as
- * catalog_add_row takes them, in the session's client_encoding. It needs at most CATALOG_SQL_MAX bytes. */
-enum { CATALOG_SQL_MAX = 32 * 1024 };
-void catalog_write_sql(struct strbuf *b);
-/* One row; its first column, a bigint, changes when the names might have; cheap. NULL-safe to compare as text. The second is
- * the position on the primary, NULL elsewhere; the third what catalog_sql_moved says of this database; the fourth what
- * catalog_sql_code says. */
-extern const char *const catalog_sql_version;
-/* One row with a text of less than CATALOG_CODE_MAX bytes that changes with the commit that changes what statements run; NULL on a
- * replica. Its cost grows with the code, the schemas and the partitions of the database, not with its other relations. */
-enum { CATALOG_CODE_MAX = 48 };
-extern const char *const catalog_sql_code;
-/* From any database: rows (database, a number that changes when rows of whatever table of it have changed). */
-extern const char *const catalog_sql_moved;
 
 #endif

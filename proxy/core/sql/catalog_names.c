@@ -4,8 +4,15 @@
 
 #include "replication/base/bug.h"
 
-/* What a call does to the session: nothing, anything, or what the classifier knows exactly (but not within a body). */
-enum { QUIET, LOUD, KNOWN };
+/* The effects of a call, besides EFFECT_PRIMARY. KNOWN: the classifier has an exact rule for the call
+ * in a statement, so the effects count only within code. */
+enum {
+    QUIET = 0,
+    LOUD = EFFECT_SESSION,
+    RUNS_SQL = EFFECTS_OF_OPAQUE,
+    KNOWN = 1 << EFFECTS_NR,
+    LOCKS = KNOWN | LOUD | EFFECT_LOCKS
+};
 
 /* The formatter would move the items of such lists at every run. */
 /* clang-format off */
@@ -13,26 +20,28 @@ enum { QUIET, LOUD, KNOWN };
 /* Functions that answer for the node or the session they run in, or act on them, though pg_proc may call them stable. */
 static const struct {
     const char *name;
-    uint8_t loud;
+    unsigned effects;
 } node_functions[] = {
     {"binary_upgrade_set_next_pg_type_oid", LOUD},
     {"current_setting", QUIET},
-    {"currval", QUIET},
+    {"currval", KNOWN | EFFECT_SEQUENCE},
     {"cursor_to_xml", LOUD},
     {"cursor_to_xmlschema", LOUD},
+    {"database_to_xml", RUNS_SQL},
+    {"database_to_xml_and_xmlschema", RUNS_SQL},
     {"inet_client_addr", QUIET},
     {"inet_client_port", QUIET},
     {"inet_server_addr", QUIET},
     {"inet_server_port", QUIET},
-    {"lastval", QUIET},
+    {"lastval", KNOWN | EFFECT_SEQUENCE},
     {"lo_creat", QUIET},
     {"lo_open", QUIET},
     {"nextval", QUIET},
-    {"pg_advisory_lock", KNOWN},
-    {"pg_advisory_lock_shared", KNOWN},
-    {"pg_advisory_unlock", KNOWN},
-    {"pg_advisory_unlock_all", KNOWN},
-    {"pg_advisory_unlock_shared", KNOWN},
+    {"pg_advisory_lock", LOCKS},
+    {"pg_advisory_lock_shared", LOCKS},
+    {"pg_advisory_unlock", LOCKS},
+    {"pg_advisory_unlock_all", LOCKS},
+    {"pg_advisory_unlock_shared", LOCKS},
     {"pg_available_wal_summaries", QUIET},
     {"pg_backend_pid", QUIET},
     {"pg_backup_start", LOUD},
@@ -55,14 +64,14 @@ static const struct {
     {"pg_is_in_recovery", QUIET},
     {"pg_is_wal_replay_paused", QUIET},
     {"pg_jit_available", QUIET},
-    {"pg_listening_channels", QUIET},
+    {"pg_listening_channels", KNOWN | LOUD},
     {"pg_lock_status", QUIET},
     {"pg_notification_queue_usage", QUIET},
     {"pg_notify", QUIET},
     {"pg_numa_available", QUIET},
     {"pg_postmaster_start_time", QUIET},
     {"pg_replication_origin_session_reset", LOUD},
-    {"pg_replication_origin_session_setup", LOUD},
+    {"pg_replication_origin_session_setup", LOUD | EFFECT_PINS},
     {"pg_safe_snapshot_blocking_pids", QUIET},
     {"pg_sequence_last_value", QUIET},
     {"pg_show_all_file_settings", QUIET},
@@ -70,19 +79,23 @@ static const struct {
     {"pg_start_backup", LOUD},
     {"pg_stop_backup", LOUD},
     {"pg_tablespace_databases", QUIET},
-    {"pg_try_advisory_lock", KNOWN},
-    {"pg_try_advisory_lock_shared", KNOWN},
+    {"pg_try_advisory_lock", LOCKS},
+    {"pg_try_advisory_lock_shared", LOCKS},
     {"pg_walfile_name", QUIET},
     {"pg_walfile_name_offset", QUIET},
     {"pg_xact_status", QUIET},
-    {"query_to_xml", LOUD},
-    {"query_to_xml_and_xmlschema", LOUD},
-    {"query_to_xmlschema", LOUD},
-    {"set_config", KNOWN},
-    {"setseed", KNOWN},
+    {"query_to_xml", RUNS_SQL},
+    {"query_to_xml_and_xmlschema", RUNS_SQL},
+    {"query_to_xmlschema", RUNS_SQL},
+    {"schema_to_xml", RUNS_SQL},
+    {"schema_to_xml_and_xmlschema", RUNS_SQL},
+    {"set_config", KNOWN | LOUD},
+    {"setseed", KNOWN | LOUD | EFFECT_SEED},
     {"setval", QUIET},
-    {"ts_rewrite", LOUD},
-    {"ts_stat", LOUD},
+    {"table_to_xml", RUNS_SQL},
+    {"table_to_xml_and_xmlschema", RUNS_SQL},
+    {"ts_rewrite", RUNS_SQL},
+    {"ts_stat", RUNS_SQL},
     {"txid_current", QUIET},
     {"txid_current_if_assigned", QUIET},
     {"txid_current_snapshot", QUIET},
@@ -92,8 +105,9 @@ static const struct {
 /* The same by how they begin, for functions and relations alike: families that grow with every version. */
 static const struct {
     const char *name;
-    uint8_t loud;
+    unsigned effects;
 } node_prefixes[] = {
+    {"dblink_connect", LOUD | EFFECT_PINS},
     {"dblink", LOUD},
     {"lo_", QUIET},
     {"pg_advisory", QUIET},
@@ -107,13 +121,14 @@ static const struct {
     {"pg_log_", QUIET},
     {"pg_logical_", QUIET},
     {"pg_ls_", QUIET},
+    {"pg_prepared_statement", KNOWN | EFFECT_PREPARED_NAMES},
     {"pg_prepared_", QUIET},
     {"pg_read_", QUIET},
     {"pg_replication_", QUIET},
     {"pg_show_repl", QUIET},
     {"pg_stat_", QUIET},
     {"pg_statio_", QUIET},
-    {"pg_temp", QUIET},
+    {"pg_temp", KNOWN | LOUD},
     {"pg_toast_temp", QUIET},
     {"pg_try_advisory", QUIET},
 };
@@ -145,36 +160,24 @@ static const char *const pinning_functions[] = {
 };
 /* clang-format on */
 
-/* Closes the previous member of the WITH clause, and leaves this one open. */
-static void write_list(struct strbuf *b, const char *member, const char *const *names, size_t n)
+static bool is_listed(struct slice name, const char *const *names, size_t n)
 {
-    strbuf_addf(b, "), %s(name) AS MATERIALIZED (VALUES ", member);
     for (size_t i = 0; i < n; i++)
-        strbuf_addf(b, "%s('%s')", i ? "," : "", names[i]);
+        if (name.p[0] == names[i][0] && slice_eq(name, names[i]))
+            return true;
+    return false;
 }
 
-/* The names of our own lists hold letters, digits and underscores only. */
-void catalog_names_write_lists(struct strbuf *b)
+static uint64_t bits_of_call(unsigned effects)
 {
-    strbuf_adds(b, "node(name, loud) AS MATERIALIZED (VALUES ");
-    for (size_t i = 0; i < ARRAY_LEN(node_functions); i++)
-        strbuf_addf(b, "%s('%s', %s)", i ? "," : "", node_functions[i].name,
-                    node_functions[i].loud ? "true" : "false");
-    write_list(b, "harmless", harmless_functions, ARRAY_LEN(harmless_functions));
-    write_list(b, "shows", node_relations, ARRAY_LEN(node_relations));
-    write_list(b, "times", time_names, ARRAY_LEN(time_names));
-    write_list(b, "pinning", pinning_functions, ARRAY_LEN(pinning_functions));
-    strbuf_adds(b, "), prefixes(names) AS (SELECT '^(");
-    for (size_t i = 0; i < ARRAY_LEN(node_prefixes); i++)
-        strbuf_addf(b, "%s%s", i ? "|" : "", node_prefixes[i].name);
-    strbuf_adds(b, ")'::text), ");
+    return CATALOG_BIT_UNSAFE | (effects & KNOWN ? 0 : CATALOG_CALLED(effects));
 }
 
 int catalog_names_add(struct catalog *c)
 {
     for (size_t i = 0; i < ARRAY_LEN(node_functions); i++) {
-        const unsigned loud = node_functions[i].loud == LOUD ? CATALOG_BIT_LOUD : 0;
-        int rc = catalog_add(c, slice_of(node_functions[i].name), CATALOG_BIT_UNSAFE | loud);
+        int rc = catalog_add(c, slice_of(node_functions[i].name),
+                             bits_of_call(node_functions[i].effects));
         if (rc < 0)
             return rc;
     }
@@ -184,13 +187,12 @@ int catalog_names_add(struct catalog *c)
             return rc;
     }
     for (size_t i = 0; i < ARRAY_LEN(time_names); i++) {
-        int rc = catalog_add(c, slice_of(time_names[i]), CATALOG_BIT_TIME);
+        int rc = catalog_add(c, slice_of(time_names[i]), CATALOG_NAMED(EFFECT_TIME));
         if (rc < 0)
             return rc;
     }
     for (size_t i = 0; i < ARRAY_LEN(pinning_functions); i++) {
-        int rc =
-            catalog_add(c, slice_of(pinning_functions[i]), CATALOG_BIT_UNSAFE | CATALOG_BIT_PINS);
+        int rc = catalog_add(c, slice_of(pinning_functions[i]), bits_of_call(EFFECT_PINS));
         if (rc < 0)
             return rc;
     }
@@ -203,25 +205,59 @@ size_t catalog_names_count(void)
            ARRAY_LEN(pinning_functions);
 }
 
-bool catalog_names_pins(struct slice name)
+/* Returns 0 if no prefix matches. */
+static unsigned prefix_effects(struct slice name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(pinning_functions); i++) {
-        if (slice_eq(name, pinning_functions[i]))
-            return true;
-    }
-    return false;
+    for (size_t i = 0; catalog_names_may_prefix(name) && i < ARRAY_LEN(node_prefixes); i++)
+        if (slice_starts(name, node_prefixes[i].name))
+            return EFFECT_PRIMARY | node_prefixes[i].effects;
+    return 0;
 }
 
-unsigned catalog_names_prefix(struct slice name)
+uint64_t catalog_names_prefix(struct slice name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(node_prefixes); i++) {
-        size_t n = strlen(node_prefixes[i].name);
-        if (name.n < n || memcmp(name.p, node_prefixes[i].name, n) != 0)
-            continue;
-        const unsigned loud = node_prefixes[i].loud == LOUD ? CATALOG_BIT_LOUD : 0;
-        return CATALOG_BIT_UNSAFE | loud | (name.p[0] == 'p' ? CATALOG_BIT_PRIMARY : 0U);
-    }
-    return 0;
+    const unsigned effects = prefix_effects(name);
+    return effects ? bits_of_call(effects) | (name.p[0] == 'p' ? CATALOG_BIT_PRIMARY : 0) : 0;
+}
+
+unsigned catalog_names_call(struct slice name)
+{
+    BUG_ON(name.n == 0);
+    unsigned effects = prefix_effects(name);
+    for (size_t i = 0; i < ARRAY_LEN(node_functions); i++)
+        if (name.p[0] == node_functions[i].name[0] && slice_eq(name, node_functions[i].name))
+            effects |= EFFECT_PRIMARY | node_functions[i].effects;
+    if (is_listed(name, pinning_functions, ARRAY_LEN(pinning_functions)))
+        effects |= EFFECT_PRIMARY | EFFECT_PINS;
+    effects |= effects && catalog_names_nodal(name) ? EFFECT_NODAL : 0U;
+    effects |= is_listed(name, time_names, ARRAY_LEN(time_names)) ? EFFECT_TIME : 0U;
+    return effects & EFFECTS_ALL;
+}
+
+unsigned catalog_names_use(struct slice name)
+{
+    BUG_ON(name.n == 0);
+    /* Many tables have a column "age". */
+    if (name.p[0] != 'p')
+        return is_listed(name, time_names, ARRAY_LEN(time_names)) && !slice_eq(name, "age")
+                   ? EFFECT_TIME
+                   : 0U;
+    const unsigned effects = prefix_effects(name) & EFFECTS_ALL;
+    return effects || is_listed(name, node_relations, ARRAY_LEN(node_relations))
+               ? effects | EFFECT_PRIMARY | EFFECT_NODAL
+               : 0U;
+}
+
+bool catalog_names_harmless(struct slice name)
+{
+    BUG_ON(name.n == 0);
+    return is_listed(name, harmless_functions, ARRAY_LEN(harmless_functions));
+}
+
+bool catalog_names_time_literal(struct slice s)
+{
+    return slice_ieq(s, "'now'") || slice_ieq(s, "'today'") || slice_ieq(s, "'tomorrow'") ||
+           slice_ieq(s, "'yesterday'");
 }
 
 /* A volatile function of a user is believed to write or to read; nextval() and the like fail on a replica. */

@@ -1,4 +1,4 @@
-/* What is known of PostgreSQL's own names without asking a server; catalog_query.c asks for the rest. Pure; private to the
+/* What is known of PostgreSQL's own names without asking a server; the catalog graph has the rest. Pure; private to the
  * catalog and the classifier. */
 #ifndef TANIST_CORE_CATALOG_NAMES_H
 #define TANIST_CORE_CATALOG_NAMES_H
@@ -9,14 +9,17 @@
 int catalog_names_add(struct catalog *c) MUST_CHECK;
 size_t catalog_names_count(void);
 
-/* Writes the same lists as members of a WITH clause, each followed by a comma: node, harmless, shows, pinning, prefixes. */
-void catalog_names_write_lists(struct strbuf *b);
-
-/* CATALOG_BIT_PINS of a folded name, for a database whose catalog is not loaded. */
-bool catalog_names_pins(struct slice name);
+/* Returns enum effect of code that calls the function with this folded name. */
+unsigned catalog_names_call(struct slice name);
+/* Returns enum effect of code that has this folded name without calling it. */
+unsigned catalog_names_use(struct slice name);
+/* Returns whether a volatile function of pg_catalog with this name may run on a replica. */
+bool catalog_names_harmless(struct slice name);
+/* Returns whether date and time types compute this quoted string from the transaction's start. */
+bool catalog_names_time_literal(struct slice s);
 
 /* Bits of a name because of how it begins; 0 for nearly all. */
-unsigned catalog_names_prefix(struct slice name);
+uint64_t catalog_names_prefix(struct slice name);
 
 /* Of the functions that are not safe on a replica: would it answer there without an error, but otherwise? */
 bool catalog_names_nodal(struct slice name);

@@ -37,7 +37,8 @@ static usec_t pause_of(const struct catalog_watch *w)
 
 bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
 {
-    const usec_t pause = CHANGED_SEC * USEC_PER_SEC + PAUSE_FACTOR * w->took;
+    const usec_t costs = PAUSE_FACTOR * w->took, most = CHANGED_SEC * USEC_PER_SEC;
+    const usec_t pause = costs + (costs < most ? costs : most);
     return w->loaded_at == 0 || now - w->loaded_at >= pause;
 }
 

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "classify_scan.h"
+#include "code_effects.h"
 
 static void query(struct scan *sc)
 {
@@ -101,27 +102,17 @@ static bool skip_explain(struct scan *sc)
 /* Temporary objects are the session's own. What CALL and DO do is looked at elsewhere. */
 static unsigned defines(const struct scan *sc)
 {
-    /* These run code only if their text names it. */
-    static const char *const quiet[] = {"index",    "materialized", "role",     "schema",
-                                        "sequence", "table",        "user",     "unique",
-                                        "unlogged", "system",       "database", "statistics"};
     const struct lex_token *t = &sc->cur->lex, *what = &sc->next->lex;
-    const enum word_id next = sc->next->word.id;
     const bool creates = scan_is(sc, WORD_CREATE), alters = !creates && lex_is(t, "alter");
     if (lex_is(what, "database") && (creates || lex_is(t, "drop")))
         return DEFINES_DATABASE;
     if (lex_is(what, "database") && alters) /* its settings are in the catalog */
         return DEFINES_NAMES | DEFINES_DATABASE;
-    if (creates &&
-        (next == WORD_TEMP || next == WORD_TEMPORARY || next == WORD_LOCAL || next == WORD_GLOBAL))
-        return 0;
-    if (!creates && !alters)
-        return !(sc->cur->word.flags & WORD_UTILITY) || lex_is(t, "drop") || lex_is(t, "import")
-                   ? DEFINES_NAMES
-                   : 0;
-    const bool renames = alters && lex_is(what, "table"); /* it may get the name of a view */
-    return lex_is_any(what, quiet, ARRAY_LEN(quiet)) && !renames ? DEFINES_NAMES
-                                                                 : DEFINES_NAMES | DEFINES_CODE;
+    if (!(sc->cur->word.flags & WORD_UTILITY))
+        return DEFINES_NAMES;
+    const unsigned effects = code_definition(t->text, what->text);
+    return (effects & EFFECT_DEFINES_NAMES ? DEFINES_NAMES : 0U) |
+           (effects & EFFECT_DEFINES_CODE ? DEFINES_CODE : 0U);
 }
 
 /* cur is CREATE, and TEMP or LOCAL TEMP follows. */
@@ -137,14 +128,16 @@ static bool creates_table(const struct scan *sc)
 /* Commands that may leave something in the session, or change what sessions begin with. */
 static void look_at_utility(struct scan *sc)
 {
+    static const char *const without_triggers[] = {"do", "call", "notify", "lock"};
     const struct lex_token *t = &sc->cur->lex, *then = &sc->next->lex;
     sc->v.defines = (uint8_t)defines(sc);
     sc->v.temp_view = scan_is(sc, WORD_CREATE) && !sc->v.defines && !creates_table(sc);
-    if ((scan_is(sc, WORD_DO) && !scan_body_is_quiet(sc)) || (scan_is(sc, WORD_CALL) && !sc->cat)) {
-        scan_touch(sc, TOUCH_ANY);
-        sc->v.facts |= FACT_ALL_SETTINGS;
-        sc->v.defines |= DEFINES_NAMES;
-        scan_body(sc);
+    if (sc->cat && !lex_is_any(t, without_triggers, ARRAY_LEN(without_triggers)))
+        sc->v.effects |= sc->cat->ddl_effects;
+    if (scan_is(sc, WORD_DO)) {
+        scan_do_block(sc);
+    } else if (scan_is(sc, WORD_CALL) && !sc->cat) {
+        sc->v.effects |= EFFECT_SESSION | EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
     } else if (lex_is(t, "drop")) {
         sc->v.releases |= TOUCH_TEMP;
         if (lex_is(then, "role") || lex_is(then, "user"))
@@ -186,7 +179,7 @@ static void statement(struct scan *sc, struct classification *out)
                first == WORD_MERGE) {
         if (first == WORD_UPDATE && updates_settings(sc)) {
             scan_touch(sc, TOUCH_SETTINGS);
-            sc->v.facts |= FACT_ALL_SETTINGS;
+            sc->v.facts |= FACT_ALL_SETTINGS | FACT_SYNC_COMMIT;
         }
         scan_command(sc, CLASS_WRITE, REASON_DML);
     } else if (first == WORD_COPY) {
@@ -205,26 +198,67 @@ static void statement(struct scan *sc, struct classification *out)
 static void add_triggers(struct scan *sc)
 {
     struct scan_verdict *v = &sc->v;
-    if (!v->bits)
-        return;
-    if (v->if_written & CATALOG_BIT_WRITE_ASKS)
-        scan_touch(sc, TOUCH_CUSTOM);
-    if (!sc->cat || !(sc->cat->facts & CATALOG_FACT_TRIGGERS) ||
-        !(v->bits & (CLASS_WRITE | CLASS_UNKNOWN)))
-        return;
-    if (v->if_written & CATALOG_BIT_WRITE_SPEAKS) {
-        v->loud = true;
-    } else if (v->reason == REASON_UTILITY || v->reason == REASON_INTO ||
-               v->reason == REASON_PREPARED) {
+    if ((v->bits & CLASS_WRITE) || v->reason == REASON_PREPARED || v->reason == REASON_UTILITY)
+        v->effects |= v->if_written;
+    if (sc->cat && (sc->cat->facts & CATALOG_FACT_TRIGGERS) &&
+        (v->bits & (CLASS_WRITE | CLASS_UNKNOWN)) &&
+        (v->reason == REASON_UTILITY || v->reason == REASON_INTO || v->reason == REASON_PREPARED)) {
         scan_touch(sc, TOUCH_ANY);
         v->facts |= FACT_ALL_SETTINGS;
     }
 }
 
-static void touch_any(struct classification *out)
+/* A name that is not written as in the catalog may be any of those that can be written otherwise. */
+static void add_odd_names(struct scan *sc)
 {
-    out->touches |= TOUCH_ANY;
-    out->facts |= FACT_ALL_SETTINGS;
+    const uint64_t bits = sc->cat->odd_names;
+    if (!sc->v.bits && (bits & CATALOG_BIT_PRIMARY))
+        scan_deny(sc, CLASS_UNKNOWN, REASON_NAME, slice_of(NULL));
+    sc->v.effects |= catalog_if_named(bits) | (sc->v.bits ? catalog_if_called(bits) : 0U);
+    sc->v.if_written |= catalog_if_written(bits);
+}
+
+/* These commands name functions and tables, and run none of their code. */
+static bool only_names_objects(struct slice statement)
+{
+    static const char *const commands[] = {"drop", "grant", "revoke", "comment", "lock"};
+    static const char *const objects[] = {"function", "procedure", "trigger", "view",
+                                          "policy",   "rule",      "or"};
+    struct lexer lx;
+    lex_init(&lx, statement, false);
+    const struct lex_token command = lex_next(&lx), object = lex_next(&lx);
+    return lex_is_any(&command, commands, ARRAY_LEN(commands)) ||
+           ((lex_is(&command, "create") || lex_is(&command, "alter")) &&
+            lex_is_any(&object, objects, ARRAY_LEN(objects)));
+}
+
+/* Adds the effects of all code that the statement just scanned can reach. */
+static void add_code(struct scan *sc, struct slice statement, struct classification *out)
+{
+    struct scan_verdict *v = &sc->v;
+    if (UNLIKELY(out->footprint.facts & FOOTPRINT_ODD_NAME) && sc->cat)
+        add_odd_names(sc);
+    add_triggers(sc);
+    if (v->reason == REASON_UTILITY && sc->cat && only_names_objects(statement))
+        v->effects &= EFFECT_SESSION | sc->cat->ddl_effects;
+    else if (UNLIKELY(v->calls_opaque))
+        scan_strings(sc, statement);
+    /* What the statement defines passes these effects on to its own users. */
+    if ((v->defines || v->temp_view) &&
+        ((v->effects & ~(unsigned)EFFECTS_OF_ROUTING) || (v->touches & TOUCH_SEQUENCE) ||
+         (v->facts & (FACT_LOCKS | FACT_BY_VALUE))))
+        v->defines |= DEFINES_NAMES | DEFINES_CODE;
+    /* The catalog may lack the function that made it look so. */
+    if ((v->effects & EFFECT_SESSION) && (sc->first == WORD_CALL || sc->first == WORD_DO))
+        v->defines |= DEFINES_NAMES;
+    if (sc->cat && !(v->bits & CLASS_TX))
+        v->effects |= sc->cat->hidden_effects;
+    if ((v->effects & EFFECT_OPAQUE) && sc->cat && (sc->cat->facts & CATALOG_FACT_FOLDS))
+        v->effects |= EFFECT_FOLDS;
+    /* A function that read_functions makes a read writes nothing. */
+    if (!v->bits)
+        v->effects &= ~(unsigned)(EFFECTS_OF_DDL | EFFECT_OPAQUE);
+    classify_add_effects(out, v->effects & ~(unsigned)EFFECT_PRIMARY);
 }
 
 /* What the statement just scanned adds to the whole. */
@@ -236,18 +270,10 @@ static void merge(struct classification *out, const struct scan *sc)
     out->bits |= bits;
     out->facts |= sc->v.facts & FACTS_OF_READS;
     out->defines |= sc->v.defines;
-    if (sc->v.loud && sc->first == WORD_CALL)
-        out->defines |= DEFINES_NAMES;
-    else if (sc->v.loud && sc->v.defines)
-        out->defines |= DEFINES_CODE;
-    else if (sc->v.loud && sc->v.temp_view)
-        out->defines |= DEFINES_NAMES | DEFINES_CODE;
     if (out->reason == REASON_NONE) {
         out->reason = sc->v.reason;
         out->token = sc->v.token;
     }
-    if (sc->v.loud || (sc->cat && (sc->cat->facts & CATALOG_FACT_ALL)))
-        touch_any(out);
     out->touches |= sc->v.touches & TOUCH_CUSTOM;
     /* A read calls nothing and creates nothing of the session's: what looked like it was an alias or a column. Without
      * a catalog nobody knows what is called, and settings may call a read whatever they like. */
@@ -297,6 +323,7 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
 {
     BUG_ON(!out);
     memset(out, 0, sizeof(*out));
+    footprint_of(sql, opts ? opts->tables : NULL, opts && opts->backslash, &out->footprint);
     struct scan sc;
     scan_init(&sc, sql, cat, opts);
     for (;;) {
@@ -304,13 +331,13 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
             scan_advance(&sc);
         if (sc.cur->lex.kind == LEX_END || sc.cur->lex.kind == LEX_ERROR)
             break;
+        const char *begin = sc.cur->lex.text.p;
         scan_start_statement(&sc);
         statement(&sc, out);
         BUG_ON(!scan_at_end(&sc));
-        add_triggers(&sc);
+        add_code(&sc, (struct slice){begin, (size_t)(sc.cur->lex.text.p - begin)}, out);
         merge(out, &sc);
     }
-    footprint_of(sql, opts ? opts->tables : NULL, opts && opts->backslash, &out->footprint);
     out->hint = sc.lx.hint;
     struct slice nothing = {NULL, 0};
     out->empty = out->n_statements == 0 && sc.cur->lex.kind == LEX_END;
@@ -324,6 +351,8 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
         not_a_read(out, REASON_NO_CATALOG, nothing);
     if (cat && (cat->facts & CATALOG_FACT_UNSAFE) && !out->empty && out->bits == CLASS_READ)
         not_a_read(out, REASON_HIDDEN, nothing);
+    if ((out->footprint.facts & FOOTPRINT_SEQUENCE) && out->reason == REASON_NONE)
+        not_a_read(out, REASON_PRIMARY_RELATION, nothing);
     out->each = out->bits;
     if (out->n_statements > 1) {
         out->facts &= ~(unsigned)FACT_DISCARDS_ALL;
@@ -332,16 +361,4 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
     }
     if (out->bits != CLASS_READ)
         out->bits &= ~(unsigned)CLASS_READ;
-}
-
-void classify_parameter(const struct catalog *cat, uint32_t type, struct classification *k)
-{
-    BUG_ON(!k);
-    const unsigned bits = cat ? catalog_type(cat, type) : 0;
-    if (bits & CATALOG_BIT_SPEAKS)
-        touch_any(k);
-    if ((bits & CATALOG_BIT_PRIMARY) && k->bits == CLASS_READ) {
-        k->bits = k->each = k->first = CLASS_UNKNOWN;
-        k->reason = REASON_HIDDEN;
-    }
 }

@@ -195,6 +195,10 @@ struct classification {
 void classify_sql(struct slice sql, const struct catalog *cat, const struct classify_opts *opts,
                   struct classification *out);
 
+/* Adds to *k what it means to reach code with these effects (enum effect). The caller decides
+ * whether the text is still a read. */
+void classify_add_effects(struct classification *k, unsigned effects);
+
 /* Adds what a parameter of the type with this OID means to *k, the result of classify_sql with the same catalog: a Parse message
  * can name a type that its text does not. cat may be NULL. */
 void classify_parameter(const struct catalog *cat, uint32_t type, struct classification *k);

@@ -1,132 +1,88 @@
-/* What a DO leaves in the session, as far as its text can tell: the words that catalog_names.c looks for in the bodies of
- * functions, and whatever the catalog knows of the names in it. One-sided: a word too many costs a small query. */
+/* The code that a statement carries with it: the body of a DO, and strings that it gives to dynamic
+ * SQL. It is scanned as the body of a function is, and its names are looked up in the catalog. */
 #include <string.h>
 
-#include "catalog_names.h"
 #include "classify_scan.h"
+#include "code_strings.h"
 
-/* Anywhere: what they begin may stay, or is not to be seen here (EXECUTE). */
-static const char *const loud_words[] = {
-    "create", "deallocate", "discard", "do",   "drop",    "execute",    "hold",      "listen",
-    "load",   "prepare",    "reset",   "temp", "setseed", "set_config", "temporary", "unlisten",
-};
-/* The same by how they begin. */
-static const char *const loud_prefixes[] = {"dblink", "pg_advisory_", "pg_temp",
-                                            "pg_try_advisory_"};
-
-static bool is_loud_word(struct slice name)
+static void on_name(void *arg, struct slice name, unsigned roles)
 {
-    for (size_t i = 0; i < sizeof(loud_words) / sizeof(*loud_words); i++)
-        if (slice_eq(name, loud_words[i]))
-            return true;
-    for (size_t i = 0; i < sizeof(loud_prefixes) / sizeof(*loud_prefixes); i++)
-        if (slice_starts(name, loud_prefixes[i]))
-            return true;
-    return false;
+    struct scan *sc = arg;
+    const uint64_t bits = sc->cat ? catalog_lookup(sc->cat, name) : 0;
+    const bool known = bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE);
+    sc->v.effects |= catalog_if_named(bits) |
+                     (roles & MENTION_CALL ? catalog_if_called(bits) : 0U) |
+                     (roles & MENTION_TARGET ? catalog_if_written(bits) : 0U);
+    if ((roles & MENTION_CALL) && !known && word_find(name).id == WORD_NONE)
+        sc->v.effects |= EFFECT_SESSION;
 }
 
-/* SET is a command where a statement may begin; elsewhere it belongs to an UPDATE. */
-static bool begins_statement(const struct lex_token *prev)
+static void on_operator(void *arg, struct slice run)
 {
-    static const char *const words[] = {"begin", "then", "else", "loop"};
-    if (prev->kind == LEX_END || prev->kind == LEX_SEMI || prev->kind == LEX_OP)
-        return true;
-    return prev->kind == LEX_IDENT && lex_is_any(prev, words, ARRAY_LEN(words));
+    struct scan *sc = arg;
+    sc->v.effects |= sc->cat ? catalog_operator(sc->cat, run) : 0U;
 }
 
-/* t, behind prev, in a body of PL/pgSQL; next follows. into: it is the name of a table that columns may follow. */
-static bool is_loud(struct scan *sc, const struct lex_token *prev, const struct lex_token *t,
-                    const struct lex_token *next, bool into)
+static void on_setting(void *arg, struct slice name, enum setting_use use)
 {
-    char buf[LEX_NAME_MAX + 1];
-    struct slice name;
-    if (!lex_name(t, buf, &name))
-        return true;
-    const unsigned bits = catalog_lookup(sc->cat, name);
-    if ((bits & (CATALOG_BIT_LOUD | CATALOG_BIT_SPEAKS | CATALOG_BIT_PINS)) || is_loud_word(name) ||
-        (lex_is(t, "set") && begins_statement(prev)))
-        return true;
-    if (bits & (CATALOG_BIT_UNSAFE | CATALOG_BIT_PRIMARY))
-        sc->v.facts |= catalog_names_nodal(name) ? FACT_NODAL : 0U;
-    if (slice_eq(name, "currval") || slice_eq(name, "lastval"))
-        scan_touch(sc, TOUCH_SEQUENCE);
-    if ((bits & (CATALOG_BIT_ASKS | CATALOG_BIT_WRITE_ASKS)) || slice_eq(name, "current_setting"))
-        scan_touch(sc, TOUCH_CUSTOM);
-    return lex_is_punct(next, '(') && !into && !(bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE)) &&
-           word_find(name).id == WORD_NONE; /* a function that is not in the catalog yet */
+    struct scan *sc = arg;
+    for (unsigned i = 0; i < sc->v.n_settings; i++)
+        if (sc->v.settings[i].n == name.n && memcmp(sc->v.settings[i].p, name.p, name.n) == 0)
+            return;
+    if (sc->v.n_settings < CLASSIFY_SETTINGS_MAX)
+        scan_setting(sc, name);
+    else if (use == SETTING_SET && sc->first != WORD_DO)
+        sc->v.effects |= EFFECT_UNNAMED_SETTING;
 }
 
-/* The text between the dollar quotes. */
-static struct slice inner(struct slice quoted)
+/* Returns the text between the quotes, or nothing if the server has to decode it. */
+static struct slice body_of(const struct lex_token *t)
 {
-    const char *tag_end = memchr(quoted.p + 1, '$', quoted.n - 1);
-    const size_t tag = (size_t)(tag_end - quoted.p) + 1;
-    return (struct slice){quoted.p + tag, quoted.n - 2 * tag};
-}
-
-bool scan_body_is_quiet(struct scan *sc)
-{
-    const struct lex_token *body = &sc->next->lex;
-    struct lexer lx = sc->lx;
-    struct lex_token prev = {0}, t = lex_next(&lx), next;
-    bool into = false;
-    if (!sc->cat || body->kind != LEX_DOLLAR || (t.kind != LEX_END && t.kind != LEX_SEMI))
-        return false; /* written otherwise, or in another language */
-    lex_init(&lx, inner(body->text), sc->lx.backslash);
-    for (t = lex_next(&lx); t.kind != LEX_END; prev = t, t = next) {
-        next = lex_next(&lx);
-        if (t.kind == LEX_ERROR || scan_is_loud_operator(sc, &t))
-            return false;
-        into = (prev.kind == LEX_IDENT && lex_is(&prev, "into")) ||
-               (into && (lex_is_punct(&t, '.') || lex_is_punct(&prev, '.')));
-        if (t.kind >= LEX_IDENT && t.kind <= LEX_UIDENT && is_loud(sc, &prev, &t, &next, into))
-            return false;
+    const struct slice s = t->text;
+    if (t->kind == LEX_DOLLAR) {
+        const size_t tag = (size_t)((const char *)memchr(s.p + 1, '$', s.n - 1) - s.p) + 1;
+        return (struct slice){s.p + tag, s.n - 2 * tag};
     }
-    return true;
+    if (t->kind == LEX_STRING && !memchr(s.p + 1, '\'', s.n - 2) && !memchr(s.p, '\\', s.n))
+        return (struct slice){s.p + 1, s.n - 2};
+    return (struct slice){NULL, 0};
 }
 
-static bool is_definition(const struct lex_token *t)
+void scan_do_block(struct scan *sc)
 {
-    static const char *const words[] = {"alter", "create", "execute"};
-    return lex_is_any(t, words, ARRAY_LEN(words));
-}
-
-/* Notes what a name in a body leaves in the session that a rollback does not undo. */
-static void note_lasting(struct scan *sc, const struct lex_token *t)
-{
-    char buf[LEX_NAME_MAX + 1];
-    struct slice name;
-    if ((t->kind != LEX_IDENT && t->kind != LEX_QIDENT) || !lex_name(t, buf, &name))
-        return;
-    const unsigned bits = sc->cat ? catalog_lookup(sc->cat, name) : 0;
-    if (sc->cat ? (bits & CATALOG_BIT_PINS) != 0 : catalog_names_pins(name))
-        scan_touch(sc, TOUCH_FUNCTION);
-    if ((bits & CATALOG_BIT_LOCKS) || slice_starts(name, "pg_advisory_lock") ||
-        slice_starts(name, "pg_try_advisory_lock"))
-        sc->v.facts |= FACT_LOCKS;
-}
-
-/* What a body that is not quiet may define, and the custom settings that it names in calls: PostgreSQL does not list them. */
-void scan_body(struct scan *sc)
-{
-    const struct lex_token *body = &sc->next->lex;
-    struct lexer lx;
-    struct lex_token t, paren, arg;
-    if (body->kind != LEX_DOLLAR) {
-        sc->v.defines |= DEFINES_CODE;
-        return;
+    const struct code_sink sink = {on_name, on_operator, on_setting, sc};
+    struct lexer ahead = sc->lx;
+    struct lex_token code = {0};
+    bool plpgsql = true;
+    for (struct lex_token t = sc->next->lex; t.kind > LEX_ERROR && t.kind != LEX_SEMI;
+         t = lex_next(&ahead)) {
+        if (lex_is(&t, "language")) {
+            t = lex_next(&ahead);
+            plpgsql = lex_is(&t, "plpgsql") || slice_eq(t.text, "'plpgsql'");
+        } else {
+            code = t;
+        }
     }
-    lex_init(&lx, inner(body->text), sc->lx.backslash);
-    for (t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR; t = lex_next(&lx)) {
-        if (is_definition(&t))
-            sc->v.defines |= DEFINES_CODE;
-        note_lasting(sc, &t);
-        if (!lex_is(&t, "set_config") && !lex_is(&t, "current_setting"))
-            continue;
-        paren = lex_next(&lx);
-        arg = lex_next(&lx);
-        if (lex_is_punct(&paren, '(') && arg.kind == LEX_STRING &&
-            memchr(arg.text.p, '.', arg.text.n))
-            scan_setting(sc, (struct slice){arg.text.p + 1, arg.text.n - 2});
-    }
+    const struct slice body = body_of(&code);
+    struct code_summary own = {.effects = EFFECTS_OF_OPAQUE, .facts = MENTIONS_UNREADABLE};
+    if (plpgsql && body.p)
+        own = code_scan(body, MENTIONS_PLPGSQL, sc->lx.backslash, &sink);
+    else
+        own.effects |= code_search_text(code.text, &sink).effects;
+    /* The session finds the names of settings in a client's own text (setting_names.h). */
+    own.effects &= ~(unsigned)EFFECT_UNNAMED_SETTING;
+    sc->v.effects |= own.effects | (sc->cat ? 0U : EFFECT_SESSION);
+    /* A DO is rare, and mostly part of a migration. */
+    if (own.effects & EFFECT_OPAQUE)
+        sc->v.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
+    if (sc->cat && (own.facts & MENTIONS_OPAQUE))
+        sc->v.effects |= sc->cat->ddl_effects;
+}
+
+void scan_strings(struct scan *sc, struct slice statement)
+{
+    const struct code_sink sink = {on_name, on_operator, on_setting, sc};
+    const unsigned found = code_search_strings(statement, sc->lx.backslash, &sink).effects;
+    sc->v.effects |= found;
+    sc->v.facts |= FACT_BY_VALUE;
 }

@@ -56,7 +56,7 @@ static struct slice schema_written(const struct scan *sc)
 }
 
 /* Bits of the functions of cur's name that take so many arguments, in a schema or (empty) in any; 0: there are none. */
-static unsigned find(const struct scan *sc, struct slice schema, int n)
+static uint64_t find(const struct scan *sc, struct slice schema, int n)
 {
     char key[CALL_KEY_MAX];
     struct strbuf b;
@@ -65,17 +65,17 @@ static unsigned find(const struct scan *sc, struct slice schema, int n)
     strbuf_adds(&b, schema.n ? "." : "");
     strbuf_add(&b, sc->cur->name.p, sc->cur->name.n);
     strbuf_addf(&b, "(%d)", n);
-    return b.n > LEX_NAME_MAX ? (unsigned)CATALOG_BIT_UNSAFE /* the catalog has no such keys */
+    return b.n > LEX_NAME_MAX ? sc->cur->bits /* the catalog has no such keys */
                               : catalog_lookup(sc->cat, (struct slice){key, b.n});
 }
 
 /* The same in the schemas of the session's search_path. 0 also if not all of them are known. */
-static unsigned find_in_path(const struct scan *sc, int n)
+static uint64_t find_in_path(const struct scan *sc, int n)
 {
     struct lexer lx;
     struct slice schema;
     char name[LEX_NAME_MAX + 1];
-    unsigned bits = find(sc, slice_of("pg_catalog"), n);
+    uint64_t bits = find(sc, slice_of("pg_catalog"), n);
     lex_init(&lx, sc->path, false);
     for (;;) {
         struct lex_token t = lex_next_raw(&lx); /* a comment would be a part of the name */
@@ -92,14 +92,14 @@ static unsigned find_in_path(const struct scan *sc, int n)
     }
 }
 
-unsigned scan_call_bits(struct scan *sc, unsigned bits)
+uint64_t scan_call_bits(struct scan *sc, uint64_t bits)
 {
-    const unsigned both = CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE;
-    if ((bits & both) != both || sc->override)
+    const uint64_t both = CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE;
+    if ((bits & both) != both || (sc->override && catalog_lookup(sc->override, sc->cur->name)))
         return bits;
     const struct slice any = {NULL, 0};
     const int n = count_arguments(sc);
-    unsigned found = 0;
+    uint64_t found = 0;
     if (n < 0)
         return bits;
     if (sc->prev_byte == '.' && sc->prev_kind == LEX_PUNCT) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "catalog_names.h"
 #include "classify_scan.h"
 #include "sqllex.h"
 
@@ -70,7 +71,7 @@ static bool shape_string(struct shaping *s)
     if (close - open < SCAN_SETTING_MAX &&
         scan_names_sync_commit((struct slice){open, (size_t)(close - open)}))
         return false;
-    if (scan_is_time_literal((struct slice){open, (size_t)(close + 1 - open)}))
+    if (catalog_names_time_literal((struct slice){open, (size_t)(close + 1 - open)}))
         return false;
     *s->to++ = '\'';
     s->p = close + 1;

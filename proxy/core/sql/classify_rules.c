@@ -25,12 +25,6 @@ bool scan_names_sync_commit(struct slice s)
     return false;
 }
 
-bool scan_is_time_literal(struct slice s)
-{
-    return slice_ieq(s, "'now'") || slice_ieq(s, "'today'") || slice_ieq(s, "'tomorrow'") ||
-           slice_ieq(s, "'yesterday'");
-}
-
 enum classify_commit classify_commit_value(struct slice value)
 {
     static const char *const low[] = {"local", "remote_write", "off", "false", "no", "0"};
@@ -194,7 +188,7 @@ static bool look_at_call(struct scan *sc)
     } else if (slice_starts(t->name, "dblink_connect") ||
                name_is(t, "pg_replication_origin_session_setup")) {
         scan_touch(sc, TOUCH_FUNCTION);
-    } else if ((t->bits & CATALOG_BIT_PINS) || (!sc->cat && catalog_names_pins(t->name))) {
+    } else if (!sc->cat && t->name.n && (catalog_names_call(t->name) & EFFECT_PINS)) {
         scan_touch(sc, TOUCH_FUNCTION);
         return false; /* it may do more besides */
     } else {
@@ -221,15 +215,19 @@ static void look_at_temp(struct scan *sc)
 /* What comes with a name, a policy or a trigger say, wherever the name stands. */
 static void look_at_relation(struct scan *sc)
 {
-    if (sc->cur->bits & CATALOG_BIT_SPEAKS)
-        sc->v.loud = true;
-    if (sc->cur->bits & CATALOG_BIT_LOCKS)
-        sc->v.facts |= FACT_LOCKS;
-    if (sc->cur->bits & CATALOG_BIT_ASKS)
-        scan_touch(sc, TOUCH_CUSTOM);
-    sc->v.if_written |= sc->cur->bits & (CATALOG_BIT_WRITE_SPEAKS | CATALOG_BIT_WRITE_ASKS);
-    if (sc->cur->name.n == 0) /* it cannot be looked up */
-        sc->v.if_written |= CATALOG_BIT_WRITE_SPEAKS;
+    const struct scan_token *t = sc->cur;
+    unsigned effects = catalog_if_named(t->bits);
+    /* Many tables have a column of that name. */
+    if (effects == EFFECT_TIME && name_is(t, "age") && !scan_is_byte(sc->next, '('))
+        effects = 0;
+    sc->v.effects |= t->lex.kind == LEX_UIDENT ? EFFECTS_OF_OPAQUE : effects;
+    sc->v.if_written |= catalog_if_written(t->bits);
+}
+
+static void add_call_effects(struct scan *sc, uint64_t bits)
+{
+    sc->v.effects |= catalog_if_called(bits);
+    sc->v.calls_opaque |= (catalog_if_called(bits) & EFFECT_OPAQUE) != 0;
 }
 
 /* pg_prepared_statements, and the function behind it; and CREATE TABLE ... AS EXECUTE. */
@@ -345,15 +343,16 @@ static bool is_grammar(const struct scan *sc)
     }
 }
 
-static void check_call(struct scan *sc, unsigned bits, bool known)
+static void check_call(struct scan *sc, uint64_t bits, bool known)
 {
     const struct scan_token *t = sc->cur;
     if (is_no_call(sc))
         return;
     if (UNLIKELY((bits & CATALOG_BIT_UNSAFE) && (bits & CATALOG_BIT_SAFE)))
         bits = scan_call_bits(sc, bits);
-    if ((bits & CATALOG_BIT_LOUD) || (!sc->cat && !known))
-        sc->v.loud = true;
+    add_call_effects(sc, bits);
+    if (!sc->cat && !known)
+        sc->v.effects |= EFFECT_SESSION;
     if (bits & CATALOG_BIT_UNSAFE) {
         if (known && asks_portable_setting(sc))
             return;
@@ -369,7 +368,7 @@ static void check_call(struct scan *sc, unsigned bits, bool known)
         return;
     if ((sc->prev_kind == LEX_PUNCT && sc->prev_byte == ',') && is_with_member(sc))
         return;
-    sc->v.loud = true;
+    sc->v.effects |= EFFECT_SESSION;
     scan_deny(sc, CLASS_UNKNOWN, REASON_UNKNOWN_FUNCTION, t->lex.text);
 }
 
@@ -424,10 +423,8 @@ void scan_rule_name(struct scan *sc)
 {
     const struct scan_token *t = sc->cur;
     const bool call = scan_is_byte(sc->next, '(');
-    /* Many tables have a column of that name. */
-    if ((t->bits & CATALOG_BIT_TIME) && (call || !name_is(t, "age")))
-        sc->v.facts |= FACT_TELLS_TIME;
     if (t->word.flags & WORD_RESERVED) { /* names nothing */
+        sc->v.effects |= catalog_if_named(t->bits) & EFFECT_TIME;
         if (t->word.id != WORD_OTHER)
             check_word(sc);
         return;
@@ -447,17 +444,12 @@ void scan_rule_name(struct scan *sc)
     check_word(sc);
 }
 
-bool scan_is_loud_operator(const struct scan *sc, const struct lex_token *t)
-{
-    return t->kind == LEX_OP && sc->cat && (sc->cat->facts & CATALOG_FACT_OPERATORS) &&
-           catalog_operator_is_volatile(sc->cat, t->text);
-}
-
 void scan_rule_operator(struct scan *sc)
 {
     const struct slice run = sc->cur->lex.text;
-    sc->v.loud |= scan_is_loud_operator(sc, &sc->cur->lex);
-    if (catalog_operator_is_volatile(sc->cat, run))
+    const unsigned effects = catalog_operator(sc->cat, run);
+    sc->v.effects |= effects;
+    if (effects & EFFECT_PRIMARY)
         scan_deny(sc, CLASS_UNKNOWN, REASON_OPERATOR, run);
 }
 
@@ -487,12 +479,11 @@ static void check_command_call(struct scan *sc)
     const struct scan_token *t = sc->cur;
     if (is_no_call(sc) || sc->table_name)
         return;
-    if (t->bits & CATALOG_BIT_LOUD)
-        sc->v.loud = true;
+    add_call_effects(sc, t->bits);
     const bool known = t->bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE);
     if (!known && t->word.id == WORD_NONE && (is_dml(sc->first) || sc->first == WORD_CALL) &&
         !(sc->prev_word == WORD_ON && lex_is(&t->lex, "conflict")))
-        sc->v.loud = true;
+        sc->v.effects |= EFFECT_SESSION;
 }
 
 void scan_command_token(struct scan *sc)
@@ -512,7 +503,8 @@ void scan_command_token(struct scan *sc)
         look_at_names(sc);
         count_body(sc);
     }
-    sc->v.loud |= scan_is_loud_operator(sc, &t->lex);
+    if (t->lex.kind == LEX_OP && sc->cat)
+        sc->v.effects |= catalog_operator(sc->cat, t->lex.text);
     /* Long strings are data; the bodies of DO and of functions are mostly dollar-quoted. */
     bool look = t->lex.kind == LEX_DOLLAR || t->lex.text.n < SCAN_SETTING_MAX;
     if (look && scan_names_sync_commit(t->lex.text))

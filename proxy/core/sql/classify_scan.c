@@ -11,11 +11,11 @@ static void look_up_slowly(const struct scan *sc, struct scan_token *t)
 {
     t->bits = sc->cat ? catalog_lookup(sc->cat, t->name) : CATALOG_BIT_SAFE;
     if (sc->override) { /* of the settings: where it may run; what it does to the session stays */
-        const unsigned session = CATALOG_BIT_SPEAKS | CATALOG_BIT_LOUD | CATALOG_BIT_ASKS |
-                                 CATALOG_BIT_PINS | CATALOG_BIT_WRITE_SPEAKS |
-                                 CATALOG_BIT_WRITE_ASKS;
-        const unsigned bits = catalog_lookup(sc->override, t->name);
-        t->bits = bits ? bits | (t->bits & session) : t->bits;
+        const bool guessed = catalog_if_called(t->bits) & EFFECT_OPAQUE;
+        const unsigned node = guessed ? EFFECTS_OF_ROUTING : EFFECT_PRIMARY | EFFECT_NODAL;
+        const uint64_t where = CATALOG_BIT_SAFE | CATALOG_NAMED(node) | CATALOG_CALLED(node);
+        const uint64_t bits = catalog_lookup(sc->override, t->name);
+        t->bits = bits ? bits | (t->bits & ~where) : t->bits;
     }
     if (!sc->cat)
         t->word = word_find(t->name);
@@ -334,7 +334,7 @@ static ALWAYS_INLINE void query_token(struct scan *sc)
         if (sc->cat && (sc->cat->operators_n || sc->cat->any_operator))
             scan_rule_operator(sc);
     } else if (kind == LEX_STRING) {
-        sc->v.facts |= scan_is_time_literal(t->lex.text) ? FACT_TELLS_TIME : 0U;
+        sc->v.facts |= catalog_names_time_literal(t->lex.text) ? FACT_TELLS_TIME : 0U;
     } else if (UNLIKELY(kind == LEX_SEMI)) { /* not at the end: within parentheses */
         scan_deny(sc, CLASS_UNKNOWN, REASON_SYNTAX, t->lex.text);
     }

@@ -13,7 +13,7 @@ struct scan_token {
     char byte;         /* its first; 0 at the end */
     bool plain;        /* an identifier that nothing is known of */
     struct word word;  /* of a bare identifier that is not behind a dot; else WORD_NONE */
-    unsigned bits;     /* of an identifier: what the catalog says */
+    uint64_t bits;     /* of an identifier: what the catalog says */
     struct slice name; /* of an identifier, folded; n is 0 if unknown or no identifier */
     uint64_t words[LEX_NAME_WORDS]; /* the name, padded with NUL to whole words */
 };
@@ -30,8 +30,11 @@ struct scan_verdict {
     struct slice prepared; /* the name in PREPARE, EXECUTE, DEALLOCATE */
     enum classify_commit commit;
     uint8_t defines; /* enum classify_defines */
-    bool loud;       /* calls something that may change the session */
-    /* CATALOG_BIT_WRITE_SPEAKS and CATALOG_BIT_WRITE_ASKS of its names; they count unless it is a read. */
+    /* These are the effects of the code that the statement reaches (enum effect). */
+    unsigned effects;
+    /* A call among them runs SQL that cannot be read, which may come from the statement's strings. */
+    bool calls_opaque;
+    /* These effects are added if it writes. */
     unsigned if_written;
     /* CREATE TEMP VIEW: statements can reach other relations by a name that the catalog lacks. */
     bool temp_view;
@@ -111,10 +114,11 @@ void scan_transaction(struct scan *sc, bool well_formed, unsigned bits, struct s
 void scan_rule_name(struct scan *sc);
 void scan_rule_operator(struct scan *sc);
 /* cur is called, and bits are those of its name: the bits of the functions that this call can mean. classify_calls.c */
-unsigned scan_call_bits(struct scan *sc, unsigned bits);
-/* cur is DO. False: its body may leave something in the session. What is known of it exactly is noted. classify_body.c */
-bool scan_body_is_quiet(struct scan *sc) MUST_CHECK;
-void scan_body(struct scan *sc);
+uint64_t scan_call_bits(struct scan *sc, uint64_t bits);
+/* cur is DO. Adds the effects of its body. classify_body.c */
+void scan_do_block(struct scan *sc);
+/* Adds the effects that the strings of the statement would have as SQL. */
+void scan_strings(struct scan *sc, struct slice statement);
 /* Whether the open parenthesis of the present depth has that bit in one of the masks above. */
 bool scan_depth_bit(const struct scan *sc, uint64_t mask);
 
@@ -124,13 +128,9 @@ void scan_deny(struct scan *sc, unsigned bits, enum classify_reason reason, stru
 bool scan_names_sync_commit(struct slice s);
 /* cur does, in SET: what is it set to? */
 void scan_sync_commit(struct scan *sc);
-/* True for a string, with its quotes, that date and time types compute from the start of the transaction. */
-bool scan_is_time_literal(struct slice s);
 void scan_touch(struct scan *sc, unsigned touches);
 /* Notes that the statement asks for this setting, which a module may define. name is a part of the text. */
 void scan_module(struct scan *sc, struct slice name);
-/* Whether the token is an operator that may change the session. */
-bool scan_is_loud_operator(const struct scan *sc, const struct lex_token *t);
 /* A setting that it may change; an empty or an odd name: any of them. */
 void scan_setting(struct scan *sc, struct slice name);
 

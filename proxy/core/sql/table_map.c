@@ -104,28 +104,42 @@ struct lookup {
     struct footprint *out;
 };
 
-static void on_name(void *arg, uint64_t key, enum mention how)
+/* Returns false if the map lacks the name. */
+static bool add_name(struct footprint *f, const struct table_map *m, uint64_t key, bool is_target)
+{
+    const uint64_t hash = spread_bits(key);
+    if (!m || !filter_has(m->known, hash))
+        return false;
+    if (filter_has(m->overflowed, hash))
+        footprint_add_all(f);
+    slotset_add(&f->reads, slot_of_key(key));
+    add_entries(m, first_entry(hash, EFFECT_OF_USE_READS), &f->reads);
+    add_entries(m, first_entry(hash, EFFECT_OF_USE_WRITES), &f->writes);
+    if (is_target) {
+        slotset_add(&f->writes, slot_of_key(key));
+        add_entries(m, first_entry(hash, EFFECT_OF_TARGET), &f->writes);
+    }
+    return true;
+}
+
+static void on_mention(void *arg, const struct mention *name)
 {
     const struct table_map *m = ((struct lookup *)arg)->map;
     struct footprint *f = ((struct lookup *)arg)->out;
-    const uint64_t hash = spread_bits(key);
-    if (!m || !filter_has(m->known, hash)) {
-        f->facts |= how == MENTION_TARGET ? FOOTPRINT_NEW_TARGET : 0U;
-    } else if (filter_has(m->overflowed, hash)) {
-        footprint_add_all(f);
-    } else if (how == MENTION_TARGET) {
-        slotset_add(&f->writes, slot_of_key(key));
-        add_entries(m, first_entry(hash, EFFECT_OF_TARGET), &f->writes);
-    } else {
-        slotset_add(&f->reads, slot_of_key(key));
-        add_entries(m, first_entry(hash, EFFECT_OF_USE_READS), &f->reads);
-        add_entries(m, first_entry(hash, EFFECT_OF_USE_WRITES), &f->writes);
+    if (name->roles & MENTION_CALL)
+        (void)add_name(f, m, mentions_call_key(name->key), false);
+    if (add_name(f, m, name->key, name->roles & MENTION_TARGET))
+        return;
+    f->facts |= name->roles & MENTION_TARGET ? FOOTPRINT_NEW_TARGET : 0U;
+    if ((name->roles & (MENTION_SOURCE | MENTION_WITH_QUERY)) == MENTION_SOURCE) {
+        f->facts |= m && memmem(name->name.p, name->name.n, "_seq", 4) ? FOOTPRINT_SEQUENCE : 0U;
+        slotset_add(&f->reads, SLOT_ANY_WRITE);
     }
 }
 
 void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key)
 {
-    on_name(&(struct lookup){m, f}, key, MENTION_USE);
+    (void)add_name(f, m, key, false);
 }
 
 void footprint_add_all(struct footprint *f)
@@ -141,9 +155,11 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
     BUG_ON(m && m->id == 0);
     struct lookup lookup = {m, out};
     *out = (struct footprint){.facts = FOOTPRINT_KNOWN};
-    const unsigned facts =
-        mentions_scan(sql, MENTIONS_SQL, backslash, (struct mentions_sink){on_name, &lookup});
-    if (!(facts & MENTIONS_SEES_DATA))
+    const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
+                                         (struct mentions_sink){on_mention, &lookup});
+    out->facts |= facts & MENTIONS_ODD_NAME ? FOOTPRINT_ODD_NAME : 0U;
+    /* A cast to a domain can read tables. */
+    if (!(facts & MENTIONS_SEES_DATA) && slotset_empty(&out->reads))
         return;
     out->facts |= FOOTPRINT_SEES_DATA | (facts & MENTIONS_MAINTENANCE ? FOOTPRINT_MAINTENANCE : 0U);
     if (facts & MENTIONS_SHARED)

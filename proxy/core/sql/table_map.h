@@ -1,5 +1,5 @@
 /* Which tables stand behind the names of a database: a view reads its base tables, a DELETE cascades, a trigger writes. Pure;
- * immutable once it is built (pool/table_map_build.h), so any thread may use it.
+ * immutable once it is built (graph/graph.h), so any thread may use it.
  *
  * The map has a fixed size. Names are kept as hashes, and a name whose entries do not fit stands for every table. Each such loss
  * of precision adds slots and never takes one away. */
@@ -53,6 +53,14 @@ enum footprint_fact {
     FOOTPRINT_SEES_DATA = 8,
     /* The statement reads the system catalogs, itself or through a view or function. */
     FOOTPRINT_CATALOGS = 16,
+    /* It reaches code that cannot be read, so its commit may not wait for the disk. */
+    FOOTPRINT_OPAQUE_CODE = 32,
+    /* As MENTIONS_ODD_NAME. */
+    FOOTPRINT_ODD_NAME = 64,
+    /* It reads a relation that the map lacks, and that is named as a serial column's sequence. */
+    FOOTPRINT_SEQUENCE = 128,
+    /* It reaches code that may lock a table against its readers. */
+    FOOTPRINT_EXCLUDES_READERS = 256,
 };
 
 /* The tables that a text may read and write. */
@@ -71,8 +79,5 @@ void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t
 void footprint_add_all(struct footprint *f);
 /* Adds `more` to f. */
 void footprint_merge(struct footprint *f, const struct footprint *more);
-
-/* The query for the map, for any role and PostgreSQL 13 and later. Its rows are those of pool/table_map_build.h. */
-extern const char table_map_sql[];
 
 #endif

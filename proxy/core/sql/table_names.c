@@ -4,27 +4,10 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "sqllex.h"
+#include "mentions.h"
 
 /* Database, schema and relation, each quoted and followed by a dot or NUL. */
 enum { QUALIFIED_MAX = 3 * (LEX_NAME_MAX + 3) };
-
-static bool is_name(const struct lex_token *t)
-{
-    return t->kind == LEX_IDENT || t->kind == LEX_QIDENT;
-}
-
-static bool is_word(const struct lex_token *t, const char *word)
-{
-    return t->kind == LEX_IDENT && t->text.n == strlen(word) && lex_is(t, word);
-}
-
-/* A comma behind such a word does not separate relations. */
-static bool ends_from(const struct lex_token *t)
-{
-    return is_word(t, "select") || is_word(t, "group") || is_word(t, "order") ||
-           is_word(t, "window") || is_word(t, "with") || is_word(t, "values");
-}
 
 static void append(struct table_names *names, const struct strbuf *name)
 {
@@ -39,56 +22,28 @@ static void append(struct table_names *names, const struct strbuf *name)
     names->len = (uint16_t)(names->len + name->n + 1);
 }
 
-/* *t is the first part of a name, and becomes the token behind it. */
-static void add_name(struct table_names *names, struct lexer *lx, struct lex_token *t)
+static void on_mention(void *arg, const struct mention *m)
 {
     char buf[QUALIFIED_MAX];
     struct strbuf name;
+    struct lexer lx;
+    if (!(m->roles & MENTION_SOURCE))
+        return;
+    const char *end = m->token.text.p + m->token.text.n;
     strbuf_init(&name, buf, sizeof(buf));
-    while (is_name(t)) {
-        strbuf_add(&name, t->text.p, t->text.n);
-        lex_next_to(lx, t);
-        if (!lex_is_punct(t, '.'))
-            break;
-        strbuf_addc(&name, '.');
-        lex_next_to(lx, t);
-    }
-    if (!name.truncated && !lex_is_punct(t, '('))
-        append(names, &name);
+    lex_init(&lx, (struct slice){m->begin, (size_t)(end - m->begin)}, false);
+    for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR && !name.truncated;
+         t = lex_next(&lx))
+        strbuf_add(&name, t.text.p, t.text.n);
+    if (!name.truncated)
+        append(arg, &name);
 }
 
 void table_names_add(struct table_names *names, struct slice sql, bool backslash)
 {
     BUG_ON(names->len > sizeof(names->text));
-    /* A bit for each open parenthesis, the innermost lowest: a FROM clause is open at that depth. */
-    uint64_t in_from = 0;
-    bool expects_name = false;
-    struct lexer lx;
-    lex_init(&lx, sql, backslash);
-    struct lex_token t = lex_next(&lx), previous = {0};
-    while (t.kind != LEX_END && t.kind != LEX_ERROR) {
-        if (lex_is_punct(&t, '(') || lex_is_punct(&t, '[')) {
-            in_from <<= 1;
-        } else if (lex_is_punct(&t, ')') || lex_is_punct(&t, ']')) {
-            in_from >>= 1;
-        } else if (lex_is_punct(&t, ',')) {
-            expects_name = in_from & 1;
-        } else if (t.kind == LEX_SEMI || ends_from(&t)) {
-            in_from &= ~UINT64_C(1);
-            expects_name = false;
-        } else if (is_word(&t, "from") || is_word(&t, "join") || is_word(&t, "table")) {
-            expects_name = !is_word(&previous, "distinct");
-            in_from |= expects_name;
-        } else if (expects_name && !is_word(&t, "only") && !is_word(&t, "lateral")) {
-            expects_name = false;
-            if (is_name(&t)) {
-                add_name(names, &lx, &t);
-                continue;
-            }
-        }
-        previous = t;
-        lex_next_to(&lx, &t);
-    }
+    (void)mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
+                        (struct mentions_sink){on_mention, names});
 }
 
 /* Names go in hexadecimal, so that no quote or encoding can end the literal. LOCK needs the privilege for the whole table and refuses

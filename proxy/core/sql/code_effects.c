@@ -1,0 +1,274 @@
+#include "code_effects.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "catalog_names.h"
+#include "code_strings.h"
+#include "sqlwords.h"
+
+/* Calls nest, so only a bound on the tokens that are read ahead keeps the time linear. */
+enum { AHEAD_MAX = 256 };
+
+struct code {
+    const struct code_sink *sink;
+    struct code_summary out;
+    /* The effects of DROP and CREATE INDEX do not count beside a temporary table. */
+    unsigned unless_temporary;
+    /* The present statement creates a table that stays. */
+    bool creates_table;
+};
+
+static bool is_among(struct slice word, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (slice_ieq(word, words[i]))
+            return true;
+    return false;
+}
+
+static bool is_temporary(struct slice word)
+{
+    static const char *const words[] = {"temp", "temporary", "local", "global"};
+    return is_among(word, words, ARRAY_LEN(words));
+}
+
+unsigned code_definition(struct slice command, struct slice object)
+{
+    /* These objects run code only if their text names it. */
+    static const char *const quiet[] = {"index",  "materialized", "schema",    "table",
+                                        "unique", "unlogged",     "statistics"};
+    static const char *const shared[] = {"role", "user", "database", "system"};
+    const bool creates = slice_ieq(command, "create"), alters = slice_ieq(command, "alter");
+    const bool drops = slice_ieq(command, "drop");
+    if (!(creates || alters || drops || slice_ieq(command, "import")) || is_temporary(object))
+        return 0;
+    if (is_among(object, shared, ARRAY_LEN(shared)))
+        return EFFECT_DEFINES_NAMES | (creates ? 0U : EFFECT_DEFINES_DEFAULTS);
+    /* ALTER TABLE can give a view another name. */
+    if (drops ||
+        (is_among(object, quiet, ARRAY_LEN(quiet)) && !(alters && slice_ieq(object, "table"))))
+        return EFFECT_DEFINES_NAMES;
+    return EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
+}
+
+static bool is_setting_name(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const uint8_t c = (uint8_t)s.p[i];
+        const bool begins_part = i == 0 || s.p[i - 1] == '.';
+        if (c > 127 || !((lex_classes[c] & LEX_CLASS_IDENT) || (c == '.' && !begins_part)))
+            return false;
+    }
+    return s.n > 0 && s.n <= LEX_NAME_MAX && s.p[s.n - 1] != '.';
+}
+
+unsigned code_setting(struct slice name, enum setting_use use, const struct code_sink *sink)
+{
+    const bool named = is_setting_name(name), custom = named && memchr(name.p, '.', name.n);
+    if (custom)
+        sink->on_setting(sink->arg, name, use);
+    if (use == SETTING_ASKED)
+        return (custom ? 0U : EFFECT_PRIMARY) | (custom || !named ? EFFECT_ASKS : 0U);
+    return EFFECT_PRIMARY | EFFECT_SESSION | (slice_ieq(name, "seed") ? EFFECT_SEED : 0U) |
+           (!named || slice_ieq(name, "synchronous_commit") ? EFFECT_SYNC_COMMIT : 0U) |
+           (!named && use == SETTING_SET ? EFFECT_UNNAMED_SETTING : 0U);
+}
+
+static struct slice without_quotes(struct slice s)
+{
+    return (struct slice){s.p + 1, s.n - 2};
+}
+
+/* Returns the first argument of a call if it is a constant, else nothing. */
+static struct slice constant_argument(struct lexer ahead)
+{
+    const struct lex_token value = lex_next(&ahead);
+    struct lex_token then = lex_next(&ahead);
+    if (slice_eq(then.text, "::") && lex_next(&ahead).kind == LEX_IDENT)
+        then = lex_next(&ahead);
+    const bool alone = lex_is_punct(&then, ',') || lex_is_punct(&then, ')');
+    return value.kind == LEX_STRING && alone ? without_quotes(value.text) : slice_of(NULL);
+}
+
+static bool last_argument_is_true(struct lexer ahead)
+{
+    struct lex_token last = {0}, before = {0};
+    for (int n = 0, depth = 1; n < AHEAD_MAX; n++) {
+        const struct lex_token t = lex_next(&ahead);
+        depth += lex_is_punct(&t, '(') - lex_is_punct(&t, ')');
+        if (depth == 0)
+            return lex_is_punct(&before, ',') && slice_ieq(last.text, "true");
+        before = last;
+        last = t;
+    }
+    return false;
+}
+
+/* SET [LOCAL | SESSION] name, and SHOW name */
+static unsigned setting_command(const struct code *c, const struct mention *m, enum setting_use use)
+{
+    struct lexer ahead = m->lexer;
+    struct lex_token first = m->next, t = lex_next(&ahead);
+    if ((lex_is(&first, "local") || lex_is(&first, "session")) && !lex_is_punct(&t, '.')) {
+        use = use == SETTING_SET && lex_is(&first, "local") ? SETTING_SET_LOCAL : use;
+        first = t;
+        t = lex_next(&ahead);
+    }
+    struct slice name = first.kind == LEX_QIDENT ? without_quotes(first.text) : first.text;
+    for (; lex_is_punct(&t, '.'); t = lex_next(&ahead)) {
+        t = lex_next(&ahead);
+        name.n = (size_t)(t.text.p + t.text.n - name.p);
+    }
+    const struct lex_token value = lex_next(&ahead);
+    return code_setting(name, use, c->sink) |
+           (slice_ieq(value.text, "default") ? EFFECT_RESETS : 0U);
+}
+
+static unsigned definition_command(struct code *c, const struct mention *m)
+{
+    struct lexer ahead = m->lexer;
+    struct lex_token object = m->next;
+    const unsigned effects = code_definition(m->name, object.text);
+    const unsigned always = EFFECT_PRIMARY | EFFECT_SESSION;
+    if (slice_eq(m->name, "create") && !effects) {
+        c->out.creates_temporary = true;
+        while (is_temporary(object.text))
+            object = lex_next(&ahead);
+        /* A temporary view reaches other objects under a new name. */
+        return always | (lex_is(&object, "view") ? code_definition(m->name, object.text) : 0U);
+    }
+    if (effects == EFFECT_DEFINES_NAMES &&
+        (slice_eq(m->name, "drop") || lex_is(&object, "index") || lex_is(&object, "unique"))) {
+        c->unless_temporary |= effects;
+        return always;
+    }
+    c->creates_table |= effects == EFFECT_DEFINES_NAMES;
+    return effects ? always | effects : 0U;
+}
+
+unsigned code_command(struct slice word)
+{
+    enum { SESSION = EFFECT_PRIMARY | EFFECT_SESSION };
+    static const struct {
+        const char *word;
+        unsigned effects;
+    } commands[] = {
+        {"reset", SESSION | EFFECT_RESETS},
+        {"discard", SESSION},
+        {"listen", SESSION},
+        {"unlisten", SESSION},
+        {"prepare", SESSION | EFFECT_PREPARED_NAMES},
+        {"deallocate", SESSION | EFFECT_PREPARED_NAMES},
+        {"alter", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"truncate", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"lock", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"refresh", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"cluster", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"reindex", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"notify", EFFECT_PRIMARY},
+        /* A cursor exists on one node only. */
+        {"open", EFFECT_PRIMARY},
+        {"fetch", EFFECT_PRIMARY},
+        {"move", EFFECT_PRIMARY},
+        {"close", EFFECT_PRIMARY},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+        if (slice_eq(word, commands[i].word))
+            return commands[i].effects;
+    return 0;
+}
+
+static unsigned command_effects(struct code *c, const struct mention *m)
+{
+    const bool string_follows = code_is_string(&m->next);
+    if (slice_eq(m->name, "set"))
+        return setting_command(c, m, SETTING_SET);
+    if (slice_eq(m->name, "show"))
+        return setting_command(c, m, SETTING_ASKED);
+    if (slice_eq(m->name, "load") && string_follows)
+        return EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_LOAD;
+    if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language")))
+        return EFFECTS_OF_OPAQUE;
+    return code_command(m->name) | definition_command(c, m);
+}
+
+static void on_key_word(struct code *c, const struct mention *m)
+{
+    static const char *const with_code[] = {"default", "check", "like", "generated"};
+    static const char *const matches[] = {"like", "ilike", "similar"};
+    static const char *const of_session[] = {"current_user", "current_role", "current_schema",
+                                             "session_user", "system_user",  "user"};
+    c->out.names_session |= is_among(m->name, of_session, ARRAY_LEN(of_session));
+    /* EXPLAIN can stand in front of CREATE. */
+    if ((m->roles & MENTION_COMMAND) || slice_eq(m->name, "create"))
+        c->out.effects |= command_effects(c, m);
+    if (slice_eq(m->name, "with") && lex_is(&m->next, "hold"))
+        c->out.effects |= EFFECT_PRIMARY | EFFECT_SESSION;
+    if (c->creates_table && is_among(m->name, with_code, ARRAY_LEN(with_code)))
+        c->out.effects |= EFFECT_DEFINES_CODE;
+    if (is_among(m->name, matches, ARRAY_LEN(matches)))
+        c->sink->on_operator(c->sink->arg, slice_of("!~~*"));
+}
+
+static void on_name(struct code *c, const struct mention *m)
+{
+    const bool bare = m->token.kind == LEX_IDENT && !(m->roles & MENTION_QUALIFIED);
+    const bool call = m->roles & MENTION_CALL;
+    if (bare)
+        on_key_word(c, m);
+    if (call && slice_eq(m->name, "current_setting")) {
+        c->out.effects |= code_setting(constant_argument(m->lexer), SETTING_ASKED, c->sink);
+    } else if (call && slice_eq(m->name, "set_config")) {
+        const enum setting_use use =
+            last_argument_is_true(m->lexer) ? SETTING_SET_LOCAL : SETTING_SET;
+        c->out.effects |= code_setting(constant_argument(m->lexer), use, c->sink);
+    } else if ((m->roles & MENTION_TARGET) && slice_eq(m->name, "pg_settings")) {
+        c->out.effects |= code_setting(slice_of(NULL), SETTING_SET_LOCAL, c->sink);
+    } else if (!slice_starts(m->name, "inet_server_")) {
+        /* No node has the address that the client knows. A STABLE function around it is the way to
+         * ask which node has run a read. */
+        c->out.effects |= call ? catalog_names_call(m->name) : catalog_names_use(m->name);
+    }
+    if (!bare || (m->roles & MENTION_TARGET) || !(word_find(m->name).flags & WORD_RESERVED))
+        c->sink->on_name(c->sink->arg, m->name, m->roles);
+}
+
+static void on_mention(void *arg, const struct mention *m)
+{
+    struct code *c = arg;
+    if (m->name.n > 0)
+        on_name(c, m);
+    else if (m->token.kind == LEX_OP)
+        c->sink->on_operator(c->sink->arg, m->token.text);
+    else if (m->token.kind == LEX_SEMI)
+        c->creates_table = false;
+    else if (m->token.kind == LEX_STRING && catalog_names_time_literal(m->token.text))
+        c->out.effects |= EFFECT_TIME | EFFECT_FOLDS;
+}
+
+struct code_summary code_scan(struct slice body, enum mentions_language language, bool backslash,
+                              const struct code_sink *sink)
+{
+    BUG_ON(language == MENTIONS_STATEMENTS);
+    struct code c = {.sink = sink};
+    const unsigned facts =
+        mentions_scan(body, language, backslash, (struct mentions_sink){on_mention, &c});
+    c.out.facts = facts;
+    c.out.effects |= c.out.creates_temporary ? 0U : c.unless_temporary;
+    if (facts & MENTIONS_SELECT_INTO)
+        c.out.effects |= EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_DEFINES_NAMES;
+    if (facts & MENTIONS_UNREADABLE) {
+        c.out.effects |= EFFECTS_OF_OPAQUE | code_search_text(body, sink).effects;
+    } else if ((facts & MENTIONS_EXECUTES) || (c.out.effects & EFFECT_OPAQUE)) {
+        const struct code_hints hints = code_search_strings(body, backslash, sink);
+        c.out.effects |= EFFECTS_OF_OPAQUE | hints.effects;
+        /* In SQL, EXECUTE runs a prepared statement. In PL/pgSQL, the whole command may come from
+         * an argument or a table. */
+        if ((facts & MENTIONS_EXECUTES) && language == MENTIONS_SQL)
+            c.out.effects |= EFFECT_PREPARED_NAMES;
+        else if ((facts & MENTIONS_EXECUTES) && !hints.has_command)
+            c.out.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
+    }
+    return c.out;
+}

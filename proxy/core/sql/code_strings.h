@@ -1,0 +1,31 @@
+/* The search for effects in text that the lexer cannot follow: the pieces that dynamic SQL is put
+ * together from, and code in other languages. Pure; allocates nothing.
+ *
+ * Such code has EFFECTS_OF_OPAQUE anyway. The search adds the effects that are too dear to assume:
+ * those that pin a session, and DDL. */
+#ifndef TANIST_CORE_CODE_STRINGS_H
+#define TANIST_CORE_CODE_STRINGS_H
+
+#include "code_effects.h"
+
+struct code_hints {
+    /* enum effect */
+    unsigned effects;
+    /* A string begins with an SQL command. */
+    bool has_command;
+};
+
+static inline bool code_is_string(const struct lex_token *t)
+{
+    return t->kind == LEX_STRING || t->kind == LEX_ESTRING || t->kind == LEX_USTRING ||
+           t->kind == LEX_DOLLAR;
+}
+
+/* Searches the words of any text, and reports them to the sink with CODE_IN_STRING. */
+struct code_hints code_search_text(struct slice text, const struct code_sink *sink);
+
+/* Does the same for the string constants of SQL or PL/pgSQL, apart from messages. */
+struct code_hints code_search_strings(struct slice sql, bool backslash,
+                                      const struct code_sink *sink);
+
+#endif

@@ -1,0 +1,24 @@
+/* The queries about a database's catalog, for any role and PostgreSQL 13 and later. Their text is
+ * in queries/, and `psql -f` runs each file. The files have no semicolon, since they are joined. */
+#ifndef TANIST_GRAPH_CATALOG_SQL_H
+#define TANIST_GRAPH_CATALOG_SQL_H
+
+/* The rows of graph.h come from one statement, and so from one snapshot. */
+extern const char catalog_sql_graph[];
+
+/* The parameter is graph_settings(). Each row has a name for graph_setting_is_portable(). */
+extern const char catalog_sql_settings[];
+
+/* The one row has a number that changes when the graph may have, the primary's position or NULL,
+ * and what catalog_sql_moved and catalog_sql_code say of this database. */
+extern const char catalog_sql_version[];
+
+/* The one row has a text of less than CATALOG_CODE_MAX bytes that changes with the commit that
+ * changes what statements run. Its cost does not grow with the number of plain tables. */
+enum { CATALOG_CODE_MAX = 48 };
+extern const char catalog_sql_code[];
+
+/* Each row has a database, and a text that changes with any of its rows. Any database answers. */
+extern const char catalog_sql_moved[];
+
+#endif

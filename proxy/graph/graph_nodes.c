@@ -1,0 +1,129 @@
+/* The memory, nodes and edges of a catalog graph, and its closure. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "graph_private.h"
+
+enum { BLOCK_WORDS = 32 * 1024 };
+
+struct block {
+    struct block *next;
+    size_t used, cap;
+    uint64_t words[];
+};
+
+void *graph_alloc(struct graph *g, size_t n)
+{
+    const size_t words = (n + 7) / 8;
+    struct block *b = g->blocks;
+    if (!b || b->cap - b->used < words) {
+        const size_t cap = words > BLOCK_WORDS ? words : BLOCK_WORDS;
+        b = calloc(1, sizeof(*b) + cap * sizeof(*b->words));
+        g->out_of_memory |= !b;
+        if (!b)
+            return NULL;
+        b->next = g->blocks;
+        b->cap = cap;
+        g->blocks = b;
+    }
+    b->used += words;
+    return b->words + b->used - words;
+}
+
+const char *graph_copy(struct graph *g, struct slice text)
+{
+    if (text.n == 0)
+        return "";
+    char *copy = graph_alloc(g, text.n + 1);
+    return copy ? memcpy(copy, text.p, text.n) : NULL;
+}
+
+void graph_free_blocks(struct graph *g)
+{
+    for (struct block *next; g->blocks; g->blocks = next) {
+        next = g->blocks->next;
+        free(g->blocks);
+    }
+}
+
+/* Returns the place that points to the node, or would. */
+static struct node **find_place(const struct graph *g, char letter, uint64_t id, struct slice name)
+{
+    BUG_ON(!g->buckets);
+    struct node **at = &g->buckets[catalog_hash_word(id, (uint8_t)letter) % g->n_buckets];
+    while (*at && ((*at)->id != id || (*at)->letter != letter || !slice_eq(name, (*at)->name.p)))
+        at = &(*at)->next_in_bucket;
+    return at;
+}
+
+static struct node *find_or_make(struct graph *g, char letter, uint64_t id, struct slice name)
+{
+    struct node **at = find_place(g, letter, id, name);
+    if (*at)
+        return *at;
+    struct node *n = graph_alloc(g, sizeof(*n));
+    name.p = graph_copy(g, name);
+    if (!n || !name.p)
+        return &g->spare;
+    *n = (struct node){.next = g->nodes, .letter = letter, .id = id, .name = name};
+    return *at = g->nodes = n;
+}
+
+/* Any statement can have a value of any built-in type, so these types are one node. */
+struct node *graph_node(struct graph *g, char letter, uint32_t oid)
+{
+    return find_or_make(g, letter, letter == 't' && oid < FIRST_USER_OID ? 0 : oid, slice_of(""));
+}
+
+struct node *graph_name(struct graph *g, enum name_letter letter, struct slice name)
+{
+    return find_or_make(g, (char)letter, slice_hash(name), name);
+}
+
+struct node *graph_find(const struct graph *g, enum name_letter letter, struct slice name)
+{
+    return *find_place(g, (char)letter, slice_hash(name), name);
+}
+
+void graph_enqueue(struct graph *g, struct node *n)
+{
+    if (n->queued)
+        return;
+    n->queued = true;
+    n->next_queued = NULL;
+    *(g->queue ? &g->queue_last->next_queued : &g->queue) = n;
+    g->queue_last = n;
+}
+
+void graph_use(struct graph *g, struct node *user, struct node *used)
+{
+    if (!used || used == user || (used->users && used->users->user == user))
+        return;
+    struct edge *e = graph_alloc(g, sizeof(*e));
+    if (!e)
+        return;
+    *e = (struct edge){.next = used->users, .user = user};
+    used->users = e;
+    graph_enqueue(g, used);
+}
+
+/* A node returns to the queue only with a further bit, so the closure ends, also with circles. */
+void graph_spread(struct graph *g)
+{
+    struct node *n = g->queue;
+    BUG_ON(!n);
+    g->queue = n->next_queued;
+    n->queued = false;
+    for (const struct edge *e = n->users; e; e = e->next) {
+        struct node *user = e->user;
+        const unsigned added = n->effects & ~user->ignored & ~user->effects;
+        const bool reads = slotset_merge(&user->reads, &n->reads);
+        const bool writes = slotset_merge(&user->writes, &n->writes);
+        const bool varies = n->varies && !user->varies && !user->ignored;
+        user->varies |= varies;
+        user->effects |= added;
+        if (added || varies || reads || writes)
+            graph_enqueue(g, user);
+    }
+}

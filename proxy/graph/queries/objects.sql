@@ -1,0 +1,72 @@
+-- Relations, types, operators, and what is true of the whole database. graph.h describes the
+-- columns. OIDs below 16384 are built in.
+WITH RECURSIVE family(oid, root) AS (
+    SELECT i.inhrelid, c.relname
+    FROM pg_catalog.pg_inherits i JOIN pg_catalog.pg_class c ON c.oid = i.inhparent
+    WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_inherits up WHERE up.inhrelid = i.inhparent)
+    UNION
+    SELECT i.inhrelid, f.root FROM family f JOIN pg_catalog.pg_inherits i ON i.inhparent = f.oid
+),
+-- Most types are the row types of plain tables, which run no code and are left out.
+wanted(oid) AS MATERIALIZED (
+    SELECT oid FROM pg_catalog.pg_type WHERE oid >= 16384 AND typtype <> 'c' AND typarray <> 0
+    UNION SELECT c.reltype FROM pg_catalog.pg_class c
+        WHERE c.oid IN (SELECT attrelid FROM pg_catalog.pg_attribute WHERE atttypid >= 16384)
+    UNION SELECT refobjid FROM pg_catalog.pg_depend
+        WHERE classid IN ('pg_catalog.pg_cast'::regclass, 'pg_catalog.pg_operator'::regclass,
+                          'pg_catalog.pg_opclass'::regclass)
+          AND refclassid = 'pg_catalog.pg_type'::regclass
+)
+SELECT 'relation' AS kind, pg_catalog.concat('r', c.oid) AS node,
+    -- The views of the standard have names such as "columns", which many statements have too.
+    CASE WHEN c.relnamespace = (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = 'information_schema')
+        THEN 'information_schema' ELSE c.relname::text END AS name,
+    f.root::text AS parent,
+    pg_catalog.concat_ws(' ',
+        CASE WHEN c.oid < 16384 THEN 'builtin' END,
+        CASE c.relkind WHEN 'S' THEN 'sequence' WHEN 'f' THEN 'foreign' END,
+        CASE c.relpersistence WHEN 't' THEN 'temporary' WHEN 'u' THEN 'unlogged' END) AS traits,
+    NULL::text AS numbers,
+    CASE WHEN w.oid IS NOT NULL THEN pg_catalog.concat('t', w.oid) END AS uses,
+    NULL::text AS body
+FROM pg_catalog.pg_class c
+LEFT JOIN family f ON f.oid = c.oid
+LEFT JOIN wanted w ON w.oid = c.reltype
+WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S')
+
+UNION ALL
+SELECT 'type', pg_catalog.concat('t', t.oid), t.typname::text, NULL, NULL, NULL,
+    pg_catalog.concat('t', t.typelem, ' t', t.typbasetype, ' f', t.typinput::oid, ' f', t.typoutput::oid,
+        ' f', t.typreceive::oid, ' f', t.typsend::oid, ' f', t.typmodin::oid, ' f', t.typmodout::oid),
+    NULL
+FROM pg_catalog.pg_type t
+WHERE t.oid IN (SELECT pg_catalog.unnest(ARRAY[oid, typarray]) FROM pg_catalog.pg_type JOIN wanted USING (oid))
+
+-- GROUP BY and IN use a comparison without showing it, so edges.sql makes it a part of its types.
+UNION ALL
+SELECT 'operator', pg_catalog.concat('o', oid),
+    CASE WHEN oprname NOT IN ('=', '<>', '<', '>', '<=', '>=') OR oprleft < 16384 OR oprright < 16384
+        THEN oprname::text END,
+    NULL, NULL, NULL,
+    pg_catalog.concat('f', oprcode::oid, ' t', oprleft, ' t', oprright, ' t', oprresult), NULL
+FROM pg_catalog.pg_operator
+WHERE oid >= 16384
+
+-- A library may define settings that begin with its name, or with that of its index method.
+UNION ALL
+SELECT 'module', NULL, name, NULL, NULL, NULL, NULL, NULL
+FROM (SELECT amname::text FROM pg_catalog.pg_am WHERE oid >= 16384
+      UNION SELECT probin FROM pg_catalog.pg_proc
+          WHERE probin IS NOT NULL AND (oid >= 16384 OR proname = 'plpgsql_call_handler')) m(name)
+
+UNION ALL
+SELECT 'database', NULL, NULL, NULL,
+    pg_catalog.concat_ws(' ',
+        CASE WHEN pg_catalog.current_setting('default_transaction_isolation') <> 'read committed'
+            OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) v
+                       WHERE v LIKE 'default_transaction_isolation=%'
+                         AND v <> 'default_transaction_isolation=read committed') THEN 'isolation' END,
+        CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
+                          AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
+        CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END),
+    pg_catalog.current_setting('server_version_num'), NULL, NULL
