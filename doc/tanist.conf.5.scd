@@ -629,7 +629,7 @@ Authentication of clients\.
 	How long the last result of auth\_query stands in for a primary that does not answer; longer only while no node can be queried\. Also how long a password that a node has accepted is believed, at most\.
 
 *auth_failure_delay* (duration, at most 1h, or off; default 5s)
-	How long a login waits after repeated failures from its address\. Then it is refused (53300), unless its user has logged in from there within a day\. Otherwise 5 wrong passwords of one user are checked in this time, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.
+	How long a login waits after repeated failures from its address\. Then it is refused (53300), unless its user has logged in from there within a day: then 100 more passwords are checked at once, and only their refusals wait\. Otherwise 5 wrong passwords of one user are checked in this time, and 20 of all users at the address\. The first 10 and 40 are not delayed\. off: no delay, and every failure is logged\.
 
 ## [admin]
 

@@ -532,7 +532,8 @@ static const struct conf_setting auth_rows[] = {
     {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a login waits after repeated failures from its address. Then it is refused "
-            "(53300), unless its user has logged in from there within a day. Otherwise 5 wrong "
+            "(53300), unless its user has logged in from there within a day: then 100 more "
+            "passwords are checked at once, and only their refusals wait. Otherwise 5 wrong "
             "passwords of one user are checked in this time, and 20 of all users at the address. "
             "The first 10 and 40 are not delayed. off: no delay, and every failure is logged."},
 };

@@ -65,6 +65,19 @@ static enum throttle_verdict judge_bucket(struct throttle_bucket *b, struct rate
     return has_turn(b->failed_due, rate, r->now) ? THROTTLE_BUSY : THROTTLE_FAILED;
 }
 
+static enum throttle_verdict take_spare(struct throttle *t, const struct throttle_request *r,
+                                        struct throttle_turn *turn)
+{
+    const struct rate spare = {THROTTLE_SPARE_TURNS, r->delay / THROTTLE_SPARE_TURNS};
+    struct throttle_bucket *b = make_bucket(&t->spares, r->keys.address);
+    const enum throttle_verdict verdict = judge_bucket(b, spare, r);
+    if (verdict == THROTTLE_GO) {
+        *turn = (struct throttle_turn){.spare = spare.interval};
+        add_turn(&b->due, turn->spare, r->now);
+    }
+    return verdict;
+}
+
 enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
                                     struct throttle_turn *turn)
 {
@@ -80,6 +93,8 @@ enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_re
         *turn = (struct throttle_turn){0};
         return THROTTLE_GO;
     }
+    if (of_user == THROTTLE_FAILED && known)
+        return take_spare(t, r, turn);
     if (of_user != THROTTLE_GO)
         return of_user;
     if (of_address != THROTTLE_GO && !known)
@@ -94,22 +109,28 @@ enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_re
 void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn)
 {
     struct throttle_bucket *user = find_bucket(&t->users, keys.user),
-                           *address = find_bucket(&t->addresses, keys.address);
+                           *address = find_bucket(&t->addresses, keys.address),
+                           *spare = find_bucket(&t->spares, keys.address);
     if (user)
         user->due -= turn.user;
     if (address)
         address->due -= turn.address;
+    if (spare)
+        spare->due -= turn.spare;
 }
 
 void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn,
                    usec_t now)
 {
     struct throttle_bucket *user = find_bucket(&t->users, keys.user),
-                           *address = find_bucket(&t->addresses, keys.address);
+                           *address = find_bucket(&t->addresses, keys.address),
+                           *spare = find_bucket(&t->spares, keys.address);
     if (user)
         add_turn(&user->failed_due, turn.user, now);
     if (address)
         add_turn(&address->failed_due, turn.address, now);
+    if (spare)
+        add_turn(&spare->failed_due, turn.spare, now);
 }
 
 void throttle_remember(struct throttle *t, struct throttle_keys keys, usec_t now)

@@ -3,8 +3,9 @@
  * Each check takes a turn before it is made, and a right password gives the turn back. So parallel connections gain nothing, and
  * neither does a client that leaves before the answer. Turns come from two token buckets: that of the user at the address, and a
  * larger one of the address. One misconfigured application therefore empties only its own. A user whose password has recently been
- * right at the address needs no turn of the address, and none at all after waiting for the whole delay: clients with an outdated
- * password must not lock out those with the new one. throttle_hold() bounds such checks. */
+ * right at the address needs no turn of the address. Clients with an outdated password must not lock out
+ * those with the new one, so such users also share a bucket of spare turns. When that is empty too,
+ * they need no turn after waiting for the whole delay; throttle_hold() bounds these checks. */
 #ifndef TANIST_CORE_THROTTLE_H
 #define TANIST_CORE_THROTTLE_H
 
@@ -20,6 +21,7 @@ enum {
     THROTTLE_USER_TURNS = 5,
     THROTTLE_ADDRESS_BURST = 40,
     THROTTLE_ADDRESS_TURNS = 20,
+    THROTTLE_SPARE_TURNS = 100,
     /* Log lines at once and each second: about one address, and in all. */
     THROTTLE_ADDRESS_LINES = 100,
     THROTTLE_ADDRESS_LINES_PER_SEC = 5,
@@ -48,7 +50,7 @@ struct throttle_table {
 
 /* Zero at first. */
 struct throttle {
-    struct throttle_table addresses, users, lines;
+    struct throttle_table addresses, users, spares, lines;
     /* Users whose password was right at an address, until `due`. Failures cannot displace them. */
     struct throttle_table known;
     usec_t lines_due;
@@ -58,7 +60,7 @@ struct throttle {
 
 /* What a turn has added to each `due`. */
 struct throttle_turn {
-    usec_t address, user;
+    usec_t address, user, spare;
 };
 
 struct throttle_request {

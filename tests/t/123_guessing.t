@@ -9,6 +9,7 @@ use Tanist;
 use Http;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
+use IO::Select;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -30,7 +31,7 @@ my $http = Http->new(port => PostgreSQL::Test::Cluster::get_free_port());
 my $sockets = PostgreSQL::Test::Utils::tempdir_short();
 my $t = Tanist->new(cluster => $c, settings => {
     tanist         => { max_client_conn => 160, unix_socket_dir => $sockets, client_login_timeout => 0 },
-    auth           => { auth_failure_delay => '1h', auth_cache_ttl => '1h' },
+    auth           => { auth_failure_delay => '1h' },
     http           => { port => $http->{port} },
     'listen proxy' => { address => '127.0.0.1', port => $behind, proxy_protocol_from => '127.0.0.1' } });
 $t->start;
@@ -85,7 +86,7 @@ sub observe
 }
 
 my $session = guess('192.0.2.1', 'web');
-is(verdict($session), 'in', 'a login, after which the verifier is cached');
+is(verdict($session), 'in', 'a login, after which the user is known');
 is($session->{iterations}, $iterations, 'it has the iterations of the server');
 my %reasons = (web => qr/wrong password/, nobody => qr/no such role/, nopass => qr/no password/, expired => qr/expired/, nologin => qr/./);
 for my $method ('scram-sha-256', 'md5', 'password') {
@@ -168,16 +169,29 @@ is(($t->cli('status'))[0], 0, 'the command line is not');
 # A password was changed, and clients with the old one take all places of their address.
 is(verdict(guess('192.0.2.10', 'web')), 'in', 'a user is known at its address');
 use_up('192.0.2.10', 'web');
-my $held = is_delayed('its new password waits behind the old', '192.0.2.10', 'web');
+my @refused = map { is_delayed('the refusal of the old password is delayed', '192.0.2.10', 'web', 'wrong') } 1 .. 6;
+is(verdict(guess('192.0.2.10', 'web')), 'in', 'the new password gets in at once');
+ok(!IO::Select->new(map { $_->{socket} } @refused)->can_read(0), 'while the old ones have no answer');
+# A spare turn comes back every 36 s, so the count is not exact.
+my $spare = 6;
+while ($spare < 120) {
+    ($failed, $delayed) = (count('failed'), count('delayed'));
+    my $w = guess('192.0.2.10', 'web', 'wrong');
+    poll_until(sub { count('delayed') > $delayed });
+    if (count('failed') == $failed) { push @refused, $w; last }
+    $spare++;
+}
+ok($spare >= 100 && $spare < 120, "clients that leave at once get $spare more guesses");
+my $held = is_delayed('then the new password waits behind the old', '192.0.2.10', 'web');
 $delayed = count('delayed');
 my @outdated = map { guess('192.0.2.10', 'web', 'wrong') } 1 .. 25;
-eventually_ok(sub { count('delayed') == $delayed + 19 }, 'the places are full');
+eventually_ok(sub { count('delayed') >= $delayed + 18 }, 'the places are full');
 my $placeless = guess('192.0.2.10', 'web');
 
 reload(auth_failure_delay => '1ms');
 is(verdict($held),      'in', 'a known user is checked after auth_failure_delay');
 is(verdict($placeless), 'in', 'also one that had to wait for a place');
-is(scalar(grep { verdict($_) eq '28P01' } @outdated), 25, 'the old password is refused as wrong');
+is(scalar(grep { verdict($_) eq '28P01' } @outdated, @refused), 32, 'the old password is refused as wrong');
 is(verdict($after), 'in', 'the turns of clients that left come back with time');
 is(verdict($late), '53300', 'any other login is refused after auth_failure_delay');
 is(verdict(guess('unix', 'web')), 'in', 'failures are forgotten with time');

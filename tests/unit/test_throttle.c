@@ -77,8 +77,8 @@ static void parallel_guesses_are_limited(void **state)
             of_many += wrong(keys(2, user++), DELAY);
         }
     }
-    assert_in_range(of_one, 20 * THROTTLE_USER_TURNS,
-                    21 * THROTTLE_USER_TURNS + THROTTLE_USER_BURST);
+    const int turns = THROTTLE_USER_TURNS + THROTTLE_SPARE_TURNS;
+    assert_in_range(of_one, 20 * turns, 22 * turns);
     assert_in_range(of_many, 20 * THROTTLE_ADDRESS_TURNS,
                     21 * THROTTLE_ADDRESS_TURNS + THROTTLE_ADDRESS_BURST);
 }
@@ -115,10 +115,22 @@ static void known_users_are_checked_after_the_delay(void **state)
         assert_true(wrong(keys(1, 1), DELAY));
         (void)wrong(keys(2, 1), DELAY);
     }
+    while (wrong(keys(1, 1), DELAY - 1))
+        ;
     assert_false(right(keys(1, 1), DELAY - 1));
     assert_true(right(keys(1, 1), DELAY));
     assert_false(wrong(keys(1, 1), 0));
     assert_false(right(keys(2, 1), DELAY));
+}
+
+static void spare_turns_serve_the_right_password(void **state)
+{
+    (void)state;
+    for (int i = 0; i < THROTTLE_USER_BURST + THROTTLE_SPARE_TURNS; i++) {
+        assert_true(right(keys(1, 1), 0));
+        assert_true(wrong(keys(1, 1), 0));
+    }
+    assert_false(wrong(keys(1, 1), 0));
 }
 
 static void one_application_delays_no_other_user(void **state)
@@ -218,6 +230,7 @@ int main(void)
         cmocka_unit_test_setup(running_checks_hold_their_turns, reset),
         cmocka_unit_test_setup(some_failures_leave_logins_busy, reset),
         cmocka_unit_test_setup(known_users_are_checked_after_the_delay, reset),
+        cmocka_unit_test_setup(spare_turns_serve_the_right_password, reset),
         cmocka_unit_test_setup(one_application_delays_no_other_user, reset),
         cmocka_unit_test_setup(known_users_need_no_turn_of_the_address, reset),
         cmocka_unit_test_setup(the_longest_wait_wins, reset),

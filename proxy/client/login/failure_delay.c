@@ -165,14 +165,18 @@ static void wake_waiters(struct failure_delay *d, const struct client *c)
     }
 }
 
+static bool waits_for_turn(const struct login_delay *l)
+{
+    return l->state == DELAY_QUEUED || l->state == DELAY_HELD;
+}
+
 /* Under the lock. Keeps the lists of waiting logins, and gives back the place of a held one. */
 static void set_state(struct failure_delay *d, struct client *c, enum delay_state state)
 {
     struct login_delay *l = &c->login->delay;
     struct waiters *own = &d->waiters[c->w->id];
     struct list *list = &own->lists[l->keys.address % WAIT_LISTS];
-    const bool waited = failure_delay_holds(c),
-               releases = l->state == DELAY_HELD && state != DELAY_HELD;
+    const bool waited = waits_for_turn(l), releases = l->state == DELAY_HELD && state != DELAY_HELD;
     if (!own->w) {
         own->w = c->w;
         own->msg.run = on_resume;
@@ -182,9 +186,9 @@ static void set_state(struct failure_delay *d, struct client *c, enum delay_stat
     BUG_ON(waited != list_linked(&l->node));
     l->state = state;
     l->client = c;
-    if (waited && !failure_delay_holds(c))
+    if (waited && !waits_for_turn(l))
         list_remove(list, &l->node);
-    else if (!waited && failure_delay_holds(c))
+    else if (!waited && waits_for_turn(l))
         list_push_back(list, &l->node);
     if (releases) {
         throttle_release(&d->table, l->keys);
@@ -229,7 +233,8 @@ bool failure_delay_admits(struct client *c)
     struct failure_delay *d = lock_table(c);
     set_state(d, c, next_state(d, c, now));
     const bool delayed = was != DELAY_HELD && l->state == DELAY_HELD;
-    const bool logs = delayed && throttle_logs_delay(&d->table, keys.address, now);
+    const bool logs =
+        (delayed || l->turn.spare) && throttle_logs_delay(&d->table, keys.address, now);
     d->counts.delayed += delayed;
     uv_mutex_unlock(&d->lock);
     if (delayed)
@@ -247,8 +252,13 @@ bool failure_delay_admits(struct client *c)
 
 bool failure_delay_holds(const struct client *c)
 {
-    return c->login &&
-           (c->login->delay.state == DELAY_QUEUED || c->login->delay.state == DELAY_HELD);
+    return c->login && (waits_for_turn(&c->login->delay) || c->login->refusal.at);
+}
+
+bool failure_delay_holds_refusal(const struct client *c)
+{
+    const struct login_delay *l = c->login ? &c->login->delay : NULL;
+    return l && l->state == DELAY_CHECKING && (l->turn.spare || l->held_at);
 }
 
 enum outcome { OUTCOME_RIGHT, OUTCOME_WRONG, OUTCOME_UNKNOWN, OUTCOME_LEFT };
@@ -304,12 +314,14 @@ bool failure_delay_on_refusal(struct client *c, uint64_t *left_out)
 {
     const struct throttle_keys keys = keys_of(c);
     const usec_t now = worker_now();
+    const bool delayed = failure_delay_holds_refusal(c) && !c->login->delay.held_at;
     if (c->login)
         settle_turn(c, OUTCOME_WRONG);
     struct failure_delay *d = lock_table(c);
     const bool logs =
         !c->w->conf->auth.auth_failure_delay || throttle_logs_refusal(&d->table, keys.address, now);
     d->counts.failed++;
+    d->counts.delayed += delayed;
     *left_out = d->left_out;
     d->left_out = logs ? 0 : d->left_out + 1;
     uv_mutex_unlock(&d->lock);

@@ -38,7 +38,8 @@ void failure_delay_free(struct failure_delay *d);
 /* To be called before a message that proves a password is used. False: the client was refused, or the message must stay in
  * client.in; it is offered again when a turn of its address ends, and by the janitor while failure_delay_holds(). */
 bool failure_delay_admits(struct client *c);
-/* Returns whether the client's password waits for its turn. client.login may be NULL. */
+/* Returns whether the client's password waits for its turn, or its refusal is held back.
+ * client.login may be NULL. */
 bool failure_delay_holds(const struct client *c);
 /* The client is authenticated. */
 void failure_delay_on_success(struct client *c);
@@ -50,6 +51,10 @@ void failure_delay_end(struct client *c);
 /* Returns whether this user's password has recently been right at the client's address. Only such a client may learn that the
  * role exists, for instance from a cache that answers faster. */
 bool failure_delay_knows(struct client *c);
+
+/* Returns true if the running check follows repeated failures, so that a refusal is to be held back.
+ * That keeps clients with an outdated password from using up the turns. client.login may be NULL. */
+bool failure_delay_holds_refusal(const struct client *c);
 
 /* Counts a refusal, and returns whether to log it. *left_out: the refusals that were not logged since the last one that was. */
 bool failure_delay_on_refusal(struct client *c, uint64_t *left_out);

@@ -68,6 +68,12 @@ struct login {
     uint8_t salt[MD5AUTH_SALT];
     char rule[96]; /* "FILE:LINE" of the rule that chose the method, for the log; empty: none */
     struct login_delay delay;
+    /* A refusal is held back since `at`, unless that is 0. */
+    struct {
+        usec_t at;
+        int code;
+        char text[ERR_TEXT_MAX];
+    } refusal;
     struct params params; /* allocated only as far as its len */
 };
 
@@ -90,6 +96,9 @@ void client_auth_refuse_password(struct client *c, const char *reason);
 
 /* authentication.c: the same for an answer that does not fit the verifier. */
 void client_auth_on_mismatch(struct client *c);
+
+/* refusal.c: sends a refusal that is held back, if auth_failure_delay has passed. */
+void client_auth_refuse_if_due(struct client *c);
 
 /* authentication.c: asks for a password, or lets the client in at once. */
 void client_auth_begin(struct client *c);

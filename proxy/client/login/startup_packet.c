@@ -320,5 +320,8 @@ void client_startup_on_bytes(struct client *c)
 void client_startup_resume(struct client *c)
 {
     BUG_ON(c->state >= CLIENT_READY || c->in.n > WORKER_BUF);
-    use_input(c, 0);
+    if (c->login && c->login->refusal.at)
+        client_auth_refuse_if_due(c);
+    else
+        use_input(c, 0);
 }
