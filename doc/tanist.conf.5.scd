@@ -357,6 +357,9 @@ Where statements go, and which replicas may serve reads\.
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
 
+*read_only_wait* (duration, at most 1h, or off; default 2s)
+	How long a later read of a READ ONLY transaction waits until its replica is fresh enough\. Then the transaction moves to another node, where now() fails with 40001\. One that cannot move waits up to client\_hold\. off: it moves at once\.
+
 *catch_up_wait* (duration, at most 1min, or off; default 500ms)
 	A session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
 

@@ -300,6 +300,8 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     table_cell(t, server ? server->pool->name : "");
     if (c->session.lease.at)
         table_cell(t, pool_waits_for(c->session.lease.at));
+    else if (txn_waits(&c->txn))
+        table_cell(t, route_reason_token(RR_RECENT));
     else if (client_waits_for_write_lease(c))
         table_cell(t, route_reason_token(RR_NO_PERMIT));
     else

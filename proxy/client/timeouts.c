@@ -13,6 +13,8 @@
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/request/cancel_request.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_wait.h"
+#include "proxy/client/transaction/session_timeouts.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
@@ -64,7 +66,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                                           .client_idle = f->client_idle_timeout,
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
     const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
-    const bool capped = c->rules && client_rules_wait(c);
+    const bool capped = (c->rules && client_rules_wait(c)) || replica_wait_since(c);
     const bool queued = c->session.lease.at != NULL || waits_for_room(c);
     const struct poolpolicy_client v = {
         .waiting = queued,
@@ -176,11 +178,12 @@ static const struct {
                               "client_idle_timeout"},
 };
 
-static void end_session(struct client *c, enum poolpolicy_over over)
+static void end_session(struct client *c, enum poolpolicy_over over, bool by_session)
 {
+    const bool idle = by_session && over == POOLPOLICY_OVER_IDLE_TRANSACTION;
     LOG_AT(LOG_INFO, "client.timeout",
            LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database},
-                  {"setting", ends[over].setting}),
+                  {"setting", idle ? "idle_in_transaction_session_timeout" : ends[over].setting}),
            "%s", ends[over].what);
     c->group->stats.timeouts++;
     client_fatal(c, ends[over].code, ends[over].what, NULL);
@@ -199,7 +202,8 @@ static void send_unfinished(struct client *c)
 
 static void enforce_limits(struct client *c, usec_t now)
 {
-    const enum poolpolicy_over over = judge(c, now);
+    const enum poolpolicy_over own = session_timeouts_judge(c, now);
+    const enum poolpolicy_over over = own != POOLPOLICY_OVER_NONE ? own : judge(c, now);
     switch (over) {
     case POOLPOLICY_OVER_HOLD:
         on_hold_over(c);
@@ -208,7 +212,7 @@ static void enforce_limits(struct client *c, usec_t now)
         on_wait_over(c);
         return;
     case POOLPOLICY_OVER_NOTIFY:
-        if (c->begin.moves_idle) /* the client has sent no request */
+        if (txn_moves_idle(&c->txn)) /* the client has sent no request */
             c->wait.notified = true;
         else if (c->state == CLIENT_READY)
             notify(c);
@@ -222,12 +226,12 @@ static void enforce_limits(struct client *c, usec_t now)
         return;
     case POOLPOLICY_OVER_CANCEL:
         c->session.server->close_after = true; /* it did not hear of the cancel, or does not care */
-        end_session(c, over);
+        end_session(c, over, over == own);
         return;
     case POOLPOLICY_OVER_TRANSACTION:
     case POOLPOLICY_OVER_IDLE_TRANSACTION:
     case POOLPOLICY_OVER_IDLE:
-        end_session(c, over);
+        end_session(c, over, over == own);
         return;
     case POOLPOLICY_OVER_NONE:
     case POOLPOLICY_OVER_NR:
@@ -294,4 +298,5 @@ void client_timeouts_tick(struct worker *w, usec_t now)
             left--;
         }
     }
+    replica_wait_wake(w);
 }

@@ -380,6 +380,11 @@ static const struct conf_setting routing_rows[] = {
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "
             "the primary. It does not wait "
             "for replicas that are further behind than this. off: it goes to the primary at once."},
+    {ROW(struct routing_conf, read_only_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
+     .doc = "How long a later read of a READ ONLY transaction waits until its replica is fresh "
+            "enough. Then the transaction moves to another node, where now() fails with 40001. "
+            "One that cannot move waits up to client_hold. off: it moves at once."},
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc =

@@ -83,6 +83,7 @@ struct worker {
     struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
     struct list
         fresh[REPL_CLUSTERS_MAX]; /* clients that wait for a fresh enough replica (route_wait.c) */
+    struct list replica_waits;    /* client/transaction/replica_wait.h */
     uv_timer_t fresh_timer;       /* for the first of them to give up; fresh_due 0: not armed */
     usec_t fresh_due;
     struct prng prng;

@@ -271,6 +271,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
         list_init(&w->held[i]);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         list_init(&w->fresh[i]);
+    list_init(&w->replica_waits);
     spread_init(w);
     rule_states_init(w);
     /* Logins that were closed for new ones keep their objects until the loop next waits. */
@@ -278,7 +279,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
               2 * ((size_t)p->conf->tanist.max_client_conn + ADMISSION_LOGINS_EXTRA));
     slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
     slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->client_slab.max);
-    slab_init(&w->begin_slab, "transactions", sizeof(struct begin_text), w->client_slab.max);
+    slab_init(&w->begin_slab, "transactions", sizeof(struct txn_kept), w->client_slab.max);
     pstmt_cache_init(&w->pstmts);
     loop_on_mail(&w->loop, on_mail);
     return w;

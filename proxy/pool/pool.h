@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "replication/base/list.h"
+#include "proxy/core/session/txlimits.h"
 #include "proxy/core/session/look.h"
 #include "proxy/core/creds.h"
 #include "proxy/core/pool_window.h"
@@ -144,6 +145,8 @@ struct pool_group {
     bool
         uses_sequences; /* somebody asked for currval() or lastval(): who writes keeps its server */
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
+    usec_t read_only_leave_until; /* the same for other READ ONLY ones */
+    struct txlimits txlimits;     /* the defaults, as the primary last told them at a login */
     bool paused, disabled;        /* by the console */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */
     usec_t reconnect_at; /* servers that connected before are closed when they are released */

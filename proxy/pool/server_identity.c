@@ -23,7 +23,7 @@
 /* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
  * the last statement is the one that may be denied without harm. */
 static const char IDENTITY_SQL[] =
-    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" SETTINGS_SQL ";" ROLE_SQL
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" TXLIMITS_SQL ";" SETTINGS_SQL ";" ROLE_SQL
     "; SELECT " TOPO_SERVER_SQL ";" SETTINGS_DEFAULTS_SQL;
 
 /* A physical replication connection runs no SQL. */
@@ -71,6 +71,18 @@ static void take_role(struct server *s, struct reader *values)
         s->role = UINT32_MAX;
 }
 
+static void take_default(struct server *s, struct reader row)
+{
+    struct pool_group *g = s->pool->group;
+    const struct topology *t = worker_topo(s->w, g->cluster);
+    struct reader again = row;
+    struct slice name, value;
+    reports_add_default(s, &again);
+    if ((!g->welcome || (t && t->writer == s->pool->node)) && decode_value_next(&row, &name) &&
+        decode_value_next(&row, &value))
+        txlimits_take(&g->txlimits, name, value);
+}
+
 void server_identity_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct msg_row row;
@@ -78,7 +90,7 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
     if (decode_data_row(body, n, &row) < 0)
         return;
     if (!is_physical(s) && row.n_columns == 2)
-        reports_add_default(s, &row.values);
+        take_default(s, row.values);
     else if (!is_physical(s) && row.n_columns == 3)
         take_role(s, &row.values);
     else if (is_physical(s) ? is_same_history(s, &row.values)

@@ -123,6 +123,10 @@ same('savepoints come along in a failed one', @begin, 'SAVEPOINT a', $begun, 'SE
 same('many savepoints', @begin, (map { ("SAVEPOINT s$_", $begun, $_ % 2 ? "RELEASE s$_" : ()) } 1 .. 30), 'LISTEN x', 'ROLLBACK TO s2', 'RELEASE s4', 'COMMIT');
 same('modes after a read', @begin, 'LISTEN x', 'SET TRANSACTION READ WRITE', 'ROLLBACK');
 same('modes before a read', 'BEGIN READ ONLY', 'SAVEPOINT a', 'RELEASE a', 'SET TRANSACTION READ WRITE', 'UPDATE t SET a = a WHERE false', 'COMMIT');
+for my $end ('ROLLBACK AND CHAIN', 'COMMIT AND CHAIN') {
+    same("an abort keeps the modes that a chain has passed on: $end", @$_, 'COMMIT AND CHAIN', $begun, 'INSERT INTO t VALUES (1)', $end, $begun,
+        'SHOW transaction_isolation', 'INSERT INTO t VALUES (1)', 'ROLLBACK') for \@begin, \@snapshot;
+}
 same('comments', "BEGIN READ ONLY -- for reading", $begun, 'SAVEPOINT a', 'LISTEN x', 'RELEASE a', 'COMMIT');
 same('both modes', 'BEGIN READ WRITE, READ ONLY', $begun, 'INSERT INTO t VALUES (1)', 'ROLLBACK', 'START TRANSACTION READ WRITE, READ ONLY', $begun, 'COMMIT');
 same('prepared, failed', @begin, 'SELECT 1/0', q(PREPARE TRANSACTION 'x'), 'SELECT 1');

@@ -69,7 +69,7 @@ sub unnamed { my ($sql, $limit) = @_; return Wire::parse('', $sql) . Wire::bind(
 sub freshness_wait
 {
     my ($value) = @_;
-    $t->set('routing', freshness_wait => $value);
+    $t->set('routing', freshness_wait => $value, read_only_wait => $value);
     $t->reload;
     return;
 }

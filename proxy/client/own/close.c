@@ -73,7 +73,7 @@ void client_close(struct client *c, const char *why)
     if (c->login && c->in.n > 0)
         crypto_wipe(c->in.p, c->in.n);
     inbuf_free(&c->in);
-    client_begin_forget(c);
+    txn_forget(c);
     free(c->doubt);
     c->doubt = NULL;
     client_replay_free(c);

@@ -170,7 +170,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
     }
     lease_stop_clock(&c->session.lease);
     /* A cancel is meant for the request that waits behind the move. */
-    if (UNLIKELY(c->begin.moves_idle) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
+    if (UNLIKELY(txn_moves_idle(&c->txn)) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
         table_locks_uncount(c);
         txn_stop_idle_move(c);
         return;

@@ -5,7 +5,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/server_lease.h"
@@ -28,7 +27,7 @@ void client_retry(struct client *c)
 {
     BUG_ON(!c->session.server);
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
-    client_begin_again(c);
+    txn_on_server_gone(c);
     client_let_go(c);
     log_debug("client.retried", "a statement of %s runs again on the primary", c->peer);
     if (c->state != CLIENT_CLOSED)

@@ -11,7 +11,6 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "commit_in_doubt.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
@@ -88,7 +87,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
 
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
 {
-    client_begin_again(c); /* what has only read so far */
+    txn_on_server_gone(c); /* what has only read so far */
     const enum loss_verdict a = judge(c, aborted);
     /* A channel that the shared connection lacks was only on the server. */
     const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
@@ -123,6 +122,6 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         client_replay_lost(c, a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred)))
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)
-        client_begin_forget(c);
+        txn_forget(c);
     go_on(c, a, plain, wrote);
 }

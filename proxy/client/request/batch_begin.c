@@ -9,7 +9,6 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
@@ -108,7 +107,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     default:
         break;
     }
-    if (!client_begin_send(c) || !reopen_pipeline(c))
+    if (!txn_send_begin(c) || !reopen_pipeline(c))
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
@@ -143,6 +142,8 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
                      "pool_mode = transaction of this database and user would allow them.");
         return STEP_RESTART;
     }
+    if (UNLIKELY(txn_lost_time(&c->txn)) && txn_refuses_unlinked(c))
+        return STEP_RESTART;
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return STEP_RESTART;
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))

@@ -9,6 +9,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "members.h"
@@ -83,6 +84,8 @@ static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key 
     if (c->state != CLIENT_READY)
         return true;
     if ((c->rules && client_rules_cancel(c)) || (c->lock_request && replica_locks_cancel(c)))
+        return true;
+    if (txn_cancel_wait(c))
         return true;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
     if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c))) {

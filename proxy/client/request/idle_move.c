@@ -20,16 +20,16 @@ static void move_if_idle(struct client *c)
         table_locks_uncount(c);
     txn_release_replica(c);
     if (c->session.tx != TX_OPEN || !c->session.deferred || c->session.server ||
-        c->session.lease.in || c->in.n > 0 || c->skip != SKIP_NOTHING || c->begin.moves_idle)
+        c->session.lease.in || c->in.n > 0 || c->skip != SKIP_NOTHING || txn_moves_idle(&c->txn))
         return;
-    c->begin.moves_idle = c->begin.leaves = true;
+    txn_begin_idle_move(c);
     client_wake(c);
 }
 
 void idle_move_tick(struct client *c)
 {
     /* A move that waits for a connection must not hold up the client, whose COMMIT needs none. */
-    if (UNLIKELY(c->begin.moves_idle) && c->phase == PHASE_QUEUED &&
+    if (UNLIKELY(txn_moves_idle(&c->txn)) && c->phase == PHASE_QUEUED &&
         (c->in.n > 0 || stream_has_unread(&c->st) || !table_locks_waited_for(c)))
         txn_stop_idle_move(c);
     else if (UNLIKELY(table_locks_waited_for(c)))
@@ -63,11 +63,10 @@ static enum step_stop send_setup(struct client *c)
 
 enum step_stop idle_move_step(struct client *c)
 {
-    BUG_ON(!c->begin.moves_idle || !c->session.deferred);
+    BUG_ON(!txn_moves_idle(&c->txn) || !c->session.deferred);
     if (!c->session.server || c->batch->setup == BATCH_SETUP_OPEN)
         return send_setup(c);
-    c->begin.moves_idle = false;
-    session_end_deferral(&c->session);
+    txn_end_idle_move(c);
     client_batch_reset(c, false);
     return STEP_RESTART;
 }

@@ -7,7 +7,7 @@
 
 struct client;
 
-/* From the janitor. Starts such a move (begin.moves_idle), or gives up one that is in the client's way. */
+/* From the janitor. Starts such a move, or gives up one that is in the client's way. */
 void idle_move_tick(struct client *c);
 
 /* Takes the next step of the move, in place of a step of the request loop. Returns STEP_RESTART when it is done. */

@@ -49,20 +49,26 @@
 static bool must_leave(struct client *c, uint8_t type, unsigned before)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (!batch_opened(c->batch))
-        return false;
-    if (c->session.tx != TX_IDLE || (before & CLASS_TX))
-        return client_begin_must_leave(c, before);
     if (!c->batch->read || c->route_mode == ROUTE_REPLICA || !t ||
         c->session.server->pool->node == t->writer || c->session.server->pl.skipping)
         return false;
     if (client_batch_reads(c))
         return type == MSG_F_BIND && (c->batch->facts & BATCH_FLUSH) &&
                !(before & BEGIN_BEFORE_PORTALS) && client_route_mode(c) != ROUTE_REPLICA &&
-               !client_route_stays(c);
+               client_route_fit(c, worker_now()) != FIT_SERVES;
     /* An isolation that comes too late is refused by a replica as well. */
     return (c->batch->bits & CLASS_TX) != CLASS_TX_BEGIN ||
            c->batch->tx.isolation == ISOLATION_UNSPECIFIED;
+}
+
+/* Returns where the message that was just inspected goes, as txn_look_amid does. */
+static enum txnode look_amid(struct client *c, uint8_t type, unsigned before)
+{
+    if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch))
+        return TXNODE_STAY;
+    if (c->session.tx != TX_IDLE || (before & CLASS_TX))
+        return txn_look_amid(c, before);
+    return must_leave(c, type, before) ? TXNODE_MOVE : TXNODE_STAY;
 }
 
 /* The replica has answered the Sync of `leave`. */
@@ -74,7 +80,9 @@ static void on_left(struct session *ss, const struct err *refused)
     session_batch_cut(&c->session);
     c->inspected = 0;
     c->continues_pipeline &= c->batch->completed > 0;
-    client_begin_left(c);
+    if (c->session.tx != TX_IDLE)
+        client_route_settle(c, c->session.server, worker_now());
+    txn_settle_part(c);
     client_batch_reset(c, false);
     if (c->session.tx != TX_FAILED)
         client_let_go(c);
@@ -149,7 +157,8 @@ static bool has_by_sql(const struct session *s)
 /* Begins a further batch on the connection that the client has kept. f is its first message. */
 static enum step_stop begin_further(struct client *c, const struct frame *f)
 {
-    enum step_stop stop = UNLIKELY(c->on_replica) ? client_begin_look(c) : STEP_GOES_ON;
+    enum step_stop stop =
+        UNLIKELY(c->on_replica || txn_lost_time(&c->txn)) ? client_begin_look(c) : STEP_GOES_ON;
     if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->inspected == 0 && f->type != MSG_F_QUERY &&
         f->type != MSG_F_FUNCTION_CALL) {
         struct scanned scanned;
@@ -242,7 +251,12 @@ static struct step step_linked(struct client *c, const struct frame *f)
 
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return step_stops(STEP_RESTART);
-    if (UNLIKELY(c->on_replica) && must_leave(c, f->type, before)) {
+    const enum txnode verdict = look_amid(c, f->type, before);
+    if (UNLIKELY(verdict == TXNODE_REFUSE))
+        return step_stops(STEP_RESTART);
+    if (UNLIKELY(verdict == TXNODE_WAIT))
+        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+    if (UNLIKELY(verdict == TXNODE_MOVE)) {
         /* The message is inspected again on the primary, if it is not skipped. */
         session_unnote(&c->session, touched);
         return leave(c, before);
@@ -333,7 +347,7 @@ static enum step_stop may_step(struct client *c)
         return STEP_QUEUED;
     if (phase_waits(c->phase))
         return c->view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
-    if (UNLIKELY(c->begin.moves_idle))
+    if (UNLIKELY(txn_moves_idle(&c->txn)))
         return idle_move_step(c);
     if (UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
         return STEP_AWAITS_CLIENT;

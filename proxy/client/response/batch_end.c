@@ -12,7 +12,6 @@
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/moves_on.h"
@@ -85,8 +84,10 @@ static void settle_batch(struct client *c, uint8_t status)
     } else {
         /* An open transaction mostly waits for its client, and a limit on transactions would leave the node idle. */
         holds_end(s);
+        if (c->on_replica)
+            client_route_settle(c, s, now);
     }
-    client_begin_settle(c, status);
+    txn_settle(c, status);
     txn_set_status(c, status, c->batch->started);
 }
 

@@ -233,16 +233,21 @@ bool client_route_waits(struct client *c, usec_t now)
     return in.topo && route_waits(&in);
 }
 
-bool client_route_stays(struct client *c)
+enum route_fit client_route_fit(struct client *c, usec_t asked_at)
 {
     BUG_ON(!c->on_replica || !c->session.server);
     const usec_t now = worker_now();
     uint32_t load[TOPO_NODES_MAX];
     struct route_in in = input(c, now, load);
     in.read = true;
-    in.began = now;
-    in.need = need_of(c, now);
-    return in.topo && route_stays(&in, c->session.server->pool->node);
+    in.began = asked_at;
+    in.need = need_of(c, asked_at);
+    if (in.level == CONSISTENCY_GLOBAL && c->session.floor.dirty_since < asked_at)
+        freshness_primary(&c->session.floor, client_async_anywhere(c), asked_at);
+    const enum route_fit fit =
+        in.topo ? route_fit(&in, c->session.server->pool->node) : FIT_UNWANTED;
+    c->session.floor.met |= fit == FIT_SERVES && in.level >= CONSISTENCY_SESSION;
+    return fit;
 }
 
 struct route_out client_route(struct client *c)

@@ -19,8 +19,8 @@ struct route_out client_route(struct client *c);
 void client_route_note(const struct client *c, const struct route_out *r);
 /* Would client_route return ROUTE_WAIT again? For a batch that waits. */
 bool client_route_waits(struct client *c, usec_t now);
-/* May the linked replica serve the reads that have arrived since it was chosen? */
-bool client_route_stays(struct client *c);
+/* Returns how the linked replica fits the further reads that arrived at asked_at. */
+enum route_fit client_route_fit(struct client *c, usec_t asked_at);
 
 /* Notes that the batch is to run on s. False: s is newer than all that is known of its replica, and the client's level needs more. */
 bool client_route_enter(struct client *c, const struct server *s) MUST_CHECK;

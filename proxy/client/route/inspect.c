@@ -16,7 +16,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
-#include "deferred_begin.h"
+#include "proxy/client/transaction/transaction_time.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
@@ -211,7 +211,9 @@ static void inspect_sql(struct client *c, struct slice sql)
         vacate_begin(c, sql);
     if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
         k = local_note_query(c, sql, k, &fresh);
-    if (c->begin.text && (k->each & CLASS_READ))
+    if (UNLIKELY(txn_read_only(&c->txn)))
+        k = txn_time_reclassify(c, sql, &opts, k, &fresh);
+    if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
         table_locks_note(c, sql, opts.backslash);
     if (k->bits != CLASS_READ)
         replica_locks_note(c, sql, k, opts.backslash);
@@ -299,7 +301,7 @@ static void note_made(struct client *c)
 static void note_transaction(struct client *c, const struct pstmt *st)
 {
     c->batch->tx = st->cls.tx;
-    client_begin_note(c, (struct slice){st->sql, st->sql_len}, &st->cls);
+    txn_note_begin(c, (struct slice){st->sql, st->sql_len}, &st->cls);
 }
 
 /* Notes what only the text and its values show. A COPY can have any reason, such as its table. */
@@ -372,7 +374,13 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         const struct classification *k = &st->cls;
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
-        if (c->begin.text && (k->each & CLASS_READ))
+        if (UNLIKELY(txn_is_kept(&c->txn)) && have == f->body_len)
+            txn_time_note_values(c, body + b.rest_off, b.rest_len);
+        if (UNLIKELY(txn_read_only(&c->txn))) {
+            const struct classify_opts opts = opts_of(c);
+            k = txn_time_reclassify(c, (struct slice){st->sql, st->sql_len}, &opts, k, &local);
+        }
+        if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
             table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
         if (k->bits != CLASS_READ)
             replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);

@@ -6,6 +6,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/replica_wait.h"
 #include "proxy/client/state/kept_request.h"
 
 /* A session that reads without a pause stays on its replica. When others are behind in their shares it waits for a sample, to choose
@@ -121,6 +122,7 @@ static void look_again(struct worker *w, int cluster)
 void client_route_wake(struct worker *w, int cluster)
 {
     client_async_look(w, cluster);
+    replica_wait_wake(w);
     if (!list_empty(&w->fresh[cluster]))
         look_again(w, cluster);
 }

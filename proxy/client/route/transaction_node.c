@@ -1,7 +1,5 @@
 #include "transaction_node.h"
 
-#include <string.h>
-
 #include "replication/base/log.h"
 #include "proxy/core/route/txnode.h"
 #include "proxy/pool/catalogs.h"
@@ -12,16 +10,20 @@
 #include "proxy/context/worker.h"
 #include "choose_node.h"
 #include "proxy/client/state/client.h"
-#include "deferred_begin.h"
+#include "proxy/client/own/forward.h"
 #include "inspect.h"
 #include "proxy/client/state/kept_request.h"
-#include "proxy/client/transaction/local_statements.h"
+#include "proxy/client/transaction/replica_wait.h"
+#include "proxy/client/transaction/transaction.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/table_locks.h"
 
-enum { ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK };
+enum {
+    ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK,
+    QUERIES = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN
+};
 
 static const usec_t IDLE_MAX = USEC_PER_SEC;
 
@@ -31,40 +33,89 @@ const struct errresp client_begin_stranded = {
     .message = "this statement needs the primary, and the transaction's snapshot is a replica's",
     .hint = "Run the transaction again: it will begin on the primary."};
 
-/* True if the commits of other sessions, or the mere passing of time, can make the transaction's replica too old for it. */
-static bool may_go_stale(const struct client *c)
-{
-    return !begin_lasts(&c->begin) &&
-           (client_route_level(c) > CONSISTENCY_SESSION || c->own.has_max_lag) &&
-           client_route_mode(c) != ROUTE_REPLICA;
-}
+static const struct errresp time_stranded = {
+    .code = ERRRESP_SERIALIZATION_FAILURE,
+    .message = "this statement needs the primary, and the transaction's now() is a replica's",
+    .hint = "Run the transaction again: it will begin on the primary."};
+
+static const struct errresp replica_behind = {
+    .code = ERRRESP_SERIALIZATION_FAILURE,
+    .message = "the transaction's replica has not replayed in time what this statement must see",
+    .hint = "Run the transaction again. Check SHOW LAG on the console."};
 
 /* before: what the part of the batch that was sent did. */
 static struct txnode_in input(const struct client *c, unsigned before)
 {
     const struct batch *b = c->batch;
-    const struct begin *g = &c->begin;
-    /* Nothing of it stays. */
-    const bool over = (b->first & CLASS_TX_ROLLBACK) ||
-                      (c->session.tx == TX_FAILED && (b->first & CLASS_TX_COMMIT));
-    const bool read = g->read || (before & (CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
+    struct txnode_in in = txn_describe(c, TXNODE_BATCH);
     /* A write that is only prepared will be executed next. */
-    const unsigned prepares = g->read_only ? 0U : b->parsed_bits & CLASS_WRITE;
-    return (struct txnode_in){
-        .each = (b->each | prepares) & ~(before & CLASS_TX_BEGIN),
-        .first = b->first,
-        .touches = c->session.touches | (c->session.releases & TOUCH_LISTEN),
-        .chain = (b->facts & BATCH_CHAINS) != 0,
-        .facts = b->facts,
-        .portals = (b->facts & (BATCH_PORTALS | BATCH_FETCHES)) != 0,
-        .fetches = (b->facts & BATCH_FETCHES) != 0,
-        .failed = c->session.tx == TX_FAILED,
-        .snapshot = begin_lasts(g) && read,
-        .tied = (g->tied && !over) || g->len == 0 || c->session.pin != PIN_NONE ||
-                (before & BEGIN_BEFORE_PORTALS),
-        .mobile = !g->read_only || may_go_stale(c),
-        .local = b->n_local > 0 || local_any(c),
-    };
+    const unsigned prepares = in.read_only ? 0U : b->parsed_bits & CLASS_WRITE;
+    in.each = (b->each | prepares) & ~(before & CLASS_TX_BEGIN);
+    in.first = b->first;
+    in.touches = c->session.touches | (c->session.releases & TOUCH_LISTEN);
+    /* A literal 'now' is read when its statement is parsed. */
+    in.facts = b->facts | (b->parsed ? b->parsed->cls.facts & FACT_TELLS_TIME : 0U);
+    in.local |= b->n_local > 0;
+    in.pinned |= (before & BEGIN_BEFORE_PORTALS) || (b->facts & BATCH_TIES);
+    if ((before & QUERIES) && in.progress < TXN_QUERIED)
+        in.progress = TXN_QUERIED;
+    return in;
+}
+
+/* -- refusals ---------------------------------------------------------------------------------- */
+
+/* For a while such transactions begin on the primary. */
+static void note_stranded(struct client *c)
+{
+    struct pool_group *g = c->group;
+    *(txn_lasts(&c->txn) ? &g->snapshots_leave_until : &g->read_only_leave_until) =
+        worker_now() + WORKER_LEARNED_FOR;
+    log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->peer);
+}
+
+/* Answers the batch with an error. Before its first message the transaction fails on its server
+ * (await_setup.h), and keeps its savepoints. */
+static enum step_stop fail_batch(struct client *c, const struct errresp *e)
+{
+    replica_wait_end(c);
+    if (!c->session.server || batch_opened(c->batch)) {
+        client_refuse(c, (int)e->code, e->message, e->hint);
+        return STEP_RESTART;
+    }
+    client_tell(c, (int)e->code, e->message, e->hint);
+    c->batch->setup = BATCH_SETUP_FAILED;
+    return STEP_GOES_ON;
+}
+
+static enum step_stop refuse_batch(struct client *c, const struct txnode_in *in)
+{
+    if (in->fit == FIT_BEHIND)
+        return fail_batch(c, &replica_behind);
+    note_stranded(c);
+    return fail_batch(c, !in->lasting && (in->facts & FACT_TELLS_TIME) ? &time_stranded
+                                                                       : &client_begin_stranded);
+}
+
+bool txn_refuses_unlinked(struct client *c)
+{
+    BUG_ON(c->session.server != NULL || !txn_lost_time(&c->txn));
+    const struct txnode_in in = input(c, 0);
+    return txnode_decide(&in) == TXNODE_REFUSE && refuse_batch(c, &in) == STEP_RESTART;
+}
+
+bool txn_cancel_wait(struct client *c)
+{
+    if (!replica_wait_since(c))
+        return false;
+    c->batch->cancel_sent = true;
+    client_wake(c);
+    return true;
+}
+
+static enum step_stop fail_cancelled(struct client *c)
+{
+    return fail_batch(c, &(struct errresp){.code = ERRRESP_QUERY_CANCELED,
+                                           .message = "canceling statement due to user request"});
 }
 
 /* -- the first batch ------------------------------------------------------------------------------------------------ */
@@ -80,33 +131,28 @@ static bool may_strand(const struct client *c)
            (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
 }
 
-/* True if the batch has the first statement of a kind of transaction that always writes. */
-static bool will_write(const struct client *c)
-{
-    return !c->begin.read_only && !c->begin.has_run && batch_has_statement(c->batch) &&
-           txkinds_writes(&c->w->txkinds, txkinds_of(c->batch->cost));
-}
-
 bool client_begin_reads(const struct client *c)
 {
-    const struct begin *b = &c->begin;
+    const struct txn *b = &c->txn;
     const struct batch *batch = c->batch;
     const unsigned begins = batch->each & CLASS_TX_BEGIN;
     const unsigned reads = CLASS_READ | (begins ? CLASS_TX_BEGIN : 0U);
-    if (b->leaves || b->isolation == ISOLATION_SERIALIZABLE || (batch->bits & ~reads))
+    if (txn_serializable(b) || (batch->bits & ~reads))
         return false;
     if (begins && batch->tx.access == ACCESS_READ_WRITE)
         return false; /* it goes as it is */
     /* A second BEGIN may change the modes. */
     if (begins && c->session.deferred)
         return false;
-    if (begin_lasts(b) && may_strand(c))
+    if (txn_lasts(b) && may_strand(c))
         return false;
-    if (!b->read_only && (!txn_shares_reads(c) || (begins && !batch_has_statement(batch)) ||
-                          will_write(c) || table_locks_wanted(c)))
+    if (txn_read_only(b) && !txn_lasts(b) && worker_now() < c->group->read_only_leave_until)
+        return false;
+    if (!txn_read_only(b) && (!txn_shares_reads(c) || (begins && !batch_has_statement(batch)) ||
+                              txn_will_write(c) || table_locks_wanted(c)))
         return false;
     const struct txnode_in in = input(c, begins);
-    return b->tied || txnode_decide(&in) != TXNODE_MOVE;
+    return txn_is_kept(b) && txnode_decide(&in) != TXNODE_MOVE;
 }
 
 /* -- further batches ------------------------------------------------------------------------------------------------ */
@@ -117,48 +163,71 @@ static bool is_promoted(const struct client *c)
     return !t || c->session.server->pool->node == t->writer;
 }
 
-/* Is the transaction on a node that it may leave? One that began on a replica stays READ ONLY there after a promotion. */
-static bool may_leave(const struct client *c)
+/* A transaction that began on a replica stays READ ONLY there after a promotion. */
+static bool is_on_replica(const struct client *c)
 {
-    return c->on_replica && c->session.server && (!c->begin.read_only || !is_promoted(c)) &&
-           client_route_mode(c) != ROUTE_REPLICA && c->group->conf.pool_mode == POOL_TRANSACTION;
+    return c->on_replica && c->session.server && (!txn_read_only(&c->txn) || !is_promoted(c)) &&
+           c->group->conf.pool_mode == POOL_TRANSACTION;
 }
 
-/* True if the batch reads, the transaction can begin again, and its replica may not answer. */
-static bool is_stale(struct client *c, const struct txnode_in *in)
+/* Returns true if the batch takes a new snapshot. FETCH uses that of its cursor. */
+static bool needs_fresh(const struct client *c, const struct txnode_in *in)
 {
     const struct batch *b = c->batch;
-    if (!((b->each | b->parsed_bits) & CLASS_READ) || in->snapshot || in->tied ||
-        (in->failed && !(b->first & CLASS_TX_EXIT)) || (c->begin.told_time && !in->mobile))
+    if (in->place == TXN_PRIMARY || !txn_is_kept(&c->txn) ||
+        (in->failed && !(b->first & CLASS_TX_EXIT)))
         return false;
-    /* Level global needs a sample that is newer than the statement. */
-    return (begin_lasts(&c->begin) && may_strand(c)) || table_locks_wanted(c) ||
-           client_route_level(c) == CONSISTENCY_GLOBAL || !client_route_stays(c);
+    if (in->lasting && in->progress >= TXN_SNAPSHOT && !(b->first & ENDS))
+        return false;
+    return ((b->each | b->parsed_bits) & CLASS_READ) ||
+           ((b->each & CLASS_UNKNOWN) && !slotset_empty(&b->footprint.reads));
+}
+
+/* Decides about the inspected batch, and begins or ends its wait. Completes *in. */
+static enum txnode decide_batch(struct client *c, struct txnode_in *in)
+{
+    const usec_t now = worker_now(), since = replica_wait_since(c);
+    if (!is_on_replica(c) || (in->confined && is_promoted(c)))
+        in->place = TXN_PRIMARY;
+    enum txnode verdict = txnode_decide(in);
+    if ((verdict == TXNODE_STAY || verdict == TXNODE_STAY_TIED) && needs_fresh(c, in)) {
+        in->fit = client_route_fit(c, since ? since : now);
+        if (in->fit == FIT_SERVES &&
+            ((in->lasting && may_strand(c)) || table_locks_wanted(c) || txn_will_write(c)))
+            in->fit = FIT_UNWANTED;
+        if (in->fit != FIT_SERVES) {
+            in->waited = replica_wait_judge(c, now);
+            verdict = txnode_decide(in);
+        }
+    }
+    if (verdict == TXNODE_WAIT)
+        replica_wait(c, now);
+    else if (verdict != TXNODE_REFUSE)
+        replica_wait_end(c);
+    c->batch->facts |= verdict == TXNODE_STAY_TIED ? BATCH_TIES : 0U;
+    return verdict;
 }
 
 /* The transaction begins again with its next batch. touches: the session's before that batch was inspected. */
-static void release_server(struct client *c, unsigned touches)
+static void release_server(struct client *c, enum txnode verdict, unsigned touches)
 {
     const unsigned now = c->session.touches;
-    session_defer_begin(&c->session);
+    txn_begin_again(c, verdict);
     session_unnote(&c->session, touches);
     client_let_go(c);
     session_note_touches(&c->session, now);
 }
 
-/* For a while such transactions begin on the primary. */
-static void note_stranded(struct client *c)
-{
-    c->group->snapshots_leave_until = worker_now() + WORKER_LEARNED_FOR;
-    log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->peer);
-}
-
-static void stay(struct client *c, size_t end, bool movable)
+/* Keeps the batch, the first `end` bytes of the view, in case that the replica fails it. */
+static void stay(struct client *c, struct txnode_in in, size_t end)
 {
     struct batch *b = c->batch;
+    if (in.place == TXN_PRIMARY || in.confined)
+        return;
     table_locks_take(c);
-    /* It may run again on the primary. */
-    b->read = movable && c->session.tx == TX_OPEN && !(b->each & ~(unsigned)CLASS_READ);
+    in.event = TXNODE_LOST;
+    b->read = txnode_decide(&in) == TXNODE_REROUTE && !in.failed && !(b->facts & BATCH_TIES) &&
+              !(b->each & ~(unsigned)CLASS_READ);
     if (end > 0 && !(b->facts & BATCH_FLUSH))
         (void)client_retain(c, end);
 }
@@ -167,30 +236,34 @@ enum step_stop client_begin_look(struct client *c)
 {
     struct scanned scanned;
     const unsigned touches = c->session.touches;
-    if (c->session.tx == TX_IDLE || c->session.deferred || !may_leave(c))
+    const bool waited = replica_wait_since(c) != 0, cancelled = waited && c->batch->cancel_sent;
+    if (c->session.tx == TX_IDLE || c->session.deferred ||
+        !(is_on_replica(c) || waited || txn_lost_time(&c->txn)))
         return STEP_GOES_ON;
     client_batch_reset(c, false);
     const enum step_stop stop = client_scan(c, &scanned);
     if (stop)
         return stop;
-    const struct txnode_in in = input(c, 0);
-    const enum txnode verdict = txnode_decide(&in);
-    if (verdict == TXNODE_MOVE || verdict == TXNODE_REFUSE) {
-        c->begin.leaves = true;
-        release_server(c, touches);
-        if (verdict == TXNODE_REFUSE)
-            note_stranded(c);
-        if (verdict == TXNODE_REFUSE && c->state != CLIENT_CLOSED)
-            client_error(c, ERRRESP_SERIALIZATION_FAILURE, client_begin_stranded.message,
-                         client_begin_stranded.hint);
+    if (cancelled)
+        return fail_cancelled(c);
+    struct txnode_in in = input(c, 0);
+    const enum txnode verdict = decide_batch(c, &in);
+    switch (verdict) {
+    case TXNODE_WAIT:
+        session_unnote(&c->session, touches);
+        return STEP_AWAITS_PERMIT;
+    case TXNODE_REFUSE:
+        session_unnote(&c->session, touches);
+        return refuse_batch(c, &in);
+    case TXNODE_REROUTE:
+    case TXNODE_MOVE:
+        release_server(c, verdict, touches);
         return STEP_RESTART;
+    case TXNODE_STAY:
+    case TXNODE_STAY_TIED:
+        break;
     }
-    if (will_write(c) || is_stale(c, &in)) {
-        release_server(c, touches);
-        return STEP_RESTART;
-    }
-    c->batch->facts |= verdict == TXNODE_STAY_TIED ? BATCH_TIES : 0U;
-    stay(c, scanned.end, !in.snapshot && !in.tied && verdict == TXNODE_STAY);
+    stay(c, in, scanned.end);
     return STEP_GOES_ON;
 }
 
@@ -201,26 +274,56 @@ static bool follows_flush(const struct client *c)
            (c->view[0] == MSG_F_BIND || c->view[0] == MSG_F_QUERY);
 }
 
-bool client_begin_must_leave(struct client *c, unsigned before)
+static bool may_leave(const struct client *c)
 {
-    if (!may_leave(c) || c->session.server->pl.skipping)
-        return false;
+    return is_on_replica(c) && client_route_mode(c) != ROUTE_REPLICA;
+}
+
+/* What comes behind the end is a transaction of its own. A chained one has the same modes. */
+static bool leaves_behind_end(const struct client *c)
+{
     const unsigned other = c->batch->each & ~(unsigned)(CLASS_READ | CLASS_TX);
-    /* What comes behind the end is a transaction of its own. A chained one has the same modes. */
-    if ((before & ENDS) && (c->batch->facts & BATCH_CHAINED))
-        return other && !c->begin.read_only;
+    if (c->batch->facts & BATCH_CHAINED)
+        return other && !txn_read_only(&c->txn);
+    return other || follows_flush(c);
+}
+
+enum txnode txn_look_amid(struct client *c, unsigned before)
+{
+    BUG_ON(!c->session.server || !batch_opened(c->batch));
+    if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {
+        replica_wait_end(c);
+        return TXNODE_STAY;
+    }
     if (before & ENDS)
-        return other || follows_flush(c);
+        return may_leave(c) && leaves_behind_end(c) ? TXNODE_MOVE : TXNODE_STAY;
     if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
-        return false;
-    const struct txnode_in in = input(c, before);
-    return txnode_decide(&in) == TXNODE_MOVE ||
-           (follows_flush(c) && in.mobile && !(c->batch->each & ENDS) && is_stale(c, &in));
+        return TXNODE_STAY;
+    struct txnode_in in = input(c, before);
+    if (!follows_flush(c) || (c->batch->each & ENDS))
+        return may_leave(c) && txnode_decide(&in) == TXNODE_MOVE ? TXNODE_MOVE : TXNODE_STAY;
+    const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
+    const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_batch(c, &in);
+    if (verdict == TXNODE_REFUSE && txn_is_kept(&c->txn) &&
+        !pipeline_empty(&c->session.server->pl)) {
+        /* The error must follow the answers to the messages before it. */
+        client_aim(c);
+        forward_empty(c, MSG_F_FLUSH);
+        replica_wait(c, worker_now());
+        return TXNODE_WAIT;
+    }
+    if (verdict == TXNODE_REFUSE) {
+        txn_set_status(c, TX_OPEN, c->batch->started);
+        (void)(cancelled ? fail_cancelled(c) : refuse_batch(c, &in));
+    }
+    return verdict == TXNODE_REROUTE     ? TXNODE_MOVE
+           : verdict == TXNODE_STAY_TIED ? TXNODE_STAY
+                                         : verdict;
 }
 
 bool client_begin_strands(struct client *c)
 {
-    if (c->session.tx != TX_OPEN || !may_leave(c))
+    if (c->session.tx != TX_OPEN || !may_leave(c) || c->batch->error == BATCH_MOVES)
         return false;
     note_stranded(c);
     return true;
@@ -234,13 +337,11 @@ void txn_release_idle(struct client *c, usec_t now)
 
 void txn_release_replica(struct client *c)
 {
-    const struct begin *b = &c->begin;
-    const struct session *ss = &c->session;
-    if (c->state != CLIENT_READY || ss->tx != TX_OPEN || ss->deferred || b->read_only || b->bound ||
-        b->tied || !may_leave(c))
+    if (c->state != CLIENT_READY || c->phase != PHASE_IDLE || !is_on_replica(c))
         return;
-    if (c->phase != PHASE_IDLE || !b->text || ss->pin != PIN_NONE)
+    const struct txnode_in in = txn_describe(c, TXNODE_IDLE);
+    if (txnode_decide(&in) != TXNODE_REROUTE)
         return;
-    release_server(c, ss->touches);
+    release_server(c, TXNODE_REROUTE, c->session.touches);
     client_request_rest(c);
 }

@@ -2,7 +2,7 @@
  *
  * A transaction that has only read may run on a replica. Each of its batches is routed like a read outside of a transaction. If the
  * replica is no longer fresh enough, or the batch needs the primary, the transaction is rolled back there and begins again
- * (deferred_begin.h). On the primary it stays. */
+ * (client/transaction/machine.h). A READ ONLY transaction first waits for its replica. On the primary it stays. */
 #ifndef TANIST_CLIENT_TRANSACTION_NODE_H
 #define TANIST_CLIENT_TRANSACTION_NODE_H
 
@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
+#include "proxy/core/route/txnode.h"
 #include "proxy/client/state/step.h"
 
 struct client;
@@ -18,13 +19,21 @@ struct errresp;
 /* May the batch that begins the transaction run on a replica? */
 bool client_begin_reads(const struct client *c);
 
-/* Inspects a further batch of a transaction on a replica. Returns STEP_GOES_ON if it is for the linked server connection, and
- * STEP_RESTART if that was given back: the transaction begins again, or was refused. Else as client_scan. */
+/* Refuses the batch of a transaction that has moved and has no server yet, if it asks for now().
+ * Returns true if it did. */
+bool txn_refuses_unlinked(struct client *c);
+
+/* Inspects a further batch of a transaction that is on a replica or has lost its now(). Returns
+ * STEP_GOES_ON if it is for the linked connection, STEP_AWAITS_PERMIT while it waits for the
+ * replica, and STEP_RESTART if the connection was given back. Else as client_scan. */
 enum step_stop client_begin_look(struct client *c);
-/* In the middle of a batch, a part of which was sent (that did `before`, enum class_bits, and perhaps opened portals): must
- * the rest go elsewhere? */
+/* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,
+ * and perhaps opened portals). Returns TXNODE_STAY, TXNODE_WAIT, TXNODE_MOVE, or TXNODE_REFUSE when
+ * it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
-bool client_begin_must_leave(struct client *c, unsigned before);
+enum txnode txn_look_amid(struct client *c, unsigned before);
+/* Returns true if it has taken a cancel request for a batch that waits for its replica. */
+bool txn_cancel_wait(struct client *c);
 /* A replica has refused what the primary would have done. True: the transaction must run again. */
 bool client_begin_strands(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */

@@ -13,7 +13,7 @@ const char *client_state_name(const struct client *c)
         return "login";
     if (c->phase == PHASE_SHARED)
         return "active";
-    if (c->session.lease.in)
+    if (c->session.lease.in || txn_waits(&c->txn))
         return "waiting";
     return c->session.server || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ? "active"
                                                                                        : "idle";

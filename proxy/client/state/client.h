@@ -19,7 +19,7 @@
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/session/session.h"
-#include "proxy/client/route/deferred_begin.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/hangup.h"
 #include "phase.h"
 #include "step.h"
@@ -157,7 +157,7 @@ struct client {
     uint8_t tx_commit; /* enum classify_commit; only while worker->weak */
     uint8_t tx_end;    /* enum client_tx_end */
     uint8_t parsed;    /* enum client_parsed */
-    struct begin begin;
+    struct txn txn;
     struct tracked_writes writes;
     /* replica_locks.h; NULL: it has run no DDL. */
     struct lock_request *lock_request;

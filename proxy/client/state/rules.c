@@ -9,7 +9,6 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "client.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "rules_private.h"
 
 /* -- matching -------------------------------------------------------------------------------------------------------- */
@@ -105,13 +104,12 @@ static bool is_stricter(const struct client *c, const struct rule *rule)
 static bool stands_alone(const struct client *c)
 {
     const struct batch *b = c->batch;
-    const struct begin *tx = &c->begin;
     const unsigned ties = BATCH_PORTALS | BATCH_FETCHES | FACT_TELLS_TIME;
     if (!b->ruled || c->rules->batch.mixed || (b->facts & BATCH_FLUSH))
         return false;
     if (c->session.tx == TX_IDLE && !(b->each & CLASS_TX_BEGIN))
         return true;
-    return tx->len > 0 && !begin_lasts(tx) && !tx->tied && !tx->told_time && !(b->facts & ties);
+    return txn_routes_each_read(&c->txn) && !(b->facts & ties);
 }
 
 /* The primary satisfies a stricter rule that cannot route the batch. */

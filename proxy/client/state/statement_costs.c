@@ -99,9 +99,12 @@ static enum primary_context context_of(const struct client *c)
         return PRIMARY_SESSION_MODE;
     if (ss->pin != PIN_NONE)
         return PRIMARY_PINNED;
-    if (ss->params->serializable ||
-        (in_transaction && c->begin.isolation == ISOLATION_SERIALIZABLE))
+    if (ss->params->serializable || (in_transaction && txn_serializable(&c->txn)))
         return PRIMARY_SERIALIZABLE;
+    if (in_transaction && c->group->rules.transaction_reads == TRANSACTION_READS_PRIMARY &&
+        txn_is_kept(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) && !ss->tx_wrote &&
+        !(c->batch->facts & (FACT_TELLS_TIME | BATCH_PORTALS | BATCH_FETCHES)))
+        return PRIMARY_UNWRITTEN;
     return in_transaction ? PRIMARY_TRANSACTION : PRIMARY_BATCH;
 }
 

@@ -119,7 +119,7 @@ struct route_need track_writes_need(const struct client *c, usec_t began)
         c->session.deferred || c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
     struct slotset reads = track_writes_reads(c);
     /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
-    if (in_block && c->begin.isolation >= ISOLATION_REPEATABLE_READ)
+    if (in_block && txn_lasts(&c->txn))
         slotset_add(&reads, SLOT_ANY_WRITE);
     return last_writes_need(c->group->last_writes, &reads, began);
 }

@@ -43,9 +43,9 @@ static bool note(struct client *c, struct slice sql, const struct pstmt *st, str
                  uint32_t index)
 {
     struct batch *b = c->batch;
-    if (!c->begin.local)
-        c->begin.local = calloc(1, sizeof(*c->begin.local));
-    struct local_statements *l = c->begin.local;
+    if (!c->txn.local)
+        c->txn.local = calloc(1, sizeof(*c->txn.local));
+    struct local_statements *l = c->txn.local;
     if (!l || b->n_local == LOCAL_NOTED_MAX)
         return false;
 
@@ -150,7 +150,7 @@ const struct classification *local_note_bind(struct client *c, const struct pstm
 
 void local_settle(struct client *c)
 {
-    struct local_statements *l = c->begin.local;
+    struct local_statements *l = c->txn.local;
     const struct batch *b = c->batch;
     for (unsigned i = 0; l && i < b->n_local && l->noted[i].index < b->completed; i++)
         l->kept = l->noted[i].end;
@@ -158,23 +158,23 @@ void local_settle(struct client *c)
 
 bool local_any(const struct client *c)
 {
-    return c->begin.local && c->begin.local->kept > 0;
+    return c->txn.local && c->txn.local->kept > 0;
 }
 
 bool local_send(struct client *c)
 {
     if (LIKELY(!local_any(c)))
         return true;
-    const struct local_statements *l = c->begin.local;
+    const struct local_statements *l = c->txn.local;
     return setup_send_messages(&c->session, l->messages.p, l->kept);
 }
 
 void local_forget(struct client *c)
 {
-    struct local_statements *l = c->begin.local;
+    struct local_statements *l = c->txn.local;
     if (LIKELY(!l))
         return;
-    c->begin.local = NULL;
+    c->txn.local = NULL;
     inbuf_free(&l->messages);
     free(l);
 }

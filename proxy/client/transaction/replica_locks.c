@@ -160,7 +160,7 @@ struct standins_part replica_locks_part(const struct lease *l)
                                           r && r->state != LOCKS_SETTLED ? r->reindexed : NULL};
     /* A transaction that may write takes its locks itself (table_locks.h), or its write would wait
      * behind the DDL that waits for it. */
-    if (is_in_block(c) && !c->begin.read_only && client_route_mode(c) != ROUTE_REPLICA)
+    if (is_in_block(c) && !c->txn.read_only && client_route_mode(c) != ROUTE_REPLICA)
         return (struct standins_part){0};
     return (struct standins_part){.reads_since = c->tx_since ? c->tx_since : c->batch->started};
 }

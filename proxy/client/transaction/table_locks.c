@@ -15,7 +15,6 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
 
@@ -29,23 +28,28 @@ static uint32_t database_of(const struct client *c)
 
 /* -- readers ---------------------------------------------------------------------------------------------------------- */
 
+static bool holds_tables(const struct client *c)
+{
+    return c->txn.kept && !slotset_empty(&c->txn.kept->tables);
+}
+
 static bool is_tracked(const struct client *c)
 {
-    return c->begin.text && !c->begin.read_only && c->w->conf->routing.table_lock_wait > 0 &&
+    return c->txn.kept && !c->txn.read_only && c->w->conf->routing.table_lock_wait > 0 &&
            client_route_mode(c) != ROUTE_REPLICA;
 }
 
 void table_locks_note(struct client *c, struct slice sql, bool backslash)
 {
-    if (is_tracked(c) && txn_may_use_replica(c))
-        table_names_add(&c->begin.text->names, sql, backslash);
+    if (txn_may_use_replica(c) && c->w->conf->routing.table_lock_wait > 0)
+        table_names_add(&c->txn.kept->names, sql, backslash);
 }
 
 /* Every reader holds SLOT_ANY_TABLE, which a CASCADE wants. Every change wants SLOT_ANY_WRITE, which stands for unknown reads. */
 static struct slotset slots_of_reads(const struct client *c)
 {
     struct slotset slots = track_writes_reads(c);
-    if (c->begin.text->names.len == 0)
+    if (c->txn.kept->names.len == 0)
         return (struct slotset){0};
     slotset_add(&slots, SLOT_ANY_TABLE);
     return slots;
@@ -53,37 +57,38 @@ static struct slotset slots_of_reads(const struct client *c)
 
 void table_locks_take(struct client *c)
 {
-    if (!is_tracked(c))
+    struct txn_kept *t = c->txn.kept;
+    /* A READ ONLY transaction is not counted, but it locks its tables too if it moves. */
+    if (t)
+        t->names_held = t->names.len;
+    if (!t || !is_tracked(c))
         return;
-    struct begin_text *t = c->begin.text;
+    if (!holds_tables(c))
+        t->database = database_of(c);
     const struct slotset added = slotset_without(slots_of_reads(c), &t->tables);
-    t->names_held = t->names.len;
     if (!slotset_merge(&t->tables, &added))
         return;
-    if (!c->begin.holds_tables)
-        t->database = database_of(c);
-    c->begin.holds_tables = true;
     read_locks_take(&c->w->proxy->read_locks, t->database, &added);
 }
 
 void table_locks_uncount(struct client *c)
 {
-    if (LIKELY(!c->begin.holds_tables))
+    if (LIKELY(!holds_tables(c)))
         return;
-    struct begin_text *t = c->begin.text;
+    struct txn_kept *t = c->txn.kept;
     read_locks_release(&c->w->proxy->read_locks, t->database, &t->tables);
     t->tables = (struct slotset){0};
-    c->begin.holds_tables = false;
 }
 
 /* The Flush makes the server answer before the client's statement, which may wait for the very session that waits for this one.
  * A second attempt does without the locks: the role may lack PL/pgSQL. */
 bool table_locks_send(struct client *c)
 {
-    const struct begin_text *t = c->begin.text;
+    const struct txn_kept *t = c->txn.kept;
     char sql[TABLE_NAMES_SQL_MAX];
     struct strbuf s;
-    if (c->on_replica || !c->begin.read || t->names_held == 0 || c->session.setup_failures > 0)
+    if (c->on_replica || c->txn.progress == TXN_UNREAD || t->names_held == 0 ||
+        c->session.setup_failures > 0)
         return true;
     strbuf_init(&s, sql, sizeof(sql));
     table_names_lock_sql(&t->names, t->names_held, &s);
@@ -106,7 +111,7 @@ void table_locks_on_setup(struct client *c)
 
 void table_locks_release(struct client *c)
 {
-    struct begin_text *t = c->begin.text;
+    struct txn_kept *t = c->txn.kept;
     if (!t)
         return;
     table_locks_uncount(c);
@@ -119,15 +124,15 @@ bool table_locks_wanted(const struct client *c)
     if (!is_tracked(c))
         return false;
     struct slotset slots = slots_of_reads(c);
-    slotset_merge(&slots, &c->begin.text->tables);
-    return c->begin.text->names.overflowed ||
+    slotset_merge(&slots, &c->txn.kept->tables);
+    return c->txn.kept->names.overflowed ||
            read_locks_wanted(&c->w->proxy->read_locks, database_of(c), &slots, worker_now());
 }
 
 bool table_locks_waited_for(const struct client *c)
 {
-    const struct begin_text *t = c->begin.text;
-    return c->begin.holds_tables &&
+    const struct txn_kept *t = c->txn.kept;
+    return holds_tables(c) &&
            read_locks_wanted(&c->w->proxy->read_locks, t->database, &t->tables, worker_now());
 }
 
@@ -174,8 +179,7 @@ static bool may_sleep(const struct client *c, const struct exclusive_locks *lock
 {
     if (c->session.tx == TX_FAILED || (c->batch->facts & FACT_SET_TRANSACTION))
         return false;
-    return !locks->by_lock || c->session.tx == TX_IDLE ||
-           (c->begin.text && !begin_lasts(&c->begin));
+    return !locks->by_lock || c->session.tx == TX_IDLE || (c->txn.kept && !txn_lasts(&c->txn));
 }
 
 bool table_locks_await(struct client *c)

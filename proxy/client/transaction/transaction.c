@@ -5,9 +5,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
-#include "local_statements.h"
 #include "proxy/client/state/route_options.h"
-#include "table_locks.h"
 #include "proxy/client/state/track_writes.h"
 #include "transaction_replay.h"
 
@@ -20,20 +18,10 @@ void txn_set_status(struct client *c, enum tx_status status, usec_t began)
         c->tx_since = began;
 }
 
-void client_begin_forget(struct client *c)
-{
-    table_locks_release(c);
-    if (c->begin.text)
-        slab_put(&c->w->begin_slab, c->begin.text);
-    local_forget(c);
-    c->begin = (struct begin){0};
-    session_end_deferral(&c->session);
-}
-
 void client_lose_transaction(struct client *c, enum client_tx_end end)
 {
     track_writes_finish(c, TX_IDLE);
-    client_begin_forget(c);
+    txn_forget(c);
     client_replay_free(c);
     c->tx_end = (uint8_t)end;
     txn_set_status(c, TX_FAILED, 0);
@@ -49,27 +37,36 @@ void txn_end_lost(struct client *c)
 
 void txn_stop_idle_move(struct client *c)
 {
-    BUG_ON(!c->begin.moves_idle || c->session.server);
+    BUG_ON(!txn_moves_idle(&c->txn) || c->session.server);
     client_wait_end(c);
     spread_give(c->w, &c->session.lease);
     lease_stop_clock(&c->session.lease);
-    c->begin.moves_idle = false;
+    txn_end_idle_move(c);
     client_batch_reset(c, false);
     client_wake(c);
 }
 
+/* The kind of a transaction from which nothing is to be learned. */
+static const uint32_t NO_KIND = UINT32_MAX;
+
+bool txn_will_write(const struct client *c)
+{
+    return !c->txn.read_only && !c->txn.kind && batch_has_statement(c->batch) &&
+           txkinds_writes(&c->w->txkinds, txkinds_of(c->batch->cost));
+}
+
 void txn_learn(struct client *c, uint8_t status)
 {
-    struct begin *b = &c->begin;
+    struct txn *b = &c->txn;
     const struct batch *batch = c->batch;
-    if (!b->has_run) {
-        b->has_run = batch_has_statement(batch);
-        if (b->has_run && !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) &&
-            !b->read_only && txn_shares_reads(c))
-            b->kind = txkinds_of(batch->cost);
+    if (!b->kind) {
+        const bool reads = !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN));
+        if (batch_has_statement(batch))
+            b->kind =
+                reads && !b->read_only && txn_shares_reads(c) ? txkinds_of(batch->cost) : NO_KIND;
         return;
     }
-    if (!b->kind)
+    if (b->kind == NO_KIND)
         return;
     /* set_config() is a volatile function too. */
     const bool wrote = (batch->each & CLASS_WRITE) ||
@@ -79,5 +76,5 @@ void txn_learn(struct client *c, uint8_t status)
     /* A transaction that has failed did not get as far as its writes. */
     if (wrote || c->session.tx != TX_FAILED)
         txkinds_learn(&c->w->txkinds, b->kind, wrote);
-    b->kind = 0;
+    b->kind = NO_KIND;
 }

@@ -7,17 +7,17 @@
 /* Sets the status that the client is told. began: the start of the transaction, if it is a new one; 0: not known. */
 void txn_set_status(struct client *c, enum tx_status status, usec_t began);
 
-/* The transaction is over, or nothing is to be known of its beginning. */
-void client_begin_forget(struct client *c);
-
 /* Fails the transaction, which has no server any more, and enters PHASE_LOST. */
 void client_lose_transaction(struct client *c, enum client_tx_end end);
 
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);
 
-/* Gives up begin.moves_idle, which has no server connection. The client is not told: its transaction is still deferred. */
+/* Gives up an idle move, which has no server connection. The client is not told: its transaction is still deferred. */
 void txn_stop_idle_move(struct client *c);
+
+/* Returns true if the batch has the first statement of a kind of transaction that always writes. */
+bool txn_will_write(const struct client *c);
 
 /* Learns from a finished batch of a transaction whether its kind writes. status: that of the ReadyForQuery. */
 void txn_learn(struct client *c, uint8_t status);

@@ -48,7 +48,7 @@ void client_replay_free(struct client *c)
 void client_replay_begin(struct client *c)
 {
     client_replay_free(c);
-    if (LIKELY(!conf_of(c)->transaction_replay) || c->begin.read_only)
+    if (LIKELY(!conf_of(c)->transaction_replay) || c->txn.read_only)
         return;
     struct replay *r = calloc(1, sizeof(*r));
     if (!r)
@@ -143,7 +143,7 @@ bool client_replay_lost(struct client *c, bool lost)
     }
     const usec_t now = worker_now();
     const struct txsum_case k = {.lost = lost && !r->spoilt,
-                                 .begun_apart = c->begin.len > 0,
+                                 .begun_apart = c->txn.len > 0,
                                  .told = &r->told,
                                  .at_batch = &r->at_batch,
                                  .attempts = r->attempts,
@@ -170,10 +170,7 @@ bool client_replay_lost(struct client *c, bool lost)
     c->forward_left = 0; /* the rest of a message comes behind its beginning again */
     c->forward_drop = false;
     /* The log has all that followed the BEGIN, local statements too. */
-    session_defer_begin(&c->session);
-    c->begin.leaves = true;
-    c->begin.read = false;
-    local_forget(c);
+    txn_rewind(c);
     session_undo_since(&c->session, r->first_batch, r->unnamed);
     client_batch_reset(c, false);
     c->group->stats.retries++;

@@ -54,9 +54,11 @@ static const struct {
     [PRIMARY_BATCH] = {"batch",
                        "If the read need not share their transaction, send it apart from the "
                        "statements that need the primary" OR_WRONG},
-    [PRIMARY_TRANSACTION] = {"in-transaction",
-                             "Run it before the transaction's first write or now(), in a READ ONLY "
-                             "transaction, or outside of one."},
+    [PRIMARY_TRANSACTION] = {"in-transaction", "If the read need not share this transaction, run "
+                                               "it in a READ ONLY one or outside of any" OR_WRONG},
+    [PRIMARY_UNWRITTEN] = {"in-transaction",
+                           "If the transaction never writes, begin it READ ONLY. transaction_reads "
+                           "= replica would also move this read, but can change answers."},
     [PRIMARY_SERIALIZABLE] =
         {"serializable", "Replicas refuse SERIALIZABLE. If the transaction tolerates serialization "
                          "anomalies, use REPEATABLE READ" OR_WRONG},

@@ -18,6 +18,8 @@ enum primary_context {
     PRIMARY_SESSION_MODE,
     /* A replica has refused this text as a write. */
     PRIMARY_LEARNED,
+    /* A READ COMMITTED transaction that may write has only read so far. */
+    PRIMARY_UNWRITTEN,
     PRIMARY_CONTEXT_NR
 };
 

@@ -352,6 +352,26 @@ bool route_stays(const struct route_in *in, int node)
     return survey(&one).fresh != 0;
 }
 
+enum route_fit route_fit(const struct route_in *in, int node)
+{
+    if (route_stays(in, node))
+        return FIT_SERVES;
+    if (in->force_primary)
+        return FIT_NOT_PRIMARY;
+    if (node >= in->topo->n_nodes)
+        return FIT_UNWANTED;
+    const struct topo_node *n = &in->topo->nodes[node];
+    struct route_in open = *in;
+    if (in->fresh->met)
+        open.level = CONSISTENCY_EVENTUAL;
+    freshness_update(in->fresh, in->topo, in->now);
+    if (!is_fresh(&open, node))
+        return FIT_BEHIND;
+    const bool up = n->unreadable == READ_OK || n->unreadable == READ_LAG_TIME ||
+                    n->unreadable == READ_LAG_BYTES;
+    return up && !route_within_lag(in->lag, n, node) ? FIT_LAGS : FIT_UNWANTED;
+}
+
 void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now)
 {
     if (out->kind != ROUTE_TO_NODE)

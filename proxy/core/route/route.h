@@ -147,6 +147,20 @@ bool route_waits(const struct route_in *in);
 /* May a further read use the session's open connection to that node, without a wait? Leaves no trace in the balance. */
 bool route_stays(const struct route_in *in, int node);
 
+enum route_fit {
+    FIT_SERVES = 0,
+    /* The replica lacks something that the read must see. */
+    FIT_BEHIND,
+    /* The replica has all that, but exceeds the lag limits. */
+    FIT_LAGS,
+    /* The replica is drained or in doubt, or a hint or rule prefers another one. */
+    FIT_UNWANTED,
+    /* The read asks for the primary. */
+    FIT_NOT_PRIMARY
+};
+/* As route_stays, with the reason. */
+enum route_fit route_fit(const struct route_in *in, int node);
+
 /* Each read on the primary raises the session's floor. While others write, a busy session would never find a lagging replica that
  * has it. So a session that has been on the primary for this reason alone, for some time, waits longer once.
  *

@@ -7,7 +7,7 @@
 #include "proxy/wire/decode.h"
 #include "sqllex.h"
 
-enum { PARAMETER_DIGITS_MAX = 4 };
+enum { PARAMETER_DIGITS_MAX = 4, OVERRIDE_BYTES = 2048 };
 
 struct parser {
     struct lexer *lx;
@@ -195,4 +195,79 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
     if (kind != TXLOCAL_OTHER)
         *text = (struct slice){from, (size_t)(p.end - from)};
     return kind;
+}
+
+static bool is_letter(char c)
+{
+    return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
+}
+
+/* The word may stand beside a time of day, or in an array or range. Other words make it prose. */
+bool txlocal_value_tells_time(struct slice value)
+{
+    enum { TIME_TEXT_MAX = 80 };
+    bool found = false;
+    for (size_t i = 0; value.n <= TIME_TEXT_MAX && i < value.n; i++) {
+        struct slice word = {value.p + i, 0};
+        for (; i < value.n && is_letter(value.p[i]); i++)
+            word.n++;
+        if (slice_ieq(word, "now") || slice_ieq(word, "today") || slice_ieq(word, "tomorrow") ||
+            slice_ieq(word, "yesterday"))
+            found = true;
+        else if (word.n > 1 && !slice_ieq(word, "infinity") && !slice_ieq(word, "utc"))
+            return false;
+    }
+    return found;
+}
+
+static bool shows_shared_setting(struct slice sql, bool backslash)
+{
+    static const char *const names[] = {"application_name",
+                                        "client_encoding",
+                                        "datestyle",
+                                        "idle_in_transaction_session_timeout",
+                                        "intervalstyle",
+                                        "lock_timeout",
+                                        "role",
+                                        "search_path",
+                                        "standard_conforming_strings",
+                                        "statement_timeout",
+                                        "time",
+                                        "timezone",
+                                        "transaction",
+                                        "transaction_isolation",
+                                        "transaction_read_only"};
+    struct lexer lx;
+    lex_init(&lx, sql, backslash);
+    struct parser p = {.lx = &lx, .at = lex_next(&lx)};
+    if (!accept_word(&p, "show") || !lex_is_any(&p.at, names, ARRAY_LEN(names)))
+        return false;
+    advance(&p);
+    return !accept_punct(&p, '.');
+}
+
+bool txlocal_is_harmless(struct slice sql, const struct classification *k,
+                         const struct catalog *cat, const struct classify_opts *opts)
+{
+    static const char *const functions[] = {"clock_timestamp", "gen_random_uuid", "pg_sleep",
+                                            "pg_sleep_for",    "pg_sleep_until",  "random",
+                                            "timeofday"};
+    _Alignas(8) char memory[OVERRIDE_BYTES];
+    struct catalog harmless;
+    BUG_ON(!cat || !opts);
+    if (k->reason != REASON_VOLATILE_FUNCTION)
+        return k->n_statements == 1 && shows_shared_setting(sql, opts->backslash);
+    /* The operator's write_functions may name one of the text's functions. */
+    if (opts->override || k->touches || catalog_init_plain(&harmless, memory, sizeof(memory)) < 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
+        if (catalog_add_function(&harmless, slice_of(functions[i]), false) < 0)
+            return false;
+    }
+    catalog_seal(&harmless);
+    struct classify_opts relaxed = *opts;
+    struct classification again;
+    relaxed.override = &harmless;
+    classify_sql(sql, cat, &relaxed, &again);
+    return again.bits == CLASS_READ;
 }

@@ -6,6 +6,7 @@
 #define TANIST_CORE_TXLOCAL_H
 
 #include "replication/base/str.h"
+#include "classify.h"
 
 struct lexer;
 struct msg_bind_rest;
@@ -21,5 +22,13 @@ enum txlocal {
 /* Reads the next statement from lx. For a local one, *text is the statement without its semicolon, borrowed from the lexer's text.
  * values: the parameters of its Bind, NULL for a Query. Syntax errors may go unnoticed: repeat only what a server has completed. */
 enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, struct slice *text);
+
+/* Returns true if a parameter, read as a date or time, depends on the start of the transaction. */
+bool txlocal_value_tells_time(struct slice value);
+
+/* Returns true if a text of class k is no read only because it shows a setting that replicas share,
+ * or calls built-in functions that sleep, read the clock or make random numbers. */
+bool txlocal_is_harmless(struct slice sql, const struct classification *k,
+                         const struct catalog *cat, const struct classify_opts *opts);
 
 #endif

@@ -1,0 +1,42 @@
+#include "session_timeouts.h"
+
+#include "replication/base/bug.h"
+#include "proxy/pool/pool.h"
+#include "proxy/client/state/client.h"
+
+struct txlimits session_timeouts_of(const struct client *c)
+{
+    BUG_ON(!c->group || !c->session.params);
+    struct txlimits limits = c->group->txlimits;
+    const char *name, *value;
+    for (uint32_t at = 0; params_next(&c->session.params->p, &at, &name, &value);)
+        txlimits_take(&limits, slice_of(name), slice_of(value));
+    return limits;
+}
+
+/* A statement that may change a limit is no local statement (core/sql/txlocal.h), so it ties the
+ * transaction or moves it to the primary. That server alone applies the limits then. */
+static bool limits_are_known(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    if (!ss->server)
+        return true;
+    if (!txn_is_kept(&c->txn) || ss->pin != PIN_NONE ||
+        c->group->conf.pool_mode != POOL_TRANSACTION || (c->batch->each & ~(unsigned)CLASS_READ))
+        return false;
+    return c->txn.place == TXN_MOVABLE || !(c->tx_session || ss->tx_wrote || ss->touches);
+}
+
+enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now)
+{
+    if (c->state != CLIENT_READY || c->session.tx == TX_IDLE || !limits_are_known(c))
+        return POOLPOLICY_OVER_NONE;
+    const struct txlimits limits = session_timeouts_of(c);
+    const bool idle = (c->phase == PHASE_IDLE || c->phase == PHASE_LOST) && c->in.n == 0;
+    if (limits.total && c->session.tx == TX_OPEN && c->tx_since &&
+        now - c->tx_since >= limits.total)
+        return POOLPOLICY_OVER_TRANSACTION;
+    if (limits.idle && idle && now - c->ready_at >= limits.idle && !stream_has_unread(&c->st))
+        return POOLPOLICY_OVER_IDLE_TRANSACTION;
+    return POOLPOLICY_OVER_NONE;
+}

@@ -1,0 +1,18 @@
+/* The session's idle_in_transaction_session_timeout and transaction_timeout, where a server cannot
+ * apply them: the transaction has none, or began there later than the client believes. Worker's
+ * thread. */
+#ifndef TANIST_CLIENT_SESSION_TIMEOUTS_H
+#define TANIST_CLIENT_SESSION_TIMEOUTS_H
+
+#include "proxy/core/poolpolicy.h"
+#include "proxy/core/session/txlimits.h"
+
+struct client;
+
+/* Returns the limits that the session had when its transaction began. */
+struct txlimits session_timeouts_of(const struct client *c);
+
+/* Returns POOLPOLICY_OVER_IDLE_TRANSACTION, POOLPOLICY_OVER_TRANSACTION or POOLPOLICY_OVER_NONE. */
+enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now);
+
+#endif
