@@ -351,7 +351,7 @@ static bool is_read(struct tester *t, const char *explain)
 /* They were made past tanist. It knows the functions, which replicas may run, and the sequences, which they may not read. */
 static bool catalog_loaded(struct tester *t)
 {
-    return is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT f_read('t')") &&
+    return is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT f_who()") &&
            !is_read(t, "EXPLAIN ROUTE (DATABASE app) SELECT last_value FROM s0.q");
 }
 
