@@ -57,6 +57,13 @@ static bool runs_queries(const struct classification *k)
                                    !(k->reason == REASON_UTILITY && slice_ieq(k->token, "lock")));
 }
 
+static bool may_ask_number(const struct session *ss, const struct classification *k)
+{
+    const struct catalog *cat = catalog_of(ss);
+    return (k->touches & TOUCH_SEQUENCE) || ((k->footprint.facts & FOOTPRINT_OPAQUE_CODE) && cat &&
+                                             (cat->facts & CATALOG_FACT_SEQUENCES));
+}
+
 static unsigned caches_of(const struct session *ss, const struct classification *k)
 {
     if (!runs_queries(k))
@@ -64,20 +71,23 @@ static unsigned caches_of(const struct session *ss, const struct classification 
     const bool unusual = k->n_statements == 1 && ((k->each & CLASS_UNKNOWN) || k->defines ||
                                                   (k->footprint.facts & FOOTPRINT_NEW_TARGET));
     const bool numbers =
-        (k->touches & TOUCH_SEQUENCE) || ((k->each & WRITES) && separates_numbers(ss, unusual));
+        may_ask_number(ss, k) || ((k->each & WRITES) && separates_numbers(ss, unusual));
     return DISCARD_PLANS | (numbers ? DISCARD_SEQUENCES : 0U);
 }
 
 void discards_note(struct session *ss, const struct classification *k)
 {
     refresh_key(ss);
+    /* The client's DISCARD reaches only one of the connections that have its plans. */
+    if (UNLIKELY(k->releases & TOUCH_PLANS))
+        ss->discards.planner = session_fresh_sid(ss->w);
     ss->discards.uses |= (uint8_t)caches_of(ss, k);
 }
 
 static unsigned foreign_caches(const struct session *ss, const struct server *s)
 {
     return (numbers_are_foreign(&s->numbers, session_owns(ss, s)) ? DISCARD_SEQUENCES : 0U) |
-           (plans_are_foreign(&s->plans, ss->serial, plan_key(ss)) ? DISCARD_PLANS : 0U);
+           (plans_are_foreign(&s->plans, ss->discards.planner, plan_key(ss)) ? DISCARD_PLANS : 0U);
 }
 
 static void mark_discarded(struct session *ss, unsigned due)
@@ -101,7 +111,7 @@ void discards_add_plans(struct session *ss)
 {
     BUG_ON(!ss->server);
     refresh_key(ss);
-    plans_add(&ss->server->plans, ss->serial, plan_key(ss),
+    plans_add(&ss->server->plans, ss->discards.planner, plan_key(ss),
               (ss->batch->facts & FACT_FOLDS_SESSION) != 0);
     ss->server->string_syntaxes |= (uint8_t)string_syntax(ss);
 }
@@ -194,7 +204,8 @@ void discards_interrupted(struct session *ss)
 bool discards_allow_sharing(const struct session *ss, const struct server *s)
 {
     return !(ss->batch->facts & FACT_FOLDS_SESSION) && s->plans.folded_by == 0 &&
-           plan_key(ss) != PLANS_KEY_UNKNOWN && s->plans.key == plan_key(ss);
+           !(ss->discards.uses & DISCARD_SEQUENCES) && plan_key(ss) != PLANS_KEY_UNKNOWN &&
+           s->plans.key == plan_key(ss);
 }
 
 bool discards_cannot_help(const struct session *ss, const struct server *s)

@@ -27,6 +27,8 @@ struct discards {
     bool unsettled;
     /* The id of the connection that has the session's latest numbers. */
     uint64_t numbers_at;
+    /* The plans of the session are recorded under this number. */
+    uint64_t planner;
     /* The result of params_plan_key, and a hash of its arguments. */
     uint64_t key, key_of;
 };

@@ -181,7 +181,7 @@ static enum rewrite parse_as_planned(struct session *ss, enum name_plan plan, st
     n->settings = ss->params ? params_analysis_key(&ss->params->p) : 0;
     n->encoding = ss->batch->bits & CLASS_SESSION ? 0 : session_encoding(ss);
     n->own = ss->pin != PIN_NONE || unsettled || (ss->batch->bits & CLASS_SESSION) ||
-             (pstmt_literals(p) & LITERALS_TIME);
+             (pstmt_literals(p) & LITERALS_TIME) || (p->cls.facts & FACT_FOLDS_SESSION);
     if (!(plan == PLAN_PROBE ? parse_probing(ss, n) : session_prepare(ss, n, PL_PARSE, TAG_PARSED)))
         return REWRITE_NO_ROOM;
     n->sid = n->making;

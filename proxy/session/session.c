@@ -34,7 +34,7 @@ void session_init(struct session *ss, struct worker *w, const struct session_ops
 {
     ss->w = w;
     ss->ops = ops;
-    ss->serial = worker_serial(w);
+    ss->serial = ss->discards.planner = worker_serial(w);
     session_set_status(ss, TX_IDLE);
     list_init(&ss->subs);
 }

@@ -7,13 +7,22 @@ use TanistCluster;
 use Tanist;
 use Compare;
 use Wire;
+use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 0);
-my @databases = qw(numbers cached_simple cached_extended cached_failed);
+my $c = TanistCluster->new(replicas => 1);
+my @databases = qw(numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
+$c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
+CREATE FUNCTION last_id() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT lastval()';
+CREATE FUNCTION composed(OUT n bigint) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT last' || 'val()' INTO n; END $$;
+SQL
 $c->sql('pg1', <<'SQL', 'app');
+CREATE FUNCTION tenant() RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT current_setting('my.tenant')::int $$;
+CREATE TABLE rented AS SELECT generate_series(1, 9) AS id; GRANT ALL ON rented TO app;
+ALTER TABLE rented ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON rented USING (id = tenant());
+CREATE FUNCTION rented_id() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT id FROM rented); END';
 CREATE TABLE t (a int); CREATE UNLOGGED TABLE staging (a int); CREATE TABLE keywords (update int);
 CREATE ROLE clerk; GRANT clerk TO app;
 CREATE SCHEMA closed; CREATE TABLE closed.t AS SELECT 1 AS a; GRANT USAGE ON SCHEMA closed TO app;
@@ -24,6 +33,7 @@ GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
 GRANT CREATE ON SCHEMA public TO app;
 ALTER DATABASE app SET my.preset = 'default';
 SQL
+$c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
@@ -49,12 +59,16 @@ subtest 'the first lastval() of a pool' => sub {
     $two->value($NEXT);
     is(send_all($one, Q($NEXT), Q('SELECT lastval()')), 3, 'a session gets its own');
 
-    my %asks = (cached_simple => Q('SELECT lastval()'), cached_extended => run('SELECT lastval()') . S());
+    my %asks = (cached_simple => Q('SELECT lastval()'), cached_extended => run('SELECT lastval()') . S(),
+        cached_function => Q('SELECT last_id()'), cached_dynamic => Q('SELECT composed()'));
     for my $database (sort keys %asks) {
         ($one, $two) = pair($database);
         is(join(' ', map { $_->value($NEXT) } $two, $one, $two), '1 2 3', "$database: a change of session wastes no cached numbers");
         is(send_all($one, Q('BEGIN'), Q('DELETE FROM t'), $asks{$database}), '55000', "$database: no foreign number");
         $one->query('ROLLBACK');
+
+        # Only a call that tanist can read makes the pool's writers keep their numbers.
+        next if $database eq 'cached_dynamic';
         $two->value($NEXT);
         my $own = $one->value($NEXT);
         is(send_all($one, $asks{$database}), $own, "$database: later calls get the own number");
@@ -64,6 +78,15 @@ subtest 'the first lastval() of a pool' => sub {
     send_all($one, Q('BEGIN'), Q('INSERT INTO t VALUES (1/0)'));
     is(send_all($one, Q('ROLLBACK; SELECT lastval()')), '25P02', 'a text that leaves a failed transaction is refused');
     is(send_all($one, Q('ROLLBACK'), Q('SELECT lastval()')), '55000', 'and the session goes on');
+
+    ($one, $two, my $three) = (pair('cached_stale'), pair('cached_stale'));
+    for my $occupant ($two, $three) {
+        $one->value($NEXT);
+        send_all($occupant, Q('BEGIN'), Q('SELECT 1'));
+    }
+    $two->query('COMMIT');
+    is(send_all($one, Q('SELECT lastval()')), '55000', 'an earlier connection does not give an earlier number');
+    $three->query('COMMIT');
 };
 
 subtest 'plans' => sub {
@@ -97,6 +120,28 @@ subtest 'plans' => sub {
         $t->console('RECONNECT');
         is(send_all($w, $_), '0A000', "$set: a statement is refused rather than read differently") for B('', 's') . E('') . S(), Q('EXECUTE p');
     }
+};
+
+subtest 'an IMMUTABLE function that reads a setting' => sub {
+    my $parse = P('s', 'SELECT id FROM rented') . S();
+    my @reads = (B('', 's') . E('') . S(), Q('EXECUTE p'), Q('SELECT rented_id()'));
+    my @prepare = ($parse, Q('PREPARE p AS SELECT id FROM rented'));
+    $cmp->same("tenant $_", Q("SET my.tenant = $_"), @prepare, @reads) for 1, 2;
+    $cmp->same("tenant $_, local", @prepare, Q('BEGIN'), Q("SET LOCAL my.tenant = $_"), @reads, Q('COMMIT')) for 3, 4;
+    $cmp->same('a new Parse gets a new plan', map { (Q("SET my.tenant = $_"), $parse, $reads[0], C('S', 's') . S()) } 5, 6);
+    $cmp->same("$_ between two tenants", Q('SET my.tenant = 7'), $reads[2], Q($_), Q('SET my.tenant = 8'), $reads[2]) for 'DISCARD PLANS', 'DISCARD ALL';
+};
+
+subtest 'sessions with equal settings and no sequences need no DISCARD' => sub {
+    my @sessions = pair('app');
+    my $turns = sub { send_all($_, Q('BEGIN'), Q('UPDATE t SET a = 1'), run('SELECT moment()') . S(), Q('COMMIT'), Q('DELETE FROM t')) for @sessions };
+    $c->sql('pg1', $_) for q(ALTER SYSTEM SET log_statement = 'all'), 'SELECT pg_reload_conf()';
+    $turns->();
+    my $from = -s $c->node('pg1')->logfile;
+    $turns->() for 1 .. 5;
+    my $log = slurp_file($c->node('pg1')->logfile, $from);
+    like($log, qr/UPDATE t/, 'statements are logged');
+    unlike($log, qr/DISCARD (PLANS|SEQUENCES)/, 'but no DISCARD');
 };
 
 subtest 'custom settings' => sub {

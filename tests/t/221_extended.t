@@ -17,7 +17,9 @@ CREATE TABLE t (a int PRIMARY KEY, b text);
 INSERT INTO t SELECT i, 'row ' || i FROM generate_series(1, 20) i;
 CREATE TABLE w (a int, b text);
 -- By way of a view, which is not seen through: what the server has, not what the session has.
-CREATE VIEW kept AS SELECT count(*) FROM pg_prepared_statements;
+-- A name that tanist cannot read shows the statements of the server connection, not those of the session.
+CREATE FUNCTION count_kept(OUT count bigint) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT count(*) FROM pg_' || 'prepared_statements' INTO count; END $$;
+CREATE VIEW kept AS SELECT count FROM count_kept();
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 GRANT ALL ON ALL TABLES IN SCHEMA public TO app;
 GRANT CREATE ON SCHEMA public TO app;

@@ -688,7 +688,7 @@ static void test_counts_and_flags(void **state)
     assert_true(classify("DISCARD ALL;").facts & FACT_DISCARDS_ALL);
     assert_false(classify("discard all; select 1").facts & FACT_DISCARDS_ALL);
     assert_false(classify("discard plans").facts & FACT_DISCARDS_ALL);
-    assert_int_equal(classify("discard plans").releases, 0);
+    assert_int_equal(classify("discard plans").releases, TOUCH_PLANS);
     assert_int_equal(classify("discard temporary").releases, TOUCH_TEMP);
     assert_int_equal(classify("discard sequences").releases, TOUCH_SEQUENCE);
     assert_true(classify("discard all").facts & FACT_DROPS_PREPARED);

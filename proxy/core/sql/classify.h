@@ -54,6 +54,8 @@ enum classify_touch {
         1 << 13, /* asks whether a custom setting is there: its server must not know more than it */
     /* Asks for a setting that may exist only after its module is loaded: see modules. */
     TOUCH_MODULE = 1 << 14,
+    /* Only among releases: the text discards cached plans. */
+    TOUCH_PLANS = 1 << 15,
     TOUCH_ANY =
         TOUCH_SETTINGS | TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED,
 };

@@ -122,7 +122,9 @@ static void discard(struct scan *sc, struct classification *out)
             scan_touch(sc, TOUCH_ANY);
             sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS | FACT_RESETS_ROLE;
         }
-        sc->v.releases |= TOUCH_TEMP | TOUCH_PREPARED | TOUCH_SEQUENCE;
+        sc->v.releases |= TOUCH_TEMP | TOUCH_PREPARED | TOUCH_SEQUENCE | TOUCH_PLANS;
+    } else if (scan_is(sc, WORD_PLANS)) {
+        sc->v.releases |= TOUCH_PLANS;
     } else if (scan_is(sc, WORD_TEMP) || scan_is(sc, WORD_TEMPORARY)) {
         sc->v.releases |= TOUCH_TEMP;
     } else if (scan_is(sc, WORD_SEQUENCES)) {
