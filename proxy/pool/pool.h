@@ -147,6 +147,7 @@ struct pool_group {
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
     usec_t read_only_leave_until; /* the same for other READ ONLY ones */
     struct txlimits txlimits;     /* the defaults, as the primary last told them at a login */
+    bool repeatable;              /* the same: default_transaction_isolation is REPEATABLE READ */
     bool paused, disabled;        /* by the console */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */
     usec_t reconnect_at; /* servers that connected before are closed when they are released */

@@ -78,9 +78,12 @@ static void take_default(struct server *s, struct reader row)
     struct reader again = row;
     struct slice name, value;
     reports_add_default(s, &again);
-    if ((!g->welcome || (t && t->writer == s->pool->node)) && decode_value_next(&row, &name) &&
-        decode_value_next(&row, &value))
-        txlimits_take(&g->txlimits, name, value);
+    if ((g->welcome && !(t && t->writer == s->pool->node)) || !decode_value_next(&row, &name) ||
+        !decode_value_next(&row, &value))
+        return;
+    txlimits_take(&g->txlimits, name, value);
+    if (slice_eq(name, "default_transaction_isolation"))
+        g->repeatable = slice_eq(value, "repeatable read");
 }
 
 void server_identity_row(struct server *s, const uint8_t *body, size_t n)

@@ -30,7 +30,7 @@ sub new
             'pool *' => { pool_size => 2, query_wait_timeout => '60s', query_wait_notify => 0 },
             # Replay is paused for many statements at a time, so a wait for it is in vain.
             routing  => { read_only_wait => '20ms', max_lag => '1h', max_lag_bytes => '10GB' },
-            failover => { mode => 'manual' },
+            failover => { mode => 'manual', client_hold => '1s' },
         });
     $t->start;
     my @options = (

@@ -16,6 +16,10 @@ CREATE TABLE t (a int);
 CREATE TABLE locked (a int);
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE FUNCTION began() RETURNS timestamptz LANGUAGE plpgsql AS 'BEGIN RETURN now(); END';
+CREATE FUNCTION total() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t';
+CREATE FUNCTION announce() RETURNS void LANGUAGE sql AS 'NOTIFY news';
+CREATE FUNCTION dynamic() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; END$$;
+GRANT CREATE ON SCHEMA public TO app;
 DO $$ BEGIN FOR i IN 0..7 LOOP EXECUTE format('CREATE ROLE u%s LOGIN PASSWORD ''u%s-secret''', i, i); END LOOP; END $$;
 ALTER ROLE u6 SET idle_in_transaction_session_timeout = '300ms';
 GRANT ALL ON t, locked TO PUBLIC;
@@ -74,6 +78,26 @@ subtest 'one now()' => sub {
         is($w->value('SELECT here()'), $replica, 'on the replica');
         run($w, 'COMMIT')->terminate;
     }
+};
+
+subtest 'ordinary statements are not refused' => sub {
+    my $w = $t->wire;
+    my @ordinary = ('SHOW work_mem', q(SET work_mem = '7MB'), 'SELECT total()', q(SELECT current_setting('server_version_num')),
+        q(SELECT set_config('app.a', (SELECT 'b'), true)), 'DECLARE c CURSOR FOR TABLE t; FETCH c', 'RESET work_mem');
+    for my $ddl ('SELECT 1', 'CREATE OR REPLACE VIEW v AS TABLE locked') {
+        for my $text (@ordinary) {
+            my $first = begin($w);
+            run($writer, $ddl, 'INSERT INTO t VALUES (1)');
+            is_deeply(run($w, $text)->query("SELECT now() <= '$first', total()")->{rows}, [ [ 't', $writer->value($COUNT) ] ], "$text, beside $ddl");
+        }
+    }
+    for my $text ('SELECT announce()', 'SELECT dynamic()', 'SHOW port') {
+        begin($w);
+        isnt(run($w, $text)->value('SELECT here()'), $replica, "$text moves the transaction");
+    }
+    begin($w);
+    run($w, q(SET work_mem = '9MB'), 'COMMIT AND CHAIN', 'SELECT total()', 'COMMIT');
+    is($w->value('SHOW work_mem'), '9MB', 'a SET outlasts a chain');
 };
 
 subtest 'a later read waits for the replica' => sub {
@@ -155,6 +179,20 @@ subtest 'advice' => sub {
     my %advice = map { $_->{statement} => $_->{primary_advice} } $t->console('SHOW STATEMENTS');
     like($advice{'SELECT ? AS before'}, qr/transaction_reads = replica.*can change answers/, 'for a read before the first write');
     unlike($advice{'SELECT ? AS after'}, qr/transaction_reads|^$/, 'not for one after it');
+};
+
+subtest 'another role has another default isolation' => sub {
+    $c->sql('pg1', q(ALTER ROLE u0 SET default_transaction_isolation = 'repeatable read'));
+    run($writer, 'CREATE OR REPLACE VIEW v AS TABLE locked');
+    my $w = $t->wire;
+    begin($w);
+    my $rows = outdate();
+    send_and_wait($w, unnamed($COUNT) . Wire::sync());
+    $c->resume_replay('pg2');
+    is($w->result->{rows}[0][0], $rows, 'each read is fresh all the same');
+    run($w, 'COMMIT');
+    $c->sql('pg1', 'ALTER ROLE u0 RESET ALL');
+    run($writer, 'CREATE OR REPLACE VIEW v AS TABLE locked');
 };
 
 sub ending { my ($w) = @_; my $m = $w->read_message; return $m && $m->[1] =~ /\0C(\w+)/ ? $1 : 'none' }

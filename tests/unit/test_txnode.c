@@ -25,12 +25,12 @@ static const struct {
 } texts[] = {
     {"select 1", STAY, STAY, STAY},
     {"", STAY, STAY, STAY},
-    {"savepoint a", MOVE, TIED, MOVE},
-    {"rollback to a", MOVE, TIED, MOVE},
+    {"savepoint a", TIED, TIED, MOVE},
+    {"rollback to a", TIED, TIED, MOVE},
     {"commit", STAY, STAY, STAY},
     {"rollback and chain", STAY, STAY, STAY},
     {"select 1; commit; select 2", STAY, STAY, STAY},
-    {"savepoint a; select 1", MOVE, TIED, MOVE},
+    {"savepoint a; select 1", TIED, TIED, MOVE},
     {"select now()", STAY, STAY, MOVE},
     {"select current_date", STAY, STAY, MOVE},
     {"insert into t values (1)", MOVE, TIED, MOVE},
@@ -40,20 +40,20 @@ static const struct {
     {"select 1; commit; insert into t values (1)", MOVE, REFUSE, MOVE},
     {"prepare transaction 'x'", MOVE, MOVE, MOVE},
     {"begin read write", MOVE, TIED, MOVE},
-    {"set transaction read write", MOVE, TIED, MOVE},
-    {"set local work_mem = '7MB'", MOVE, TIED, MOVE},
-    {"show transaction_read_only", MOVE, TIED, MOVE},
+    {"set transaction read write", TIED, TIED, MOVE},
+    {"set local work_mem = '7MB'", TIED, TIED, MOVE},
+    {"show transaction_read_only", TIED, TIED, MOVE},
     {"listen a", MOVE, REFUSE, MOVE},
     {"do $$begin end$$", MOVE, TIED, MOVE},
     {"do $$begin perform pg_backend_pid(); end$$", MOVE, REFUSE, MOVE},
     {"do $$begin execute ''; end$$", MOVE, REFUSE, MOVE},
     {"lock table t in access share mode", MOVE, TIED, MOVE},
-    {"declare c cursor for select 1", MOVE, TIED, MOVE},
+    {"declare c cursor for select 1", TIED, TIED, MOVE},
     {"declare c cursor with hold for select 1", MOVE, REFUSE, MOVE},
     {"select pg_advisory_xact_lock(1)", MOVE, REFUSE, MOVE},
     {"select pg_export_snapshot()", MOVE, REFUSE, MOVE},
     {"select * from pg_stat_activity", MOVE, REFUSE, MOVE},
-    {"select vol()", MOVE, TIED, MOVE},
+    {"select vol()", TIED, TIED, MOVE},
     {"create temp table x (a int)", MOVE, TIED, MOVE},
 };
 
@@ -77,6 +77,7 @@ static struct txnode_in in_of(const char *sql)
     classify_sql(slice_of(sql), &cat, NULL, &k);
     return (struct txnode_in){.each = k.each,
                               .first = k.first,
+                              .reason = k.reason,
                               .touches = k.touches,
                               .place = TXN_MOVABLE,
                               .progress = TXN_QUERIED,
@@ -119,7 +120,7 @@ static void test_failed(void **state)
         assert_int_equal(failed("listen a", snapshot), STAY); /* refused like anything */
         assert_int_equal(failed("select 1; rollback; listen a", snapshot), STAY);
         assert_int_equal(failed("rollback", snapshot), STAY);
-        assert_int_equal(failed("rollback to a", snapshot), snapshot ? TIED : MOVE);
+        assert_int_equal(failed("rollback to a", snapshot), TIED);
         assert_int_equal(failed("rollback and chain", snapshot), MOVE); /* READ WRITE follows */
         assert_int_equal(failed("rollback; insert into t values (1)", snapshot), MOVE);
         assert_int_equal(failed("prepare transaction 'x'", snapshot), MOVE);
@@ -142,6 +143,8 @@ static void test_ties(void **state)
     assert_int_equal(decide(in, false, false), REFUSE);
     in = in_of("commit; insert into t values (1)");
     in.place = TXN_TIED;
+    assert_int_equal(decide(in, false, false), MOVE);
+    in.touches = TOUCH_SETTINGS;
     assert_int_equal(decide(in, false, false), REFUSE);
     in = in_of("savepoint a");
     assert_int_equal(decide(in, false, true), MOVE);

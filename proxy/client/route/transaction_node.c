@@ -40,7 +40,8 @@ static const struct errresp time_stranded = {
 
 static const struct errresp replica_behind = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
-    .message = "the transaction's replica has not replayed in time what this statement must see",
+    .message = "this statement needs the primary: the transaction's replica has not replayed in "
+               "time what it must see",
     .hint = "Run the transaction again. Check SHOW LAG on the console."};
 
 /* before: what the part of the batch that was sent did. */
@@ -52,6 +53,10 @@ static struct txnode_in input(const struct client *c, unsigned before)
     const unsigned prepares = in.read_only ? 0U : b->parsed_bits & CLASS_WRITE;
     in.each = (b->each | prepares) & ~(before & CLASS_TX_BEGIN);
     in.first = b->first;
+    /* The operator may have said that the function needs the primary. */
+    const bool listed =
+        b->reason == REASON_VOLATILE_FUNCTION && *c->w->conf->routing.write_functions;
+    in.reason = listed ? REASON_UTILITY : b->reason;
     in.touches = c->session.touches | (c->session.releases & TOUCH_LISTEN);
     /* A literal 'now' is read when its statement is parsed. */
     in.facts = b->facts | (b->parsed ? b->parsed->cls.facts & FACT_TELLS_TIME : 0U);
@@ -174,10 +179,10 @@ static bool is_on_replica(const struct client *c)
 static bool needs_fresh(const struct client *c, const struct txnode_in *in)
 {
     const struct batch *b = c->batch;
-    if (in->place == TXN_PRIMARY || !txn_is_kept(&c->txn) ||
+    if (in->place == TXN_PRIMARY || !txn_knows_modes(&c->txn) ||
         (in->failed && !(b->first & CLASS_TX_EXIT)))
         return false;
-    if (in->lasting && in->progress >= TXN_SNAPSHOT && !(b->first & ENDS))
+    if (txn_surely_lasts(c) && in->progress >= TXN_SNAPSHOT && !(b->first & ENDS))
         return false;
     return ((b->each | b->parsed_bits) & CLASS_READ) ||
            ((b->each & CLASS_UNKNOWN) && !slotset_empty(&b->footprint.reads));
@@ -226,8 +231,8 @@ static void stay(struct client *c, struct txnode_in in, size_t end)
         return;
     table_locks_take(c);
     in.event = TXNODE_LOST;
-    b->read = txnode_decide(&in) == TXNODE_REROUTE && !in.failed && !(b->facts & BATCH_TIES) &&
-              !(b->each & ~(unsigned)CLASS_READ);
+    b->read = txnode_decide(&in) == TXNODE_REROUTE && !in.failed &&
+              !(b->each & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN));
     if (end > 0 && !(b->facts & BATCH_FLUSH))
         (void)client_retain(c, end);
 }
@@ -304,7 +309,7 @@ enum txnode txn_look_amid(struct client *c, unsigned before)
         return may_leave(c) && txnode_decide(&in) == TXNODE_MOVE ? TXNODE_MOVE : TXNODE_STAY;
     const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
     const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_batch(c, &in);
-    if (verdict == TXNODE_REFUSE && txn_is_kept(&c->txn) &&
+    if (verdict == TXNODE_REFUSE && txn_knows_modes(&c->txn) &&
         !pipeline_empty(&c->session.server->pl)) {
         /* The error must follow the answers to the messages before it. */
         client_aim(c);

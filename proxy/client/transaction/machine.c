@@ -54,6 +54,12 @@ void txn_forget(struct client *c)
 
 /* -- questions --------------------------------------------------------------------------------- */
 
+bool txn_surely_lasts(const struct client *c)
+{
+    return txn_lasts(&c->txn) && (c->txn.asked != ISOLATION_UNSPECIFIED ||
+                                  c->session.params->repeatable || c->group->repeatable);
+}
+
 bool txn_shares_reads(const struct client *c)
 {
     return c->group->rules.transaction_reads == TRANSACTION_READS_REPLICA && txn_is_kept(&c->txn) &&
@@ -307,9 +313,22 @@ static void chain(struct client *c)
     struct txn *t = &c->txn;
     local_forget(c);
     t->progress = TXN_UNREAD;
+    /* A committed SET is known only to this server until no transaction is open. */
+    if (c->session.touches && (t->place == TXN_TIED || (c->batch->facts & BATCH_TIES)))
+        t->len = 0;
     if (txn_is_kept(t) && (t->len < n || strcmp(t->kept->sql + t->len - n, sql) != 0) &&
         !keep_text(c, slice_of(sql)))
         t->len = 0;
+}
+
+/* A program whose READ ONLY transactions go on needing the primary is refused only once. */
+static void prolong_primary(struct client *c)
+{
+    struct pool_group *g = c->group;
+    usec_t *until = txn_lasts(&c->txn) ? &g->snapshots_leave_until : &g->read_only_leave_until;
+    const usec_t now = worker_now();
+    if (now < *until)
+        *until = now + WORKER_LEARNED_FOR;
 }
 
 void txn_settle(struct client *c, uint8_t status)
@@ -332,6 +351,8 @@ void txn_settle(struct client *c, uint8_t status)
         c->tx_since = worker_now();
     }
     if (!c->on_replica) {
+        if (UNLIKELY(t->read_only) && (b->facts & FACT_NODAL))
+            prolong_primary(c);
         move_to(c, TXN_PRIMARY);
         return;
     }

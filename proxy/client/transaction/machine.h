@@ -65,7 +65,12 @@ static inline bool txn_lasts(const struct txn *t)
 {
     return t->isolation >= ISOLATION_REPEATABLE_READ;
 }
-/* Returns true if the BEGIN and its modes are known. */
+/* Returns true if the BEGIN was seen, so that the modes above are right. */
+static inline bool txn_knows_modes(const struct txn *t)
+{
+    return t->kept != NULL;
+}
+/* Returns true if the BEGIN can also be sent again. */
 static inline bool txn_is_kept(const struct txn *t)
 {
     return t->len > 0;
@@ -89,6 +94,8 @@ static inline bool txn_routes_each_read(const struct txn *t)
     return t->len > 0 && !txn_lasts(t) && t->place != TXN_TIED && t->progress != TXN_TIME_SHOWN;
 }
 
+/* As txn_lasts, but the default that a login has shown counts where the catalog leaves it open. */
+bool txn_surely_lasts(const struct client *c);
 /* Returns true if the transaction reads on replicas until it writes (transaction_reads). */
 bool txn_shares_reads(const struct client *c);
 /* Returns true if the transaction is on a replica or may still begin on one. */

@@ -26,8 +26,14 @@ const struct classification *txn_time_reclassify(const struct client *c, struct 
     const struct txn *t = &c->txn;
     BUG_ON(!t->read_only);
     if (k->reason == REASON_NONE || t->progress < TXN_QUERIED || !c->on_replica ||
-        c->session.deferred || !c->group->catalog || sql.n > CLIENT_INSPECT_MAX ||
-        !txlocal_is_harmless(sql, k, &c->group->catalog->cat, opts))
+        c->session.deferred || !c->group->catalog || sql.n > CLIENT_INSPECT_MAX)
+        return k;
+    if (!txn_lasts(t) && txlocal_asks_node_setting(sql, opts->backslash)) {
+        *copy = *k;
+        copy->facts |= FACT_NODAL;
+        return copy;
+    }
+    if (!txlocal_is_harmless(sql, k, &c->group->catalog->cat, opts))
         return k;
     *copy = *k;
     copy->bits = copy->each = copy->first = CLASS_READ;

@@ -16,7 +16,8 @@ void txn_time_note_values(struct client *c, const uint8_t *rest, size_t n);
 
 /* Returns k, the class of a text in a READ ONLY transaction; or *copy, which calls it a read. That
  * is for a text such as SELECT random(), which every node answers alike and which leaves nothing,
- * once the transaction has read on a replica. k may be copy. */
+ * once the transaction has read on a replica. The copy of SHOW port and the like has FACT_NODAL.
+ * k may be copy. */
 const struct classification *txn_time_reclassify(const struct client *c, struct slice sql,
                                                  const struct classify_opts *opts,
                                                  const struct classification *k,

@@ -62,7 +62,8 @@ static bool needs_old_time(const struct txnode_in *in)
 
 static bool can_begin_again(const struct txnode_in *in)
 {
-    const bool undone = in->first & (in->failed ? ENDS : CLASS_TX_ROLLBACK);
+    /* A COMMIT that has nothing to keep is as good as a ROLLBACK. */
+    const bool undone = in->first & (in->failed || !in->touches ? ENDS : CLASS_TX_ROLLBACK);
     if (in->pinned || (in->place == TXN_TIED && !undone))
         return false;
     if (in->lasting && in->progress >= TXN_SNAPSHOT && !(in->first & ENDS))
@@ -104,6 +105,20 @@ static bool is_alike(const struct txnode_in *in)
     return !(in->each & ENDS) || !(in->each & ~(CLASS_READ | CLASS_TX_SAVEPOINT | ENDS));
 }
 
+/* Programs ask for now() far more often than for what only the primary has. So a tie is the lesser
+ * risk for the statements that are usual in a READ ONLY transaction. */
+static bool prefers_tie(const struct txnode_in *in)
+{
+    if (!must_keep_time(in) || in->progress == TXN_TIME_LOST ||
+        (in->each & (CLASS_WRITE | CLASS_TX_BEGIN | ENDS)))
+        return false;
+    if (in->reason == REASON_NONE)
+        return in->progress == TXN_TIME_SHOWN || (in->facts & (BATCH_FETCHES | FACT_BY_PATH));
+    return in->reason == REASON_VOLATILE_FUNCTION || in->reason == REASON_OPERATOR ||
+           in->reason == REASON_SESSION || in->reason == REASON_CURSOR ||
+           in->reason == REASON_TRANSACTION;
+}
+
 static enum txnode decide_by_text(const struct txnode_in *in)
 {
     const bool plain = is_plain(in);
@@ -114,8 +129,7 @@ static enum txnode decide_by_text(const struct txnode_in *in)
         return TXNODE_STAY_TIED;
     if (!can_begin_again(in))
         return plain || is_alike(in) ? TXNODE_STAY_TIED : TXNODE_REFUSE;
-    const bool uses_time = must_keep_time(in) && in->progress == TXN_TIME_SHOWN;
-    return uses_time && is_alike(in) ? TXNODE_STAY_TIED : TXNODE_MOVE;
+    return prefers_tie(in) && is_alike(in) ? TXNODE_STAY_TIED : TXNODE_MOVE;
 }
 
 /* stay: the decision for a replica that fits. */

@@ -15,6 +15,7 @@
 
 #include <stdbool.h>
 
+#include "proxy/core/sql/classify.h"
 #include "route.h"
 
 enum txn_place {
@@ -91,6 +92,8 @@ struct txnode_in {
     unsigned touches;
     /* enum classify_fact and enum batch_fact */
     unsigned facts;
+    /* Why the first statement that is no read is none. */
+    enum classify_reason reason;
     enum route_fit fit;
     enum txnode_waited waited;
 };

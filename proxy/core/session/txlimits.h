@@ -10,10 +10,12 @@ struct txlimits {
     usec_t idle, total;
 };
 
-/* The query returns their names and values. transaction_timeout is NULL before PostgreSQL 17. */
-#define TXLIMITS_SQL                                            \
-    "SELECT n,pg_catalog.current_setting(n,true) FROM (VALUES " \
-    "('idle_in_transaction_session_timeout'),('transaction_timeout')) s(n)"
+/* The query returns their names and values, and those of the default isolation level.
+ * transaction_timeout is NULL before PostgreSQL 17. */
+#define TXLIMITS_SQL                                                                         \
+    "SELECT n,pg_catalog.current_setting(n,true) FROM (VALUES "                              \
+    "('idle_in_transaction_session_timeout'),('transaction_timeout'),('default_transaction_" \
+    "isolation')) s(n)"
 
 /* Takes a setting, in any spelling that PostgreSQL accepts. Other names are ignored. A value that
  * cannot be read turns the limit off. */

@@ -52,8 +52,10 @@ enum effect {
     /* These effects only choose the node, so they do not matter for a write. */
     EFFECTS_OF_ROUTING = EFFECT_PRIMARY | EFFECT_NODAL | EFFECT_TIME | EFFECT_CATALOGS,
     /* Code that cannot be read has every effect whose cost ends with the transaction. The others
-     * pin a session or concern the whole database, and are taken from its strings. */
-    EFFECTS_OF_OPAQUE = EFFECTS_OF_ROUTING | EFFECT_OPAQUE | EFFECT_SESSION | EFFECT_ASKS,
+     * pin a session or concern the whole database, and are taken from its strings. So is
+     * EFFECT_TIME, for which a READ ONLY transaction can be refused. */
+    EFFECTS_OF_OPAQUE =
+        (EFFECTS_OF_ROUTING - EFFECT_TIME) | EFFECT_OPAQUE | EFFECT_SESSION | EFFECT_ASKS,
 };
 
 #endif

@@ -220,45 +220,77 @@ bool txlocal_value_tells_time(struct slice value)
     return found;
 }
 
-static bool shows_shared_setting(struct slice sql, bool backslash)
+static bool describes_node(struct slice name)
 {
-    static const char *const names[] = {"application_name",
-                                        "client_encoding",
-                                        "datestyle",
-                                        "idle_in_transaction_session_timeout",
-                                        "intervalstyle",
-                                        "lock_timeout",
-                                        "role",
-                                        "search_path",
-                                        "standard_conforming_strings",
-                                        "statement_timeout",
-                                        "time",
-                                        "timezone",
-                                        "transaction",
-                                        "transaction_isolation",
-                                        "transaction_read_only"};
+    static const char *const prefixes[] = {"all",
+                                           "archive_",
+                                           "cluster_name",
+                                           "config_file",
+                                           "data_directory",
+                                           "default_transaction_read_only",
+                                           "external_pid_file",
+                                           "hba_file",
+                                           "hot_standby",
+                                           "ident_file",
+                                           "in_hot_standby",
+                                           "listen_addresses",
+                                           "max_connections",
+                                           "port",
+                                           "primary_",
+                                           "recovery_",
+                                           "restore_command",
+                                           "shared_",
+                                           "ssl",
+                                           "synchroniz",
+                                           "synchronous_standby",
+                                           "unix_socket_",
+                                           "wal_"};
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        const size_t n = strlen(prefixes[i]);
+        if (name.n >= n && slice_ieq((struct slice){name.p, n}, prefixes[i]))
+            return !memchr(name.p, '.', name.n);
+    }
+    return false;
+}
+
+bool txlocal_asks_node_setting(struct slice sql, bool backslash)
+{
     struct lexer lx;
     lex_init(&lx, sql, backslash);
-    struct parser p = {.lx = &lx, .at = lex_next(&lx)};
-    if (!accept_word(&p, "show") || !lex_is_any(&p.at, names, ARRAY_LEN(names)))
-        return false;
-    advance(&p);
-    return !accept_punct(&p, '.');
+    for (struct parser p = {.lx = &lx, .at = lex_next(&lx)}; p.at.kind > LEX_ERROR; advance(&p)) {
+        if (!accept_word(&p, "show") &&
+            !(accept_word(&p, "current_setting") && accept_punct(&p, '(')))
+            continue;
+        const struct slice text = p.at.text;
+        const bool quoted = p.at.kind == LEX_STRING || p.at.kind == LEX_QIDENT;
+        if (describes_node(quoted ? (struct slice){text.p + 1, text.n - 2} : text))
+            return true;
+    }
+    return false;
+}
+
+static bool is_show(struct slice sql, bool backslash)
+{
+    struct lexer lx;
+    lex_init(&lx, sql, backslash);
+    const struct lex_token first = lex_next(&lx);
+    return lex_is(&first, "show");
 }
 
 bool txlocal_is_harmless(struct slice sql, const struct classification *k,
                          const struct catalog *cat, const struct classify_opts *opts)
 {
-    static const char *const functions[] = {"clock_timestamp", "gen_random_uuid", "pg_sleep",
-                                            "pg_sleep_for",    "pg_sleep_until",  "random",
-                                            "timeofday"};
+    static const char *const functions[] = {"clock_timestamp", "current_setting", "gen_random_uuid",
+                                            "pg_sleep",        "pg_sleep_for",    "pg_sleep_until",
+                                            "random",          "timeofday"};
     _Alignas(8) char memory[OVERRIDE_BYTES];
     struct catalog harmless;
     BUG_ON(!cat || !opts);
     if (k->reason != REASON_VOLATILE_FUNCTION)
-        return k->n_statements == 1 && shows_shared_setting(sql, opts->backslash);
+        return k->n_statements == 1 && is_show(sql, opts->backslash);
     /* The operator's write_functions may name one of the text's functions. */
-    if (opts->override || k->touches || catalog_init_plain(&harmless, memory, sizeof(memory)) < 0)
+    if (opts->override || (k->touches & ~(unsigned)TOUCH_CUSTOM) ||
+        catalog_init_plain(&harmless, memory, sizeof(memory)) < 0)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
         if (catalog_add_function(&harmless, slice_of(functions[i]), false) < 0)

@@ -26,7 +26,10 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
 /* Returns true if a parameter, read as a date or time, depends on the start of the transaction. */
 bool txlocal_value_tells_time(struct slice value);
 
-/* Returns true if a text of class k is no read only because it shows a setting that replicas share,
+/* Returns true if the text asks for a setting that describes the server, such as its port. */
+bool txlocal_asks_node_setting(struct slice sql, bool backslash);
+
+/* Returns true if a text of class k is no read only because it shows a setting,
  * or calls built-in functions that sleep, read the clock or make random numbers. */
 bool txlocal_is_harmless(struct slice sql, const struct classification *k,
                          const struct catalog *cat, const struct classify_opts *opts);
