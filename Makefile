@@ -103,6 +103,8 @@ $(B)/pages/%.gz: proxy/http/pages/%
 # Its assembler code takes in the queries. Link-time optimisation would not see their symbols.
 $(B)/proxy/graph/catalog_sql.o: $(wildcard proxy/graph/queries/*.sql)
 $(B)/proxy/graph/catalog_sql.o: ALL_CFLAGS += -fno-lto
+$(B)/proxy/pool/locks_sql.o: $(wildcard proxy/pool/queries/*.sql)
+$(B)/proxy/pool/locks_sql.o: ALL_CFLAGS += -fno-lto
 
 # The path of the configuration is compiled in. The stamp changes when SYSCONFDIR does.
 SYSCONF_OBJ := $(call obj,$(shell grep -l 'system_paths\.h"' $(SHELL_SRC)))

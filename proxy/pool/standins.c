@@ -12,6 +12,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/lock_commands.h"
 #include "lease.h"
+#include "locks_sql.h"
 #include "pool.h"
 #include "server.h"
 #include "standins_primary.h"
@@ -23,15 +24,6 @@ static const usec_t PAUSE_MAX = 100 * USEC_PER_MS;
 static const usec_t LINGER = USEC_PER_SEC;
 /* Rounds that nobody has asked for ignore younger readers, most of which end at once. */
 static const usec_t SHORT_READ = 50 * USEC_PER_MS;
-
-/* Rows: a user's relation, a checksum of its readers, and when the first of them began. */
-static const char readers_sql[] =
-    "WITH l AS (SELECT * FROM pg_catalog.pg_locks JOIN ROWS FROM ("
-    "pg_catalog.unnest($1::pg_catalog.int4[]), pg_catalog.unnest($2::pg_catalog.int8[]))"
-    " r(pid, since) USING (pid) WHERE locktype = 'relation' AND relation >= 16384)"
-    " SELECT relation, pg_catalog.sum(pid), pg_catalog.min(since) FROM l WHERE granted"
-    " AND pid NOT IN (SELECT pid FROM l WHERE NOT granted"
-    " AND (relation = ANY ($3::pg_catalog.oid[])) IS NOT FALSE) GROUP BY 1 ORDER BY 1";
 
 struct standins {
     struct proxy *proxy;
@@ -171,7 +163,7 @@ static void ask_replica(struct guard *g, int node)
     snprintf(suspects, sizeof(suspects), "{0%s}", g->primary.suspects);
     const struct query_spec spec = {.cluster = g->primary.cluster,
                                     .node = g->visit.nodes[node],
-                                    .sql = readers_sql,
+                                    .sql = locks_sql_readers,
                                     .params = {text[0], text[1], suspects},
                                     .n_params = 3,
                                     .timeout = STANDINS_TIMEOUT};

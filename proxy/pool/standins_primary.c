@@ -9,6 +9,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/mentions.h"
+#include "locks_sql.h"
 #include "read_locks.h"
 
 enum { SQL_MAX = 11 * STANDIN_RELATIONS_MAX + STANDINS_NAMES_MAX + 4096 };
@@ -21,49 +22,6 @@ static const usec_t DEADLOCK_AFTER = USEC_PER_SEC;
 static const char preamble_sql[] =
     "/* tanist: locks of readers on replicas */ SET search_path = pg_catalog; SET jit = off;"
     " SET idle_in_transaction_session_timeout = 0;";
-
-/* Rows: OID, finding, name. A relation is lockable, contended, awaited (with its name and those of
- * its ancestors), or a suspect. An index counts only if it is to be rebuilt. The commands with
- * CONCURRENTLY wait for the holder's transaction instead of the lock. */
-static const char survey_sql[] =
-    " l AS MATERIALIZED (SELECT * FROM pg_locks WHERE database IS NULL"
-    "  OR database = (SELECT oid FROM pg_database WHERE datname = current_database())),"
-    " rel AS (SELECT c.oid, coalesce(indrelid, c.oid) AS tab FROM pg_class c"
-    "  LEFT JOIN pg_index ON indexrelid = c.oid, arg WHERE c.oid = ANY (oids)),"
-    " tree AS (SELECT oid, tab FROM rel"
-    "  UNION SELECT oid, inhparent FROM tree JOIN pg_inherits ON inhrelid = tab),"
-    " wanted AS (SELECT * FROM rel WHERE oid = tab OR oid IN (SELECT t.oid FROM arg, tree t"
-    "  JOIN pg_class c ON c.oid = ANY (ARRAY[t.oid, t.tab])"
-    "  JOIN pg_namespace n ON n.oid = relnamespace WHERE names <> '{}' AND names && ARRAY['*',"
-    "  encode(convert_to(relname, getdatabaseencoding()), 'hex'),"
-    "  encode(convert_to(nspname, getdatabaseencoding()), 'hex')])),"
-    " conflict AS (SELECT oid, granted AND mode <> 'ShareUpdateExclusiveLock' AS granted"
-    "  FROM wanted JOIN l ON relation = tab AND locktype = 'relation'"
-    "  WHERE mode = 'AccessExclusiveLock' OR (mode = 'ShareLock' AND oid <> tab)"
-    "  OR (mode = 'ShareUpdateExclusiveLock'"
-    "  AND pid IN (SELECT pid FROM l WHERE locktype = 'virtualxid' AND NOT granted)))"
-    " SELECT oid, CASE WHEN oid IN (SELECT oid FROM conflict) THEN 'c' ELSE 'l' END, ''::name"
-    "  FROM wanted"
-    " UNION ALL SELECT t.oid, 'a', relname FROM tree t JOIN pg_class c ON c.oid = tab"
-    "  WHERE t.oid IN (SELECT oid FROM conflict WHERE NOT granted)"
-    " UNION ALL SELECT relation, 's', '' FROM l WHERE locktype = 'relation' AND granted"
-    "  AND mode = 'AccessExclusiveLock' AND pid IN (SELECT pid FROM l WHERE NOT granted)";
-
-/* LOCK needs a privilege, refuses materialized views and descends into views. table_to_xmlschema()
- * keeps its ACCESS SHARE lock without these limits; PREPARE serves where the server lacks XML.
- * Only planning locks an index, but would run users' functions as the monitor's role. So REINDEX is
- * held up by ROW EXCLUSIVE on the table. No prepared statement is ever planned or executed. */
-static const char lock_sql[] =
-    " LOOP BEGIN"
-    "  t := (SELECT indrelid FROM pg_index WHERE indexrelid = r);"
-    "  IF t IS NOT NULL THEN EXECUTE 'PREPARE standin AS DELETE FROM ONLY ' || t;"
-    "  ELSE BEGIN PERFORM table_to_xmlschema(r, false, false, '');"
-    "   EXCEPTION WHEN feature_not_supported THEN"
-    "   EXECUTE 'PREPARE standin AS SELECT FROM ONLY ' || r; END;"
-    "  END IF; DEALLOCATE ALL; held := held || r::oid;"
-    " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP;"
-    " PERFORM set_config('tanist.held', held::text, true); END$$;"
-    " SELECT unnest(current_setting('tanist.held')::oid[])";
 
 static void run_step(struct standins_primary *p);
 
@@ -192,7 +150,7 @@ static void on_answer(void *arg, const struct pgresult *res, const struct err *e
 static void add_oids(const struct standins_primary *p, enum standin_state state, struct strbuf *s)
 {
     const char *separator = "";
-    strbuf_adds(s, "'{");
+    strbuf_adds(s, " SET standin.oids = '{");
     for (int i = 0; i < p->plan.n; i++) {
         const struct standin_relation *r = &p->plan.relations[i];
         if (r->readers && r->state == state) {
@@ -200,7 +158,7 @@ static void add_oids(const struct standins_primary *p, enum standin_state state,
             separator = ",";
         }
     }
-    strbuf_adds(s, "}'::oid[]");
+    strbuf_adds(s, "}';");
 }
 
 /* A simple query under READ COMMITTED leaves no snapshot that would hold back vacuum. */
@@ -212,16 +170,13 @@ static void send_step(struct standins_primary *p)
     strbuf_adds(&s, p->step.kind == STANDIN_RELEASE ? "ROLLBACK" : preamble_sql);
     if (p->step.kind == STANDIN_DONE) {
         BUG_ON(p->reindexed[strspn(p->reindexed, "0123456789abcdef,*")]);
-        strbuf_adds(&s, " WITH RECURSIVE arg(oids, names) AS (SELECT ");
         add_oids(p, STANDIN_IGNORED, &s);
-        strbuf_addf(&s, ", string_to_array('%s', ',')),%s", p->reindexed, survey_sql);
+        strbuf_addf(&s, " SET standin.reindexed = '%s'; %s", p->reindexed, locks_sql_survey);
     } else if (p->step.kind == STANDIN_LOCK) {
         if (!(p->in_transaction >> p->step.connection & 1))
             strbuf_adds(&s, " BEGIN ISOLATION LEVEL READ COMMITTED;");
-        strbuf_adds(&s, " SET LOCAL lock_timeout = 100; DO $$DECLARE r regclass; t regclass;"
-                        " held oid[] := '{}'; BEGIN FOREACH r IN ARRAY ");
         add_oids(p, STANDIN_CHOSEN, &s);
-        strbuf_adds(&s, lock_sql);
+        strbuf_adds(&s, locks_sql_take);
     }
     BUG_ON(s.truncated);
     pgconn_query(p->connections[p->step.connection].conn,

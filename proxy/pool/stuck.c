@@ -10,6 +10,7 @@
 #include "replication/service/query.h"
 #include "failed_checks.h"
 #include "lease.h"
+#include "locks_sql.h"
 #include "pool.h"
 #include "server.h"
 #include "proxy/context/worker.h"
@@ -19,11 +20,6 @@ enum { BACKENDS_MAX = 1024, PID_TEXT_MAX = 12 };
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
 static const usec_t ASK_EVERY = 150 * USEC_PER_MS;
 static const usec_t TIMEOUT = USEC_PER_SEC;
-
-/* One row for each pid, in order: its blockers, or NULL. The function needs no privilege. */
-static const char blockers_sql[] =
-    "SELECT (SELECT pg_catalog.sum(b) FROM pg_catalog.unnest(pg_catalog.pg_blocking_pids(pid)) b)"
-    " FROM pg_catalog.unnest($1::pg_catalog.int4[]) WITH ORDINALITY p(pid, n) ORDER BY n";
 
 /* The check travels from a worker to the manager and back. */
 struct lock_check {
@@ -121,7 +117,7 @@ static void on_check(struct loop_msg *m, struct loop *on)
     strbuf_addc(&s, '}');
     const struct query_spec spec = {.cluster = k->cluster,
                                     .node = k->replica[0] ? k->replica : NULL,
-                                    .sql = blockers_sql,
+                                    .sql = locks_sql_blockers,
                                     .params = {pids},
                                     .n_params = 1,
                                     .timeout = TIMEOUT};
