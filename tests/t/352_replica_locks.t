@@ -29,6 +29,10 @@ CREATE MATERIALIZED VIEW mat AS SELECT 1 AS a;
 CREATE TABLE parent (a int) PARTITION BY LIST (a);
 CREATE TABLE part PARTITION OF parent FOR VALUES IN (1);
 CREATE SCHEMA private CREATE TABLE t (a int) CREATE TABLE "odd'" (a int);
+CREATE FUNCTION empties() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN TRUNCATE t; RETURN NULL; END';
+CREATE TRIGGER empties AFTER INSERT ON third EXECUTE FUNCTION empties();
+CREATE PROCEDURE drops() LANGUAGE sql AS 'DROP INDEX t_a';
+CREATE FUNCTION runs(text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE $1; END';
 CREATE FUNCTION odd() RETURNS bigint LANGUAGE plpgsql STABLE AS $$BEGIN RETURN (SELECT count(*) FROM private."odd'"); END$$;
 SQL
 $c->sql('pg1', 'GRANT SELECT ON pg_authid, pg_shadow TO watcher');
@@ -78,7 +82,8 @@ subtest 'which statements wait' => sub {
       for 'ALTER TABLE t ADD b int', 'TRUNCATE t', 'DROP INDEX t_a', 'VACUUM (FULL) t', 'CLUSTER t USING t_a', 'REINDEX INDEX t_a',
       'REINDEX TABLE t', 'CREATE POLICY p ON t USING (true)', 'CREATE RULE r AS ON DELETE TO t DO NOTHING', 'DROP TYPE mood CASCADE',
       'CREATE OR REPLACE VIEW v AS SELECT a FROM t', 'REFRESH MATERIALIZED VIEW mat', 'CREATE TABLE part2 PARTITION OF parent DEFAULT',
-      'DROP TABLE part', 'DROP SCHEMA private CASCADE', q(DO $$BEGIN EXECUTE 'TRUNCATE ' || 't'; END$$), 'SELECT 1; LOCK t NOWAIT';
+      'DROP TABLE part', 'DROP SCHEMA private CASCADE', q(DO $$BEGIN EXECUTE 'TRUNCATE ' || 't'; END$$), 'SELECT 1; LOCK t NOWAIT',
+      'INSERT INTO third VALUES (1)', 'CALL drops()', q(SELECT runs('LOCK t'));
     $ddl->send_raw(join('', map { Wire::parse('', $_) . Wire::bind('', '') . Wire::execute('') } 'DELETE FROM other', 'TRUNCATE t') . Wire::sync());
     is(sqlstate($ddl->result), '55P03', 'within a pipeline');
     $ddl->value('RESET lock_timeout');
@@ -109,6 +114,34 @@ subtest 'how the wait ends' => sub {
     finish($report);
     is(sqlstate($ddl->result), 'none', 'the end of the report');
     is(scalar @{ $late->result->{rows}[0] }, 3, 'a later read has queued behind the DDL');
+};
+
+subtest 'a report that moves to the primary' => sub {
+    my $report = report_on('t', 'READ COMMITTED');
+    send_query($ddl, 'SELECT 1; LOCK t');
+    await_waiters($direct, 1);
+    is($report->value('SELECT here(), pg_advisory_xact_lock(1) FROM t'), $primary, 'it does not wait for its own stand-in lock');
+    finish($report);
+    is(sqlstate($ddl->result), 'none', 'nor does the DDL');
+};
+
+subtest 'reads beside an open transaction with DDL' => sub {
+    my ($w, $reader) = ($t->wire, report_on('t'));
+    finish($reader);
+    $w->value($_) for 'CREATE TEMP TABLE scratch ()', 'BEGIN', 'TRUNCATE scratch', 'DROP TABLE scratch CASCADE';
+    my $report = report_on('other');
+    is($report->value('SELECT here()'), $replica, 'temporary tables keep no report from the replica');
+    finish($report);
+
+    $c->pause_replay('pg2');
+    $w->value('LOCK t');
+    is(sqlstate($reader->query(q(BEGIN READ ONLY; SET LOCAL lock_timeout = '10ms'; TABLE t))), '55P03', 'a lock holds before it is replayed');
+    finish($reader);
+    send_query($reader, 'TABLE t');
+    await_waiters($direct, 1);
+    $c->resume_replay('pg2');
+    $w->terminate;
+    is(sqlstate($reader->result), 'none', 'also for a single read');
 };
 
 subtest 'a running read' => sub {

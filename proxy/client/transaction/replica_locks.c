@@ -8,6 +8,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/exclusive_locks.h"
 #include "proxy/core/sql/lock_commands.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/read_locks.h"
@@ -25,12 +26,32 @@ struct lock_request {
     char reindexed[STANDINS_NAMES_MAX];
 };
 
-static void announce_tables(struct client *c, struct slice sql, bool backslash)
+/* Returns true if the statement names tables, and the catalog lacks them all. They are temporary,
+ * new or missing, so no replica has them. */
+static bool names_private_tables(const struct client *c, const struct slotset *named,
+                                 const struct footprint *known)
+{
+    const struct catalog_ref *catalog = c->group->catalog;
+    bool any = false;
+    if (!catalog || !catalog->tables ||
+        (atomic_load_explicit(&catalog->outdated, memory_order_relaxed) &&
+         !((c->session.pinned | c->session.touches) & TOUCH_TEMP)))
+        return false;
+    SLOTSET_FOR_EACH (slot, named) {
+        if (slot >= SLOT_FIRST_TABLE && slotset_has(&known->reads, slot))
+            return false;
+        any |= slot >= SLOT_FIRST_TABLE;
+    }
+    return any;
+}
+
+static void announce_tables(struct client *c, struct slice sql, const struct footprint *footprint,
+                            bool backslash)
 {
     struct lock_request *r = c->lock_request;
     struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
     exclusive_locks_add(&locks, sql, backslash);
-    if (slotset_empty(&locks.tables))
+    if (slotset_empty(&locks.tables) || names_private_tables(c, &locks.tables, footprint))
         return;
     slotset_add(&locks.tables, SLOT_ANY_WRITE);
     const struct slotset added = slotset_without(locks.tables, &r->tables);
@@ -38,10 +59,24 @@ static void announce_tables(struct client *c, struct slice sql, bool backslash)
     read_locks_announce(&c->w->proxy->read_locks, r->database, &added, 1);
 }
 
+/* Returns true if the text reaches DDL in a function or trigger. A CREATE defines names itself. */
+static bool code_may_lock(struct slice sql, const struct classification *k, bool backslash)
+{
+    if (k->footprint.facts & FOOTPRINT_EXCLUDES_READERS)
+        return true;
+    if (LIKELY(!(k->defines & DEFINES_NAMES)))
+        return false;
+    struct lexer lx;
+    lex_init(&lx, sql, backslash);
+    const struct lex_token first = lex_next(&lx);
+    return k->n_statements > 1 || first.kind != LEX_IDENT || !lex_is(&first, "create");
+}
+
 void replica_locks_note(struct client *c, struct slice sql, const struct classification *k,
                         bool backslash)
 {
-    if (LIKELY(k->n_statements == 1 &&
+    const bool by_code = code_may_lock(sql, k, backslash);
+    if (LIKELY(!by_code && k->n_statements == 1 &&
                (k->reason == REASON_DML || k->reason == REASON_TRANSACTION ||
                 k->reason == REASON_LOCKING || k->reason == REASON_VOLATILE_FUNCTION)))
         return;
@@ -51,7 +86,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     strbuf_init(&names, reindexed, sizeof(reindexed));
     strbuf_adds(&names, c->lock_request ? c->lock_request->reindexed : "");
     if (!t || t->n_nodes < 2 || c->w->conf->routing.table_lock_wait == 0 ||
-        !lock_commands_find(sql, backslash, &names))
+        !(lock_commands_find(sql, backslash, &names) || by_code))
         return;
     if (!c->lock_request) {
         c->lock_request = calloc(1, sizeof(*c->lock_request));
@@ -62,7 +97,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     c->lock_request->state = LOCKS_NOTED;
     (void)str_copy(c->lock_request->reindexed, sizeof(reindexed),
                    names.truncated ? LOCK_COMMANDS_ALL : reindexed);
-    announce_tables(c, sql, backslash);
+    announce_tables(c, sql, &k->footprint, backslash);
 }
 
 static void let_run(struct client *c)
