@@ -50,10 +50,12 @@ my $ddl = $t->wire;
 sub send_query { my ($w, $sql) = @_; return $w->send_message('Q', Wire::cstr($sql)) }
 sub sqlstate { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none' }
 
+# A background query of tanist may wait for the same lock, and is not counted.
 sub await_waiters
 {
     my ($node, $count) = @_;
-    return poll_until(sub { $node->value('SELECT count(*) FROM pg_locks WHERE NOT granted') == $count });
+    my $sql = q(SELECT count(*) FROM pg_locks LEFT JOIN pg_stat_activity USING (pid) WHERE NOT granted AND usename IS DISTINCT FROM 'watcher');
+    return poll_until(sub { $node->value($sql) == $count });
 }
 
 # Flushes the primary's WAL, with the locks and rollbacks in it.
@@ -183,6 +185,7 @@ subtest 'a deadlock across the nodes' => sub {
 subtest 'replay stalls behind DDL that bypasses tanist' => sub {
     # The replica is to stay eligible, however slow this test is.
     $t->set('routing', max_lag => 'off', consistency => 'eventual')->reload;
+    $t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
     my ($report, @readers) = (report_on('t'), map { $t->wire } 1 .. 30);
     $readers[0]->value(q(SET lock_timeout = '10ms'));
     $readers[1]->value('BEGIN READ ONLY');
