@@ -12,6 +12,7 @@
 
 /* Checks run only while clients need them. One that has not run for longer than its longest pause is no longer failing. */
 static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;
+static const usec_t REPORT_HOLDS = 3 * USEC_PER_SEC;
 
 static const struct {
     const char *name;
@@ -29,6 +30,9 @@ static const struct {
     [BACKGROUND_CODE] = {"code", "server connections are reset at every change of session"},
     [BACKGROUND_HBA] = {"hba", "logins are refused"},
     [BACKGROUND_HBA_FILES] = {"hba_files", "the lines that tanist has loaded stay in use"},
+    [BACKGROUND_SERVER_LOGIN] = {"server_login",
+                                 "sessions share these connections, which stay open until a client "
+                                 "logs in with a valid password"},
     [BACKGROUND_MEMBERS] = {"memberships", "logins that need it are refused"},
 };
 
@@ -42,7 +46,8 @@ static const char *effect_of(const struct failed_check *f)
 
 static bool is_current(const struct failed_check *f, usec_t now)
 {
-    return f->kind != 0 && now - f->last_at < FORGOTTEN_AFTER;
+    return f->kind != 0 &&
+           now - f->last_at < (f->kind == BACKGROUND_SERVER_LOGIN ? REPORT_HOLDS : FORGOTTEN_AFTER);
 }
 
 static const char *cluster_name(const struct proxy *p, int cluster)
@@ -65,7 +70,7 @@ static struct failed_check *find_entry(struct failed_checks *all, struct backgro
 static struct failed_check *add_entry(struct failed_checks *all, struct background_check check,
                                       usec_t now)
 {
-    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 3),
+    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 4),
                   "a full table has an entry of a database");
     struct failed_check *place = NULL;
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
@@ -128,6 +133,27 @@ enum check_verdict failed_checks_record(struct proxy *p, struct background_check
                       {"database", f->database}),
                "%s; until the check succeeds, %s", e->text, effect_of(f));
     return f->verdict;
+}
+
+void failed_checks_report(struct proxy *p, const struct failed_check *report)
+{
+    const usec_t now = worker_now();
+    struct failed_check *f = NULL;
+    BUG_ON(report->kind != BACKGROUND_SERVER_LOGIN);
+    for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
+        struct failed_check *at = &p->failed_checks.entries[i];
+        if (is_current(at, now) && at->kind == report->kind && at->pool == report->pool)
+            f = at;
+    }
+    const usec_t since = f ? f->since : now;
+    if (!f)
+        f = add_entry(&p->failed_checks, (struct background_check){.database = ""}, now);
+    *f = *report;
+    f->since = since;
+    f->last_at = now;
+    /* One user's password does not make the cluster unhealthy, as CHECK_BROKEN would. */
+    f->verdict = CHECK_UNREACHABLE;
+    f->no_result = true;
 }
 
 struct table *failed_checks_table(const struct proxy *p)

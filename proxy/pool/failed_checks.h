@@ -20,6 +20,8 @@ enum background_kind {
     BACKGROUND_HBA,       /* server_hba.c: the primary's pg_hba.conf */
     BACKGROUND_HBA_FILES, /* server_hba.c: the primary has not loaded its files as they are */
     BACKGROUND_MEMBERS,   /* lookup_sources.c: a role and its groups, for a rule */
+    /* role_servers.c: the primary refuses the key of a pool that has clients. */
+    BACKGROUND_SERVER_LOGIN,
     BACKGROUND_NR
 };
 
@@ -37,6 +39,8 @@ struct failed_check {
     enum background_kind kind;
     int cluster;
     char database[RAW_NAME_MAX + 1];
+    /* For BACKGROUND_SERVER_LOGIN, the id of the pool's group. */
+    uint64_t pool;
     enum check_verdict verdict;
     bool no_result;
     usec_t since, last_at;
@@ -55,6 +59,9 @@ struct failed_checks {
  * not rely on earlier results after CHECK_BROKEN. */
 enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
                                         const struct err *e);
+
+/* Shows a failure of kind BACKGROUND_SERVER_LOGIN for a few seconds. Workers repeat it while it lasts. */
+void failed_checks_report(struct proxy *p, const struct failed_check *report);
 
 /* The rows of SHOW FAILED_CHECKS. Returns owned, or NULL without memory. */
 struct table *failed_checks_table(const struct proxy *p) MUST_CHECK;

@@ -201,6 +201,17 @@ void limits_client_goes(struct limits *l, const char *database, const char *user
     uv_mutex_unlock(&l->mutex);
 }
 
+int limits_clients_of(struct limits *l, const char *database, const char *user)
+{
+    struct limit *of[LIMIT_NODE];
+    uv_mutex_lock(&l->mutex);
+    clients_of(l, database, user ? user : "", of);
+    const int of_database = of[LIMIT_DB] ? limit_servers(of[LIMIT_DB]) : 0;
+    const int of_user = user && of[LIMIT_USER] ? limit_servers(of[LIMIT_USER]) : of_database;
+    uv_mutex_unlock(&l->mutex);
+    return of_user < of_database ? of_user : of_database;
+}
+
 int limits_clients(struct limits *l)
 {
     struct entry *e, *tmp;

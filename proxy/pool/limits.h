@@ -116,6 +116,8 @@ bool limit_oldest(struct limit *at, const struct limit *but,
 int limits_client_comes(struct limits *l, const char *database, const char *user,
                         const int max[LIMIT_NODE]) MUST_CHECK;
 void limits_client_goes(struct limits *l, const char *database, const char *user);
+/* Returns the database's or the user's number of clients, whichever is less. user may be NULL. */
+int limits_clients_of(struct limits *l, const char *database, const char *user);
 
 /* Of all databases. */
 int limits_clients(struct limits *l);

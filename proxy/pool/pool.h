@@ -102,6 +102,7 @@ struct pool {
     usec_t retry_at;  /* no new logins before, after one failed */
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
     usec_t unbound_until;
+    struct key_test key_test;
     uint32_t grants;
     /* Its part of the demand in the limit of its node. */
     int demand;

@@ -6,6 +6,7 @@
 #include "cancel.h"
 #include "lease.h"
 #include "pool_private.h"
+#include "role_servers.h"
 #include "server.h"
 #include "stuck.h"
 #include "proxy/context/worker.h"
@@ -38,7 +39,8 @@ static bool idle_is_over(const struct server *s, usec_t now)
     if (s->home_of) /* as long as the session, like a backend without tanist */
         return !pool_keeps(s, now);
     return !pool_keeps(s, now) ||
-           ((poolpolicy_idle_over(&v) || pool_too_many(p)) && !role_spares(s));
+           (((poolpolicy_idle_over(&v) && !role_servers_are_reserve(p)) || pool_too_many(p)) &&
+            !role_spares(s));
 }
 
 /* Dedicated backends are closed last, but another member's clients may wait for their place. */
@@ -95,20 +97,33 @@ static void expire_servers(struct pool *p, usec_t now)
         server_close(s, "could not be cleaned in time");
 }
 
-/* One more, if the pool has fewer than it shall keep. Whoever waits for a shared limit comes first. */
-static void keep_warm(struct pool *p, usec_t now)
+/* Opens one more if the pool has fewer than `size`. Whoever waits for a shared limit comes first.
+ * Returns false if no login was tried. */
+static bool open_up_to(struct pool *p, int size, usec_t now)
 {
-    const struct poolpolicy_size size = pool_sizes(p);
-    const int warm = poolpolicy_warm(&size);
     struct err e;
-    if (warm == 0 || limit_servers(p->limit) >= warm || !list_empty(&p->login) ||
-        now < p->retry_at || p->group->paused || limits_claimed(p->limit) ||
-        limit_take(p->limit, warm, now) != NULL)
-        return;
+    if (limit_servers(p->limit) >= size || !list_empty(&p->login) || now < p->retry_at ||
+        p->group->paused || limits_claimed(p->limit) || limit_take(p->limit, size, now) != NULL)
+        return false;
     if (!server_open(p, &e)) {
         limit_give(p->limit);
         pool_login_failed(p, &e);
     }
+    return true;
+}
+
+static void keep_warm(struct pool *p, usec_t now)
+{
+    const struct poolpolicy_size size = pool_sizes(p);
+    (void)open_up_to(p, poolpolicy_warm(&size), now);
+}
+
+static void tend_key(struct pool *p, usec_t now)
+{
+    const int size = role_servers_wanted(p, now);
+    if (size > 0 && !open_up_to(p, size, now) && p->key_test.due)
+        role_servers_tested(p, now);
+    role_servers_tick(p, now);
 }
 
 /* Nodes that clients of the group may use: the writer; replicas too if reads go there. */
@@ -206,6 +221,7 @@ void pool_groups_tick(struct worker *w, usec_t now)
     LIST_FOR_EACH (n, &w->pools) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
         expire_servers(p, now);
+        tend_key(p, now);
         stuck_tick(p, now);
         pool_kick(p);
         pool_set_demand(p, count_demand(p, now));

@@ -155,7 +155,7 @@ static bool make_way(struct pool *p)
         return false;
     const struct lease *l = LIST_ENTRY(n, struct lease, node);
     struct server *s = LIST_ENTRY(last, struct server, node);
-    if (s->home_of || suits(l, s))
+    if (s->home_of || suits(l, s) || must_share(p))
         return false;
     server_close(s, "holds custom settings that the waiting client must not see");
     return true;
@@ -332,7 +332,8 @@ bool pool_checkout(struct pool *p, struct lease *l)
             (l->home == s ? server_current(s) : server_usable(s)) && !pool_close_needed(s);
         if ((usable || role_spares(s)) && s->in.n == 0) {
             if (UNLIKELY(l->home != s && !suits(l, s))) {
-                server_close(s, "holds custom settings that the next session must not see");
+                if (!must_share(p))
+                    server_close(s, "holds custom settings that the next session must not see");
                 break;
             }
             server_link(s, l);
@@ -393,14 +394,14 @@ void pool_release(struct pool *p, struct server *s)
     }
     struct lease *l = home_first_waiter(p, s);
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
-        worker_now() - l->since > PASSED_OVER) {
+        worker_now() - l->since > PASSED_OVER && !must_share(p)) {
         server_close(s, "holds custom settings that the first waiting client must not see");
         return;
     }
     while (UNLIKELY(l && l->home != s && !suits(l, s))) {
         struct list_node *n = list_next(&p->waiters, &l->node);
         l = n ? LIST_ENTRY(n, struct lease, node) : NULL;
-        if (!l && list_empty(&p->login))
+        if (!l && list_empty(&p->login) && !must_share(p))
             server_close(s, "holds custom settings that other sessions must not see");
     }
     if (!l)

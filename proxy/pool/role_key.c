@@ -9,14 +9,11 @@
 #include "replication/base/log.h"
 #include "password.h"
 #include "pool.h"
-#include "roles_private.h"
+#include "roles.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/core/session/carried.h"
 #include "proxy/context/worker.h"
-
-/* Clients of other workers may need it again within this time. */
-static const usec_t ELSEWHERE_MAX = 60 * USEC_PER_SEC;
 
 void role_key_doubt(struct pool_group *g)
 {
@@ -87,7 +84,8 @@ static bool outranks(const struct pool_group *g, const struct creds *creds)
     return !role_key_is_password(g) || g->role.key != ROLE_KEY_GOOD;
 }
 
-static void share(const struct pool_group *g);
+enum key_news { KEY_WORKS, KEY_REFUSED };
+static void share(const struct pool_group *g, enum key_news news);
 
 void role_key_set(struct pool_group *g, const struct creds *creds)
 {
@@ -97,7 +95,7 @@ void role_key_set(struct pool_group *g, const struct creds *creds)
     /* A node has taken it already, and the sessions on other workers may have only an expired token. */
     if (creds->accepted_at && !g->replication) {
         g->role.key_new = false;
-        share(g);
+        share(g, KEY_WORKS);
     }
 }
 
@@ -217,14 +215,28 @@ static void on_key(struct loop_msg *m, struct loop *on)
     free(n);
 }
 
-static void share(const struct pool_group *g)
+/* The other workers need not offer the same password, too. Their next login fails without it. */
+static void on_refused_key(struct loop_msg *m, struct loop *on)
+{
+    struct key_note *n = CONTAINER_OF(m, struct key_note, msg);
+    const struct worker *w = on->data;
+    for (struct pool_group *g = w->groups; g; g = g->hh.next)
+        if (g->cluster == n->cluster && !g->replication && strcmp(g->user, n->user) == 0 &&
+            strcmp(g->dbname, n->dbname) == 0 && role_key_is_password(g) &&
+            g->creds.accepted_at <= n->creds.accepted_at && creds_equal(&g->creds, &n->creds))
+            wipe_password(g);
+    creds_clear(&n->creds);
+    free(n);
+}
+
+static void share(const struct pool_group *g, enum key_news news)
 {
     const struct proxy *p = g->w->proxy;
     for (int i = 0; i < p->n_workers; i++) {
         struct key_note *n = calloc(1, sizeof(*n));
         if (!n)
             return;
-        n->msg.run = on_key;
+        n->msg.run = news == KEY_WORKS ? on_key : on_refused_key;
         n->cluster = g->cluster;
         creds_copy(&n->creds, &g->creds);
         str_copy(n->dbname, sizeof(n->dbname), g->dbname);
@@ -260,7 +272,7 @@ bool role_key_worked(const struct server *s)
         return false;
     if (g->role.key_new && s->key_no == g->role.key_no) {
         g->role.key_new = false;
-        share(g);
+        share(g, KEY_WORKS);
     }
     return true;
 }
@@ -277,6 +289,7 @@ static void on_password_refused(struct pool *p)
 {
     struct pool_group *g = p->group;
     if (decides(p)) {
+        share(g, KEY_REFUSED);
         wipe_password(g);
     } else if (!p->last_error.code && g->role.key == ROLE_KEY_GOOD) {
         role_key_doubt(g);
@@ -309,17 +322,4 @@ void role_key_failed(const struct server *s, struct err *e)
         g->role.key = ROLE_KEY_REFUSED;
         g->role.due = false;
     }
-}
-
-bool role_spares(const struct server *s)
-{
-    struct pool_group *g = s->pool->group;
-    if (LIKELY(g->role.key == ROLE_KEY_GOOD) || g->paused || s->close_after ||
-        s->role != g->role.now.role ||
-        s->connected_at < roles_look_of(g->w, g->cluster)->distrusted_at || !server_current(s))
-        return false;
-    if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX)
-        return false;
-    g->role.due |= g->role.key == ROLE_KEY_DOUBTED && !role_key_is_wiped(g);
-    return true;
 }

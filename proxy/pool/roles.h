@@ -33,6 +33,13 @@ enum role_key {
     ROLE_KEY_REFUSED /* by the primary: until somebody logs in with a new password, the servers that there are must last */
 };
 
+/* A pool's test of a key that may expire unseen (role_servers.h). */
+struct key_test {
+    usec_t at;
+    /* An old server connection waits for the next test. */
+    bool due;
+};
+
 /* What a worker knows of a group's role. */
 struct group_role {
     bool known, asked;   /* asked: somebody waits for the answer */
@@ -48,6 +55,8 @@ struct group_role {
     usec_t proven;      /* the one that told it connected then */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */
     usec_t serializable_until;
+    /* The refusal of the key was last sent to the status then. */
+    usec_t reported_at;
     enum role_key key;
     uint32_t key_no; /* counts the keys: a login may fail with one that was replaced meanwhile */
     bool key_new;    /* other groups of the user do not have it yet */
@@ -98,7 +107,8 @@ void role_key_failed(const struct server *s, struct err *e);
 void role_key_retry(struct pool_group *g);
 /* The next login is to prove that there can be others. */
 void role_key_doubt(struct pool_group *g);
-/* A server is about to be closed although it works. True: it must stay, as perhaps no other one can take its place. */
+/* role_servers.c: a server is about to be closed although it works.
+ * True: it must stay, as perhaps no other one can take its place. */
 bool role_spares(const struct server *s);
 
 #endif

@@ -10,6 +10,7 @@
 #include "node_binding.h"
 #include "pool.h"
 #include "reports.h"
+#include "role_servers.h"
 #include "server.h"
 #include "proxy/net/tls.h"
 #include "proxy/wire/decode.h"
@@ -222,6 +223,7 @@ static void on_login_done(struct server *s)
     err_clear(&p->last_error);
     struct lease *l = s->lease;
     const bool tells = role_key_worked(s);
+    role_servers_tested(p, s->ready_at);
     reports_settle(s);
     struct params_ref *welcome = params_take(s->reports);
     const usec_t connected_at = s->connected_at;

@@ -60,6 +60,14 @@ subtest 'a replica that still has the former role' => sub {
     eventually_ok(sub { $w->value('SELECT on_replica()') eq 't' }, 'the replica is used when it has the role');
 };
 
+subtest 'a primary that does not answer' => sub {
+    my $first = $t->wire;
+    $admin{directly}->value('BEGIN; LOCK pg_authid');
+    is($t->wire('app', fail_ok => 1)->{error}, undef, 'its last answer admits the right password');
+    is($t->wire('app', password => 'wrong', fail_ok => 1)->{error}{C}, '28P01', 'and refuses a wrong one');
+    $admin{directly}->value('ROLLBACK');
+};
+
 # The nodes trust the role `open`, whose clients bring no password.
 for my $node (map { $c->node($_) } $c->names) {
     my $file = $node->data_dir . '/pg_hba.conf';

@@ -1,0 +1,148 @@
+#include "role_servers.h"
+
+#include <stdlib.h>
+
+#include "failed_checks.h"
+#include "lease.h"
+#include "pool_private.h"
+#include "roles_private.h"
+#include "server.h"
+#include "proxy/context/worker.h"
+
+static const usec_t TEST_HOLDS = USEC_PER_SEC, REPORT_EVERY = USEC_PER_SEC;
+
+/* Another worker can hand over a suitable connection within this time. */
+static const usec_t HANDOVER_WAIT = USEC_PER_SEC;
+
+/* After RECONNECT, a worker without clients keeps connections so long for those of other workers. */
+static const usec_t ELSEWHERE_MAX = 60 * USEC_PER_SEC;
+
+/* The count covers all workers, and may be too high. */
+static int count_clients(const struct pool_group *g)
+{
+    return limits_clients_of(g->w->proxy->limits, g->database, g->forced ? NULL : g->user);
+}
+
+static bool is_of_primary(const struct pool *p)
+{
+    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+    return !p->group->replication && roles_primary_is_up(t) && t->writer == p->node;
+}
+
+bool role_servers_are_reserve(const struct pool *p)
+{
+    return role_key_is_password(p->group) && is_of_primary(p) &&
+           limit_servers(p->limit) <= count_clients(p->group);
+}
+
+/* A test needs a free place, and neither an order of the console nor new defaults wait for it. */
+static bool awaits_test(const struct server *s)
+{
+    struct pool *p = s->pool;
+    const struct pool_group *g = p->group;
+    if (!g->creds.accepted_at || g->replication || pool_close_needed(s) || !server_usable(s) ||
+        pool_too_many(p) || limits_claimed(p->limit))
+        return false;
+    if (g->n_clients == 0)
+        return role_servers_are_reserve(p);
+    if (worker_now() - p->key_test.at < TEST_HOLDS)
+        return false;
+    p->key_test.due = true;
+    return true;
+}
+
+bool role_spares(const struct server *s)
+{
+    struct pool_group *g = s->pool->group;
+    if (g->paused || s->close_after || s->role != g->role.now.role ||
+        s->connected_at < roles_look_of(g->w, g->cluster)->distrusted_at || !server_current(s))
+        return false;
+    if (LIKELY(g->role.key == ROLE_KEY_GOOD))
+        return awaits_test(s);
+    if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX &&
+        (pool_close_needed(s) || limits_claimed(s->limit) || count_clients(g) == 0))
+        return false;
+    g->role.due |= g->role.key == ROLE_KEY_DOUBTED && !role_key_is_wiped(g);
+    return true;
+}
+
+void role_servers_tested(struct pool *p, usec_t now)
+{
+    p->key_test = (struct key_test){.at = now};
+}
+
+int role_servers_wanted(struct pool *p, usec_t now)
+{
+    const struct pool_group *g = p->group;
+    if (LIKELY(!g->creds.accepted_at) || g->role.key != ROLE_KEY_GOOD || g->n_clients == 0 ||
+        !g->welcome || !list_empty(&p->login) || now < p->retry_at)
+        return 0;
+    const size_t own = p->idle.count + p->busy.count;
+    if (p->key_test.due && own > 0)
+        return (int)g->conf.pool_size + 1;
+    return role_key_is_password(g) && is_of_primary(p) && own < g->n_clients
+               ? (int)g->conf.pool_size
+               : 0;
+}
+
+/* -- While the key is refused ----------------------------------------------------------------- */
+
+struct report {
+    struct loop_msg msg;
+    struct proxy *proxy;
+    struct failed_check check;
+};
+
+static void on_report(struct loop_msg *m, struct loop *on)
+{
+    struct report *r = CONTAINER_OF(m, struct report, msg);
+    (void)on;
+    failed_checks_report(r->proxy, &r->check);
+    free(r);
+}
+
+static void report_refusal(const struct pool *p)
+{
+    const struct pool_group *g = p->group;
+    struct report *r = malloc(sizeof(*r));
+    if (!r)
+        return;
+    *r = (struct report){
+        .msg.run = on_report,
+        .proxy = g->w->proxy,
+        .check = {.kind = BACKGROUND_SERVER_LOGIN, .cluster = g->cluster, .pool = g->id}};
+    str_copy(r->check.database, sizeof(r->check.database), g->database);
+    err_set(&r->check.error, ERR_AUTH,
+            "user \"%s\" has %d server connections to %s, and can open no more: %s", g->user,
+            limit_servers(p->limit), p->name, p->last_error.text);
+    if (!loop_post(&g->w->proxy->loop, &r->msg))
+        free(r);
+}
+
+/* The client connects again then, which brings the pool a new key. */
+static void refuse_unsuited(struct pool *p, usec_t now)
+{
+    struct list_node *first = list_first(&p->waiters);
+    struct lease *l = first ? LIST_ENTRY(first, struct lease, node) : NULL;
+    if (!l || now - l->since < HANDOVER_WAIT || !list_empty(&p->busy) || list_empty(&p->idle))
+        return;
+    LIST_FOR_EACH (n, &p->idle)
+        if (l->ops->suits(l, LIST_ENTRY(n, struct server, node)))
+            return;
+    const struct err e = p->group->welcome_at->last_error;
+    lease_leave(l);
+    l->ops->refused(l, &e);
+}
+
+void role_servers_tick(struct pool *p, usec_t now)
+{
+    struct pool_group *g = p->group;
+    if (LIKELY(g->role.key != ROLE_KEY_REFUSED) || g->n_clients == 0 || !g->welcome_at ||
+        !g->welcome_at->last_error.code)
+        return;
+    if (p == g->welcome_at && now - g->role.reported_at >= REPORT_EVERY) {
+        g->role.reported_at = now;
+        report_refusal(p);
+    }
+    refuse_unsuited(p, now);
+}
