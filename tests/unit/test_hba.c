@@ -322,8 +322,8 @@ static void test_maps(void **state)
 static void test_rows(void **state)
 {
     static const struct hba_server old = {.version = 150000}, mapless = {.version = 140000},
-                                   plain = {160000, "{}", "{}", false},
-                                   odd = {160000, "{replication}", "{all,+x}", false};
+                                   plain = {160000, "{}", "{}", false, false},
+                                   odd = {160000, "{replication}", "{all,+x}", false, false};
 #define ROW(type, database, user, ...)             \
     {                                              \
         NULL, 1, type, database, user, __VA_ARGS__ \
