@@ -161,7 +161,12 @@ is(ending($w), 'closed', 'a message that is shorter than its length');
 my $holder = Wire->connect(host => $pg->host, port => $pg_port, user => 'postgres');
 $holder->value('SELECT pg_advisory_lock(28)');
 my $strangers = 0;
-my $waiting = sub { my $w = Wire->open('127.0.0.1', $t->port); $w->send_raw(startup('stranger' . $strangers++)); return $w };
+# A login to the console does not wait for its role's OID first.
+my $waiting = sub {
+    my $w = Wire->open('127.0.0.1', $t->port);
+    $w->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => 'stranger' . $strangers++, database => 'tanist'));
+    return $w;
+};
 state_ok('waiting for the verifier', $waiting, \%all, '08P01');
 $holder->value('SELECT pg_advisory_unlock(28)');
 

@@ -11,10 +11,7 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-# IMMUTABLE lets the function run on a replica.
-$c->sql('pg1', <<'SQL', 'app');
-CREATE FUNCTION on_replica() RETURNS bool IMMUTABLE LANGUAGE internal AS 'pg_is_in_recovery';
-SQL
+$c->sql('pg1', q(CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'), 'app');
 my $t = Tanist->new(cluster => $c);
 $t->start;
 my %admin = (
@@ -54,18 +51,23 @@ subtest 'a replica that still has the former role' => sub {
     my $oid = replace($admin{directly}, 'late', $verifier);
     my $w = $t->wire('app', user => 'late');
     $w->value('SET tanist.consistency = eventual');
-    is($w->value('SELECT on_replica()'), 'f', 'gets no read of the new one') for 1 .. 3;
+    is($w->value('SELECT here()'), $c->node('pg1')->port, 'gets no read of the new one') for 1 .. 3;
     unlike(told($former->query("$who AND txid_current() > 0")), qr/^$oid$/, 'an open transaction of the former role does not become the new one');
     $c->resume_replay('pg2');
-    eventually_ok(sub { $w->value('SELECT on_replica()') eq 't' }, 'the replica is used when it has the role');
+    eventually_ok(sub { $w->value('SELECT here()') == $c->node('pg2')->port }, 'the replica is used when it has the role');
 };
 
-subtest 'a primary that does not answer' => sub {
-    my $first = $t->wire;
-    $admin{directly}->value('BEGIN; LOCK pg_authid');
-    is($t->wire('app', fail_ok => 1)->{error}, undef, 'its last answer admits the right password');
-    is($t->wire('app', password => 'wrong', fail_ok => 1)->{error}{C}, '28P01', 'and refuses a wrong one');
-    $admin{directly}->value('ROLLBACK');
+subtest 'an auth_query that hangs' => sub {
+    $c->sql('pg1', q(CREATE VIEW logins AS SELECT rolname, rolpassword FROM pg_authid), 'postgres');
+    configure(auth => auth_query => q('SELECT * FROM public.logins WHERE rolname = $1'));
+    my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+    $t->wire('tanist')->terminate;
+    $locker->value('BEGIN; DROP VIEW logins');
+    is($t->wire('tanist', fail_ok => 1)->{error}, undef, 'its last result admits the right password');
+    is($t->wire('tanist', password => 'wrong', fail_ok => 1)->{error}{C}, '28P01', 'and refuses a wrong one');
+    ok(!$t->find_event('auth.query.failed', 0), 'before the query has timed out');
+    $locker->value('ROLLBACK');
+    $locker->terminate;
 };
 
 # The nodes trust the role `open`, whose clients bring no password.
