@@ -14,13 +14,35 @@
 /* These OIDs are the same in every version: pg_proc.dat, transam.h. */
 enum { OID_SETSEED = 1599, OID_SET_CONFIG = 2078, OID_FIRST_NORMAL = 16384 };
 
+/* The session defines code that sets this name. Others can call it before the catalog has it. */
+static void note_definition(struct session *ss, struct slice name)
+{
+    struct pool_group *g = ss->group;
+    if (name.n > 0 && (!look_name_is_custom(name) || settings_has_prefix(name)))
+        return;
+    const bool learned = name.n > 0 && g->custom.len < LOOK_NAMES_OPTIONAL;
+    ss->defined_unnamed |= !learned;
+    if (!g->catalog)
+        return;
+    _Atomic uintptr_t *known_to = &g->catalog->new_settings_known_to;
+    uintptr_t before = 0;
+    if (!learned || (!atomic_compare_exchange_strong(known_to, &before, (uintptr_t)g) &&
+                     before != (uintptr_t)g))
+        atomic_store(known_to, UINTPTR_MAX);
+}
+
+static bool lacks_new_names(const struct pool_group *g)
+{
+    const uintptr_t known_to = g->catalog ? atomic_load(&g->catalog->new_settings_known_to) : 0;
+    return known_to != 0 && known_to != (uintptr_t)g && atomic_load(&g->catalog->outdated);
+}
+
 static void on_setting(void *arg, struct slice name, enum setting_scope scope)
 {
     struct session *ss = arg;
     session_learn_name(ss->group, name);
     if (scope == SETTING_DEFINED) {
-        ss->defined_unnamed |= name.n == 0 || (look_name_is_custom(name) &&
-                                               ss->group->custom.len >= LOOK_NAMES_OPTIONAL);
+        note_definition(ss, name);
         return;
     }
     ss->discards.unsettled |= name.n == 0 || params_shapes_plans(name);
@@ -97,6 +119,7 @@ void named_settings_note_code(struct session *ss, const struct classification *k
 {
     const bool may_set = (k->bits & (CLASS_WRITE | CLASS_UNKNOWN)) && k->reason != REASON_SESSION;
     if ((k->facts & FACT_UNNAMED_SETTING) ||
+        (k->reason == REASON_UNKNOWN_FUNCTION && lacks_new_names(ss->group)) ||
         (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||
         (may_set && ss->defined_unnamed && runs_own_new_code(ss, k)))
         ss->touches |= LOOK_SETTING;
@@ -105,7 +128,7 @@ void named_settings_note_code(struct session *ss, const struct classification *k
 void named_settings_note_unseen(struct session *ss)
 {
     const struct catalog_ref *ref = ss->group->catalog;
-    if (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN))
+    if ((ss->touches & TOUCH_FUNCTION) || (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN)))
         ss->touches |= LOOK_SETTING;
     ss->discards.unsettled = true;
     ss->discards.uses |= DISCARD_SEQUENCES | DISCARD_PLANS;
@@ -142,7 +165,7 @@ void named_settings_feed(struct session *ss, struct slice piece)
     if (!ss->in_long_query)
         return;
     if (setting_stream_feed(&ss->long_query, piece))
-        ss->touches |= TOUCH_FUNCTION;
+        ss->touches |= TOUCH_FUNCTION | LOOK_SETTING;
     /* The text ends with a NUL, and data of a COPY may follow. */
     ss->in_long_query = piece.n == 0 || piece.p[piece.n - 1] != '\0';
 }

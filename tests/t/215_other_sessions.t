@@ -201,6 +201,12 @@ subtest 'a function that computes the name of a setting' => sub {
     $w->value($_) for q(CREATE FUNCTION keep(n text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('my.' || n, '5', false) $$), q(SELECT keep('new'));
     $other->query('DELETE FROM t');
     is($w->value('SHOW my.new'), 5, 'the value stays right after CREATE FUNCTION');
+
+    $t->set('pool *', pool_size => 2);
+    $t->reload;
+    my @sessions = map { $t->wire } 0 .. 5;
+    $sessions[$_]->value("SELECT keep('own$_')") for 0 .. 5;
+    is(join('', map { $sessions[$_]->value("SHOW my.own$_") } 0 .. 5), '555555', 'more such sessions than pool_size are served');
 };
 
 $t->stop;

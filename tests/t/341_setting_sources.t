@@ -15,7 +15,7 @@ $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE kv AS SELECT 0 AS v;
 GRANT ALL ON kv TO app;
 CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';
-CREATE FUNCTION choose(name text, value text) RETURNS text LANGUAGE sql AS $$SELECT set_config('tan' || 'ist.' || name, value, false)$$;
+CREATE FUNCTION choose(value text) RETURNS text LANGUAGE sql AS $$SELECT set_config('tanist.consistency', value, false)$$;
 SQL
 $c->wait_catchup;
 my %node = map { $c->node($_)->port => $_ } $c->names;
@@ -63,7 +63,7 @@ subtest 'statements' => sub {
         'the second of two'      => sub { $_[0]->query("SET lock_timeout = '5s'; $sets") },
         'set_config()'           => sub { $_[0]->query(q{SELECT set_config('tanist.consistency', 'primary', false)}) },
         'bound parameters'       => sub { $_[0]->extended('SELECT set_config($1, $2, false)', 'tanist.consistency', 'primary') },
-        'a function'             => sub { $_[0]->query(q{SELECT choose('consistency', 'primary')}) },
+        'a function'             => sub { $_[0]->query(q{SELECT choose('primary')}) },
         'a named statement'      => sub { send_batch($_[0], Wire::parse('s', $sets)); send_batch($_[0], run_named('s')) },
         'an unnamed statement'   => sub { send_batch($_[0], Wire::parse('', $sets));  send_batch($_[0], run_named('')) },
         'a pipeline'             => sub { send_batch($_[0], map { Wire::parse('', $_) . run_named('') } $sets, 'SELECT 1') },

@@ -14,6 +14,9 @@ struct poolpolicy_use stalls_use(const struct lease *l)
     BUG_ON(!c->session.server);
     if (c->state != CLIENT_READY)
         return (struct poolpolicy_use){0};
+    /* A guess has pinned the session, busy or not, and that must not starve the others. */
+    if (c->session.pinned & LOOK_SETTING)
+        return (struct poolpolicy_use){USE_IDLE_READER, 0};
     if (c->batch->started)
         return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
     if (c->phase != PHASE_IDLE)
