@@ -1,17 +1,10 @@
 #include "locks_sql.h"
 
-/* clang-format off */
-#define QUERY(name)                                          \
-    __asm__(".pushsection .rodata\n"                         \
-            ".globl locks_sql_" #name "\n"                   \
-            ".balign 16\n"                                   \
-            "locks_sql_" #name ":\n"                         \
-            ".incbin \"proxy/pool/queries/" #name ".sql\"\n" \
-            ".byte 0\n"                                      \
-            ".popsection\n")
-/* clang-format on */
+#include "replication/base/embed_sql.h"
 
-QUERY(blockers);
-QUERY(readers);
-QUERY(survey);
-QUERY(take);
+#define SQL_FOLDER "proxy/pool/queries"
+
+EMBED_SQL(locks_sql_blockers, SQL_FILE("blockers"));
+EMBED_SQL(locks_sql_readers, SQL_FILE("readers"));
+EMBED_SQL(locks_sql_survey, SQL_FILE("survey"));
+EMBED_SQL(locks_sql_take, SQL_FILE("take"));
