@@ -52,19 +52,30 @@ sub _replica_reads
     return sum0 map { $_->{reads} } grep { $_->{role} eq 'replica' } $self->tanist->console('SHOW NODES');
 }
 
-# Asserts that no answer differs, and that replicas took part. Output goes to the test's log as it comes.
-sub run
+# Asserts that no answer differs. Output goes to the test's log as it comes.
+sub _compare
 {
     my ($self, $what, $statements, @options) = @_;
     # In case it hangs: 50 statements a second are a tenth of the usual.
     my $seconds = $ENV{DIFF_SECONDS} // (600 + $statements / 50) * $TestEnv::slow;
     alarm 240 + $seconds;
     my $out = '';
-    my $before = $self->_replica_reads;
     my $show = sub { $out .= $_[0]; (my $text = $_[0]) =~ s/^(?!#)/# /mg; print STDERR $text };
     my @command = ("$build/diff", @{ $self->{options} }, '--statements', $statements, @options, split ' ', $ENV{DIFF_OPTIONS} // '');
     ok(IPC::Run::run(\@command, '<', '/dev/null', '>', $show, '2>', $show, IPC::Run::timeout($seconds)), $what) or diag($out);
     note($1) if $out =~ /(\d+ statements in .*)/;
+    return;
+}
+
+# Asserts that no answer differs, and that replicas took part. DDL and pins keep nearly all reads on the primary, so half of the
+# statements come without them. With --wrap, each round has few features anyway.
+sub run
+{
+    my ($self, $what, $statements, @options) = @_;
+    my $before = $self->_replica_reads;
+    my $unpinned = grep({ $_ eq '--wrap' } @options) ? 0 : int($statements / 2);
+    $self->_compare($what, $statements - $unpinned, @options);
+    $self->_compare("$what, without DDL and pins", $unpinned, @options, '--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold') if $unpinned;
     my $reads = $self->_replica_reads - $before;
     return cmp_ok($reads, '>', 0, "$what: replicas took part, with $reads reads");
 }
