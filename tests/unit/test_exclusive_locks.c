@@ -25,7 +25,7 @@ static const struct {
     {"LOCK TABLE a IN ACCESS SHARE MODE", "", false},
     {"LOCK a NOWAIT", "a", true},
     {"DROP SCHEMA a CASCADE", "*", false},
-    {"ALTER FOREIGN TABLE a DROP c; REINDEX TABLE CONCURRENTLY b", "ab", false},
+    {"ALTER FOREIGN TABLE a DROP c; REINDEX TABLE CONCURRENTLY b", "a", false},
     {"CLUSTER a USING c; REFRESH MATERIALIZED VIEW b", "ab", false},
     {"CREATE INDEX ON a (b); ALTER ROLE a; DROP INDEX a", "", false},
     {"DROP TABLE", "", false},

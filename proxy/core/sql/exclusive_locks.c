@@ -1,102 +1,116 @@
 #include "exclusive_locks.h"
 
+#include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "mentions.h"
-#include "sqllex.h"
 
-struct parser {
-    struct lexer lx;
-    struct lex_token at;
+/* COMMAND [kind of object] name [, name]... rest */
+enum place { AT_COMMAND = 0, AT_KIND, AT_NAME, BEHIND_NAME, AT_REST, IGNORED };
+
+static const struct command {
+    const char *word;
+    /* Its names are relations also without TABLE in front of them. */
+    bool names_relations;
+    bool can_cascade, is_lock;
+} commands[] = {
+    {"lock", .names_relations = true, .is_lock = true},
+    {"truncate", .names_relations = true, .can_cascade = true},
+    {"cluster", .names_relations = true},
+    {"drop", .can_cascade = true},
+    {.word = "alter"},
+    {.word = "reindex"},
+    {.word = "refresh"},
 };
 
-static bool accept_word(struct parser *p, const char *word)
+struct statement {
+    struct exclusive_locks *out;
+    enum place place;
+    const struct command *command;
+    struct footprint named;
+};
+
+static bool is_word(const struct mention *m, const char *word)
 {
-    const bool found = p->at.kind == LEX_IDENT && lex_is(&p->at, word);
-    if (found)
-        p->at = lex_next(&p->lx);
-    return found;
+    return m->token.kind == LEX_IDENT && slice_eq(m->name, word);
 }
 
-static bool accept_punct(struct parser *p, char c)
+static void end_statement(struct statement *s)
 {
-    const bool found = lex_is_punct(&p->at, c);
-    if (found)
-        p->at = lex_next(&p->lx);
-    return found;
-}
-
-/* [ONLY] [schema.]name [*], ... */
-static struct slotset parse_names(struct parser *p, const struct table_map *map)
-{
-    struct footprint named = {0};
-    do {
-        char buf[LEX_NAME_MAX + 1];
-        struct slice name;
-        (void)accept_word(p, "only");
-        do {
-            if ((p->at.kind != LEX_IDENT && p->at.kind != LEX_QIDENT) ||
-                !lex_name(&p->at, buf, &name))
-                return named.reads;
-            p->at = lex_next(&p->lx);
-        } while (accept_punct(p, '.'));
-        slotset_add(&named.reads, slot_of_key(mentions_key(name)));
-        footprint_add_name(&named, map, mentions_key(name));
-        if (p->at.kind == LEX_OP)
-            p->at = lex_next(&p->lx);
-    } while (accept_punct(p, ','));
-    return named.reads;
-}
-
-/* True if the rest of a LOCK asks for the strongest mode. */
-static bool excludes_readers(struct parser *p)
-{
-    return !accept_word(p, "in") || (accept_word(p, "access") && accept_word(p, "exclusive"));
-}
-
-/* The words between the command and its names. True if they say that the names are relations. */
-static bool accept_relation(struct parser *p)
-{
-    (void)(accept_word(p, "materialized") || accept_word(p, "foreign"));
-    const bool found = accept_word(p, "table") || accept_word(p, "view");
-    (void)(accept_word(p, "if") && accept_word(p, "exists"));
-    (void)accept_word(p, "concurrently");
-    return found;
-}
-
-static bool at_statement_end(const struct parser *p)
-{
-    return p->at.kind == LEX_SEMI || p->at.kind == LEX_END || p->at.kind == LEX_ERROR;
-}
-
-static void parse_statement(struct parser *p, struct exclusive_locks *out)
-{
-    const bool locks = accept_word(p, "lock"), drops = !locks && accept_word(p, "drop");
-    const bool truncates = !locks && !drops && accept_word(p, "truncate");
-    const bool names_follow = locks || truncates || accept_word(p, "cluster");
-    if (!names_follow && !drops && !accept_word(p, "alter") && !accept_word(p, "reindex") &&
-        !accept_word(p, "refresh"))
-        return;
-    if (accept_relation(p) || names_follow) {
-        const struct slotset tables = parse_names(p, out->map);
-        if (locks && !excludes_readers(p))
-            return;
-        slotset_merge(&out->tables, &tables);
-        out->by_lock |= locks;
+    if (s->command && s->place != IGNORED) {
+        slotset_merge(&s->out->tables, &s->named.reads);
+        s->out->by_lock |= s->command->is_lock;
     }
-    for (; (drops || truncates) && !at_statement_end(p); p->at = lex_next(&p->lx))
-        if (lex_is(&p->at, "cascade"))
-            slotset_add(&out->tables, SLOT_ANY_TABLE);
+    *s = (struct statement){.out = s->out};
+}
+
+static enum place at_command(struct statement *s, const struct mention *m)
+{
+    for (s->command = commands; s->command < commands + ARRAY_LEN(commands); s->command++)
+        if (is_word(m, s->command->word))
+            return s->command->names_relations ? AT_NAME : AT_KIND;
+    return IGNORED;
+}
+
+static enum place at_name(struct statement *s, const struct mention *m)
+{
+    if (is_word(m, "concurrently"))
+        return IGNORED;
+    if (is_word(m, "table") || is_word(m, "only") || is_word(m, "if") || is_word(m, "exists") ||
+        m->name.n == 0 || lex_is_punct(&m->next, '.'))
+        return AT_NAME;
+    slotset_add(&s->named.reads, slot_of_key(m->key));
+    footprint_add_name(&s->named, s->out->map, m->key);
+    return BEHIND_NAME;
+}
+
+static enum place at_rest(struct statement *s, const struct mention *m)
+{
+    struct lexer ahead = m->lexer;
+    if (s->command->is_lock && is_word(m, "in")) {
+        const struct lex_token second = lex_next(&ahead);
+        return lex_is(&m->next, "access") && lex_is(&second, "exclusive") ? AT_REST : IGNORED;
+    }
+    if (s->command->can_cascade && is_word(m, "cascade"))
+        slotset_add(&s->named.reads, SLOT_ANY_TABLE);
+    return is_word(m, "concurrently") ? IGNORED : AT_REST;
+}
+
+static enum place next_place(struct statement *s, const struct mention *m)
+{
+    switch (s->place) {
+    case AT_COMMAND:
+        return at_command(s, m);
+    case AT_KIND:
+        if (is_word(m, "materialized") || is_word(m, "foreign"))
+            return AT_KIND;
+        return is_word(m, "table") || is_word(m, "view") ? AT_NAME : AT_REST;
+    case AT_NAME:
+        return at_name(s, m);
+    case BEHIND_NAME:
+        if (m->token.kind == LEX_OP)
+            return BEHIND_NAME;
+        return lex_is_punct(&m->token, ',') ? AT_NAME : at_rest(s, m);
+    case AT_REST:
+        return at_rest(s, m);
+    case IGNORED:
+        break;
+    }
+    return IGNORED;
+}
+
+static void on_mention(void *arg, const struct mention *m)
+{
+    struct statement *s = arg;
+    if (m->token.kind == LEX_SEMI)
+        end_statement(s);
+    else
+        s->place = next_place(s, m);
 }
 
 void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, bool backslash)
 {
     BUG_ON(!out);
-    struct parser p;
-    lex_init(&p.lx, sql, backslash);
-    do {
-        p.at = lex_next(&p.lx);
-        parse_statement(&p, out);
-        while (!at_statement_end(&p))
-            p.at = lex_next(&p.lx);
-    } while (p.at.kind == LEX_SEMI);
+    struct statement s = {.out = out};
+    (void)mentions_scan(sql, MENTIONS_SQL, backslash, (struct mentions_sink){on_mention, &s});
+    end_statement(&s);
 }

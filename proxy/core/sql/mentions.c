@@ -10,7 +10,8 @@
 /* Further WITH queries of a statement are taken for relations. */
 enum { WITH_QUERIES_MAX = 32 };
 
-enum expected { EXPECT_NOTHING = 0, EXPECT_TARGET, EXPECT_SOURCE };
+/* EXPECT_VIEW: the words MATERIALIZED VIEW [CONCURRENTLY] come before a target. */
+enum expected { EXPECT_NOTHING = 0, EXPECT_TARGET, EXPECT_SOURCE, EXPECT_VIEW };
 
 struct scanner {
     struct mention m;
@@ -160,16 +161,6 @@ static bool precedes_target(const struct scanner *s)
     }
 }
 
-/* REFRESH MATERIALIZED VIEW [CONCURRENTLY] */
-static void skip_to_view(struct scanner *s)
-{
-    advance(s);
-    advance(s);
-    if (is_word(&s->m.next, "concurrently"))
-        advance(s);
-    s->expected = EXPECT_TARGET;
-}
-
 static void end_clause(struct scanner *s)
 {
     s->in_from &= ~UINT64_C(1);
@@ -225,8 +216,7 @@ static void follow_word(struct scanner *s)
         s->facts |= MENTIONS_OPAQUE;
         break;
     case WORD_REFRESH:
-        if (is_word(next, "materialized"))
-            skip_to_view(s);
+        s->expected = is_word(next, "materialized") ? EXPECT_VIEW : EXPECT_NOTHING;
         break;
     default:
         break;
@@ -249,8 +239,11 @@ static void report_name(struct scanner *s)
 {
     struct mention *m = &s->m;
     m->roles |= lex_is_punct(&m->next, '(') ? MENTION_CALL : 0U;
-    if (s->expected && s->word != WORD_ONLY && s->word != WORD_LATERAL &&
-        !lex_is_punct(&m->next, '.')) {
+    if (UNLIKELY(s->expected == EXPECT_VIEW)) {
+        if (!is_word(&m->token, "materialized") && !is_word(&m->next, "concurrently"))
+            s->expected = EXPECT_TARGET;
+    } else if (s->expected && s->word != WORD_ONLY && s->word != WORD_LATERAL &&
+               !lex_is_punct(&m->next, '.')) {
         m->roles = s->expected == EXPECT_TARGET ? MENTION_TARGET : m->roles | source_roles(s);
         s->expected = EXPECT_NOTHING;
     }
