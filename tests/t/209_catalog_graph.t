@@ -126,6 +126,19 @@ $w->query($_) for 'CREATE TABLE young (id serial)', 'INSERT INTO young DEFAULT V
 $c->wait_catchup;
 is($t->wire->value('SELECT last_value FROM young_id_seq'), 1, 'the sequence of a table that was just made');
 
-$w->terminate;
+$w->query($_) for 'BEGIN', q(CREATE FUNCTION sow() RETURNS void LANGUAGE sql AS 'SELECT setseed(0)'), 'SELECT sow()', 'COMMIT';
+reaches_replica('TABLE visits');
+$t->wire->query('/* tanist: primary */ SELECT random()');
+is($w->value('SELECT random()'), $sequence, 'the seed of a function that was just made');
+
+$c->sql('pg1', 'CREATE DATABASE bare OWNER app');
+my $s = $t->wire('bare');
+$t->wait_ready(catalog => 'bare');
+$s->query($_) for 'BEGIN', 'CREATE TABLE young ()', q(CREATE FUNCTION hear() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN LISTEN news; RETURN NULL; END'),
+    'CREATE TRIGGER t AFTER INSERT ON young EXECUTE FUNCTION hear()', 'INSERT INTO young DEFAULT VALUES', 'COMMIT';
+$t->console('RECONNECT bare');
+is($s->value('SELECT count(*) FROM pg_listening_channels()'), 1, 'the LISTEN of a trigger that was just made');
+
+$_->terminate for $w, $s;
 $t->stop;
 done_testing();

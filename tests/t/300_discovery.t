@@ -8,6 +8,7 @@ use Tanist;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use JSON::PP;
+use PostgreSQL::Test::Utils qw(slurp_file);
 
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
@@ -116,14 +117,20 @@ eventually_ok(sub { $t->find_event('catalog.loaded') }, 'and a catalog');
 is($t->wire->value('SELECT count(*) FROM t'), $c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 'and a read');
 
 # A replica is asked for the catalog, so that no snapshot stands in the way of VACUUM; the primary if none has replayed the change.
-sub asked { return join ' ', grep { $c->sql($_, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^/[*] tanist: catalog graph'}) > 0 } $c->names }
-sub changed_and_asked { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); return asked() } # the connection stays for a second
+$c->sql($_, q(ALTER SYSTEM SET log_statement = 'all')) for $c->names;
+$_->reload for $c->nodes;
+
+sub changed_and_asked
+{
+    my %from = map { $_ => -s $c->node($_)->logfile } $c->names;
+    my $seen = $t->log_offset;
+    $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed');
+    $t->wait_for_event('catalog.loaded', $seen);
+    return join ' ', grep { slurp_file($c->node($_)->logfile, $from{$_}) =~ /tanist: catalog graph/ } $c->names;
+}
 eventually_ok(sub { changed_and_asked() =~ /^pg[23]$/ }, 'a replica is asked for the catalog');
 $c->pause_replay($_) for qw(pg2 pg3);
-my $seen = $t->log_offset;
-eventually_ok(sub { $t->wire->query('CREATE TABLE replayed (a int); DROP TABLE replayed'); $t->find_event('catalog.loaded', $seen) },
-    'it is loaded after a change, though no replica has it');
-eventually_ok(sub { changed_and_asked() =~ /pg1/ }, 'from the primary');
+eventually_ok(sub { changed_and_asked() eq 'pg1' }, 'the primary is asked after a change that no replica has');
 $c->resume_replay($_) for qw(pg2 pg3);
 $t->stop;
 

@@ -99,7 +99,10 @@ static void assume_new_code(const struct client *c, struct classification *k)
     const bool only_defines =
         k->reason == REASON_UTILITY && k->n_statements == 1 && !commits_in_between(k->token);
     classify_add_effects(k, EFFECT_FOLDS | (reads || only_defines ? 0U : EFFECT_OPAQUE));
-    if (on_replica || !c->group || !c->group->catalog || !track_writes_saw_ddl(c))
+    if (on_replica || !c->group || !c->group->catalog)
+        return;
+    k->touches |= reads || only_defines ? 0U : TOUCH_ANY;
+    if (!track_writes_saw_ddl(c))
         return;
     k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
     /* A new view may show what only the primary has. */

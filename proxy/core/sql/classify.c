@@ -243,6 +243,9 @@ static void add_code(struct scan *sc, struct slice statement, struct classificat
         v->effects &= EFFECT_SESSION | sc->cat->ddl_effects;
     else if (UNLIKELY(v->calls_opaque))
         scan_strings(sc, statement);
+    /* The session can call its new function before the catalog knows it. */
+    if (sc->first == WORD_CREATE && (v->defines & DEFINES_CODE))
+        v->effects |= scan_pins_of_body(sc, statement);
     /* What the statement defines passes these effects on to its own users. */
     if ((v->defines || v->temp_view) &&
         ((v->effects & ~(unsigned)EFFECTS_OF_ROUTING) || (v->touches & TOUCH_SEQUENCE) ||

@@ -86,3 +86,10 @@ void scan_strings(struct scan *sc, struct slice statement)
     sc->v.effects |= found;
     sc->v.facts |= FACT_BY_VALUE;
 }
+
+unsigned scan_pins_of_body(const struct scan *sc, struct slice statement)
+{
+    struct scan apart = {.cat = sc->cat, .lx = sc->lx};
+    scan_strings(&apart, statement);
+    return apart.v.effects & (EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD);
+}

@@ -119,6 +119,8 @@ uint64_t scan_call_bits(struct scan *sc, uint64_t bits);
 void scan_do_block(struct scan *sc);
 /* Adds the effects that the strings of the statement would have as SQL. */
 void scan_strings(struct scan *sc, struct slice statement);
+/* Returns those effects of the strings of a CREATE that pin a session and that no query shows. */
+unsigned scan_pins_of_body(const struct scan *sc, struct slice statement);
 /* Whether the open parenthesis of the present depth has that bit in one of the masks above. */
 bool scan_depth_bit(const struct scan *sc, uint64_t mask);
 
