@@ -66,6 +66,7 @@ CREATE UNLOGGED TABLE scratch AS SELECT 1;
 CREATE FUNCTION "order"() RETURNS int8 STABLE LANGUAGE sql AS 'SELECT last_value FROM visits_id_seq';
 CREATE FUNCTION ask(q text, OUT n int8) IMMUTABLE LANGUAGE plpgsql AS 'BEGIN EXECUTE q INTO n; END';
 CREATE FUNCTION opened(c refcursor) RETURNS refcursor STABLE LANGUAGE plpgsql AS 'BEGIN OPEN c FOR SELECT 7; RETURN c; END';
+CREATE FUNCTION keep(k text) RETURNS text LANGUAGE sql AS $$SELECT set_config('my.' || k, 'kept', false)$$;
 CREATE FUNCTION migrate() RETURNS void LANGUAGE sql AS 'CREATE VIEW newest AS SELECT last_value FROM visits_id_seq'
 SQL
 $c->wait_catchup;
@@ -115,6 +116,12 @@ for my $way (sort keys %ways) {
     is($s->value('SELECT random()'), $sequence, "$way: the session keeps its seed");
     $s->terminate;
 }
+
+my $keeper = $t->wire;
+$keeper->query(q(SELECT keep('key')));
+$t->wire->query('SHOW work_mem');
+is($keeper->value(q(SELECT current_setting('my.key', true))), 'kept', 'a setting whose name a function computes');
+$keeper->terminate;
 
 $w->query('SELECT migrate()');
 $c->wait_catchup;
