@@ -126,6 +126,7 @@ $keeper->terminate;
 $w->query('SELECT migrate()');
 $c->wait_catchup;
 is($t->wire->value('TABLE newest'), $number, 'a view that a function has just made');
+is($t->wire->query('BEGIN READ ONLY; TABLE newest; COMMIT')->{rows}[0][0], $number, 'also in a transaction');
 ok(reaches_replica('TABLE visits'), 'reads return to the replica');
 is($t->wire->value('TABLE newest'), $number, 'and the catalog has learned the view');
 

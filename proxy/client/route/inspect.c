@@ -20,6 +20,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/transaction/table_locks.h"
@@ -105,10 +106,10 @@ static void assume_new_code(const struct client *c, struct classification *k)
     if (!track_writes_saw_ddl(c))
         return;
     k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
-    /* A new view may show what only the primary has. */
-    if (reads) {
-        k->bits = k->each = k->first = CLASS_UNKNOWN;
-        k->reason = REASON_NO_CATALOG;
+    /* A new view may show what only the primary has. It stays a read, which can run again. */
+    if (reads && client_route_mode(c) != ROUTE_REPLICA) {
+        k->facts |= BATCH_PRIMARY;
+        catalogs_miss(c->w, c->group);
     }
 }
 
@@ -171,8 +172,7 @@ static void batch_add(struct client *c, const struct classification *text)
     const bool vouched = UNLIKELY(k->hint.n) && take_hint(c, k->hint);
     if (k->reason != REASON_NONE && !vouched)
         b->facts |= BATCH_DOUBTFUL;
-    if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION ||
-                             k->reason == REASON_NO_CATALOG || !c->group->catalog))
+    if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))
         catalogs_miss(c->w, c->group);
 }
 
