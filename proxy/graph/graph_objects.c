@@ -54,7 +54,8 @@ static void declare_function(struct graph *g, struct row *r, struct node *n)
         declare_builtin(g, r, n, name);
         return;
     }
-    n->effects |= r->traits & TRAIT_VOLATILE ? EFFECT_PRIMARY : 0U;
+    if (r->traits & TRAIT_VOLATILE)
+        n->effects |= EFFECT_PRIMARY | (catalog_names_nodal(name->name) ? EFFECT_NODAL : 0U);
     if (r->traits & TRAIT_COLUMN)
         (void)graph_name(g, NAME_COLUMN, name->name);
 }

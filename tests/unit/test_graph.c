@@ -40,6 +40,7 @@ static void load(const char *traits, const char *body)
     add_function(g, "f3", "a\"b", "plpgsql", "BEGIN RETURN s.select(); END");
     add_function(g, "f4", "far", "sql", "SELECT \"a\"\"b\"()");
     add_function(g, "f5", "operates", "sql", "SELECT 1<=>-1");
+    add_function(g, "f6", "pg_buffercache_pages", "c packaged volatile", "");
     ADD_ROW(g, "operator", "o1", "<=>", [GRAPH_USES] = "f1");
     ADD_ROW(g, "type", "t20000", "checked", [GRAPH_USES] = "f1");
     ADD_ROW(g, "relation", "r1", "größe", [GRAPH_USES] = "f1");
@@ -80,6 +81,7 @@ static const struct {
     {"PERFORM setseed(0)", SESSION | EFFECT_SEED},
     {"IF x THEN LOAD 'm'; END IF", SESSION | EFFECT_LOAD},
     {"DEALLOCATE ALL", SESSION | EFFECT_PREPARED_NAMES},
+    {"PERFORM pg_buffercache_pages()", SESSION | NODAL},
     {"UNLISTEN *", SESSION},
     {"PERFORM pg_advisory_lock(1)", SESSION | NODAL | EFFECT_LOCKS},
     {"DROP TABLE IF EXISTS t; CREATE TEMP TABLE t (); CREATE INDEX ON t (i)", SESSION},
