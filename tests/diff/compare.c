@@ -219,6 +219,26 @@ static bool same(struct oids *o, const uint8_t *d, const uint8_t *p)
     return n == m && memcmp(d + 1, p + 1, n) == 0;
 }
 
+/* tanist holds CommandComplete and CloseComplete back until the commit is known, so the notices of a
+ * deferred trigger overtake them. Returns true, and moves `at` behind them all, if only that differs. */
+static bool skip_commit_notices(struct oids *o, const struct buf *direct, const struct buf *proxied)
+{
+    size_t d = o->at[0], p = o->at[1];
+    while (d < direct->n && (direct->p[d] == 'C' || direct->p[d] == '3'))
+        d += be32(direct->p + d + 1) + 1;
+    const size_t held = d - o->at[0];
+    while (d < direct->n && p < proxied->n && direct->p[d] == 'N' &&
+           same(o, direct->p + d, proxied->p + p)) {
+        d += be32(direct->p + d + 1) + 1;
+        p += be32(proxied->p + p + 1) + 1;
+    }
+    if (p + held > proxied->n || memcmp(direct->p + o->at[0], proxied->p + p, held) != 0)
+        return false;
+    o->at[0] = d;
+    o->at[1] = p + held;
+    return true;
+}
+
 /* "Error 42601", "ReadyForQuery T": enough to tell one bug from another. */
 static void describe(const struct buf *b, size_t at, char *out, size_t cap)
 {
@@ -262,6 +282,8 @@ const char *compare_messages(struct oids *o, const struct buf *direct, const str
             at[0] += be32(d + 1) + 1;
             continue;
         }
+        if (d[0] == 'C' && p[0] == 'N' && skip_commit_notices(o, direct, proxied))
+            continue;
         if (is_told_late(d, proxied, at[1])) {
             at[1] += be32(p + 1) + 1;
             continue;

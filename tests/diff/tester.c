@@ -177,14 +177,14 @@ static const char *settle(struct tester *t, int client, int quiet_ms)
 /* -- logins ---------------------------------------------------------------------------------------------------------- */
 
 /* What sessions held is free again, on both sides: nothing of it may disturb who comes next. (What a serializable transaction
- * has read may stay known for long.) client < 0: of all. */
+ * has read may stay known for long.) Other clients read the counters. client < 0: of all. */
 static void wait_gone(struct tester *t, int client)
 {
     static const char sql[] =
         "SELECT count(*) FROM pg_locks l WHERE pid IS NOT NULL AND mode <> 'SIReadLock' AND "
         "((locktype = 'advisory' AND classid::text LIKE '1%s') OR (locktype = 'relation' AND "
         "EXISTS (SELECT FROM pg_class c, pg_namespace n WHERE c.oid = l.relation AND "
-        "n.oid = c.relnamespace AND n.nspname LIKE 's%s%%')))";
+        "n.oid = c.relnamespace AND c.relname !~ '^count' AND n.nspname LIKE 's%s%%')))";
     char text[sizeof(sql) + 16], one[4];
     struct link *both[2] = {&t->twin, &t->primary};
     snprintf(one, sizeof(one), "%d", client);
