@@ -209,5 +209,11 @@ subtest 'a function that computes the name of a setting' => sub {
     is(join('', map { $sessions[$_]->value("SHOW my.own$_") } 0 .. 5), '555555', 'more such sessions than pool_size are served');
 };
 
+subtest 'a function that may set the seed' => sub {
+    my @sessions = map { $t->wire } 0 .. 3;
+    $_->value('DO $$BEGIN IF false THEN PERFORM setseed(0); END IF; END$$') for @sessions;
+    is_deeply([ map { $_->value('SHOW tanist.pin') } @sessions ], [ ('setseed') x 4 ], 'more such sessions than pool_size are served');
+};
+
 $t->stop;
 done_testing;

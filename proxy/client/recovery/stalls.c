@@ -14,8 +14,8 @@ struct poolpolicy_use stalls_use(const struct lease *l)
     BUG_ON(!c->session.server);
     if (c->state != CLIENT_READY)
         return (struct poolpolicy_use){0};
-    /* A guess has pinned the session, busy or not, and that must not starve the others. */
-    if (c->session.pinned & LOOK_SETTING)
+    /* No query can confirm these pins, and a guess must not starve the other sessions. */
+    if (c->session.pinned & (LOOK_SETTING | TOUCH_SEED | TOUCH_LOAD | TOUCH_FUNCTION))
         return (struct poolpolicy_use){USE_IDLE_READER, 0};
     if (c->batch->started)
         return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
