@@ -18,7 +18,7 @@ my %nodes = map { ("node $_" => { host => '127.0.0.1', port => PostgreSQL::Test:
 sub daemon
 {
     my (%settings) = @_;
-    my $t = Tanist->new(settings => { %nodes, %settings, 'cluster prod' => { monitor => 'dbname=postgres' }, failover => { mode => 'manual', synchronous => 'quorum' } });
+    my $t = Tanist->new(settings => { %nodes, %settings, 'cluster prod' => { monitor => 'dbname=postgres' }, failover => { synchronous => 'quorum' } });
     return $t->set('tanist', state_dir => $t->dir, workers => 1)->set('listen main', port => $t->port);
 }
 
