@@ -136,6 +136,8 @@ static bool lacks_names(const struct gen *g, int client, const struct buf *sql, 
 /* SELECT 1 in place of what is known to differ; more: other statements stand beside it. */
 static void leave_out(struct gen *g, int client, struct buf *sql, size_t from, bool more)
 {
+    /* An empty statement has no memory yet, and memmem() takes no NULL. */
+    buf_room(sql, 1);
     if (prepares_bound(g, client, sql, from) || tells_reset(g, client, sql, from) ||
         settles(g, client, sql, from) ||
         (more && (resets(g, client, sql, from) || drops_within(g, client, sql, from) ||
