@@ -67,6 +67,7 @@ CREATE FUNCTION "order"() RETURNS int8 STABLE LANGUAGE sql AS 'SELECT last_value
 CREATE FUNCTION ask(q text, OUT n int8) IMMUTABLE LANGUAGE plpgsql AS 'BEGIN EXECUTE q INTO n; END';
 CREATE FUNCTION opened(c refcursor) RETURNS refcursor STABLE LANGUAGE plpgsql AS 'BEGIN OPEN c FOR SELECT 7; RETURN c; END';
 CREATE FUNCTION keep(k text) RETURNS text LANGUAGE sql AS $$SELECT set_config('my.' || k, 'kept', false)$$;
+CREATE FUNCTION forget() RETURNS void LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; END';
 CREATE FUNCTION migrate() RETURNS void LANGUAGE sql AS 'CREATE VIEW newest AS SELECT last_value FROM visits_id_seq'
 SQL
 $c->wait_catchup;
@@ -116,6 +117,10 @@ for my $way (sort keys %ways) {
     is($s->value('SELECT random()'), $sequence, "$way: the session keeps its seed");
     $s->terminate;
 }
+
+$w->send_raw(Wire::parse('gone', 'SELECT forget()') . Wire::bind('', 'gone') . Wire::execute('') . Wire::parse('later', 'SELECT 1') . Wire::sync());
+$w->result;
+is($w->value('SELECT array_agg(name) FROM pg_prepared_statements'), '{later}', 'a function drops a statement of its own batch');
 
 my $keeper = $t->wire;
 $keeper->query(q(SELECT keep('key')));

@@ -38,6 +38,9 @@ sub channels { return Q('SELECT array(SELECT pg_listening_channels() ORDER BY 1)
 sub other { my (@sql) = @_; return sub { $other{ $_[1] }->query($_) for @sql } }
 sub pins { return join ',', map { $_->{pin} } grep { $_->{pin} } $t->console('SHOW CLIENTS') }
 
+same('a chained transaction behind a rollback keeps the channels', (map { Q($_) } 'LISTEN a', 'LISTEN b', 'BEGIN', 'SELECT txid_current() > 0', 'UNLISTEN a',
+    'ROLLBACK AND CHAIN', 'UNLISTEN b', 'COMMIT'), channels());
+
 # ---- A session hears itself ----
 
 same('simple', Q('LISTEN a'), Q(q(NOTIFY a, 'one')), Q(q(SELECT pg_notify('a', 'two'), pg_notify('a', 'three'))), Q('NOTIFY a; SELECT 1; NOTIFY a'), Q('NOTIFY b'));

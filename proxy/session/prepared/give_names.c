@@ -25,11 +25,14 @@ uint64_t session_made_sid(const struct session *ss, const struct named *n)
     return atomic_load_explicit(&ss->w->proxy->ddl, memory_order_relaxed);
 }
 
+static uint64_t id_with(const struct named *n, uint64_t analysis)
+{
+    return signature_mix(n->stmt->id, n->settings, analysis) | 2;
+}
+
 static uint64_t parsed_id(const struct named *n)
 {
-    return signature_mix(n->stmt->id, n->settings,
-                         pstmt_literals(n->stmt) & LITERALS_TIME ? n->sid : n->sig) |
-           2;
+    return id_with(n, pstmt_literals(n->stmt) & LITERALS_TIME ? n->sid : n->sig);
 }
 
 bool session_means(const struct session *ss, const struct sqlname *e)
@@ -37,6 +40,12 @@ bool session_means(const struct session *ss, const struct sqlname *e)
     const struct named *made = named_find(&ss->made, slice_of(e->name));
     const struct named *parsed = made ? NULL : named_find(&ss->named, slice_of(e->name));
     return made ? session_made_id(made) == e->id : parsed && parsed_id(parsed) == e->id;
+}
+
+bool session_gave(const struct session *ss, const struct sqlname *e)
+{
+    const struct named *n = named_find(&ss->named, slice_of(e->name));
+    return session_means(ss, e) || (n && id_with(n, 0) == e->id);
 }
 
 static bool drop_foreign(struct session *ss)

@@ -216,7 +216,7 @@ static void forget_dropped(struct session *ss)
     const struct sqlname_set *had = &ss->server->sqlnames;
     for (unsigned i = 0; i < had->n; i++) {
         struct named *n =
-            session_means(ss, &had->e[i]) ? named_find(&ss->named, slice_of(had->e[i].name)) : NULL;
+            session_gave(ss, &had->e[i]) ? named_find(&ss->named, slice_of(had->e[i].name)) : NULL;
         if (n && !sqlname_find(&ss->sql->seen_on_server, had->e[i].name))
             named_remove(&ss->named, n);
     }

@@ -22,6 +22,8 @@ bool session_names_within(struct session *ss) MUST_CHECK;
 uint64_t session_made_id(const struct named *n);
 /* Returns true if the session means by this name what the server has. */
 bool session_means(const struct session *ss, const struct sqlname *e);
+/* Returns true also if the server got the name before the answer to its Parse had come. */
+bool session_gave(const struct session *ss, const struct sqlname *e);
 /* Returns the sid for a new statement of PREPARE. Sessions share it until the next DDL, unless its
  * text holds the time. */
 uint64_t session_made_sid(const struct session *ss, const struct named *n);
