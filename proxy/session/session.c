@@ -199,6 +199,7 @@ static void note_changes(struct session *ss, const struct classification *k)
         ss->refill |= (t & TOUCH_SETTINGS) && !set_local ? REFILL_SESSION : REFILL_LOCAL;
     ss->facts |= k->facts & (FACT_RESETS | FACT_RESETS_ROLE);
     if (t & TOUCH_PREPARED) {
+        ss->facts |= t & TOUCH_NAMES ? k->facts & FACT_MORE_PREPARED : 0U;
         ss->prepared.touches |= t & ~(unsigned)(TOUCH_PREPARED | TOUCH_EXECUTE);
         ss->prepared.facts |= k->prepared.n > 0 ? k->facts & FACTS_EXECUTED : 0U;
         ss->prepared.defines |= k->prepared.n > 0 && k->n_statements == 1 ? k->defines : 0;
@@ -246,6 +247,9 @@ void session_note_statement(struct session *ss, const struct classification *k, 
     }
     if (UNLIKELY(ss->made.all != NULL) && k->defines && runs)
         session_defines(ss);
+    /* Code that uses prepared statements may be a deferred trigger. */
+    if (UNLIKELY(ss->facts & FACT_MORE_PREPARED) && (k->bits & CLASS_TX_COMMIT))
+        session_note_any_name(ss);
     /* The session's channels must be on the server before its first savepoint, or a rollback to that takes them away. */
     if (UNLIKELY(ss->subs.count > 0) && (k->bits & CLASS_TX_SAVEPOINT))
         ss->touches |= TOUCH_LISTEN;

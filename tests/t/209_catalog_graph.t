@@ -68,6 +68,9 @@ CREATE FUNCTION ask(q text, OUT n int8) IMMUTABLE LANGUAGE plpgsql AS 'BEGIN EXE
 CREATE FUNCTION opened(c refcursor) RETURNS refcursor STABLE LANGUAGE plpgsql AS 'BEGIN OPEN c FOR SELECT 7; RETURN c; END';
 CREATE FUNCTION keep(k text) RETURNS text LANGUAGE sql AS $$SELECT set_config('my.' || k, 'kept', false)$$;
 CREATE FUNCTION forget() RETURNS void LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; END';
+CREATE TABLE queued ();
+CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN EXECUTE 'EXPLAIN EXECUTE last'; RETURN NULL; END$$;
+CREATE CONSTRAINT TRIGGER t AFTER INSERT ON queued INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION at_commit();
 CREATE FUNCTION migrate() RETURNS void LANGUAGE sql AS 'CREATE VIEW newest AS SELECT last_value FROM visits_id_seq'
 SQL
 $c->wait_catchup;
@@ -121,6 +124,15 @@ for my $way (sort keys %ways) {
 $w->send_raw(Wire::parse('gone', 'SELECT forget()') . Wire::bind('', 'gone') . Wire::execute('') . Wire::parse('later', 'SELECT 1') . Wire::sync());
 $w->result;
 is($w->value('SELECT array_agg(name) FROM pg_prepared_statements'), '{later}', 'a function drops a statement of its own batch');
+
+for my $protocol (qw(query extended)) {
+    my $s = $t->wire;
+    $s->query($_) for 'BEGIN', 'INSERT INTO queued DEFAULT VALUES';
+    $s->send_raw(Wire::parse('last', "SELECT '$protocol'") . Wire::sync());
+    $s->result;
+    is($s->$protocol('COMMIT')->{error}{M}, undef, "$protocol: a deferred trigger finds a prepared statement");
+    $s->terminate;
+}
 
 my $keeper = $t->wire;
 $keeper->query(q(SELECT keep('key')));

@@ -41,6 +41,7 @@ static void load(const char *traits, const char *body)
     add_function(g, "f4", "far", "sql", "SELECT \"a\"\"b\"()");
     add_function(g, "f5", "operates", "sql", "SELECT 1<=>-1");
     add_function(g, "f6", "pg_buffercache_pages", "c packaged volatile", "");
+    add_function(g, "f7", "Odd $(", "sql", "SELECT lastval()");
     ADD_ROW(g, "operator", "o1", "<=>", [GRAPH_USES] = "f1");
     ADD_ROW(g, "type", "t20000", "checked", [GRAPH_USES] = "f1");
     ADD_ROW(g, "relation", "r1", "größe", [GRAPH_USES] = "f1");
@@ -82,6 +83,9 @@ static const struct {
     {"IF x THEN LOAD 'm'; END IF", SESSION | EFFECT_LOAD},
     {"DEALLOCATE ALL", SESSION | EFFECT_PREPARED_NAMES},
     {"PERFORM pg_buffercache_pages()", SESSION | NODAL},
+    {"FOR r IN EXPLAIN (COSTS OFF) EXECUTE p LOOP END LOOP", OPAQUE | CODE | EFFECT_PREPARED_NAMES},
+    {"EXECUTE 'CREATE TEMP TABLE t AS EXECUTE p'", OPAQUE | EFFECT_PREPARED_NAMES},
+    {"EXECUTE $e$SELECT \"Odd $(\"()$e$ || '' || $$$$ || E''", OPAQUE | EFFECT_SEQUENCE},
     {"UNLISTEN *", SESSION},
     {"PERFORM pg_advisory_lock(1)", SESSION | NODAL | EFFECT_LOCKS},
     {"DROP TABLE IF EXISTS t; CREATE TEMP TABLE t (); CREATE INDEX ON t (i)", SESSION},

@@ -17,6 +17,8 @@ struct code {
     unsigned unless_temporary;
     /* The present statement creates a table that stays. */
     bool creates_table;
+    /* It has EXPLAIN or CREATE, behind which EXECUTE runs a prepared statement. */
+    bool wraps_query;
 };
 
 static bool is_among(struct slice word, const char *const *words, size_t n)
@@ -200,6 +202,9 @@ static void on_key_word(struct code *c, const struct mention *m)
     static const char *const of_session[] = {"current_user", "current_role", "current_schema",
                                              "session_user", "system_user",  "user"};
     c->out.names_session |= is_among(m->name, of_session, ARRAY_LEN(of_session));
+    c->wraps_query |= slice_eq(m->name, "explain") || slice_eq(m->name, "create");
+    if (c->wraps_query && slice_eq(m->name, "execute"))
+        c->out.effects |= EFFECT_PREPARED_NAMES;
     /* EXPLAIN can stand in front of CREATE. */
     if ((m->roles & MENTION_COMMAND) || slice_eq(m->name, "create"))
         c->out.effects |= command_effects(c, m);
@@ -242,7 +247,7 @@ static void on_mention(void *arg, const struct mention *m)
     else if (m->token.kind == LEX_OP)
         c->sink->on_operator(c->sink->arg, m->token.text);
     else if (m->token.kind == LEX_SEMI)
-        c->creates_table = false;
+        c->creates_table = c->wraps_query = false;
     else if (m->token.kind == LEX_STRING && catalog_names_time_literal(m->token.text))
         c->out.effects |= EFFECT_TIME | EFFECT_FOLDS;
 }

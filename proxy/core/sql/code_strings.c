@@ -94,8 +94,6 @@ static unsigned search_command(struct search *s, struct slice word, struct slice
         return s->awaits_set ? 0U : search_set(s, rest);
     if (slice_eq(word, "load"))
         return begins_with_any(rest, "'%$\\") ? EFFECT_LOAD : 0U;
-    if (slice_eq(word, "execute"))
-        return EFFECT_PREPARED_NAMES;
     return code_command(word) | code_definition(word, take_word(&rest, ""));
 }
 
@@ -109,6 +107,9 @@ static void search_word(struct search *s, struct slice word, struct slice rest, 
         s->out.effects |= search_set_config(s, rest);
     else
         s->out.effects |= call ? catalog_names_call(word) : catalog_names_use(word);
+    /* The method execute() of other languages is no command. */
+    if (!call && slice_eq(word, "execute"))
+        s->out.effects |= EFFECT_PREPARED_NAMES;
     if (slice_eq(word, "synchronous_commit"))
         s->out.effects |= EFFECT_SYNC_COMMIT;
     if (slice_eq(word, "set"))
@@ -141,6 +142,27 @@ static void search_text(struct search *s, struct slice rest)
     }
 }
 
+static void on_mention(void *arg, const struct mention *m)
+{
+    const struct code_sink *sink = ((struct search *)arg)->sink;
+    if (m->name.n > 0)
+        sink->on_name(sink->arg, m->name, m->roles | CODE_IN_STRING);
+    else if (m->token.kind == LEX_OP)
+        sink->on_operator(sink->arg, m->token.text);
+}
+
+/* Most strings are whole enough for the scanner, which also finds names that are no plain words. */
+static void search_string(struct search *s, const struct lex_token *t)
+{
+    const bool dollar = t->kind == LEX_DOLLAR;
+    const char *open = memchr(t->text.p + dollar, dollar ? '$' : '\'', t->text.n - dollar);
+    BUG_ON(!open);
+    const size_t head = (size_t)(open + 1 - t->text.p);
+    const struct slice inner = {open + 1, t->text.n - head - (dollar ? head : 1)};
+    (void)mentions_scan(inner, MENTIONS_PLPGSQL, false, (struct mentions_sink){on_mention, s});
+    search_text(s, t->text);
+}
+
 struct code_hints code_search_text(struct slice text, const struct code_sink *sink)
 {
     BUG_ON(!sink);
@@ -160,7 +182,7 @@ struct code_hints code_search_strings(struct slice sql, bool backslash,
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         in_message = t.kind != LEX_SEMI && (in_message || slice_ieq(t.text, "raise"));
         if (code_is_string(&t) && !in_message)
-            search_text(&s, t.text);
+            search_string(&s, &t);
     }
     return s.out;
 }
