@@ -48,11 +48,12 @@ static bool has_any(const struct buf *sql, size_t from, const char *const *words
     return false;
 }
 
-/* What PostgreSQL refuses within a pipeline, which a batch with a Flush may not be any more (tests/diff/README). */
+/* What PostgreSQL refuses within a pipeline, which a batch with a Flush may not be any more; and UNLISTEN (tests/diff/README). */
 static bool not_piped(const struct buf *sql)
 {
-    static const char *const words[] = {"DISCARD",      "VACUUM",    "REINDEX", "DATABASE",
-                                        "ALTER SYSTEM", "ISOLATION", "READ ",   "DEFERRABLE"};
+    static const char *const words[] = {"DISCARD",  "VACUUM",       "REINDEX",
+                                        "DATABASE", "ALTER SYSTEM", "ISOLATION",
+                                        "READ ",    "DEFERRABLE",   "UNLISTEN"};
     return has_any(sql, 0, words, ARRAY_LEN(words));
 }
 
@@ -133,17 +134,29 @@ static bool lacks_names(const struct gen *g, int client, const struct buf *sql, 
     return g->clients[client].tx == 'E' && has_any(sql, from, words, ARRAY_LEN(words));
 }
 
+/* A DEALLOCATE within code is noticed when its transaction ends (tests/diff/README). */
+static bool drops_unseen(const struct gen *g, int client, const struct buf *sql, size_t hidden,
+                         bool more)
+{
+    return (more || g->clients[client].tx != 'I') &&
+           memmem(sql->p + hidden, sql->n - hidden, "DEALLOCATE", 10);
+}
+
 /* SELECT 1 in place of what is known to differ; more: other statements stand beside it. */
 static void leave_out(struct gen *g, int client, struct buf *sql, size_t from, bool more)
 {
     /* An empty statement has no memory yet, and memmem() takes no NULL. */
     buf_room(sql, 1);
-    if (prepares_bound(g, client, sql, from) || tells_reset(g, client, sql, from) ||
-        settles(g, client, sql, from) ||
+    const size_t end = sql->n;
+    wrappers_reveal(&g->wrappers, client, sql, from);
+    if (drops_unseen(g, client, sql, end, more) || prepares_bound(g, client, sql, from) ||
+        tells_reset(g, client, sql, from) || settles(g, client, sql, from) ||
         (more && (resets(g, client, sql, from) || drops_within(g, client, sql, from) ||
                   lacks_names(g, client, sql, from) || names_late(sql, from)))) {
         sql->n = from;
         buf_adds(sql, "SELECT 1");
+    } else {
+        sql->n = end;
     }
 }
 
@@ -276,10 +289,14 @@ static void parse(struct batch *b, int name, const char *rule)
     b->sql.n = 0;
     grammar_expand(&b->x, rule);
     leave_out(b->g, b->client, &b->sql, 0, b->more || name > 0);
+    const size_t end = b->sql.n;
+    wrappers_reveal(&b->g->wrappers, b->client, &b->sql, 0);
     if ((name > 0 && not_named(&b->sql)) || (b->flushes && not_piped(&b->sql)) ||
         ((b->names || name > 0) && needs_no_snapshot(&b->sql, 0))) {
         b->sql.n = 0;
         buf_adds(&b->sql, "SELECT 1");
+    } else {
+        b->sql.n = end;
     }
     b->g->clients[b->client].may_listen |= name > 0 && b->g->clients[b->client].listens;
     buf_u8(&b->sql, 0);

@@ -242,6 +242,7 @@ void wrappers_make(struct wrappers *w, struct prng *prng, uint64_t features, int
                                   .n_clients = n_clients,
                                   .out = &one->call};
             grammar_expand(&x, "wrapped");
+            buf_add(&one->hidden, one->call.p, one->call.n);
             one->pins = x.pins | PIN_BIT_DDL;
             for (unsigned depth = 0; depth == 0 || (depth < DEPTH_MAX && prng_once(prng, 3));)
                 add_layer(&m, one, depth++);
@@ -249,6 +250,16 @@ void wrappers_make(struct wrappers *w, struct prng *prng, uint64_t features, int
         }
     }
     buf_u8(&w->sql, 0);
+}
+
+void wrappers_reveal(const struct wrappers *w, int client, struct buf *sql, size_t from)
+{
+    const size_t n = sql->n - from;
+    for (int i = 0; n > 0 && i < WRAPPERS_PER_CLIENT; i++) {
+        const struct wrapper *one = &w->of[client][i];
+        if (one->call.n > 0 && memmem(sql->p + from, n, one->call.p, one->call.n))
+            buf_add(sql, one->hidden.p, one->hidden.n);
+    }
 }
 
 void wrappers_print(const struct wrappers *w, int client, const struct buf *bytes)
@@ -266,6 +277,7 @@ void wrappers_free(struct wrappers *w)
         for (int i = 0; i < WRAPPERS_PER_CLIENT; i++) {
             buf_free(&w->of[client][i].definition);
             buf_free(&w->of[client][i].call);
+            buf_free(&w->of[client][i].hidden);
         }
     }
     buf_free(&w->sql);

@@ -13,7 +13,8 @@ enum { WRAPPERS_PER_CLIENT = 10, WRAP_CLIENTS_MAX = 9 };
 struct wrapper {
     /* The SQL that creates its objects in the schema app, and the statement that runs it. */
     struct buf definition, call;
-    /* enum pin_bits of the hidden statement. */
+    /* The innermost statement, and its enum pin_bits. */
+    struct buf hidden;
     unsigned pins;
 };
 
@@ -29,6 +30,9 @@ uint64_t wrap_choose_features(struct prng *prng, uint64_t allowed);
 
 /* Fills *w, which must be zeroed, with wrappers of statements that have these features. */
 void wrappers_make(struct wrappers *w, struct prng *prng, uint64_t features, int n_clients);
+
+/* Appends the hidden statement of each of the client's wrappers that sql calls behind `from`. */
+void wrappers_reveal(const struct wrappers *w, int client, struct buf *sql, size_t from);
 
 /* Prints the definition of each of the client's wrappers whose call occurs in `bytes`. */
 void wrappers_print(const struct wrappers *w, int client, const struct buf *bytes);
