@@ -125,6 +125,10 @@ $w->send_raw(Wire::parse('gone', 'SELECT forget()') . Wire::bind('', 'gone') . W
 $w->result;
 is($w->value('SELECT array_agg(name) FROM pg_prepared_statements'), '{later}', 'a function drops a statement of its own batch');
 
+$w->send_raw(Wire::parse('', 'no SQL') . Wire::parse('skipped', 'SELECT forget()') . Wire::bind('', 'skipped') . Wire::execute('') . Wire::sync());
+$w->result;
+is($w->query('EXECUTE later')->{error}{M}, undef, 'it drops nothing behind an error');
+
 for my $protocol (qw(query extended)) {
     my $s = $t->wire;
     $s->query($_) for 'BEGIN', 'INSERT INTO queued DEFAULT VALUES';

@@ -8,12 +8,32 @@
 #include "proxy/session/session.h"
 #include "unnamed.h"
 
+/* The server has not prepared the statement. Its Close may be under way already, and must not bring
+ * it back by being skipped too. */
+static void forget_unmade(struct server *s, uint64_t id)
+{
+    if (sstmt_find(&s->prepared, id)) {
+        sstmt_forget(&s->prepared, id);
+        return;
+    }
+    for (uint32_t i = 0; i < s->pl.n; i++) {
+        struct pl_entry *e = &s->pl.ring[(s->pl.head + i) & (s->pl.cap - 1)];
+        struct sstmt *evicted = (struct sstmt *)(uintptr_t)e->ref;
+        if (e->tag == TAG_EVICTED && evicted->id == id) {
+            free(evicted);
+            e->ref = 0;
+            e->tag = TAG_NONE;
+            return;
+        }
+    }
+}
+
 static void on_name(struct server *s, const struct pl_entry *e)
 {
     struct named *n = (struct named *)(uintptr_t)e->ref;
     const bool done = e->fate == PL_DONE;
     if ((e->tag == TAG_PARSED || e->tag == TAG_MADE) && !done)
-        sstmt_forget(&s->prepared, n->making);
+        forget_unmade(s, n->making);
     if ((e->tag == TAG_PARSED || e->tag == TAG_PROBED) && !done) {
         n->failed = true;
         if (session_at(s))
