@@ -119,10 +119,10 @@ static enum rewrite refuse_malformed(struct session *ss)
 /* Names of statements in the text of p must mean on the server what they mean to the session. */
 static bool give_names_in(struct session *ss, const struct pstmt *p)
 {
-    /* A COMMIT runs deferred triggers. */
-    return LIKELY(!p || !(session_names_matter(&p->cls) ||
-                          ((ss->facts & FACT_MORE_PREPARED) && (p->cls.bits & CLASS_TX_COMMIT)))) ||
-           session_names_within(ss);
+    /* A COMMIT runs deferred triggers, unless its transaction has failed. */
+    const bool triggers = UNLIKELY(ss->facts & FACT_MORE_PREPARED) && p &&
+                          (p->cls.bits & CLASS_TX_COMMIT) && !session_failed(ss);
+    return LIKELY(!p || !(triggers || session_names_matter(&p->cls))) || session_names_within(ss);
 }
 
 /* The entry holds the client's name, for the text of an error, and keeps p alive while the gather refers to it. */

@@ -135,6 +135,10 @@ for my $protocol (qw(query extended)) {
     $s->send_raw(Wire::parse('last', "SELECT '$protocol'") . Wire::sync());
     $s->result;
     is($s->$protocol('COMMIT')->{error}{M}, undef, "$protocol: a deferred trigger finds a prepared statement");
+    $s->query($_) for 'BEGIN', 'INSERT INTO queued DEFAULT VALUES';
+    $s->send_raw(Wire::parse('unused', 'SELECT 1') . Wire::parse('', 'no SQL') . Wire::sync());
+    $s->result;
+    is($s->$protocol('COMMIT')->{tags}[0], 'ROLLBACK', "$protocol: its failed transaction ends");
     $s->terminate;
 }
 
