@@ -41,6 +41,13 @@ sub pins { return join ',', map { $_->{pin} } grep { $_->{pin} } $t->console('SH
 same('a chained transaction behind a rollback keeps the channels', (map { Q($_) } 'LISTEN a', 'LISTEN b', 'BEGIN', 'SELECT txid_current() > 0', 'UNLISTEN a',
     'ROLLBACK AND CHAIN', 'UNLISTEN b', 'COMMIT'), channels());
 
+# A second listener shows that the notification has reached tanist.
+my %witness = map { $_ => $open{$_}->() } keys %open;
+$_->query('LISTEN gone') for values %witness;
+same('UNLISTEN drops what came during its transaction', (map { Q($_) } 'LISTEN gone', 'LISTEN b', 'BEGIN', 'UNLISTEN gone'), other('NOTIFY b', 'NOTIFY gone'),
+    sub { $witness{ $_[1] }->read_until('A') }, Q('NOTIFY gone'), Q('COMMIT'), Q('UNLISTEN b; NOTIFY b'), channels());
+$_->terminate for values %witness;
+
 # ---- A session hears itself ----
 
 same('simple', Q('LISTEN a'), Q(q(NOTIFY a, 'one')), Q(q(SELECT pg_notify('a', 'two'), pg_notify('a', 'three'))), Q('NOTIFY a; SELECT 1; NOTIFY a'), Q('NOTIFY b'));

@@ -1,7 +1,9 @@
 #include "notifications.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "replication/base/bug.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -89,6 +91,28 @@ void client_on_missed(struct session *ss, unsigned ms)
                                         .hint = "Read the data that they would have announced."});
     c->notes.n += w.n;
     client_tell_notes(c);
+}
+
+void client_drop_unlistened(struct client *c)
+{
+    struct inbuf *b = &c->notes;
+    size_t kept = 0;
+    BUG_ON(!c->session.server || c->session.server->tx != TX_IDLE);
+    for (size_t at = 0, n; at < b->n; at += n) {
+        struct msg_notification m;
+        n = be32(b->p + at + 1) + 1;
+        /* Outside of a transaction block, that of another session may be older than the UNLISTEN. */
+        if (b->p[at] == 'A' &&
+            decode_notification(b->p + at + FRAME_HEADER, n - FRAME_HEADER, &m) == 0 &&
+            !listen_has(&c->session, m.channel) &&
+            (m.pid == c->key_pid || c->session.tx != TX_IDLE))
+            continue;
+        memmove(b->p + kept, b->p + at, n);
+        kept += n;
+    }
+    b->n = (uint32_t)kept;
+    if (kept == 0)
+        inbuf_free(b);
 }
 
 void client_tell_notes(struct client *c)

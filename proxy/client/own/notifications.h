@@ -25,4 +25,8 @@ bool client_hears(struct client *c, struct slice channel, uint32_t *pid) MUST_CH
 /* What its server says of settings and the client does not know yet, in front of ReadyForQuery: in w, REPORTS_ROOM at most. */
 void client_tell_reports(struct client *c, struct writer *w);
 
+/* Drops the waiting notifications of the channels that a transaction has left, as PostgreSQL does.
+ * Call it when the session's state has been read, before its transaction status changes. */
+void client_drop_unlistened(struct client *c);
+
 #endif

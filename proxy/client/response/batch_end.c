@@ -121,7 +121,9 @@ void client_on_looked(struct session *ss)
     if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
         client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
-    if (UNLIKELY(c->notes.n > 0) && ss->server->tx == TX_IDLE)
+    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE && !(ss->pinned & TOUCH_LISTEN))
+        client_drop_unlistened(c);
+    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
     if (ss->told != ss->server->reports)
         client_tell_reports(c, &w);
