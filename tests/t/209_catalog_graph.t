@@ -142,6 +142,12 @@ for my $protocol (qw(query extended)) {
     $s->terminate;
 }
 
+$w->send_raw(Wire::parse('stale', 'TABLE queued') . Wire::sync());
+$w->result;
+$w->query('SET search_path = nowhere');
+is($w->extended('SELECT public.forget()')->{error}{M}, undef, 'a statement that cannot be prepared again fails no other one');
+$w->query('RESET search_path');
+
 my $keeper = $t->wire;
 $keeper->query(q(SELECT keep('key')));
 $t->wire->query('SHOW work_mem');

@@ -123,11 +123,12 @@ static bool give(struct session *ss, struct named *n, bool within)
     return true;
 }
 
+/* Within a batch, a statement that the server has refused before would fail the client's. */
 static bool give_all(struct session *ss, bool within)
 {
     struct named *n, *tmp;
     HASH_ITER(hh, ss->named.all, n, tmp)
-    if (!give(ss, n, within))
+    if (!(within && n->refusal_n > 0) && !give(ss, n, within))
         return false;
     return true;
 }
