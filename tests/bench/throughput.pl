@@ -1,11 +1,11 @@
 #!/usr/bin/perl
 # Throughput, CPU and memory of tanist beside pgbouncer and a direct connection, as the Markdown table of doc/figures.md.
 #
-#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command
+#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path
 #
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
 # that gets slower meets both. pgbouncer always runs, because every ratio is to it. Without TARGETS, a row leaves out the targets that
-# say little about it, and the whole table takes about ten minutes.
+# say little about it, and the whole table takes about ten minutes. OLD is an older binary, which runs at its defaults in place of the target `unshared`.
 use strict;
 use warnings;
 use FindBin;
@@ -115,13 +115,13 @@ $c->sql($_, q{SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_account
 # The file is written here because the settings of the test library are not the defaults.
 sub new_tanist
 {
-    my ($name, $more) = @_;
+    my ($name, $more, @options) = @_;
     my $state = PostgreSQL::Test::Utils::tempdir_short();
     my $port  = PostgreSQL::Test::Cluster::get_free_port();
     append_to_file("$state/pgpass", "*:*:*:tanist:tanist-secret\n");
     chmod 0600, "$state/pgpass";
     my $nodes = join '', map { "[node $_]\nhost = 127.0.0.1\nport = " . $c->node($_)->port . "\n" } $c->names;
-    return Tanist->new(cluster => $c, name => $name, port => $port, conf => <<"CONF" . $nodes . $more);
+    return Tanist->new(@options, cluster => $c, name => $name, port => $port, conf => <<"CONF" . $nodes . $more);
 [tanist]
 state_dir = $state
 log_format = logfmt
@@ -136,7 +136,9 @@ CONF
 
 $target{defaults} = new_tanist('defaults', '');
 # Only one daemon may manage the failover of a cluster.
-$target{unshared} = new_tanist('unshared', "[pool *]\nshare_reads = off\n[failover]\nmode = manual\n");
+my $manual = "[failover]\nmode = manual\n";
+$target{unshared} = new_tanist('unshared', $ENV{BENCH_OLD} ? ($manual, program => $ENV{BENCH_OLD}) : "[pool *]\nshare_reads = off\n$manual");
+my $second = $ENV{BENCH_OLD} ? 'old' : 'sharing off';
 
 sub find_pgbouncer
 {
@@ -314,7 +316,7 @@ start_proxy($_) for 'pgbouncer', grep { $_ ne 'direct' } reverse @wanted;
 
 my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
 print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
-print_row('workload', 'pgbouncer', 'direct', 'sharing off', 'defaults', 'CPU, pgbouncer', 'CPU, sharing off', 'CPU, defaults');
+print_row('workload', 'pgbouncer', 'direct', $second, 'defaults', 'CPU, pgbouncer', "CPU, $second", 'CPU, defaults');
 print_line('|---' x 8 . '|');
 for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
     my @names = @chosen ? @wanted : @{ $w->{targets} // \@compared };
