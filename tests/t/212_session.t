@@ -26,8 +26,7 @@ CREATE TABLE rented AS SELECT id FROM generate_series(1, 9) id; ALTER TABLE rent
 CREATE POLICY p ON rented USING (id::text IN (current_setting('ten.by_value', true), current_setting('ten.by_do', true),
     current_setting('ten.by_function', true), current_setting('ten.by_name', true)));
 GRANT SELECT ON rented TO app;
--- A visible set_config() with a computed name would pin the session.
-CREATE FUNCTION remember_as(n text, v text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT set' || '_config($1, $2, false)' USING n, v; END $$;
+CREATE FUNCTION remember_as(n text, v text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN PERFORM set_config(n, v, false); END $$;
 CREATE PROCEDURE settle(v text) LANGUAGE plpgsql AS $$ BEGIN PERFORM set_config('work_mem', v, false); COMMIT; END $$;
 SQL
 $c->wait_catchup;
