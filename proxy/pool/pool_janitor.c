@@ -97,7 +97,7 @@ static void expire_servers(struct pool *p, usec_t now)
         server_close(s, "could not be cleaned in time");
 }
 
-/* Opens one more if the pool has fewer than `size`. Whoever waits for a shared limit comes first.
+/* Opens one more if the pool has fewer than `size`. Pools that wait for a shared limit come first.
  * Returns false if no login was tried. */
 static bool open_up_to(struct pool *p, int size, usec_t now)
 {

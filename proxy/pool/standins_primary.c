@@ -18,7 +18,7 @@ static const usec_t QUEUED_FOR = 500 * USEC_PER_MS;
 /* The default of deadlock_timeout: a shorter lock_timeout ends the wait first. */
 static const usec_t DEADLOCK_AFTER = USEC_PER_SEC;
 
-/* The comment explains the connection to whoever finds it among the blockers of a migration. */
+/* The comment explains the connection to a DBA who finds it among the blockers of a migration. */
 static const char preamble_sql[] =
     "/* tanist: locks of readers on replicas */ SET search_path = pg_catalog; SET jit = off;"
     " SET idle_in_transaction_session_timeout = 0;";

@@ -6,7 +6,7 @@
 #include "catalog_names.h"
 #include "sqlwords.h"
 
-/* A call of set_config() is followed for so many bytes. */
+/* A call of set_config() is followed for this many bytes. */
 enum { CALL_BYTES_MAX = 512 };
 
 struct search {
