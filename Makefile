@@ -215,4 +215,4 @@ clean: ## remove build output
 
 # The product builds without the folder tests.
 -include tests/tests.mk
--include $(shell find $(B) -name '*.d' 2>/dev/null)
+-include $(shell find $(B) -name 'release-*' -prune -o -type f -name '*.d' -print 2>/dev/null)
