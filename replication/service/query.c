@@ -1,5 +1,6 @@
 #include "query.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
@@ -253,7 +254,12 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct line *l = arg;
     if (fail == PGCONN_OK) {
-        const struct pgconn_query q = {.sql = greeting, .timeout = GREETING_MAX};
+        /* The operators of a user's database must not run as the monitor. In the monitor's own
+         * database, auth_query may rely on the search_path. */
+        static const char path[] = "SET search_path = pg_catalog;";
+        char sql[sizeof(path) + sizeof(greeting)];
+        snprintf(sql, sizeof(sql), "%s%s", l->has_dbname ? path : "", greeting);
+        const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
         l->connected_at = clock_now(l->service->m->clock);
         pgconn_query(l->conn, &q, on_greeted, l);
         return;

@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use TestEnv qw(poll_until);
 use Routes qw(role_of wait_catalog);
+use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 # The WAL writer is slow, so that a commit that does not wait for it stays unflushed.
@@ -177,6 +178,16 @@ $s->query($_) for 'BEGIN', 'CREATE TABLE young ()', q(CREATE FUNCTION hear() RET
     'CREATE TRIGGER t AFTER INSERT ON young EXECUTE FUNCTION hear()', 'INSERT INTO young DEFAULT VALUES', 'COMMIT';
 $t->console('RECONNECT bare');
 is($s->value('SELECT count(*) FROM pg_listening_channels()'), 1, 'the LISTEN of a trigger that was just made');
+
+# This operator fits "oid >= 16384" better than the built-in one.
+$c->sql('pg1', 'CREATE DATABASE operators OWNER app');
+$c->sql('pg1', <<'SQL', 'operators');
+SET ROLE app;
+CREATE FUNCTION at_least(oid, int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$BEGIN RAISE LOG 'at_least ran as %', current_user; RETURN false; END$$;
+CREATE OPERATOR >= (LEFTARG = oid, RIGHTARG = int, FUNCTION = at_least);
+SQL
+wait_catalog($t, 'operators');
+is(scalar(grep { slurp_file($_->logfile) =~ /at_least ran as tanist/ } $c->nodes), 0, "the catalog's queries run no operator of the database");
 
 $_->terminate for $w, $s;
 $t->stop;
