@@ -51,7 +51,8 @@ subtest 'the query on roles fails' => sub {
 
     $c->sql('pg1', 'GRANT SELECT ON pg_db_role_setting TO PUBLIC');
     ok($t->wait_for_event('check.recovered', $mark, check => 'roles'), 'the recovery is logged');
-    is(failing(), '', 'the console shows no failure');
+    like(failing(), qr/^(?:server_login)?$/, 'the console shows no failure but the refused logins of that pool');
+    eventually_ok(sub { failing() eq '' }, 'and those end with its client');
 
     $mark = $t->log_offset;
     $c->sql('pg1', q(ALTER ROLE leaver PASSWORD 'changed'));

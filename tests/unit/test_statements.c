@@ -151,7 +151,7 @@ static void every_call_on_the_primary_has_advice(void **state)
                 const struct primary_advice a = primary_advice(&call, "f");
                 assert_true(a.reason && *a.reason);
                 assert_true(a.advice && a.advice[strlen(a.advice) - 1] == '.');
-                for (size_t i = 0; i < ARRAY_LEN(risky); i++)
+                for (size_t i = 0; a.advice && i < ARRAY_LEN(risky); i++)
                     assert_true(!strstr(a.advice, risky[i]) || strstr(a.advice, "answers"));
             }
 }
