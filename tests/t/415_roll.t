@@ -87,6 +87,13 @@ configure(synchronous => 'off');
 
 sub drained { return join ' ', map { $_->{node} } grep { $_->{drained} eq 't' } $t->console('SHOW NODES') }
 
+# A restarted replica serves reads before a probe has seen it stream, and until then a roll is refused.
+sub wait_back
+{
+    $t->wait_ready(replicas => [$first]);
+    return poll_until(sub { ($t->cli('roll', '--dry-run'))[0] == 0 });
+}
+
 sub interrupted
 {
     my ($how, $interrupt, $pattern) = @_;
@@ -108,12 +115,12 @@ refused(qr/no restart of $first: .*it does not start/, 'a node that does not com
 is($nodes->calls, "restart $first", '... before the next one');
 
 interrupted('cancel', sub { refused(qr/a roll is under way/, 'one roll at a time'); $t->cli('cancel') }, qr/canceled/);
-$t->wait_ready(replicas => [$first]);
+wait_back();
 interrupted('Ctrl-C', sub { my $mark = $t->log_offset; $_[0]->signal('INT'); $t->wait_for_event('roll.canceled', $mark) }, qr/canceled/);
-$t->wait_ready(replicas => [$first]);
+wait_back();
 $nodes->before('restart', $first, 'block; exit');
 interrupted('kill -9', sub { $t->kill9; $t->start }, qr/tanist: /);
-$t->wait_ready(replicas => [$first]);
+wait_back();
 
 is(($t->cli('roll', '--yes'))[0], 0, 'the roll can be run again');
 is(drained(), $second, "the operator's drain outlasts a roll");
