@@ -75,7 +75,7 @@ sub run
     my $before = $self->_replica_reads;
     my $unpinned = grep({ $_ eq '--wrap' } @options) ? 0 : int($statements / 2);
     $self->_compare($what, $statements - $unpinned, @options);
-    $self->_compare("$what, without DDL and pins", $unpinned, @options, '--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold') if $unpinned;
+    $self->_compare("$what, without DDL and pins", $unpinned, @options, '--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold,sqlprep') if $unpinned;
     my $reads = $self->_replica_reads - $before;
     return cmp_ok($reads, '>', 0, "$what: replicas took part, with $reads reads");
 }
