@@ -51,6 +51,7 @@ insert();
 arrived('the subscriber runs');
 waits_for('pg1', 'pg2, pg3', 'it waits for the replicas');
 waits_for('pg3', 'tanist_pg2', 'a replica has its setting before a promotion');
+waits_for('pg2', 'tanist_pg3', 'so has the other one, by which check --live knows of the slot');
 is_ready('pg1', 'pg3');
 like(feed('pg1')->{advice}, qr/pg2 does not synchronize the slot/, 'SHOW SLOTS says what pg2 lacks');
 like(($t->cli('check', '--live'))[2], qr/turn on sync_replication_slots/, 'so does check --live');
