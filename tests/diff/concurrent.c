@@ -614,11 +614,26 @@ static void play_lock(struct run *r)
     play_round(r, false);
 }
 
-static void await_caller(void)
+static void play_period(struct run *r, void (*trouble)(struct run *))
+{
+    r->workload.period++;
+    play_plain_rounds(r);
+    shuffle(r, r->order, r->o.n_sessions);
+    trouble(r);
+}
+
+static char await_caller(void)
 {
     char byte;
     if (read(STDIN_FILENO, &byte, 1) != 1)
-        give_up("the caller has not confirmed the fault");
+        give_up("the caller has not answered");
+    return byte;
+}
+
+static bool caller_wants_lock(void)
+{
+    printf("another lock?\n");
+    return await_caller() == 'y';
 }
 
 static void play_fault(struct run *r, enum fault fault)
@@ -686,14 +701,10 @@ void concurrent_run(const struct tester_options *world, const struct concurrent_
     while (r->n_statements < o->statements || done != FAULT_PRIMARY) {
         if (done != FAULT_PRIMARY && r->n_statements >= o->statements * (done + 1) / 3)
             play_fault(r, ++done);
-        r->workload.period++;
-        play_plain_rounds(r);
-        shuffle(r, r->order, o->n_sessions);
-        if (r->workload.period % 3 == 0)
-            play_lock(r);
-        else
-            play_rare_values(r);
+        play_period(r, r->workload.period % 3 == 2 ? play_lock : play_rare_values);
     }
+    while (caller_wants_lock())
+        play_period(r, play_lock);
     printf("%" PRIu64 " statements in %u rounds, %" PRIu64 " reads, seed %" PRIu64
            ", %ld s, %" PRIu64 " errors, %" PRIu64 " blocked, %" PRIu64 " cancelled, %" PRIu64
            " failed with a node: 0 differences\n",

@@ -12,7 +12,10 @@
  * - if the primary is killed, a write or a COMMIT, with 40001 (it must be without effect) or 08007 (its rows are not read again).
  *
  * No acknowledged write may be lost, so the cluster must be in quorum mode. The seed decides all requests up to the first kill; the
- * later ones also depend on its moment. */
+ * later ones also depend on its moment.
+ *
+ * Whether a read is sent behind a blocked one depends on the moments at which the requests arrive, and only tanist's counters show it.
+ * So the tester ends by printing "another lock?", and plays a further period with a lock for each answer 'y'. */
 #ifndef TANIST_DIFF_CONCURRENT_H
 #define TANIST_DIFF_CONCURRENT_H
 

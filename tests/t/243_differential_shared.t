@@ -33,6 +33,15 @@ my $t    = Tanist->new(
     });
 $t->start;
 
+sub shared_total
+{
+    my ($what) = @_;
+    return sum0(Http->new(port => $http)->get('/metrics')->{content} =~ /^tanist_shared_${what}_total(?:\{.*\})? (\S+)$/mg);
+}
+
+# The short run has two locks, and on an idle machine neither may have a read behind a blocked one. The run is not complete without that.
+my $further_locks = 40;
+
 # A tester that has found a difference no longer reads its input.
 local $SIG{PIPE} = 'IGNORE';
 my %victims = ('a replica' => 'pg3', 'the primary' => 'pg1');
@@ -45,6 +54,10 @@ my $pid = open3(
     '--concurrent', 64, '--statements', $statements, '--seed', $seed, split ' ', $ENV{DIFF_OPTIONS} // '');
 while (my $line = <$from_diff>) {
     $out .= $line;
+    if ($line eq "another lock?\n") {
+        syswrite $to_diff, shared_total('reads_repeated') == 0 && $further_locks-- > 0 ? 'y' : 'n';
+        next;
+    }
     my ($victim) = $line =~ /^kill (.*)/ or next;
     push @killed, $victim;
     my $node = $victims{$victim};
@@ -67,8 +80,7 @@ is_deeply(\@killed, [ 'a replica', 'the primary' ], 'a replica and the primary w
 my ($summary, $reads) = $out =~ /^(\d+ statements in .* (\d+) reads.*)/m;
 note($summary // 'no summary');
 
-my $metrics = Http->new(port => $http)->get('/metrics')->{content};
-my %total = map { $_ => sum0($metrics =~ /^tanist_shared_${_}_total(?:\{.*\})? (\S+)$/mg) } qw(reads sends reads_repeated);
+my %total = map { $_ => shared_total($_) } qw(reads sends reads_repeated);
 note("shared: $total{reads} reads in $total{sends} sends, $total{reads_repeated} repeated");
 cmp_ok($total{reads}, '>', ($reads // $statements) / 20, 'more than a twentieth of the reads shared a connection');
 cmp_ok($total{reads_repeated}, '>', 0, 'and some of them had to run again');
