@@ -84,6 +84,23 @@ static void scan_executed(struct session *ss, const struct named_map *map,
     scan_statement(ss, n);
 }
 
+/* Dynamic SQL may run a parameter. values is NULL if they have not all arrived, which pins only
+ * the caller of code that may run any command, and so counts as DDL (code_effects.c). */
+static void scan_parameters(struct session *ss, const struct classification *k,
+                            const struct msg_bind_rest *values)
+{
+    const struct setting_search search = {
+        .backslash = params_backslash(ss->told), .found = on_setting, .arg = ss};
+    if (!values) {
+        ss->touches |= k->defines & DEFINES_CODE ? LOOK_SETTING : 0U;
+        return;
+    }
+    struct reader params = values->params;
+    for (struct slice value; decode_value_next(&params, &value);)
+        if (value.n > 0)
+            setting_names_scan(&search, value);
+}
+
 void named_settings_note(struct session *ss, const struct classification *k, struct slice sql,
                          struct slice values)
 {
@@ -98,6 +115,8 @@ void named_settings_note(struct session *ss, const struct classification *k, str
                                           .found = on_setting,
                                           .arg = ss};
     setting_names_scan(&search, sql);
+    if (values.p && (k->footprint.facts & FOOTPRINT_OPAQUE_CODE))
+        scan_parameters(ss, k, search.values);
     if ((k->touches & TOUCH_EXECUTE) && (ss->prepared.touches & (TOUCH_SETTINGS | TOUCH_LOCAL))) {
         scan_executed(ss, &ss->made, k);
         scan_executed(ss, &ss->named, k);

@@ -19,7 +19,7 @@ static inline bool named_settings_matter(const struct classification *k)
 }
 
 /* Notes a text of the batch, behind session_note_statement. values is its Bind behind the names,
- * as far as that has arrived; it is empty for a Query. */
+ * as far as that has arrived; it is {0} for a Query. */
 void named_settings_note(struct session *ss, const struct classification *k, struct slice sql,
                          struct slice values);
 /* Notes the code of the database that any statement of the batch reaches. */

@@ -29,6 +29,7 @@ CREATE SCHEMA closed; CREATE TABLE closed.t AS SELECT 1 AS a; GRANT USAGE ON SCH
 CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT a FROM closed.t); END';
 CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
 CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
+CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
 GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
 GRANT CREATE ON SCHEMA public TO app;
 ALTER DATABASE app SET my.preset = 'default';
@@ -155,6 +156,10 @@ subtest 'custom settings' => sub {
         [ 'a new function',  0, sub { (Q("CREATE FUNCTION fresh() RETURNS void LANGUAGE sql AS 'SET $_ = 5'"), Q('SELECT fresh()')) } ],
         [ 'too many',        1, sub { Q(join '', (map { "SET my.a_rather_long_name_$_ = 1;" } 1 .. 200), "SET $_ = 5") } ],
         [ 'a parameter',     0, sub { run('SELECT set_config($1, $2, false)', $_, 5) . S() } ],
+        [ 'a command as a string',    0, sub { Q("SELECT runs('SET $_ = 5')") } ],
+        [ 'a command as a parameter', 0, sub { run('SELECT runs($1)', "SET $_ = 5") . S() } ],
+        [ 'a long command',           1, sub { run('SELECT runs($1)', "$long SET $_ = 5") . S() } ],
+        [ 'a command that computes',  1, sub { run('SELECT runs($1)', "SELECT set_config('' || '$_', '5', false)") . S() } ],
         [ 'EXECUTE',         0, sub { (Q("PREPARE p AS SELECT set_config('$_', \$1, false)"), Q(q(EXECUTE p('5')))) } ],
         [ 'a FunctionCall',  0, sub { F(2078, $_, 5, 'f') } ],
         [ 'a composed name', 1, sub { Q("SELECT set_config('' || '$_', '5', false)") } ],
