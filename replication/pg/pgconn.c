@@ -16,7 +16,7 @@ struct pgconn_poll {
     int armed; /* events given to uv_poll_start, which costs two epoll_ctl each time; 0: stopped */
 };
 
-enum { GRACE_MS = 20, REPEATED_MAX = 8, REPEATED_BYTES_MAX = 8192 };
+enum { GRACE_MS = 20, REPEATED_MAX = 8, REPEATED_NAME_MAX = 24, REPEATED_BYTES_MAX = 8192 };
 
 enum pgconn_state {
     PGCONN_STATE_NEW = 1,
@@ -54,7 +54,12 @@ struct pgconn {
     struct repeated repeated[REPEATED_MAX];
     int n_repeated;
     struct repeated *repeating; /* the one in flight */
-    struct err last_notice;     /* the FATAL that came before the end */
+    /* Its values, while it is being prepared. n_params is 0 at other times. */
+    struct {
+        const char *const *params;
+        int n_params;
+    } unsent;
+    struct err last_notice; /* the FATAL that came before the end */
 
     pgconn_lost_cb on_lost;
     pgconn_notify_cb on_notify;
@@ -362,6 +367,42 @@ static void take_notifications(struct pgconn *c)
     }
 }
 
+/* Waits for the answer to what a PQsend function has taken, if it has. */
+static void await_answer(struct pgconn *c, int sent)
+{
+    const int flush = sent ? PQflush(c->pq) : -1;
+    if (flush < 0 || poll_want(c, UV_READABLE | (flush > 0 ? UV_WRITABLE : 0)) != 0)
+        fail_later(c);
+}
+
+static const char *repeating_name(const struct pgconn *c, char name[REPEATED_NAME_MAX])
+{
+    BUG_ON(!c->repeating);
+    snprintf(name, REPEATED_NAME_MAX, "tanist_%d", (int)(c->repeating - c->repeated));
+    return name;
+}
+
+static void execute_prepared(struct pgconn *c, const char *const *params, int n_params)
+{
+    char name[REPEATED_NAME_MAX];
+    await_answer(
+        c, PQsendQueryPrepared(c->pq, repeating_name(c, name), n_params, params, NULL, NULL, 0));
+}
+
+/* A statement that was only prepared is executed now. */
+static void results_done(struct pgconn *c)
+{
+    const int n_params = c->unsent.n_params;
+    c->unsent.n_params = 0;
+    if (n_params == 0 || PQresultStatus(c->result) != PGRES_COMMAND_OK) {
+        query_done(c);
+        return;
+    }
+    PQclear(c->result);
+    c->result = NULL;
+    execute_prepared(c, c->unsent.params, n_params);
+}
+
 static void step_query(struct pgconn *c)
 {
     const int flush = PQflush(c->pq);
@@ -376,7 +417,7 @@ static void step_query(struct pgconn *c)
             if (PQstatus(c->pq) == CONNECTION_BAD)
                 fail_closed(c);
             else
-                query_done(c);
+                results_done(c);
             return;
         }
         /* One statement gives one result; should there be more, an error wins, else the last. */
@@ -391,48 +432,59 @@ static void step_query(struct pgconn *c)
         fail_closed(c);
 }
 
-/* The text that runs a repeated query: it is prepared with its first execution, in one round trip. One that failed is sent as it
- * is from then on, as nobody knows how far it came. */
-static const char *repeated_text(struct pgconn *c, const char *sql, struct strbuf *b)
+/* Returns the entry of a repeated query, or NULL if the query is to be sent as it is. One that has
+ * failed is sent so from then on, because it may or may not have been prepared. */
+static struct repeated *find_repeated(struct pgconn *c, const char *sql)
 {
     int i = 0;
     while (i < c->n_repeated && c->repeated[i].sql != sql)
         i++;
     if (i == REPEATED_MAX || (i < c->n_repeated && c->repeated[i].failed))
-        return sql;
-    if (i == c->n_repeated) {
+        return NULL;
+    if (i == c->n_repeated)
         c->repeated[c->n_repeated++].sql = sql;
-        strbuf_addf(b, "PREPARE tanist_%d AS %s;", i, sql);
+    return &c->repeated[i];
+}
+
+/* Without parameters, the first execution goes with the PREPARE in one round trip. */
+static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool first)
+{
+    char name[REPEATED_NAME_MAX], text[REPEATED_BYTES_MAX];
+    struct strbuf b;
+    repeating_name(c, name);
+    if (q->n_params == 0) {
+        strbuf_init(&b, text, sizeof(text));
+        if (first)
+            strbuf_addf(&b, "PREPARE %s AS %s;", name, q->sql);
+        strbuf_addf(&b, "EXECUTE %s", name);
+        BUG_ON(b.truncated);
+        await_answer(c, PQsendQuery(c->pq, text));
+    } else if (first) {
+        c->unsent.params = q->params;
+        c->unsent.n_params = q->n_params;
+        await_answer(c, PQsendPrepare(c->pq, name, q->sql, q->n_params, NULL));
+    } else {
+        execute_prepared(c, q->params, q->n_params);
     }
-    strbuf_addf(b, "EXECUTE tanist_%d", i);
-    c->repeating = &c->repeated[i];
-    BUG_ON(b->truncated);
-    return b->p;
 }
 
 void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb, void *arg)
 {
     BUG_ON(c->state != PGCONN_STATE_IDLE);
-    BUG_ON((c->replication || q->repeated) && q->n_params > 0);
-    char text[REPEATED_BYTES_MAX];
-    struct strbuf b;
-    strbuf_init(&b, text, sizeof(text));
-    c->repeating = NULL;
-    const char *sql = q->repeated ? repeated_text(c, q->sql, &b) : q->sql;
+    BUG_ON(c->replication && q->n_params > 0);
+    const int n_prepared = c->n_repeated;
+    c->repeating = q->repeated ? find_repeated(c, q->sql) : NULL;
     c->state = PGCONN_STATE_QUERY;
     c->on_query = cb;
     c->op_arg = arg;
     timer_set(c, q->timeout);
-    const int sent = q->n_params == 0 ? PQsendQuery(c->pq, sql)
-                                      : PQsendQueryParams(c->pq, q->sql, q->n_params, NULL,
-                                                          q->params, NULL, NULL, 0);
-    if (!sent) {
-        fail_later(c);
-        return;
-    }
-    const int flush = PQflush(c->pq);
-    if (flush < 0 || poll_want(c, UV_READABLE | (flush > 0 ? UV_WRITABLE : 0)) != 0)
-        fail_later(c);
+    if (c->repeating)
+        send_repeated(c, q, c->n_repeated > n_prepared);
+    else if (q->n_params == 0)
+        await_answer(c, PQsendQuery(c->pq, q->sql));
+    else
+        await_answer(c,
+                     PQsendQueryParams(c->pq, q->sql, q->n_params, NULL, q->params, NULL, NULL, 0));
 }
 
 static void step_idle(struct pgconn *c)

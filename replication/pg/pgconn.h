@@ -71,7 +71,8 @@ struct pgconn_query {
     const char *const *params; /* text or NULL for SQL NULL */
     int n_params;
     usec_t timeout; /* the connection is dropped when it passes */
-    /* Asked again and again: it is planned once for each connection. sql outlives the connection; no params. */
+    /* The query is prepared once for each connection. sql must outlive the connection, and params
+     * are lent until the callback or the close. */
     bool repeated;
 };
 

@@ -35,6 +35,8 @@ struct request {
     const char *sql;
     const char *params[QUERY_PARAMS_MAX];
     int n_params;
+    /* As in struct query_spec. sql is then no copy, because its address names the statement. */
+    bool prepared;
     int repeats;
     char data[];
 };
@@ -126,7 +128,8 @@ static struct request *request_new(const struct query_spec *spec, query_cb cb, v
     q->replica_at = spec->replica_at;
     q->replica_until = now + REPLICA_WAIT;
     q->n_params = spec->n_params;
-    q->sql = copy_in(&at, spec->sql);
+    q->prepared = spec->repeated;
+    q->sql = q->prepared ? spec->sql : copy_in(&at, spec->sql);
     for (int i = 0; i < spec->n_params; i++)
         q->params[i] = spec->params[i] ? copy_in(&at, spec->params[i]) : NULL;
     return q;
@@ -378,7 +381,8 @@ static void line_step(struct line *l)
     const struct pgconn_query q = {.sql = l->current->sql,
                                    .params = l->current->params,
                                    .n_params = l->current->n_params,
-                                   .timeout = left > USEC_PER_MS ? left : USEC_PER_MS};
+                                   .timeout = left > USEC_PER_MS ? left : USEC_PER_MS,
+                                   .repeated = l->current->prepared};
     pgconn_query(l->conn, &q, on_answer, l);
 }
 

@@ -34,6 +34,8 @@ struct query_spec {
     /* The connection to dbname stays open for so long from now, for the next query. Meanwhile it
      * blocks a DROP DATABASE that bypasses tanist. 0: it ends with the answer. */
     usec_t keep;
+    /* sql is a constant that runs often, so each connection prepares it. */
+    bool repeated;
 };
 
 /* r is NULL when e->code is not 0. */

@@ -57,6 +57,17 @@ subtest 'a replica that still has the former role' => sub {
     eventually_ok(sub { $w->value('SELECT here()') == $c->node('pg2')->port }, 'the replica is used when it has the role');
 };
 
+subtest 'the query of each login is prepared once' => sub {
+    my $node = $c->node('pg1');
+    $c->sql('pg1', $_) for q(ALTER SYSTEM SET log_min_duration_statement = 0), 'SELECT pg_reload_conf()';
+    my $lookup = qr/tanist_\d+: SELECT rolname, rolpassword, rolcanlogin/;
+    eventually_ok(sub { $t->wire->terminate; slurp_file($node->logfile) =~ /execute $lookup/ }, 'a login executes it by name');
+    my $from = -s $node->logfile;
+    $t->wire->terminate for 1 .. 3;
+    is(join(' ', slurp_file($node->logfile, $from) =~ /(parse|execute) $lookup/g), 'execute execute execute', 'later logins parse nothing');
+    $c->sql('pg1', $_) for 'ALTER SYSTEM RESET log_min_duration_statement', 'SELECT pg_reload_conf()';
+};
+
 subtest 'an auth_query that hangs' => sub {
     $c->sql('pg1', q(CREATE VIEW logins AS SELECT rolname, rolpassword FROM pg_authid), 'postgres');
     configure(auth => auth_query => q('SELECT * FROM public.logins WHERE rolname = $1'));

@@ -131,13 +131,15 @@ subtest 'groups' => sub {
     eventually_ok(sub { login('192.0.2.4') =~ /^28000/ },               'REVOKE takes effect');
     eventually_ok(sub { login('192.0.2.4', user => 'other') eq 'ok' }, 'GRANT takes effect');
 
-    # Only the query for memberships fails, with an error that may pass by itself.
+    # Only the query for memberships fails, with an error that may pass by itself. The query is prepared, and a new schema
+    # makes it look up its function again.
     $c->sql('pg1', <<'SQL');
 BEGIN;
 ALTER FUNCTION pg_is_in_recovery RENAME TO in_recovery;
 CREATE FUNCTION pg_catalog.pg_is_in_recovery() RETURNS bool LANGUAGE plpgsql AS $$BEGIN
     IF current_query() LIKE 'WITH RECURSIVE u AS%' THEN RAISE too_many_connections; END IF;
     RETURN in_recovery(); END$$;
+CREATE SCHEMA invalidates_plans;
 REVOKE staff FROM other;
 COMMIT;
 SQL

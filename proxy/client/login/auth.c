@@ -283,7 +283,8 @@ static void fetch(struct entry *e)
                                                                : p->conf->auth.auth_query,
                                     .params = {e->user},
                                     .n_params = 1,
-                                    .timeout = 10 * USEC_PER_SEC};
+                                    .timeout = 10 * USEC_PER_SEC,
+                                    .repeated = e->is_default_query};
     BUG_ON(e->fetching);
     e->fetching = true;
     e->store->n_fetching++;

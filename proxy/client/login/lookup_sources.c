@@ -115,7 +115,8 @@ void lookup_role(struct proxy *p, const struct role_lookup *what, lookup_role_cb
                                     .params = {ascii ? user : hex},
                                     .n_params = 1,
                                     .timeout = (what->memberships ? QUERY_SEC : OID_QUERY_SEC) *
-                                               USEC_PER_SEC};
+                                               USEC_PER_SEC,
+                                    .repeated = true};
     err_clear(&e);
     if (manager_query(p->manager, &spec, on_role, q, &e) < 0)
         on_role(q, NULL, &e);
