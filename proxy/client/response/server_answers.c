@@ -17,6 +17,7 @@
 #include "batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/own/notifications.h"
@@ -125,6 +126,9 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         k->unsynced = true;
         return;
     }
+    /* Once the client knows that its DDL has ended, no other worker may divert a read for it. */
+    if (UNLIKELY(k->c->lock_request != NULL) && status == TX_IDLE && !reply_moves(k))
+        replica_locks_settle(k->c, true);
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
         session_must_look(&k->c->session, status)) {
