@@ -9,7 +9,7 @@
 #include "replication/cluster/cluster.h"
 #include "replication/cluster/cluster_command.h"
 #include "replication/cluster/cluster_configure.h"
-#include "replication/cluster/cluster_council.h"
+#include "replication/cluster/cluster_coord.h"
 #include "replication/cluster/cluster_observe.h"
 #include "replication/cluster/cluster_retire.h"
 #include "replication/conf/repl_conf_discover.h"
@@ -194,7 +194,7 @@ static void closed_one(void *arg)
 void manager_leave(struct manager *m)
 {
     for (int i = 0; i < m->n_clusters && !m->closing; i++)
-        cluster_council_resign(m->clusters[i]);
+        cluster_coord_resign(m->clusters[i]);
 }
 
 void manager_close(struct manager *m, void (*done)(void *arg), void *arg)

@@ -303,7 +303,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     else if (txn_waits(&c->txn))
         table_cell(t, route_reason_token(RR_RECENT));
     else if (client_waits_for_write_lease(c))
-        table_cell(t, route_reason_token(RR_NO_PERMIT));
+        table_cell(t, route_reason_token(RR_NO_WRITE_LEASE));
     else
         table_cell(t, is_waiting(c) ? route_reason_token((enum route_reason)c->wait.reason) : "");
     table_cell(t, client_phase_name(c));

@@ -16,7 +16,7 @@ static bool is(const struct table *t, int row, const char *column, const char *v
 }
 
 /* can_write decides. A daemon that is older than this program lacks that column: then the writer
- * and the permit do. A pause of a single database counts as well. */
+ * and the write lease do. A pause of a single database counts as well. */
 int cli_status_exit(const struct cli_status *s)
 {
     for (int row = 0; row < table_n_rows(s->clusters); row++) {

@@ -106,7 +106,7 @@ struct worker {
     const struct pool_watch *watch;
     /* pool/verdicts.h; NULL unless this worker has been asked to judge a password. */
     struct verdicts *verdicts;
-    struct list vacates; /* commands of its clients that want a database for themselves */
+    struct list idle_closings; /* commands of its clients that want a database for themselves */
     struct control_gates control;
     struct topic *topics; /* uthash by key: channels that sessions listen to (listen.c) */
     uint64_t topics_ended;
@@ -118,7 +118,8 @@ struct worker {
     struct classify_memo memo;
     struct statements costs;
     struct txkinds txkinds;
-    uint32_t barred; /* bit i: somebody has asked for the writer of cluster i without a permit */
+    uint32_t
+        barred; /* bit i: somebody has asked for the writer of cluster i without a write lease */
     bool has_learned;
     usec_t learned_until[WORKER_LEARNED];
     uint64_t learned[WORKER_LEARNED];
@@ -148,14 +149,14 @@ static inline usec_t worker_now(void)
     return clock_now(clock_real());
 }
 /* May clients use the cluster's writer, and hear from it? */
-static inline bool worker_permitted(const struct worker *w, int cluster, usec_t now)
+static inline bool worker_has_write_lease(const struct worker *w, int cluster, usec_t now)
 {
-    return LIKELY(now < publish_permitted_until(w->proxy->publish, cluster));
+    return LIKELY(now < publish_write_lease_until(w->proxy->publish, cluster));
 }
-/* The opposite, for who then waits (permit.h). */
+/* The opposite, for who then waits (write_lease.h). */
 static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
 {
-    if (worker_permitted(w, cluster, now))
+    if (worker_has_write_lease(w, cluster, now))
         return false;
     w->barred |= 1U << cluster;
     return true;

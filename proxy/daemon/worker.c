@@ -25,13 +25,13 @@
 #include "proxy/client/timeouts.h"
 #include "proxy/client/state/shared_queue.h"
 #include "drain.h"
-#include "permit.h"
+#include "write_lease.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/verdicts.h"
 #include "proxy/net/tls.h"
-#include "proxy/client/own/vacate.h"
+#include "proxy/client/own/idle_closing.h"
 #include "proxy/wire/errresp.h"
 
 enum { JANITOR_MS = 100 };
@@ -124,12 +124,12 @@ static void on_janitor(uv_timer_t *t)
     verdicts_tick(w, now);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
         drain_check(w, i, now);
-        permit_tick(w, i, now);
+        write_lease_tick(w, i, now);
     }
     client_timeouts_tick(w, now);
     admit_tick(w);
     spread_tick(w);
-    vacate_tick(w, now);
+    idle_closing_tick(w, now);
     if (now - w->last_budgets > USEC_PER_SEC) {
         w->last_budgets = now;
         pool_set_budgets(w);
@@ -263,7 +263,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     list_init(&w->logins);
     list_init(&w->terminated);
     list_init(&w->pools);
-    list_init(&w->vacates);
+    list_init(&w->idle_closings);
     list_init(&w->cancels);
     list_init(&w->syncing);
     list_init(&w->synced);
@@ -391,7 +391,7 @@ static void on_stop(struct loop_msg *m, struct loop *on)
     }
     cancel_end_all(w);
     verdicts_stop(w);
-    vacate_fini(w);
+    idle_closing_fini(w);
     pool_groups_fini(w);
     uv_close((uv_handle_t *)&w->janitor, NULL);
     client_route_fini(w);

@@ -78,18 +78,18 @@ void server_broken(struct server *s, const struct err *e, bool aborted)
         server_close(s, e->text);
 }
 
-void server_unpermitted(struct server *s)
+void server_without_write_lease(struct server *s)
 {
     struct err e;
-    err_set(&e, ERR_STATE, "%s", route_reason_text(RR_NO_PERMIT));
+    err_set(&e, ERR_STATE, "%s", route_reason_text(RR_NO_WRITE_LEASE));
     server_broken(s, &e, false);
 }
 
 /* What it has to say stays in the socket. */
-static void wait_for_permit(struct server *s)
+static void wait_for_write_lease(struct server *s)
 {
     if (s->state != SERVER_LINKED) {
-        server_unpermitted(s);
+        server_without_write_lease(s);
         return;
     }
     stream_expect_any(&s->st);
@@ -101,8 +101,8 @@ size_t server_receive(struct server *s)
     struct err e;
     uint8_t *buf = s->w->buf;
     const size_t have = s->in.n;
-    if (UNLIKELY(!server_permitted(s))) {
-        wait_for_permit(s);
+    if (UNLIKELY(!server_has_write_lease(s))) {
+        wait_for_write_lease(s);
         return 0;
     }
     if (have)
@@ -291,7 +291,7 @@ void server_close(struct server *s, const char *why)
         forget_link(s);
     /* A write that has not come to a node that was the primary must not come once another one is. */
     const bool recalled = s->st.state == STREAM_OPEN &&
-                          (!server_current(s) || !server_permitted(s)) &&
+                          (!server_current(s) || !server_has_write_lease(s)) &&
                           recall_unconfirmed(s->st.fd);
     if (s->state >= SERVER_IDLE && s->state != SERVER_RELAYING && s->st.state == STREAM_OPEN &&
         stream_kept(&s->st) == 0 && !recalled) {

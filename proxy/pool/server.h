@@ -163,11 +163,11 @@ COLD void server_close(struct server *s, const char *why);
 /* The connection ended or is out of step: it is closed, and whoever has it hears so (lease_ops.lost, for aborted, too). */
 COLD void server_broken(struct server *s, const struct err *e, bool aborted);
 
-/* Nobody waits any longer for the permit that it needs (server_permitted): as if the network had ended the connection. */
-void server_unpermitted(struct server *s);
+/* Nobody waits any longer for the write lease that it needs (server_has_write_lease): as if the network had ended the connection. */
+void server_without_write_lease(struct server *s);
 
 /* What has come from it, behind the cut message that it began with: so many bytes in the worker's buffer. 0: nothing, or nothing that
- * may be heard now (server_permitted), or it is broken, and whoever has it has heard so. */
+ * may be heard now (server_has_write_lease), or it is broken, and whoever has it has heard so. */
 size_t server_receive(struct server *s) MUST_CHECK;
 
 void server_link(struct server *s, struct lease *l);
@@ -204,8 +204,8 @@ bool server_hide_as(struct server *s, const char *sql, uint32_t tag) MUST_CHECK;
 bool server_ask(struct server *s, const char *sql, uint32_t tag) MUST_CHECK;
 /* May it serve under the worker's present snapshot? */
 bool server_current(const struct server *s);
-/* May a client hear from it, and write there? Always from a replica, from others while there is a permit (publish.h). */
-bool server_permitted(const struct server *s);
+/* May a client hear from it, and write there? Always from a replica, from others while there is a write lease (publish.h). */
+bool server_has_write_lease(const struct server *s);
 /* server_current, and is it of the role that has the name now, with the settings that its sessions begin with now? */
 bool server_usable(const struct server *s);
 

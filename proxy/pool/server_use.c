@@ -21,11 +21,11 @@ bool server_current(const struct server *s)
            n->unreadable != READ_FOREIGN;
 }
 
-bool server_permitted(const struct server *s)
+bool server_has_write_lease(const struct server *s)
 {
     const int cluster = s->pool->group->cluster, node = s->pool->node;
     /* Most have no end: then nobody needs to know the time. */
-    if (LIKELY(publish_permitted_until(s->w->proxy->publish, cluster) == USEC_NEVER) ||
+    if (LIKELY(publish_write_lease_until(s->w->proxy->publish, cluster) == USEC_NEVER) ||
         !worker_bars(s->w, cluster, worker_now()))
         return true;
     const struct topology *t = worker_topo(s->w, cluster);

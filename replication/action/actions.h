@@ -52,7 +52,7 @@ struct action {
     char result[16]; /* NOTIFY: how the run ended; REJOIN: is a rewind needed */
     uint64_t epoch;
     uint32_t
-        term; /* of the decider, where several tanists may decide; 0: this one is alone (office.h) */
+        term; /* of the decider, where several tanists may decide; 0: this one is alone (fencing_lock.h) */
     usec_t timeout;
     /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. */
     struct term_fork *fork;

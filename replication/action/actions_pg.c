@@ -7,7 +7,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "office.h"
+#include "fencing_lock.h"
 
 enum { POLL_MS = 10, LINGER_MS = 1000 };
 static const usec_t HOOK_GRACE = 5 * USEC_PER_SEC;
@@ -172,30 +172,30 @@ static void on_poll_again(uv_timer_t *t)
     run_next(r, NULL);
 }
 
-enum { OFFICE_HELD = 3 };
+enum { FENCING_LOCK_HELD = 3 };
 
 /* STEP_DONE when the node is ours to act on. */
-static enum actions_verdict take_office(struct actions_run *r, const struct pgresult *prev)
+static enum actions_verdict take_leader_lease(struct actions_run *r, const struct pgresult *prev)
 {
-    switch (r->office_at++) {
+    switch (r->leader_lease_at++) {
     case 0:
-        office_lock_sql(r->what.term, r->sql, sizeof(r->sql));
+        fencing_lock_sql(r->what.term, r->sql, sizeof(r->sql));
         return STEP_SQL;
     case 1:
-        office_look_sql(r->what.term, r->sql, sizeof(r->sql));
+        fencing_lock_check_sql(r->what.term, r->sql, sizeof(r->sql));
         return STEP_SQL;
     default:
         break;
     }
-    const enum office_verdict v = office_judge(prev, r->what.term, &r->err);
-    r->office_at = v == OFFICE_WAIT ? 1 : OFFICE_HELD;
-    return v == OFFICE_LOST ? STEP_FAIL : v == OFFICE_WAIT ? STEP_WAIT : STEP_DONE;
+    const enum fencing_lock_result v = fencing_lock_judge(prev, r->what.term, &r->err);
+    r->leader_lease_at = v == FENCING_LOCK_WAIT ? 1 : FENCING_LOCK_HELD;
+    return v == FENCING_LOCK_LOST ? STEP_FAIL : v == FENCING_LOCK_WAIT ? STEP_WAIT : STEP_DONE;
 }
 
 static enum actions_verdict next_step(struct actions_run *r, const struct pgresult *prev)
 {
-    if (r->what.term && r->office_at < OFFICE_HELD) {
-        const enum actions_verdict v = take_office(r, prev);
+    if (r->what.term && r->leader_lease_at < FENCING_LOCK_HELD) {
+        const enum actions_verdict v = take_leader_lease(r, prev);
         if (v != STEP_DONE)
             return v;
         prev = NULL;
@@ -292,7 +292,7 @@ static void start_hook(struct actions_run *r)
 
 static void connect_to(struct actions_run *r, const struct action_place *at)
 {
-    r->office_at = 0;
+    r->leader_lease_at = 0;
     r->conn = pgconn_new(r->owner->loop, NULL, NULL);
     if (!r->conn) {
         err_set(&r->err, ERR_NOMEM, "out of memory");

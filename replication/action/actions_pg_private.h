@@ -50,7 +50,7 @@ struct actions_run {
     usec_t deadline;
     actions_step_fn step;
     int at;                       /* which statement comes next */
-    int office_at;                /* the same of what comes before, on each connection */
+    int leader_lease_at;          /* the same of what comes before, on each connection */
     enum actions_verdict asked;   /* what the statement under way is */
     struct pgconn *conn, *before; /* before: at what.to, when the action has moved on */
     struct hook *hook;

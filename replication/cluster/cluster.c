@@ -5,9 +5,9 @@
 #include "cluster_action.h"
 #include "cluster_command.h"
 #include "cluster_configure.h"
-#include "cluster_council.h"
+#include "cluster_coord.h"
 #include "cluster_discover.h"
-#include "cluster_errand.h"
+#include "cluster_forwarded_command.h"
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_follow.h"
@@ -126,7 +126,7 @@ static void decide_steady(struct cluster *c)
         return;
     }
     /* What others decide, and what is not known yet, is published as it is. */
-    if (d->verdict == DECIDE_NO_AUTHORITY || (c->council && d->verdict == DECIDE_NONE)) {
+    if (d->verdict == DECIDE_NO_AUTHORITY || (c->coord && d->verdict == DECIDE_NONE)) {
         cluster_publish(c, d->writer, d->holding, 0);
         if (d->verdict == DECIDE_NO_AUTHORITY)
             cluster_slots_keep(c);
@@ -155,9 +155,9 @@ static void set_beats(struct cluster *c)
 static void cluster_decide(struct cluster *c)
 {
     c->dirty = false;
-    if (c->closing || c->seat.parting)
+    if (c->closing || c->member_status.parting)
         return;
-    cluster_council_tick(c);
+    cluster_coord_tick(c);
     cluster_discover(c);
     cluster_outliers(c);
     cluster_judge_patroni(c);
@@ -211,7 +211,7 @@ static void on_tick(uv_timer_t *t)
     struct cluster *c = t->data;
     const bool was = c->view.tilt;
     const usec_t now = clock_now(c->clock);
-    if (c->seat.parting) {
+    if (c->member_status.parting) {
         cluster_parted(c);
         tick_start(c);
         return;
@@ -300,7 +300,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     c->decision.kept = -1;
     str_copy(c->topo.cluster, sizeof(c->topo.cluster), c->conf.name);
     failover_init(&c->failover, &c->memory);
-    cluster_council_configure(c, conf);
+    cluster_coord_configure(c, conf);
     return c;
 }
 
@@ -346,7 +346,7 @@ static void close_all(struct cluster *c)
     cluster_rebuild_answer(c, &e);
     cluster_roll_end(c, e.text);
     cluster_prepare_end(c, e.text);
-    cluster_errands_end(c, &e);
+    cluster_forwarded_commands_end(c, &e);
     if (c->command.active) {
         c->command.active = false;
         c->command.done(c->command.arg, &e, "");
@@ -355,16 +355,16 @@ static void close_all(struct cluster *c)
 
 void cluster_close(struct cluster *c, void (*done)(void *arg), void *arg)
 {
-    BUG_ON(c->closing || c->seat.parting);
+    BUG_ON(c->closing || c->member_status.parting);
     c->on_closed = done;
     c->closed_arg = arg;
-    c->seat.parting = true;
+    c->member_status.parting = true;
     cluster_parted(c);
 }
 
 void cluster_parted(struct cluster *c)
 {
-    if (!c->closing && cluster_council_part(c))
+    if (!c->closing && cluster_coord_part(c))
         close_all(c);
 }
 
@@ -373,8 +373,8 @@ void cluster_free(struct cluster *c)
     if (!c)
         return;
     BUG_ON(c->closing != -1);
-    free(c->council);
-    free(c->errands);
+    free(c->coord);
+    free(c->forwarded_commands);
     memset(c->conf.monitor, 0, sizeof(c->conf.monitor)); /* may hold a password */
     free(c);
 }

@@ -57,7 +57,7 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
     strbuf_addf(b, "failover.pre_promote_command %s\n", set_or_empty(f->pre_promote_command));
 }
 
-/* The zone is shortened so that 64 nodes fit COUNCIL_SETTINGS_MAX. */
+/* The zone is shortened so that 64 nodes fit COORD_SETTINGS_MAX. */
 static void add_node(struct strbuf *b, const struct node_conf *n, const struct failover_conf *f)
 {
     char values[128], address[TOPO_HOST_MAX + 24];
@@ -69,18 +69,18 @@ static void add_node(struct strbuf *b, const struct node_conf *n, const struct f
     if (n->discover)
         snprintf(values, sizeof(values), "discover=on");
     snprintf(address, sizeof(address), "%s:%lld", n->host, (long long)n->port);
-    council_settings_add_node(b, n->name, values, address);
+    coord_settings_add_node(b, n->name, values, address);
 }
 
 char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
 {
     struct strbuf b;
-    char *text = malloc(COUNCIL_SETTINGS_MAX);
+    char *text = malloc(COORD_SETTINGS_MAX);
     BUG_ON(!text);
-    strbuf_init(&b, text, COUNCIL_SETTINGS_MAX);
-    council_settings_add_lease(
-        &b, (struct council_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
-                                         .patience = conf->coordination.patience});
+    strbuf_init(&b, text, COORD_SETTINGS_MAX);
+    coord_settings_add_lease(
+        &b, (struct coord_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
+                                       .patience = conf->coordination.patience});
     add_failover(&b, &conf->failover);
     for (int i = 0; i < conf->n_nodes; i++)
         if (strcmp(conf->nodes[i].cluster, cluster) == 0)
@@ -91,13 +91,13 @@ char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
 
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
 {
-    struct cluster_agree *a = &c->seat.agree;
+    struct cluster_agree *a = &c->member_status.agree;
     char *text = cluster_shared_settings(conf, c->conf.name);
-    BUG_ON(!c->council);
-    council_set_settings(c->council, text);
+    BUG_ON(!c->coord);
+    coord_set_settings(c->coord, text);
     free(text);
     if (!a->identifier)
-        council_set_claim(c->council, COUNCIL_CLAIM_PENDING, "");
+        coord_set_claim(c->coord, COORD_CLAIM_PENDING, "");
     str_copy(a->prefix, sizeof(a->prefix), conf->coordination.prefix);
     a->n_siblings = conf->n_clusters;
     for (int i = 0; i < conf->n_clusters; i++)
@@ -140,10 +140,10 @@ static void read_owner(const struct register_answer *answer, char owner[TOPO_NAM
 static void on_claim_answer(void *arg, const struct register_answer *answer)
 {
     struct cluster *c = arg;
-    struct cluster_agree *a = &c->seat.agree;
+    struct cluster_agree *a = &c->member_status.agree;
     char owner[TOPO_NAME_MAX];
     a->claim_under_way = false;
-    if (c->closing || c->seat.parting)
+    if (c->closing || c->member_status.parting)
         return;
     const usec_t now = clock_now(c->clock);
     if (answer->outcome == REGISTER_UNKNOWN) {
@@ -155,22 +155,21 @@ static void on_claim_answer(void *arg, const struct register_answer *answer)
     const bool ours = !owner[0] || is_sibling(a, owner);
     a->claim_trouble[0] = '\0';
     a->claim_at = now + (ours ? CLAIM_RECHECK_OURS : CLAIM_RECHECK_OTHER);
-    council_set_claim(c->council, ours ? COUNCIL_CLAIM_OURS : COUNCIL_CLAIM_OTHER,
-                      ours ? "" : owner);
+    coord_set_claim(c->coord, ours ? COORD_CLAIM_OURS : COORD_CLAIM_OTHER, ours ? "" : owner);
     cluster_mark_dirty(c);
 }
 
 /* Writes our cluster name below the identifier unless a name is there. */
 static void claim_identifier(struct cluster *c)
 {
-    struct cluster_agree *a = &c->seat.agree;
+    struct cluster_agree *a = &c->member_status.agree;
     const uint64_t identifier = system_identifier(c);
     const struct register_txn t = {.n_compares = 1,
                                    .n_changes = 1,
                                    .compares = {{.key = "cluster", .revision = 0}},
                                    .changes = {{.key = "cluster", .value = c->conf.name}}};
     char place[TOPO_NAME_MAX];
-    if (!identifier || a->claim_under_way || !c->council->store || c->council->trouble ||
+    if (!identifier || a->claim_under_way || !c->coord->store || c->coord->trouble ||
         (identifier == a->identifier && clock_now(c->clock) < a->claim_at))
         return;
     a->identifier = identifier;
@@ -182,8 +181,8 @@ static void claim_identifier(struct cluster *c)
 
 const char *cluster_claim_trouble(const struct cluster *c)
 {
-    const char *trouble = c->seat.agree.claim_trouble;
-    const bool pending = c->council && c->council->agreement.claim == COUNCIL_CLAIM_PENDING;
+    const char *trouble = c->member_status.agree.claim_trouble;
+    const bool pending = c->coord && c->coord->agreement.claim == COORD_CLAIM_PENDING;
     return pending && trouble[0] ? trouble : NULL;
 }
 
@@ -191,17 +190,18 @@ const char *cluster_claim_trouble(const struct cluster *c)
 
 bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
 {
-    const struct council *k = c->council;
-    if (!k || !council_difference(k))
+    const struct coord *k = c->coord;
+    if (!k || !coord_difference(k))
         return false;
     strbuf_addf(b, "the configuration differs, so this tanist cannot be the leader%s: %s. ",
-                council_writes_barred(k) ? " and takes no writes" : "", council_difference(k));
-    const char *dissenter = council_dissenter(k, clock_now(c->clock));
-    if (k->agreement.claim == COUNCIL_CLAIM_OTHER)
+                coord_writes_barred(k) ? " and takes no writes" : "", coord_difference(k));
+    const char *dissenter = coord_dissenter(k, clock_now(c->clock));
+    if (k->agreement.claim == COORD_CLAIM_OTHER)
         strbuf_addf(b,
                     "Correct the name; for a copy of that cluster set another prefix; to rename "
                     "it, stop its members and delete the key %s/.system/%llu/cluster",
-                    c->seat.agree.prefix, (unsigned long long)c->seat.agree.identifier);
+                    c->member_status.agree.prefix,
+                    (unsigned long long)c->member_status.agree.identifier);
     else if (dissenter)
         strbuf_addf(b, "Correct the file, or make the same change on every member (next: %s)",
                     dissenter);
@@ -212,9 +212,9 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
 
 static void log_difference(struct cluster *c)
 {
-    struct cluster_agree *a = &c->seat.agree;
-    const char *difference = council_difference(c->council);
-    char text[4 * COUNCIL_DIFFERENCE_MAX];
+    struct cluster_agree *a = &c->member_status.agree;
+    const char *difference = coord_difference(c->coord);
+    char text[4 * COORD_DIFFERENCE_MAX];
     struct strbuf b;
     if (strcmp(a->logged, difference ? difference : "") == 0)
         return;
@@ -229,8 +229,8 @@ static void log_difference(struct cluster *c)
 
 void cluster_agree_tick(struct cluster *c)
 {
-    BUG_ON(!c->council);
-    if (!c->closing && !c->seat.parting)
+    BUG_ON(!c->coord);
+    if (!c->closing && !c->member_status.parting)
         claim_identifier(c);
     log_difference(c);
 }

@@ -1,9 +1,9 @@
-/* The comparison of this member's configuration with the cluster's: the shared settings (core/coordination/council_settings.h), and the name
+/* The comparison of this member's configuration with the cluster's: the shared settings (core/coordination/coord_settings.h), and the name
  * under which etcd knows the servers, in the key PREFIX/.system/IDENTIFIER/cluster. Manager's loop only. */
 #ifndef TANIST_CLUSTER_AGREE_H
 #define TANIST_CLUSTER_AGREE_H
 
-#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/coord.h"
 #include "replication/conf/repl_conf.h"
 
 struct cluster;
@@ -21,19 +21,19 @@ struct cluster_agree {
     char siblings[REPL_CLUSTERS_MAX][TOPO_NAME_MAX];
     char prefix[sizeof(((struct coordination_conf *)0)->prefix)];
     /* The difference that was logged last. */
-    char logged[COUNCIL_DIFFERENCE_MAX];
+    char logged[COORD_DIFFERENCE_MAX];
 };
 
 /* Returns owned (free): the shared settings of one cluster of conf, which has passed repl_conf_check(). */
 char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster);
 
-/* Gives the council the shared settings of conf, at the start and at a reload. The cluster must have a council. */
+/* Gives the coordination the shared settings of conf, at the start and at a reload. The cluster must have a coordination. */
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf);
-/* Looks up the system identifier if that is due, and logs changes of the difference. The cluster must have a council. */
+/* Looks up the system identifier if that is due, and logs changes of the difference. The cluster must have a coordination. */
 void cluster_agree_tick(struct cluster *c);
 
 /* If this member's configuration differs from the cluster's, appends how, and what to do, and returns true. Such a member does not
- * decide; council_writes_barred() says whether its clients can write. False without [coordination]. */
+ * decide; coord_writes_barred() says whether its clients can write. False without [coordination]. */
 bool cluster_describe_difference(const struct cluster *c, struct strbuf *b);
 /* Returns why the first lookup of the system identifier has failed so far (borrowed), or NULL. */
 const char *cluster_claim_trouble(const struct cluster *c);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cluster_adopt.h"
-#include "cluster_errand.h"
+#include "cluster_forwarded_command.h"
 #include "cluster_failover.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"

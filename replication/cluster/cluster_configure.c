@@ -1,7 +1,7 @@
 #include "cluster_configure.h"
 
 #include "cluster.h"
-#include "cluster_council.h"
+#include "cluster_coord.h"
 #include "cluster_follow.h"
 #include "cluster_observe.h"
 #include "cluster_publish.h"
@@ -203,7 +203,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     *old = c->view;
     c->conf = conf->clusters[c->index];
     cluster_set_policies(c, conf);
-    cluster_council_configure(c, conf);
+    cluster_coord_configure(c, conf);
     view_init(&c->view, c->conf.name);
     c->view.tilt = old->tilt;
     configure_names(c, conf);

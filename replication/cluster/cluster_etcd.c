@@ -6,27 +6,27 @@
 #include "replication/base/str.h"
 #include "replication/etcd/store.h"
 
-static void send_errand(struct cluster *c)
+static void send_forwarded_command(struct cluster *c)
 {
     struct register_txn t;
-    if (errands_next(&c->errands->core, c->council, clock_now(c->clock), &t))
-        store_txn(c->store, c->conf.name, &t, c->errands->on_answer, c);
+    if (forwarded_commands_next(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &t))
+        store_txn(c->store, c->conf.name, &t, c->forwarded_commands->on_answer, c);
 }
 
 void cluster_etcd_send(struct cluster *c)
 {
     struct register_txn t;
-    BUG_ON(!c->council);
-    if (c->errands->core.under_way)
+    BUG_ON(!c->coord);
+    if (c->forwarded_commands->core.under_way)
         return;
-    const usec_t now = clock_now(c->clock), look_at = council_look_at(c->council);
-    if (council_next(c->council, now, cluster_random(), &t)) {
-        store_txn(c->store, c->conf.name, &t, c->seat.on_answer, c);
-    } else if (!c->seat.parting) {
+    const usec_t now = clock_now(c->clock), look_at = coord_look_at(c->coord);
+    if (coord_next(c->coord, now, cluster_random(), &t)) {
+        store_txn(c->store, c->conf.name, &t, c->member_status.on_answer, c);
+    } else if (!c->member_status.parting) {
         /* The bell may tell of a step of a failover: the next tick is too late for that. */
         if (look_at != USEC_NEVER && look_at > now)
             cluster_decide_in(c, look_at - now);
-        send_errand(c);
+        send_forwarded_command(c);
     }
 }
 
@@ -45,7 +45,7 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     free(r);
 }
 
-static bool says(const struct council_state *s, const char *writer, bool holding)
+static bool says(const struct coord_state *s, const char *writer, bool holding)
 {
     return strcmp(s->writer, writer) == 0 && s->holding == holding;
 }
@@ -53,7 +53,7 @@ static bool says(const struct council_state *s, const char *writer, bool holding
 static bool propose(struct cluster *c, const char *writer, bool holding,
                     const struct decide_memory *m)
 {
-    struct council_state *s = calloc(1, sizeof(*s));
+    struct coord_state *s = calloc(1, sizeof(*s));
     BUG_ON(!s);
     str_copy(s->writer, sizeof(s->writer), writer);
     s->holding = holding;
@@ -62,7 +62,7 @@ static bool propose(struct cluster *c, const char *writer, bool holding,
         s->replayed = c->fork.replayed;
     }
     record_text(c, m, s->record, sizeof(s->record));
-    const bool done = council_record(c->council, s, clock_now(c->clock));
+    const bool done = coord_record(c->coord, s, clock_now(c->clock));
     free(s);
     cluster_etcd_send(c);
     return done;
@@ -70,7 +70,7 @@ static bool propose(struct cluster *c, const char *writer, bool holding,
 
 bool cluster_recorded(struct cluster *c, const struct decide_memory *m)
 {
-    struct council *k = c->council;
+    struct coord *k = c->coord;
     if (!k)
         return true;
     /* An assignment that is under way brings its own record. */
@@ -81,8 +81,8 @@ bool cluster_recorded(struct cluster *c, const struct decide_memory *m)
 
 void cluster_propose_writer(struct cluster *c, int writer, bool holding)
 {
-    BUG_ON(!c->council);
-    const struct council *k = c->council;
+    BUG_ON(!c->coord);
+    const struct coord *k = c->coord;
     const char *name = writer < 0 ? "" : c->view.nodes[writer].name;
     struct decide_memory m = failover_running(&c->failover) ? c->failover.memory : c->memory;
     const struct decide_publish what = {

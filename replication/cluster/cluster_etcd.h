@@ -1,18 +1,18 @@
-/* The requests of one cluster to etcd, one at a time. The answers go to cluster_council.c and
- * cluster_errand.c. Manager's loop only. */
+/* The requests of one cluster to etcd, one at a time. The answers go to cluster_coord.c and
+ * cluster_forwarded_command.c. Manager's loop only. */
 #ifndef TANIST_CLUSTER_ETCD_H
 #define TANIST_CLUSTER_ETCD_H
 
 #include "cluster_state.h"
 
-/* Sends the next request that is due, if none is under way: the council's, else one for a
- * forwarded command. The cluster must have a council. */
+/* Sends the next request that is due, if none is under way: the coordination's, else one for a
+ * forwarded command. The cluster must have a coordination. */
 void cluster_etcd_send(struct cluster *c);
 /* Returns true if the shared state in etcd contains m, or there is no etcd. Otherwise the write is
  * started when it can be: call again after the next answer. */
 bool cluster_recorded(struct cluster *c, const struct decide_memory *m);
 /* Starts to write `writer` (-1: none) into the shared state, unless it is there or on its way. The
- * cluster must have a council. */
+ * cluster must have a coordination. */
 void cluster_propose_writer(struct cluster *c, int writer, bool holding);
 
 #endif

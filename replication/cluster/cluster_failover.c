@@ -256,28 +256,29 @@ static void do_journal(struct cluster *c)
 {
     struct err e = {0};
     take_step(c);
-    c->seat.record_awaited = false;
-    /* These two are followed by a snapshot, which is journaled; until then a council has them in its store. */
+    c->member_status.record_awaited = false;
+    /* These two are followed by a snapshot, which is journaled; until then a coordination has them in its store. */
     const bool later =
-        c->council && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
+        c->coord && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
     /* A full disk was logged. It stops a failover only where nothing else records a quorum. */
-    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->quorum_policy.k || c->council))
+    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->quorum_policy.k || c->coord))
         err_clear(&e);
-    c->seat.record_awaited = !cluster_recorded(c, &c->memory);
-    if (!c->seat.record_awaited)
+    c->member_status.record_awaited = !cluster_recorded(c, &c->memory);
+    if (!c->member_status.record_awaited)
         report_effect(c, &JOURNALED, &e);
 }
 
 void cluster_run_recorded(struct cluster *c)
 {
     const struct err none = {0};
-    c->seat.record_awaited = c->seat.record_awaited && failover_running(&c->failover);
-    if (!c->seat.record_awaited)
+    c->member_status.record_awaited =
+        c->member_status.record_awaited && failover_running(&c->failover);
+    if (!c->member_status.record_awaited)
         return;
     take_step(c);
     if (!cluster_recorded(c, &c->memory))
         return;
-    c->seat.record_awaited = false;
+    c->member_status.record_awaited = false;
     report_effect(c, &JOURNALED, &none);
     pump(c);
 }
@@ -491,7 +492,7 @@ bool cluster_failover_cancel(struct cluster *c)
 void cluster_run_drop(struct cluster *c)
 {
     struct err e = {0};
-    c->seat.record_awaited = false;
+    c->member_status.record_awaited = false;
     if (!failover_running(&c->failover))
         return;
     failover_init(&c->failover, &c->memory);
@@ -499,7 +500,7 @@ void cluster_run_drop(struct cluster *c)
     c->drain_epoch = 0;
     if (cluster_term(c))
         err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
-                c->council->state.writer, c->conf.name);
+                c->coord->state.writer, c->conf.name);
     else
         err_set(&e, ERR_CANCELED,
                 "this tanist has lost the leader's lease of cluster %s; the next leader may "

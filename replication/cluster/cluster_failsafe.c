@@ -11,7 +11,7 @@
 #include "replication/base/log.h"
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
-#include "replication/core/coordination/council_text.h"
+#include "replication/core/coordination/coord_text.h"
 
 static const usec_t TIMEOUT = 2 * USEC_PER_SEC, CONNECT_PAUSE = 200 * USEC_PER_MS;
 static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
@@ -63,10 +63,10 @@ static void recall(struct cluster *c)
         text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
         (void)fclose(f);
     }
-    const bool found = council_read_failsafe(text, &r);
+    const bool found = coord_read_failsafe(text, &r);
     if (!found)
         r = (struct failsafe_record){.id = cluster_random()};
-    failsafe_recall(c->council, &r, found, clock_now(c->clock));
+    failsafe_recall(c->coord, &r, found, clock_now(c->clock));
 }
 
 void cluster_failsafe_load(struct cluster *c)
@@ -79,8 +79,8 @@ void cluster_failsafe_load(struct cluster *c)
 
 void cluster_failsafe_save(struct cluster *c)
 {
-    struct cluster_failsafe *s = &c->seat.failsafe;
-    const struct failsafe *f = &c->council->failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
+    const struct failsafe *f = &c->coord->failsafe;
     char path[FILE_PATH_MAX], text[FAILSAFE_TEXT_MAX];
     struct strbuf b;
     struct err e = {0};
@@ -88,10 +88,10 @@ void cluster_failsafe_save(struct cluster *c)
         return;
     file_path(c, path);
     strbuf_init(&b, text, sizeof(text));
-    council_write_failsafe(&f->record, &b);
+    coord_write_failsafe(&f->record, &b);
     BUG_ON(b.truncated);
     if (statefile_replace(c->state_dir, path, (struct slice){b.p, b.n}, &e) == 0) {
-        failsafe_saved(c->council);
+        failsafe_saved(c->coord);
         s->save_at = 0;
         return;
     }
@@ -104,10 +104,10 @@ void cluster_failsafe_save(struct cluster *c)
 /* A stale journal would let a restarted member confirm an old primary. Truncating this file prevents that, also on a full disk. */
 static void void_stale_file(const struct cluster *c)
 {
-    const struct failsafe *f = &c->council->failsafe;
+    const struct failsafe *f = &c->coord->failsafe;
     char path[FILE_PATH_MAX];
     if (!c->journal_broken || c->retired || !f->id || f->withdrawn_from ||
-        (f->record.reign == c->council->newest.reign && !f->unsaved))
+        (f->record.reign == c->coord->newest.reign && !f->unsaved))
         return;
     file_path(c, path);
     if (truncate(path, FAILSAFE_ID_BYTES) != 0)
@@ -119,7 +119,7 @@ static void void_stale_file(const struct cluster *c)
 
 void cluster_failsafe_close(struct cluster *c)
 {
-    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
     if (s->conn)
         pgconn_close(s->conn, NULL, NULL);
     s->conn = NULL;
@@ -129,7 +129,7 @@ void cluster_failsafe_close(struct cluster *c)
 static void on_failure(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct cluster *c = arg;
-    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
     (void)fail;
     (void)str_copy(s->trouble, sizeof(s->trouble), e->text);
     s->connect_at = clock_now(c->clock) + CONNECT_PAUSE;
@@ -157,7 +157,7 @@ static void on_messages(void *arg, const struct pgresult *r, const struct err *e
         on_failure(c, &(struct err){.text = "a new member has revoked the roster"}, fail);
         return;
     }
-    c->seat.failsafe.trouble[0] = '\0';
+    c->member_status.failsafe.trouble[0] = '\0';
     for (int i = 0; i < pgresult_rows(r) && a.n_rows < FAILSAFE_SESSIONS_MAX; i++) {
         const char *lsn = pgresult_text(r, i, 0), *pid = pgresult_text(r, i, 1);
         const char *message = pgresult_text(r, i, 2);
@@ -167,7 +167,7 @@ static void on_messages(void *arg, const struct pgresult *r, const struct err *e
         a.rows[a.n_rows].pid = (int)number;
         (void)str_copy(a.rows[a.n_rows++].message, FAILSAFE_MESSAGE_MAX, message);
     }
-    failsafe_learn(c->council, &a, &c->memory, clock_now(c->clock));
+    failsafe_learn(c->coord, &a, &c->memory, clock_now(c->clock));
     cluster_mark_dirty(c);
 }
 
@@ -179,10 +179,10 @@ static void on_revoked(void *arg, const struct pgresult *r, const struct err *e,
         on_failure(c, e, fail);
         return;
     }
-    c->seat.failsafe.trouble[0] = '\0';
+    c->member_status.failsafe.trouble[0] = '\0';
     if (pgresult_rows(r) != 1 || !pgresult_text(r, 0, 0))
         return;
-    failsafe_revoked(c->council);
+    failsafe_revoked(c->coord);
     log_event(LOG_WARNING, "failsafe.revoked", LOG_KV({"cluster", c->conf.name}), 1,
               "no member of the roster uses etcd or the primary, so this tanist may lead; large "
               "object %s on the primary keeps those members from writing without etcd. Remove it "
@@ -199,25 +199,25 @@ static void format_oid(char oid[PARAMETER_MAX], uint64_t mark)
 
 static void send_query(struct cluster *c, usec_t now)
 {
-    struct council *k = c->council;
+    struct coord *k = c->coord;
     char oid[PARAMETER_MAX], text[FAILSAFE_MESSAGE_MAX];
     const char *params[] = {oid, text};
     struct pgconn_query q = {
         .sql = MESSAGE_SQL, .params = params, .n_params = 2, .timeout = TIMEOUT};
     if (failsafe_message(k, now, text)) {
         format_oid(oid, k->failsafe.record.roster.mark);
-        pgconn_query(c->seat.failsafe.conn, &q, on_messages, c);
+        pgconn_query(c->member_status.failsafe.conn, &q, on_messages, c);
     } else if (failsafe_revoke(k, now)) {
         format_oid(oid, k->failsafe.revoking.mark);
-        snprintf(text, sizeof(text), "%lld ms", (long long)(council_patience(k) / USEC_PER_MS));
+        snprintf(text, sizeof(text), "%lld ms", (long long)(coord_patience(k) / USEC_PER_MS));
         q.sql = REVOKE_SQL;
-        pgconn_query(c->seat.failsafe.conn, &q, on_revoked, c);
+        pgconn_query(c->member_status.failsafe.conn, &q, on_revoked, c);
     }
 }
 
 static void open_session(struct cluster *c, const struct node *n)
 {
-    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
     struct pgconn_target to;
     if (clock_now(c->clock) < s->connect_at || !probe_place(&n->address.observed, &to))
         return;
@@ -229,9 +229,9 @@ static void open_session(struct cluster *c, const struct node *n)
 
 static void keep_session(struct cluster *c)
 {
-    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
     const usec_t now = clock_now(c->clock);
-    const int i = failsafe_node(c->council, &c->view, &c->memory, now);
+    const int i = failsafe_node(c->coord, &c->view, &c->memory, now);
     if (s->conn && (i < 0 || !node_owns(c->nodes[i], s->node, s->conn)))
         cluster_failsafe_close(c);
     if (i < 0)
@@ -246,13 +246,13 @@ static void keep_session(struct cluster *c)
 
 static void describe_waiting(const struct cluster *c, struct strbuf *b)
 {
-    const struct cluster_failsafe *s = &c->seat.failsafe;
-    const char *missing = failsafe_missing(c->council, clock_now(c->clock));
+    const struct cluster_failsafe *s = &c->member_status.failsafe;
+    const char *missing = failsafe_missing(c->coord, clock_now(c->clock));
     strbuf_adds(b, "failsafe mode cannot renew the write lease: ");
     if (s->trouble[0])
         strbuf_addf(b, "the primary does not take its session (%s)", s->trouble);
     else if (!s->conn)
-        strbuf_addf(b, "%s is not seen as the newest primary", c->council->failsafe.record.writer);
+        strbuf_addf(b, "%s is not seen as the newest primary", c->coord->failsafe.record.writer);
     else if (missing)
         strbuf_addf(b, "member %s does not confirm the primary; start it, or etcd", missing);
     else
@@ -261,22 +261,22 @@ static void describe_waiting(const struct cluster *c, struct strbuf *b)
 
 static void describe_excluded(const struct cluster *c, struct strbuf *b)
 {
-    const struct roster *r = &c->council->failsafe.roster;
+    const struct roster *r = &c->coord->failsafe.roster;
     strbuf_addf(b,
                 "this tanist cannot be the leader: earlier members may be writing in failsafe "
                 "mode. It leads once one of them reaches etcd, or the primary shows that none is "
                 "left. If they and the primary are gone for good, delete the key %s/%s/failsafe. "
                 "They are",
-                c->seat.agree.prefix, c->conf.name);
+                c->member_status.agree.prefix, c->conf.name);
     for (int i = 0; i < r->n; i++)
         strbuf_addf(b, "%s %s", i ? "," : "", r->members[i].name);
-    if (c->seat.failsafe.trouble[0])
-        strbuf_addf(b, ". The primary cannot be asked: %s", c->seat.failsafe.trouble);
+    if (c->member_status.failsafe.trouble[0])
+        strbuf_addf(b, ". The primary cannot be asked: %s", c->member_status.failsafe.trouble);
 }
 
 bool cluster_failsafe_describe(const struct cluster *c, struct strbuf *b)
 {
-    const enum failsafe_state state = failsafe_state_of(c->council, clock_now(c->clock));
+    const enum failsafe_state state = failsafe_state_of(c->coord, clock_now(c->clock));
     if (state == FAILSAFE_ACTIVE)
         strbuf_adds(b, "failsafe mode: writes go on without etcd, because all members confirm the "
                        "primary; no failover can start");
@@ -301,15 +301,15 @@ static void log_state(struct cluster *c)
         [FAILSAFE_WAITING] = {"failsafe.waiting" /* event */, LOG_ERROR, 2 * USEC_PER_SEC},
         [FAILSAFE_EXCLUDED] = {"failsafe.excluded" /* event */, LOG_ERROR, 4 * USEC_PER_SEC},
     };
-    struct cluster_failsafe *s = &c->seat.failsafe;
+    struct cluster_failsafe *s = &c->member_status.failsafe;
     const usec_t now = clock_now(c->clock);
-    const enum failsafe_state state = failsafe_state_of(c->council, now);
+    const enum failsafe_state state = failsafe_state_of(c->coord, now);
     char text[1024];
     struct strbuf b;
     if (state != s->state)
         s->since = now;
     s->state = state;
-    if (state == s->logged || now - s->since < states[state].after || council_counted(c->council))
+    if (state == s->logged || now - s->since < states[state].after || coord_counted(c->coord))
         return;
     s->logged = state;
     strbuf_init(&b, text, sizeof(text));
@@ -323,14 +323,15 @@ static void log_state(struct cluster *c)
 bool cluster_failsafe_enabled(const struct cluster *c)
 {
     if (c->retired)
-        return c->council->policy.failsafe;
-    return c->seat.failsafe.wanted && c->state_dir[0] && c->decide_policy.mode != FAILOVER_FOLLOW;
+        return c->coord->policy.failsafe;
+    return c->member_status.failsafe.wanted && c->state_dir[0] &&
+           c->decide_policy.mode != FAILOVER_FOLLOW;
 }
 
 void cluster_failsafe_tick(struct cluster *c)
 {
-    struct council *k = c->council;
-    if (c->closing || c->seat.parting)
+    struct coord *k = c->coord;
+    if (c->closing || c->member_status.parting)
         return;
     /* The new process of a failed restart may have confirmed leases, and changed the file. */
     if (k->failsafe.retired && !c->retired && c->state_dir[0])

@@ -1,10 +1,10 @@
-/* The shell of failsafe mode (core/coordination/council_failsafe.h): the session on the primary, the file CLUSTER.failsafe in
- * state_dir, and the events. Every function requires a council. Manager's loop only. */
+/* The shell of failsafe mode (core/coordination/coord_failsafe.h): the session on the primary, the file CLUSTER.failsafe in
+ * state_dir, and the events. Every function requires a coordination. Manager's loop only. */
 #ifndef TANIST_CLUSTER_FAILSAFE_H
 #define TANIST_CLUSTER_FAILSAFE_H
 
 #include "replication/base/err.h"
-#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/coord.h"
 
 struct cluster;
 struct pgconn;

@@ -29,8 +29,8 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
     if (!r)
         return err_set(e, ERR_NOMEM, "out of memory");
     cluster_fill_record(c, m, r);
-    if (c->council)
-        r->mark = c->seat.journaled = c->council->newest;
+    if (c->coord)
+        r->mark = c->member_status.journaled = c->coord->newest;
     c->followers = view_on_timeline(&c->view, m->timeline);
     const int rc = journal_store(c->state_dir, r, e);
     free(r);
@@ -82,7 +82,7 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
 {
     char epoch[24];
     c->memory = r->memory;
-    c->seat.journaled = r->mark;
+    c->member_status.journaled = r->mark;
     c->version_reserved = r->version_reserved;
     c->maintenance = r->maintenance;
     planned_recall(&c->planned, (enum planned_state)r->planned, clock_now(c->clock));
@@ -162,17 +162,17 @@ static void log_epoch(const struct cluster *c, const struct topology *t)
 /* With etcd, the primary that is published is the one that the shared state names. */
 static void follow_shared_state(const struct cluster *c, struct decide_publish *what)
 {
-    if (!c->council)
+    if (!c->coord)
         return;
     const struct assigned a = {
-        .state = &c->council->state,
+        .state = &c->coord->state,
         .view = &c->view,
         .memory = &c->memory,
         .last = &c->topo,
         .drained = publish_all_drained(c->publish, c->index, c->topo.epoch),
         .decides = cluster_authority(c) == AUTHORITY_HELD,
-        .wanted = c->seat.wanted,
-        .epoch_min = c->seat.epoch_min,
+        .wanted = c->member_status.wanted,
+        .epoch_min = c->member_status.epoch_min,
     };
     assigned_publish(&a, what);
 }
@@ -237,14 +237,14 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
 
 void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
-    struct council *k = c->council;
+    struct coord *k = c->coord;
     const struct view_node *w = writer < 0 ? NULL : &c->view.nodes[writer];
     const char *name = w ? w->name : "";
     /* Whoever chose it looked some moments ago: only a primary is announced. */
     const bool fits = !w || (w->seen && w->obs.role == ROLE_PRIMARY);
     if (k && fits) {
-        c->seat.epoch_min = epoch_min;
-        str_copy(c->seat.wanted, sizeof(c->seat.wanted), name);
+        c->member_status.epoch_min = epoch_min;
+        str_copy(c->member_status.wanted, sizeof(c->member_status.wanted), name);
         cluster_propose_writer(c, writer, holding);
     }
     cluster_publish(c, writer, holding, epoch_min);

@@ -61,8 +61,8 @@ static void cover_weak(struct cluster *c)
 
 enum quorum_reason cluster_quorum_safe(const struct cluster *c)
 {
-    if (c->council && c->quorum_policy.k && cluster_authority(c) != AUTHORITY_HELD)
-        return c->council->safe; /* only who decides watches the quorum */
+    if (c->coord && c->quorum_policy.k && cluster_authority(c) != AUTHORITY_HELD)
+        return c->coord->safe; /* only who decides watches the quorum */
     const struct quorum_look l = look(c);
     const enum quorum_reason why = quorum_safe(&c->memory.quorum, &c->watch, &l);
     return why == QUORUM_OK && cluster_quorum_weak(c) > 0 ? QUORUM_WEAK : why;

@@ -2,10 +2,10 @@
 
 #include "cluster_state.h"
 #include "replication/base/bug.h"
-#include "replication/core/coordination/seats.h"
+#include "replication/core/coordination/member_status.h"
 #include "replication/etcd/store.h"
 
-/* After a promotion, replicas reconnect and members renew their permits within this time. */
+/* After a promotion, replicas reconnect and members renew their write leases within this time. */
 static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
 /* A disk or a synchronous standby that makes no progress for so long, or for check_timeout, has
  * stalled. That is sooner than stall_timeout, because nothing is promoted for it. */
@@ -27,26 +27,27 @@ bool cluster_check_confirmed(const struct cluster *c, enum write_check_kind kind
 
 static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
 {
-    const struct council *k = c->council;
+    const struct coord *k = c->coord;
     if (!k)
         return ETCD_UNUSED;
     /* A state without an answer of etcd comes from failsafe mode. */
     if (failsafe_state_of(k, now) == FAILSAFE_ACTIVE || (!k->store && k->state.reign))
         return ETCD_LOST;
-    const bool young = now - c->began < council_patience(k) && !k->trouble;
+    const bool young = now - c->began < coord_patience(k) && !k->trouble;
     if (!k->store || (!k->state.reign && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
-    /* The first permit is on its way. */
-    if (young && !council_permit(k) && !council_writes_barred(k))
+    /* The first write lease is on its way. */
+    if (young && !coord_write_lease(k) && !coord_writes_barred(k))
         return ETCD_CONNECTING;
-    /* A member renews no permit while it drains, but still sees the leader renew its lease. */
-    const bool answers = now < k->permit_until || now - k->decider_changed_at < council_patience(k);
+    /* A member renews no write lease while it drains, but still sees the leader renew its lease. */
+    const bool answers =
+        now < k->write_lease_until || now - k->decider_changed_at < coord_patience(k);
     return !k->trouble && (answers || young) ? ETCD_CONNECTED : ETCD_LOST;
 }
 
 static bool has_leader(const struct cluster *c, usec_t now)
 {
-    const struct council *k = c->council;
+    const struct coord *k = c->coord;
     if (cluster_authority(c) == AUTHORITY_HELD)
         return true;
     BUG_ON(!k);
@@ -58,15 +59,15 @@ static bool has_leader(const struct cluster *c, usec_t now)
  * Without that wait, the first member to notice a crash would refuse logins during the failover. */
 static bool others_reach_primary(const struct cluster *c, int primary, usec_t now)
 {
-    const struct council *k = c->council;
+    const struct coord *k = c->coord;
     if (!k || primary < 0 || !k->state.writer[0])
         return false;
     const usec_t probed = c->view.nodes[primary].health.suspect_at + k->policy.renew +
                           c->health_policy.check_interval + c->health_policy.check_timeout;
     for (int i = 0; i < k->n_members; i++) {
-        const struct council_member *m = &k->members[i];
-        if (!m->doubts && !m->vanished && m->drained != COUNCIL_GONE && m->changed_at > probed &&
-            now - m->changed_at < council_patience(k))
+        const struct coord_member *m = &k->members[i];
+        if (!m->doubts && !m->vanished && m->drained != COORD_GONE && m->changed_at > probed &&
+            now - m->changed_at < coord_patience(k))
             return true;
     }
     return false;
@@ -75,7 +76,7 @@ static bool others_reach_primary(const struct cluster *c, int primary, usec_t no
 static enum readiness_primary primary_state(const struct cluster *c, int primary)
 {
     if (primary < 0) {
-        if (c->council && c->council->state.writer[0])
+        if (c->coord && c->coord->state.writer[0])
             return PRIMARY_NOT_CONFIGURED;
         if (c->view.looking)
             return PRIMARY_NOT_PROBED;
@@ -122,13 +123,13 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .unwritable_for = s->unwritable_since ? now - s->unwritable_since : 0,
         .client_hold = c->failover_conf.client_hold,
         .etcd = etcd_state(c, now),
-        .quota_low = council_quota_low(etcd.size, etcd.quota, NULL),
-        .excluded = c->council && failsafe_state_of(c->council, now) == FAILSAFE_EXCLUDED,
+        .quota_low = coord_quota_low(etcd.size, etcd.quota, NULL),
+        .excluded = c->coord && failsafe_state_of(c->coord, now) == FAILSAFE_EXCLUDED,
         .has_leader = has_leader(c, now),
-        .has_permit = now < publish_permitted_until(c->publish, c->index),
+        .has_write_lease = now < publish_write_lease_until(c->publish, c->index),
         .others_reach_primary = others_reach_primary(c, primary, now),
-        .differs = c->council && council_difference(c->council),
-        .writes_barred = c->council && council_writes_barred(c->council),
+        .differs = c->coord && coord_difference(c->coord),
+        .writes_barred = c->coord && coord_writes_barred(c->coord),
         .primary = primary_state(c, primary),
         .published = c->topo.writer >= 0,
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),
@@ -142,9 +143,9 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     };
 }
 
-static const char *refusal(struct readiness_facts f, bool has_permit)
+static const char *refusal(struct readiness_facts f, bool has_write_lease)
 {
-    f.has_permit = has_permit;
+    f.has_write_lease = has_write_lease;
     const struct readiness r = readiness_assess(&f);
     return r.accepts_logins ? NULL : write_reason_text(r.write);
 }
@@ -154,8 +155,8 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     struct cluster_readiness *s = &c->readiness;
     const usec_t now = clock_now(c->clock);
     struct readiness_facts f = gather_facts(c, now);
-    const struct publish_refusals refusals = {.with_permit = refusal(f, true),
-                                              .without_permit = refusal(f, false)};
+    const struct publish_refusals refusals = {.with_write_lease = refusal(f, true),
+                                              .without_write_lease = refusal(f, false)};
     publish_refusals(c->publish, c->index, refusals);
     f.stopping = stopping;
     /* Workers know this themselves, and sooner. */

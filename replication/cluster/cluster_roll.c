@@ -110,7 +110,7 @@ static void finish(struct cluster *c)
                 (long long)((clock_now(c->clock) - r->started_at) / USEC_PER_SEC),
                 cluster_node_name(c, cluster_last_primary(c)));
     strbuf_addf(&b, "writes were held for %s ms\nlongest pause of a client%s: %s ms\n", held,
-                c->council ? " of the leader" : "", pause);
+                c->coord ? " of the leader" : "", pause);
     const struct log_kv kv[] = {
         {"cluster", c->conf.name}, {"restarted", done}, {"held_ms", held}, {"pause_ms", pause}};
     if (s->why.code) {

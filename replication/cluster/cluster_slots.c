@@ -218,11 +218,11 @@ static uint64_t plan_digest(const struct slots_plan *plan)
 
 enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slots_look *l)
 {
-    const struct council *k = c->council;
+    const struct coord *k = c->coord;
     const struct slots_member m = {
         .follow_mode = c->decide_policy.mode == FAILOVER_FOLLOW,
         .leads = cluster_authority(c) == AUTHORITY_HELD,
-        .may_lead = k && c->seat.may_decide && !council_difference(k),
+        .may_lead = k && c->member_status.may_decide && !coord_difference(k),
         .writer = c->topo.writer,
         .leader_seen_at = k && k->decider_changed_at ? k->decider_changed_at : c->began};
     return slots_keeper(l, &m);
@@ -238,7 +238,7 @@ void cluster_slots_keep(struct cluster *c)
     const bool leads = keeper == SLOTS_BY_THIS_LEADER;
     if (c->view.tilt || (!leads && keeper != SLOTS_BY_THIS_MEMBER))
         return;
-    /* The advances of a member carry no term, so they neither wait for a leader nor end its sessions (office.h). */
+    /* The advances of a member carry no term, so they neither wait for a leader nor end its sessions (fencing_lock.h). */
     if (!leads)
         l.policy.leaderless = l.policy.advance_only = true;
     const int primary = leads ? c->decision.kept : c->topo.writer;

@@ -83,41 +83,41 @@ void cluster_probe_all(struct cluster *c)
 
 enum authority cluster_authority(const struct cluster *c)
 {
-    return c->council ? council_authority(c->council, clock_now(c->clock)) : AUTHORITY_HELD;
+    return c->coord ? coord_authority(c->coord, clock_now(c->clock)) : AUTHORITY_HELD;
 }
 
 uint32_t cluster_term(const struct cluster *c)
 {
-    return (uint32_t)c->seat.term;
+    return (uint32_t)c->member_status.term;
 }
 
 const char *cluster_decider(const struct cluster *c)
 {
-    return c->council->decider[0] ? c->council->decider : "nobody";
+    return c->coord->decider[0] ? c->coord->decider : "nobody";
 }
 
 bool cluster_others_drained(const struct cluster *c)
 {
-    const struct council *k = c->council;
-    const struct cluster_seat *s = &c->seat;
+    const struct coord *k = c->coord;
+    const struct cluster_member_status *s = &c->member_status;
     if (!k)
         return true;
     /* A snapshot from before the state may have an epoch that is high enough, and the old writer still. */
     const bool here = s->reign == k->state.reign && strcmp(s->wanted, k->state.writer) == 0 &&
                       publish_all_drained(c->publish, c->index, s->epoch);
-    return here && !k->wished && council_barrier(k, k->state.reign, clock_now(c->clock), NULL);
+    return here && !k->wished && coord_barrier(k, k->state.reign, clock_now(c->clock), NULL);
 }
 
 usec_t cluster_heard_at(const struct cluster *c)
 {
     const usec_t here = publish_heard_at(c->publish, c->index);
-    const usec_t there = c->council ? council_heard_at(c->council) : 0;
+    const usec_t there = c->coord ? coord_heard_at(c->coord) : 0;
     return here > there ? here : there;
 }
 
 usec_t cluster_silent_until(const struct cluster *c)
 {
-    return c->council && !council_counted(c->council) ? council_silent_until(c->council) : 0;
+    return c->coord && !coord_counted(c->coord) ? coord_silent_until(c->coord) : 0;
 }
 
 /* ---- decisions ---- */

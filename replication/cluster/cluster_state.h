@@ -14,8 +14,8 @@
 #include "journal.h"
 #include "replication/action/actions.h"
 #include "replication/base/loop.h"
-#include "replication/core/coordination/council.h"
-#include "replication/core/coordination/errand.h"
+#include "replication/core/coordination/coord.h"
+#include "replication/core/coordination/forwarded_command.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
@@ -91,7 +91,7 @@ struct cluster_run {
     uint64_t lost_bytes;
     lsn_t lost_from, lost_to;
     bool lost_known;
-    /* A silent member had a permit after the last moment that the promoted node is known to cover. */
+    /* A silent member had a write lease after the last moment that the promoted node is known to cover. */
     bool lost_unseen;
     usec_t
         lost_time; /* asynchronous mode: commits of so long before the end may be lost; 0: not known */
@@ -117,14 +117,14 @@ struct name_watch;
 struct strbuf;
 struct store;
 
-/* This daemon's place among several (cluster_council.c). */
-struct cluster_seat {
+/* This daemon's place among several (cluster_coord.c). */
+struct cluster_member_status {
     int64_t revision; /* of the state that was taken last */
     uint64_t reign;   /* of it, */
     uint64_t epoch;   /* and the epoch of its first snapshot */
     bool may_decide;  /* by the configuration, and no stop has begun */
     uint64_t term;    /* in which we decided when it was looked at last; 0: we did not */
-    enum council_trouble trouble;
+    enum coord_trouble trouble;
     char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
     uint64_t epoch_min;         /* for it */
     uint64_t let_go_reign;      /* our workers have drained all before this reign, */
@@ -132,7 +132,7 @@ struct cluster_seat {
     bool record_awaited;        /* a run waits until its step is recorded */
     bool parting;               /* no decisions any more */
     usec_t part_until;
-    struct council_mark journaled;
+    struct coord_mark journaled;
     struct cluster_agree agree;
     struct cluster_failsafe failsafe;
     /* When a failure of etcd is logged next (0: there is none), and whether it was. */
@@ -140,26 +140,26 @@ struct cluster_seat {
     bool etcd_logged;
     /* When a low quota may be logged again. */
     usec_t quota_log_at;
-    /* Receives etcd's answers to the council's requests. */
+    /* Receives etcd's answers to the coordination's requests. */
     void (*on_answer)(void *arg, const struct register_answer *a);
 };
 
 /* A forwarded command that this member runs as the leader. */
-struct errand_run {
+struct forwarded_command_run {
     struct cluster *c;
-    struct errand_job job;
+    struct forwarded_command_job job;
     bool busy;
 };
 
-/* Forwarded commands (cluster_errand.c). */
-struct cluster_errands {
-    struct errands core;
+/* Forwarded commands (cluster_forwarded_command.c). */
+struct cluster_forwarded_commands {
+    struct forwarded_commands core;
     struct {
         manager_done_cb done;
         void *arg;
         bool rolls;
-    } asks[ERRAND_ASKS_MAX];
-    struct errand_run runs[ERRAND_SLOTS];
+    } asks[FORWARDED_COMMAND_ASKS_MAX];
+    struct forwarded_command_run runs[FORWARDED_COMMAND_SLOTS];
     /* Receives etcd's answers to the requests of `core`. */
     void (*on_answer)(void *arg, const struct register_answer *a);
 };
@@ -171,10 +171,10 @@ struct cluster {
     struct publish *publish;
     struct actions *actions;
     struct cluster_wishes *wishes;
-    struct store *store;     /* borrowed; NULL: this daemon is alone, */
-    struct council *council; /* and there is no council */
-    struct cluster_seat seat;
-    struct cluster_errands *errands; /* NULL without a council */
+    struct store *store; /* borrowed; NULL: this daemon is alone, */
+    struct coord *coord; /* and there is no coordination */
+    struct cluster_member_status member_status;
+    struct cluster_forwarded_commands *forwarded_commands; /* NULL without a coordination */
 
     struct cluster_conf conf;
     struct failover_conf failover_conf;
@@ -304,7 +304,7 @@ void cluster_probe_all(struct cluster *c);
 enum authority cluster_authority(const struct cluster *c);
 /* Returns the leader term that actions on nodes carry; 0 without etcd, or if another member leads. */
 uint32_t cluster_term(const struct cluster *c);
-/* Returns the leader's name (borrowed), or "nobody". The cluster must have a council. */
+/* Returns the leader's name (borrowed), or "nobody". The cluster must have a coordination. */
 const char *cluster_decider(const struct cluster *c);
 /* Returns true if all other members have drained the previous primary, or there is no etcd. */
 bool cluster_others_drained(const struct cluster *c);

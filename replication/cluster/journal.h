@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "replication/base/err.h"
-#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/coord.h"
 #include "replication/core/decide/decide.h"
 
 enum { JOURNAL_TEXT_MAX = 16384 };
@@ -19,7 +19,7 @@ struct journal_record {
     char cluster[TOPO_NAME_MAX];
     struct decide_memory memory;
     uint64_t version_reserved; /* versions below this may have been published */
-    struct council_mark mark;  /* with [coordination] only: of the state that memory is from */
+    struct coord_mark mark;    /* with [coordination] only: of the state that memory is from */
     bool maintenance;
     /* A planned switchover: when, in microseconds since 1970 (0: none), and to whom (empty: choose then). */
     int64_t switchover_at;

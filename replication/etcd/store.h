@@ -1,7 +1,7 @@
 /* The store of several tanists: etcd, through its JSON gateway, on the manager's loop. Manager thread.
  *
  * One transaction for each cluster is under way at a time; it ends with an answer, within STORE_PATIENCE_MS at every endpoint
- * and STORE_TOTAL_MS in all. Nothing is concluded here: what an answer means is core/coordination/council.h. */
+ * and STORE_TOTAL_MS in all. Nothing is concluded here: what an answer means is core/coordination/coord.h. */
 #ifndef TANIST_STORE_H
 #define TANIST_STORE_H
 

@@ -44,7 +44,7 @@ static void tell_addr(struct node *n)
         return;
     if (n->published_server && n->published_server != node_server(n)) {
         await_disconnect(&n->await);
-        office_disconnect(&n->office);
+        fencing_lock_disconnect(&n->fencing_lock);
     }
     str_copy(n->published_addr, sizeof(n->published_addr), node_addr(n));
     n->published_server = node_server(n);
@@ -153,7 +153,7 @@ static void on_result(void *arg, const struct probe_result *r)
     n->first_failed = !good;
     if (good) {
         probe_disconnect(&n->second);
-        office_keep(&n->office);
+        fencing_lock_keep(&n->fencing_lock);
     }
     if (good || !n->has_miss) {
         n->has_miss = false;
@@ -304,7 +304,7 @@ void node_await(struct node *n, lsn_t lsn)
 void node_claim(struct node *n, uint32_t term)
 {
     /* No action is ever sent to a found node. */
-    office_claim(&n->office, n->conf.found_at[0] ? 0 : term);
+    fencing_lock_claim(&n->fencing_lock, n->conf.found_at[0] ? 0 : term);
 }
 
 static void on_patroni(void *arg)
@@ -340,7 +340,7 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
     probe_init(&n->probe, loop, clock, &n->target, &events);
     probe_init(&n->second, loop, clock, &n->target, &second);
     await_init(&n->await, loop, clock, &n->address.observed, on_reached, n);
-    office_init(&n->office, loop, clock, &n->address.observed, n->conf.name);
+    fencing_lock_init(&n->fencing_lock, loop, clock, &n->address.observed, n->conf.name);
     patroni_api_init(&n->patroni, loop, clock, &n->conf, on_patroni, n);
     return n;
 }
@@ -359,7 +359,7 @@ void node_reconfigure(struct node *n, const struct node_conf *conf, const char *
     probe_disconnect(&n->probe);
     probe_disconnect(&n->second);
     await_disconnect(&n->await);
-    office_disconnect(&n->office);
+    fencing_lock_disconnect(&n->fencing_lock);
     n->probe_when_resolved = false;
     node_address_configure(&n->address, &n->conf, monitor);
     tell_addr(n);
@@ -380,7 +380,7 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     patroni_api_close(&n->patroni);
     node_address_close(&n->address);
     await_close(&n->await);
-    office_close(&n->office);
+    fencing_lock_close(&n->fencing_lock);
     uv_close((uv_handle_t *)&n->timer, on_timer_closed);
     probe_close(&n->probe, closed_one);
     probe_close(&n->second, closed_one);

@@ -13,7 +13,7 @@
 #include "replication/core/decide/node_repair.h"
 #include "replication/core/observe/health.h"
 #include "node_address.h"
-#include "replication/action/office.h"
+#include "replication/action/fencing_lock.h"
 #include "patroni_api.h"
 #include "replication/pg/probe.h"
 #include "replication/conf/repl_conf.h"
@@ -53,7 +53,7 @@ struct node {
      * as well, so that two witnesses are heard within one check_timeout. */
     struct probe second;
     struct await await;
-    struct office office;
+    struct fencing_lock fencing_lock;
     struct patroni_api patroni;
     struct observation
         miss; /* what the first witness had to say, kept until the other one is heard */

@@ -31,8 +31,8 @@ struct publish {
     struct publish_worker workers[PUBLISH_WORKERS_MAX];
     uint64_t last_epoch[REPL_CLUSTERS_MAX], last_version[REPL_CLUSTERS_MAX];
     struct topo_snapshot *current[REPL_CLUSTERS_MAX]; /* the last one, for publish_current */
-    _Atomic usec_t permits[REPL_CLUSTERS_MAX];        /* relaxed */
-    /* Relaxed; [1]: with a permit. */
+    _Atomic usec_t write_leases[REPL_CLUSTERS_MAX];   /* relaxed */
+    /* Relaxed; [1]: with a write lease. */
     _Atomic(const char *) refusals[REPL_CLUSTERS_MAX][2];
     void (*on_ack)(void *arg);
     void *on_ack_arg;
@@ -87,7 +87,7 @@ struct publish *publish_new(struct loop *manager_loop)
     p->wake.msg.run = wake_run;
     p->wake.owner = p;
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        atomic_init(&p->permits[i], USEC_NEVER);
+        atomic_init(&p->write_leases[i], USEC_NEVER);
     return p;
 }
 
@@ -153,28 +153,28 @@ void publish_topology(struct publish *p, int cluster, const struct topology *t)
     deliver_snapshot(p, cluster);
 }
 
-void publish_permit(struct publish *p, int cluster, usec_t until)
+void publish_write_lease(struct publish *p, int cluster, usec_t until)
 {
     BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
-    atomic_store_explicit(&p->permits[cluster], until, memory_order_relaxed);
+    atomic_store_explicit(&p->write_leases[cluster], until, memory_order_relaxed);
 }
 
-usec_t publish_permitted_until(const struct publish *p, int cluster)
+usec_t publish_write_lease_until(const struct publish *p, int cluster)
 {
-    return atomic_load_explicit(&p->permits[cluster], memory_order_relaxed);
+    return atomic_load_explicit(&p->write_leases[cluster], memory_order_relaxed);
 }
 
 void publish_refusals(struct publish *p, int cluster, struct publish_refusals r)
 {
     BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
-    atomic_store_explicit(&p->refusals[cluster][0], r.without_permit, memory_order_relaxed);
-    atomic_store_explicit(&p->refusals[cluster][1], r.with_permit, memory_order_relaxed);
+    atomic_store_explicit(&p->refusals[cluster][0], r.without_write_lease, memory_order_relaxed);
+    atomic_store_explicit(&p->refusals[cluster][1], r.with_write_lease, memory_order_relaxed);
 }
 
 const char *publish_refusal(const struct publish *p, int cluster, usec_t now)
 {
-    const bool permitted = now < publish_permitted_until(p, cluster);
-    return atomic_load_explicit(&p->refusals[cluster][permitted], memory_order_relaxed);
+    const bool has_write_lease = now < publish_write_lease_until(p, cluster);
+    return atomic_load_explicit(&p->refusals[cluster][has_write_lease], memory_order_relaxed);
 }
 
 const struct topology *publish_current(const struct publish *p, int cluster)

@@ -67,14 +67,14 @@ usec_t publish_take_longest_wait(struct publish *p, int cluster);
 void publish_on_ack(struct publish *p, void (*cb)(void *arg), void *arg);
 
 /* Manager thread: until when this tanist's clients may use the writer, and hear from it. USEC_NEVER before the first call: one daemon
- * and quorum mode need no permit. Who has waited for a new one goes on soon after (proxy/daemon/permit.h). */
-void publish_permit(struct publish *p, int cluster, usec_t until);
+ * and quorum mode need no write lease. Who has waited for a new one goes on soon after (proxy/daemon/write_lease.h). */
+void publish_write_lease(struct publish *p, int cluster, usec_t until);
 /* Any thread, cheap. */
-usec_t publish_permitted_until(const struct publish *p, int cluster);
+usec_t publish_write_lease_until(const struct publish *p, int cluster);
 /* Why logins are refused: a constant sentence of core/decide/readiness.h, or NULL if they are not. There
- * are two because a permit runs out by the clock, between two calls of the manager. */
+ * are two because a write lease runs out by the clock, between two calls of the manager. */
 struct publish_refusals {
-    const char *with_permit, *without_permit;
+    const char *with_write_lease, *without_write_lease;
 };
 /* Manager thread. */
 void publish_refusals(struct publish *p, int cluster, struct publish_refusals r);

@@ -1,5 +1,5 @@
 #include "replication/cluster/cluster_agree.h"
-#include "replication/core/coordination/seats.h"
+#include "replication/core/coordination/member_status.h"
 #include "replication/manager_private.h"
 #include "status.h"
 #include "replication/etcd/store.h"
@@ -15,39 +15,40 @@ static void cell_age(struct table *t, usec_t age)
 }
 
 /* Appends what keeps this member from using etcd as it should. */
-static void add_own_reason(const struct cluster *c, const struct seat *s, struct strbuf *b)
+static void add_own_reason(const struct cluster *c, const struct member_status *s, struct strbuf *b)
 {
     const struct store_usage u = store_usage(c->store);
-    const bool failsafe = !council_counted(c->council) && cluster_failsafe_describe(c, b);
+    const bool failsafe = !coord_counted(c->coord) && cluster_failsafe_describe(c, b);
     const char *trouble = cluster_claim_trouble(c);
-    if (s->state == SEAT_SILENT || s->failsafe)
-        trouble = c->council->trouble ? council_trouble_text(c->council->trouble)
-                                      : store_trouble(c->store);
+    if (s->state == MEMBER_SILENT || s->failsafe)
+        trouble =
+            c->coord->trouble ? coord_trouble_text(c->coord->trouble) : store_trouble(c->store);
     else if (failsafe || cluster_describe_difference(c, b))
         return;
     if (trouble)
         strbuf_addf(b, "%s%s", failsafe && trouble[0] ? ". " : "", trouble);
     else
-        (void)council_quota_low(u.size, u.quota, b);
+        (void)coord_quota_low(u.size, u.quota, b);
 }
 
 /* Why the member differs, or what is wrong between this one and etcd. Returns b's text, or NULL. */
-static const char *reason(const struct cluster *c, const struct seat *s, struct strbuf *b)
+static const char *reason(const struct cluster *c, const struct member_status *s, struct strbuf *b)
 {
     if (s->here)
         add_own_reason(c, s, b);
-    else if (s->state == SEAT_DIFFERS)
+    else if (s->state == MEMBER_DIFFERS)
         strbuf_addf(b, "its configuration differs: %s", s->difference);
     return b->n ? b->p : NULL;
 }
 
 /* Each member knows these of itself. */
-static void own_cells(struct table *t, const struct cluster *c, const struct seat *s, usec_t now)
+static void own_cells(struct table *t, const struct cluster *c, const struct member_status *s,
+                      usec_t now)
 {
     const struct store_usage u = store_usage(c->store);
     const uint64_t bytes[] = {u.size, u.quota};
     if (s->here)
-        table_cell(t, failsafe_state_name(failsafe_state_of(c->council, now)));
+        table_cell(t, failsafe_state_name(failsafe_state_of(c->coord, now)));
     else
         table_cell(t, s->failsafe ? failsafe_state_name(FAILSAFE_ACTIVE) : NULL);
     for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
@@ -61,11 +62,11 @@ static void own_cells(struct table *t, const struct cluster *c, const struct sea
 static void member_row(struct table *t, const struct cluster *c, int i)
 {
     const usec_t now = clock_now(c->clock);
-    const struct seat s = seats_get(c->council, i, now);
+    const struct member_status s = member_status_get(c->coord, i, now);
     char lost[TABLE_CELL_MAX], why[TABLE_CELL_MAX];
     struct strbuf b;
     strbuf_init(&b, why, sizeof(why));
-    seats_if_lost(c->council, i, now, lost, sizeof(lost));
+    member_status_if_lost(c->coord, i, now, lost, sizeof(lost));
     table_cell(t, c->conf.name);
     table_cell(t, s.name);
     table_cell(t, s.address);
@@ -77,9 +78,9 @@ static void member_row(struct table *t, const struct cluster *c, int i)
         table_cell(t, NULL);
     cell_age(t, s.decides_since);
     table_cell_bool(t, s.may_decide);
-    table_cell(t, seat_state_name(s.state));
+    table_cell(t, member_state_name(s.state));
     table_cell(t, s.writer);
-    cell_age(t, s.permit_age);
+    cell_age(t, s.write_lease_age);
     table_cell(t, lost[0] ? lost : NULL);
     table_cell(t, s.version);
     table_cell(t, reason(c, &s, &b));
@@ -96,7 +97,7 @@ struct table *status_members(struct manager *m)
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++) {
         const struct cluster *c = m->clusters[i];
-        const int n = c->council ? seats_n(c->council) : 0;
+        const int n = c->coord ? member_status_count(c->coord) : 0;
         for (int k = 0; k < n; k++)
             member_row(t, c, k);
     }

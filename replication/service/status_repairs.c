@@ -27,7 +27,7 @@ static void repair_row(struct table *t, const struct cluster *c, int i)
         table_cell_i64(t, percent);
     else
         table_cell(t, NULL);
-    if (elsewhere && !c->council->decider[0])
+    if (elsewhere && !c->coord->decider[0])
         table_cell(t, "waits for a leader, which repairs nodes: see tanist status");
     else if (elsewhere)
         table_cellf(

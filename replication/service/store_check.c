@@ -6,7 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster_agree.h"
 #include "replication/conf/repl_conf_coordination.h"
-#include "replication/core/coordination/seats.h"
+#include "replication/core/coordination/member_status.h"
 #include "replication/etcd/store.h"
 
 enum { RETRY_MS = 100 };
@@ -18,7 +18,7 @@ struct check_result {
     /* The identity of the etcd cluster. */
     uint64_t store;
     /* The recorded settings; empty: none. */
-    char settings[COUNCIL_SETTINGS_MAX];
+    char settings[COORD_SETTINGS_MAX];
 };
 
 struct check {
@@ -42,7 +42,7 @@ static void on_check_answer(void *arg, const struct register_answer *a)
     for (int i = 0; i < a->n_rows; i++)
         if (strcmp(a->rows[i].key, "settings") == 0)
             (void)str_copy(r->settings, sizeof(r->settings), a->rows[i].value);
-    (void)council_settings_cut_guard(r->settings);
+    (void)coord_settings_cut_guard(r->settings);
 }
 
 /* Sends a write whose condition never holds, since no key has revision 1. etcd checks the permission and its quota all the same.
@@ -67,14 +67,14 @@ static void try_write(struct check *k, struct store *s, const char *place, uint6
 
 static void warn_of_difference(const struct check *k, const char *cluster)
 {
-    char why[COUNCIL_DIFFERENCE_MAX];
+    char why[COORD_DIFFERENCE_MAX];
     struct strbuf b;
     if (!k->result.settings[0])
         return;
     char *own = cluster_shared_settings(k->conf, cluster);
-    const struct council_settings_pair texts = {.own = own, .recorded = k->result.settings};
+    const struct coord_settings_pair texts = {.own = own, .recorded = k->result.settings};
     strbuf_init(&b, why, sizeof(why));
-    if (council_settings_compare(texts, &b) != COUNCIL_EQUAL)
+    if (coord_settings_compare(texts, &b) != COORD_EQUAL)
         fprintf(k->out,
                 "warning: cluster %s: this tanist cannot be the leader until every member has the "
                 "same settings: %s\n",
@@ -90,7 +90,7 @@ static void warn_of_quota(struct check *k, struct store *s, const char *url)
     while (store_usage(s).asked)
         (void)uv_run(&k->loop, UV_RUN_ONCE);
     strbuf_init(&b, text, sizeof(text));
-    if (council_quota_low(store_usage(s).size, store_usage(s).quota, &b))
+    if (coord_quota_low(store_usage(s).size, store_usage(s).quota, &b))
         fprintf(k->out, "warning: etcd %s: %s\n", url, text);
 }
 

@@ -9,8 +9,8 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/coordination/council_text.h"
-#include "replication/core/coordination/errand.h"
+#include "replication/core/coordination/coord_text.h"
+#include "replication/core/coordination/forwarded_command.h"
 #include "replication/etcd/store_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -73,19 +73,21 @@ typedef bool rewriter(const char *text, struct strbuf *b);
         return accepted;                                 \
     }
 
-REWRITER(rewrite_state, struct council_state, council_read_state, council_write_state)
-REWRITER(rewrite_office, struct council_office, council_read_office, council_write_office)
-REWRITER(rewrite_roster, struct roster, council_read_roster, council_write_roster)
-REWRITER(rewrite_failsafe, struct failsafe_record, council_read_failsafe, council_write_failsafe)
-REWRITER(rewrite_errand, struct errand, errand_read, errand_write)
+REWRITER(rewrite_state, struct coord_state, coord_read_state, coord_write_state)
+REWRITER(rewrite_leader_lease, struct coord_leader_lease, coord_read_leader_lease,
+         coord_write_leader_lease)
+REWRITER(rewrite_roster, struct roster, coord_read_roster, coord_write_roster)
+REWRITER(rewrite_failsafe, struct failsafe_record, coord_read_failsafe, coord_write_failsafe)
+REWRITER(rewrite_forwarded_command, struct forwarded_command, forwarded_command_read,
+         forwarded_command_write)
 
 static bool rewrite_member(const char *text, struct strbuf *b)
 {
-    struct council_member m;
-    if (!council_read_member(text, NOW, &m))
+    struct coord_member m;
+    if (!coord_read_member(text, NOW, &m))
         return false;
     BUG_ON(m.heard_at < 0 || m.heard_at > NOW);
-    council_write_member(&m, NOW, b);
+    coord_write_member(&m, NOW, b);
     return true;
 }
 
@@ -104,14 +106,14 @@ static void round_trip(rewriter *rewrite, const char *text)
 
 static void read_settings(const char *text)
 {
-    char why[COUNCIL_DIFFERENCE_MAX];
+    char why[COORD_DIFFERENCE_MAX];
     struct strbuf b;
     strbuf_init(&b, why, sizeof(why));
-    const struct council_settings_pair pair = {.own = OWN_SETTINGS, .recorded = text};
-    BUG_ON((council_settings_compare(pair, &b) == COUNCIL_EQUAL) != (b.n == 0));
-    BUG_ON(council_settings_digest(text) == 0);
-    BUG_ON(council_settings_lease(text, (struct council_lease_rules){0}).patience < 0);
-    (void)council_settings_has_node(text, "b@10.0.0.1");
+    const struct coord_settings_pair pair = {.own = OWN_SETTINGS, .recorded = text};
+    BUG_ON((coord_settings_compare(pair, &b) == COORD_EQUAL) != (b.n == 0));
+    BUG_ON(coord_settings_digest(text) == 0);
+    BUG_ON(coord_settings_lease(text, (struct coord_lease_rules){0}).patience < 0);
+    (void)coord_settings_has_node(text, "b@10.0.0.1");
 }
 
 /* ---- A member that learns from them ---- */
@@ -137,45 +139,46 @@ static char *cut_answer(char *text, struct register_answer *a)
 
 static void learn_series(char *text)
 {
-    static struct council c;
-    static struct errands errands;
-    static struct errand result;
-    struct council_policy policy;
+    static struct coord c;
+    static struct forwarded_commands forwarded_commands;
+    static struct forwarded_command result;
+    struct coord_policy policy;
     struct register_txn txn;
-    struct errand_job job;
-    council_policy_default(&policy);
-    council_init(&c, &(struct council_self){.name = "m1", .boot = 1}, &policy);
-    council_set_settings(&c, OWN_SETTINGS);
-    errands_init(&errands);
-    BUG_ON(errands_ask(&errands, "switchover", NOW) < 0);
+    struct forwarded_command_job job;
+    coord_policy_default(&policy);
+    coord_init(&c, &(struct coord_self){.name = "m1", .boot = 1}, &policy);
+    coord_set_settings(&c, OWN_SETTINGS);
+    forwarded_commands_init(&forwarded_commands);
+    BUG_ON(forwarded_commands_ask(&forwarded_commands, "switchover", NOW) < 0);
     for (int i = 1; text && i <= ANSWERS_MAX; i++) {
         const usec_t now = NOW + i * USEC_PER_SEC;
         struct register_answer a = {.outcome = REGISTER_DONE, .store = 1, .revision = i};
         text = cut_answer(text, &a);
-        if (errands_next(&errands, &c, now, &txn)) {
-            errands_learn(&errands, &c, &a, now);
-        } else if (council_next(&c, now, (uint64_t)i, &txn)) {
-            council_learn(&c, &a, now);
-            errands_see(&errands, &c, &a, now);
+        if (forwarded_commands_next(&forwarded_commands, &c, now, &txn)) {
+            forwarded_commands_learn(&forwarded_commands, &c, &a, now);
+        } else if (coord_next(&c, now, (uint64_t)i, &txn)) {
+            coord_learn(&c, &a, now);
+            forwarded_commands_see(&forwarded_commands, &c, &a, now);
         }
-        council_follow(&c);
-        council_ring(&c);
-        BUG_ON(c.n_members > COUNCIL_MEMBERS_MAX);
-        BUG_ON(c.trouble && council_authority(&c, now) == AUTHORITY_HELD);
-        (void)council_permit(&c);
-        (void)council_barrier(&c, c.state.reign, now, NULL);
-        (void)council_silent_until(&c);
-        (void)council_dissenter(&c, now);
-        (void)errands_result(&errands, &c, now, &result);
-        if (errands_job(&errands, &c, now, &job))
-            errands_done(&errands, &job, &(struct err){0}, "done");
+        coord_follow(&c);
+        coord_ring(&c);
+        BUG_ON(c.n_members > COORD_MEMBERS_MAX);
+        BUG_ON(c.trouble && coord_authority(&c, now) == AUTHORITY_HELD);
+        (void)coord_write_lease(&c);
+        (void)coord_barrier(&c, c.state.reign, now, NULL);
+        (void)coord_silent_until(&c);
+        (void)coord_dissenter(&c, now);
+        (void)forwarded_commands_result(&forwarded_commands, &c, now, &result);
+        if (forwarded_commands_job(&forwarded_commands, &c, now, &job))
+            forwarded_commands_done(&forwarded_commands, &job, &(struct err){0}, "done");
     }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static rewriter *const rewriters[] = {rewrite_state,    rewrite_office, rewrite_roster,
-                                          rewrite_failsafe, rewrite_errand, rewrite_member};
+    static rewriter *const rewriters[] = {
+        rewrite_state,    rewrite_leader_lease,      rewrite_roster,
+        rewrite_failsafe, rewrite_forwarded_command, rewrite_member};
     read_json((const char *)data, size);
     char *text = strndup((const char *)data, size);
     BUG_ON(!text);

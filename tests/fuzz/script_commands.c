@@ -99,7 +99,7 @@ void script_command(struct proxy *p, struct slice line)
     } else if (slice_eq(name, "failover")) {
         fake_manager_failover();
     } else if (slice_eq(name, "write-lease")) {
-        publish_permit(p->publish, 0, number ? USEC_NEVER : worker_now());
+        publish_write_lease(p->publish, 0, number ? USEC_NEVER : worker_now());
     } else if (slice_eq(name, "notify")) {
         fake_manager_notify(text);
     } else if (slice_eq(name, "fail-queries")) {

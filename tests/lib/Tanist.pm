@@ -136,7 +136,7 @@ sub _command
         if defined $self->{conninfo};
     # Only tanist-test obeys the switches of tests/switches.
     my %env = (%ENV, %{ $self->{env} // {} });
-    my $program = $self->{program} // ($env{TANIST_CHECK_LABELS} || $env{TANIST_NO_PERMIT} || $env{TANIST_SHARE_AT_ONCE} ? "$binary-test" : $binary);
+    my $program = $self->{program} // ($env{TANIST_CHECK_LABELS} || $env{TANIST_NO_WRITE_LEASE} || $env{TANIST_SHARE_AT_ONCE} ? "$binary-test" : $binary);
     die "$program is missing or stale: run 'make build-tests'\n" if $program eq "$binary-test" && (!-e $program || -M $program > -M $binary);
     # The daemon must not outlive a test that was killed.
     return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $program, 'serve', @{ $self->{args} // [] }, @conf);
@@ -412,7 +412,7 @@ sub events
     return @found;
 }
 
-# Several tanists: it holds the office.
+# Several tanists: it is the leader.
 sub decides
 {
     my ($self) = @_;

@@ -375,7 +375,7 @@ void sim_check_end(struct sim *s)
     if (s->now - s->check.acked_at > 3 * SIM_SEC)
         sim_check_fail(s, "in the end writes succeed", "last one %lld ms ago",
                        (long long)((s->now - s->check.acked_at) / SIM_MS));
-    sim_check_council_end(s, w);
+    sim_check_coord_end(s, w);
     sim_layout_check_end(s, followers_of(s, w));
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w))

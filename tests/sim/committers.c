@@ -301,7 +301,7 @@ static void doubt_step(struct sim *s, struct sim_daemon *d, int w, int c)
     struct sim_committer *k = &d->workers[w].committers[c];
     struct topology *t = &d->workers[w].topo;
     const uint8_t terms = t->n_terms;
-    if (!sim_proxy_permitted(s, d) && sim_manager_now(s, d) < k->until)
+    if (!sim_proxy_has_write_lease(s, d) && sim_manager_now(s, d) < k->until)
         return; /* who answers may not be the writer any more */
     if (s->bug == SIM_BUG_NO_TERMS && terms) {
         t->n_terms = 1;
@@ -342,7 +342,7 @@ static void tx_next(struct sim *s, struct sim_daemon *d, int w, int c)
         doubt_step(s, d, w, c);
         return;
     }
-    if (k->conn || x->writer < 0 || !sim_proxy_permitted(s, d))
+    if (k->conn || x->writer < 0 || !sim_proxy_has_write_lease(s, d))
         return;
     *k = (struct sim_committer){.conn = sim_id(s),
                                 .inc = s->nodes[x->writer].incarnation,
@@ -375,7 +375,7 @@ static void on_end(struct sim *s, struct sim_daemon *d, const struct sim_event *
     struct sim_committer *k = &d->workers[ev->a].committers[ev->b];
     if (k->conn != ev->id)
         return;
-    if (!sim_proxy_permitted(s, d)) {
+    if (!sim_proxy_has_write_lease(s, d)) {
         lose(s, d, k);
         return;
     }

@@ -86,7 +86,7 @@ void sim_cond_beat(struct sim *s, const struct sim_daemon *d, int i, struct obse
     if (o->outcome != OBSERVE_OK || n->recovery)
         return;
     const bool beat = i == d->m.topology.writer && s->decide.mode != FAILOVER_FOLLOW &&
-                      sim_seat_authority(s, d) == AUTHORITY_HELD;
+                      sim_member_authority(s, d) == AUTHORITY_HELD;
     o->flush_due = beat || n->disk_hangs;
     if (beat && !n->disk_hangs)
         n->flush += 10;

@@ -69,7 +69,7 @@ void sim_faults_init(struct sim *s)
     if (s->decide.mode == FAILOVER_FOLLOW) /* that is the other manager */
         s->fault_kinds |= 1u << FAULT_HAND_PROMOTE;
     /* What counts is in the store: a local journal that fails is gone without. Time does not jump: whoever misses some of it
-     * stood still (faults_council.c). */
+     * stood still (faults_coord.c). */
     if (s->store.on)
         s->fault_kinds &= ~(1u << FAULT_JOURNAL | 1u << FAULT_CLOCK);
     sim_push(s, 3 * SIM_SEC + next_fault(s), (struct sim_event){.kind = SIM_EV_FAULT});

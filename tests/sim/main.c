@@ -173,7 +173,7 @@ static bool bug_is_found(enum sim_bug bug)
         [SIM_BUG_STALE_POSITIONS] = 64,   [SIM_BUG_COUNT_ALL] = 55,
         [SIM_BUG_STALE_WATCH] = 161,      [SIM_BUG_LATE_FRONTIER] = 118,
         [SIM_BUG_HASTY_ANSWER] = 187,     [SIM_BUG_NO_SECOND_CHANCE] = 128,
-        [SIM_BUG_IGNORE_PROMOTION] = 57,  [SIM_BUG_LATE_PERMIT] = 83,
+        [SIM_BUG_IGNORE_PROMOTION] = 57,  [SIM_BUG_LATE_WRITE_LEASE] = 83,
         [SIM_BUG_GONE_IS_DRAINED] = 101,  [SIM_BUG_TIMEOUT_IS_NO] = 208,
         [SIM_BUG_NO_SECOND_LOOK] = 119,   [SIM_BUG_BROKEN_PROMISE] = 130,
         [SIM_BUG_REVOKED_CONFIRMS] = 61,  [SIM_BUG_STALE_POST] = 178,
@@ -191,7 +191,7 @@ static bool known_seeds_hold(void)
 {
     static const uint64_t seeds[] = {
         44007, /* a failover begins while another writer is on its way to the store */
-        63213, /* the office is taken again before its loss was seen */
+        63213, /* the leader lease is taken again before its loss was seen */
     };
     for (size_t i = 0; i < ARRAY_LEN(seeds); i++)
         if (!run_one(&(struct options){0}, seeds[i]))

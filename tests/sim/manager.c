@@ -23,7 +23,7 @@ void sim_manager_start(struct sim *s, struct sim_daemon *d)
     failover_init(&m->run, &d->durable);
     m->memory = d->durable;
     d->seen.version = 0;
-    sim_seat_start(s, d);
+    sim_member_start(s, d);
     sim_push(s, TICK, (struct sim_event){.daemon = d->index, .kind = SIM_EV_TICK, .id = m->boot});
 }
 
@@ -44,7 +44,7 @@ bool sim_manager_publish(struct sim *s, struct sim_daemon *d, int writer, bool h
     struct decide_memory *memory = sim_memory(s, d);
     struct decide_publish what = {
         .writer = writer, .holding = holding, .epoch_min = epoch_min, .now = sim_manager_now(s, d)};
-    sim_seat_assigned(s, d, &what);
+    sim_member_assigned(s, d, &what);
     bool moved = decide_topology(&m->view, memory, &m->topology, &what, &m->scratch);
     const struct term_known known = {.fork = &m->fork, .view = &m->view, .now = what.now};
     term_follow(&m->topology, &known, &m->scratch);
@@ -65,7 +65,7 @@ bool sim_manager_publish(struct sim *s, struct sim_daemon *d, int writer, bool h
         memory->writer_start = m->view.nodes[writer].obs.postmaster_start;
     if (moved && !(of_run && s->bug == SIM_BUG_JOURNAL_LIES)) {
         d->durable = *memory;
-        d->durable_mark = m->seat.k.newest;
+        d->durable_mark = m->member_status.k.newest;
     }
     if (moved)
         sim_trace(s, "publish epoch %llu writer %d", (unsigned long long)m->topology.epoch, writer);
@@ -92,7 +92,7 @@ static bool abandon(struct sim *s, struct sim_daemon *d, const struct decision *
         return false;
     d->durable = *sim_memory(s, d) = trial;
     sim_trace(s, "a promotion that was not seen is given up");
-    return sim_seat_recorded(s, d, &trial);
+    return sim_member_recorded(s, d, &trial);
 }
 
 /* As cluster_prepare.c: the switchover that the operator wants begins when a replica keeps up. */
@@ -133,9 +133,9 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
         p.mode = FAILOVER_MANUAL;
     p.planned = roll_restarts_primary(&m->roll);
     m->view.drained =
-        sim_manager_workers_drained(d, m->topology.epoch) && sim_seat_all_drained(s, d);
-    sim_seat_hear(s, d);
-    decide(&m->view, sim_memory(s, d), &p, sim_seat_authority(s, d), &m->topology,
+        sim_manager_workers_drained(d, m->topology.epoch) && sim_member_all_drained(s, d);
+    sim_member_hear(s, d);
+    decide(&m->view, sim_memory(s, d), &p, sim_member_authority(s, d), &m->topology,
            sim_manager_now(s, d), &found);
     m->decision = found;
     if (m->view
@@ -166,10 +166,10 @@ static void decide_now(struct sim *s, struct sim_daemon *d)
         found.writer = TOPO_NO_WRITER;
         found.holding = true;
     }
-    sim_seat_assign(s, d, found.writer, found.holding, 0);
+    sim_member_assign(s, d, found.writer, found.holding, 0);
     (void)sim_manager_publish(s, d, found.writer, found.holding, 0, 0);
     m->kept = found.kept;
-    if (!sim_seat_recorded(s, d, sim_memory(s, d)) || s->decide.mode == FAILOVER_FOLLOW)
+    if (!sim_member_recorded(s, d, sim_memory(s, d)) || s->decide.mode == FAILOVER_FOLLOW)
         return;
     sim_manager_repair(s, d);
     if (m->switchover_wanted && found.verdict == DECIDE_STEADY && found.writer >= 0)
@@ -184,7 +184,7 @@ static int writer_for_lag(const struct sim_daemon *d)
 void sim_manager_work(struct sim *s, struct sim_daemon *d)
 {
     struct sim_manager *m = &d->m;
-    sim_seat_tick(s, d);
+    sim_member_tick(s, d);
     view_refresh(&m->view, writer_for_lag(d), &s->lag, sim_manager_now(s, d));
     if (failover_running(&m->run)) {
         sim_node_repair_decide(s, d);

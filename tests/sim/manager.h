@@ -1,4 +1,4 @@
-/* Between the files of the manager's shell (manager*.c, seat.c). */
+/* Between the files of the manager's shell (manager*.c, member.c). */
 #ifndef TANIST_SIM_MANAGER_H
 #define TANIST_SIM_MANAGER_H
 
@@ -41,19 +41,19 @@ void sim_probe_at(struct sim *s, struct sim_daemon *d, const struct sim_event *e
 /* manager_repair.c */
 void sim_manager_repair(struct sim *s, struct sim_daemon *d);
 
-/* seat.c: without a store as for one daemon */
-void sim_seat_tick(struct sim *s, struct sim_daemon *d);
+/* member.c: without a store as for one daemon */
+void sim_member_tick(struct sim *s, struct sim_daemon *d);
 /* The writer from now on, for all; published when it is recorded. */
-void sim_seat_assign(struct sim *s, struct sim_daemon *d, int writer, bool holding,
-                     uint64_t epoch_min);
-void sim_seat_assigned(const struct sim *s, const struct sim_daemon *d,
-                       struct decide_publish *what);
+void sim_member_assign(struct sim *s, struct sim_daemon *d, int writer, bool holding,
+                       uint64_t epoch_min);
+void sim_member_assigned(const struct sim *s, const struct sim_daemon *d,
+                         struct decide_publish *what);
 /* Is m recorded for all? If not it will be: ask again. */
-bool sim_seat_recorded(struct sim *s, struct sim_daemon *d, const struct decide_memory *m);
-void sim_seat_hear(struct sim *s, struct sim_daemon *d);
+bool sim_member_recorded(struct sim *s, struct sim_daemon *d, const struct decide_memory *m);
+void sim_member_hear(struct sim *s, struct sim_daemon *d);
 /* Does node let somebody of this term change it? Not after one of a higher term did. */
-bool sim_seat_entitled(struct sim *s, int node, uint64_t term);
-bool sim_seat_all_drained(const struct sim *s, const struct sim_daemon *d);
+bool sim_member_entitled(struct sim *s, int node, uint64_t term);
+bool sim_member_all_drained(const struct sim *s, const struct sim_daemon *d);
 
 /* bugs.c */
 void sim_bugs_mislead(struct sim *s, struct sim_daemon *d, bool on);
@@ -61,10 +61,10 @@ void sim_bugs_mislead(struct sim *s, struct sim_daemon *d, bool on);
 bool sim_bugs_yield(struct sim *s, struct sim_daemon *d, struct quorum_step *step);
 void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struct observation *o);
 
-/* bugs_council.c */
+/* bugs_coord.c */
 void sim_bugs_ask(struct sim *s, struct sim_daemon *d, struct register_txn *t);
 void sim_bugs_answer(struct sim *s, struct sim_daemon *d, struct register_answer *r);
-void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum council_ask asked, bool done);
+void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum coord_ask asked, bool done);
 void sim_bugs_bell(struct sim *s, struct sim_daemon *d, bool of_state);
 void sim_bugs_list(struct sim_daemon *d);
 bool sim_bugs_barrier(const struct sim *s, const struct sim_daemon *d);

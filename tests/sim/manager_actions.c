@@ -13,7 +13,7 @@ struct sim_action *sim_action_new(struct sim *s, struct sim_daemon *d,
             d->m.actions[i] = (struct sim_action){.id = sim_id(s),
                                                   .fx = *fx,
                                                   .of_run = of_run,
-                                                  .term = d->m.seat.k.term,
+                                                  .term = d->m.member_status.k.term,
                                                   .run = d->m.run.hold_epoch,
                                                   .sent_at = sim_manager_now(s, d)};
             d->m.n_actions += i == d->m.n_actions;
@@ -77,7 +77,7 @@ void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *
         return;
     /* The order waits in the socket, for the disk, or for the end of the receiver. */
     if (n->frozen || n->disk_hangs ||
-        (a->fx.kind == FX_STOP_RECEIVER && sim_seat_entitled(s, a->fx.node, a->term) &&
+        (a->fx.kind == FX_STOP_RECEIVER && sim_member_entitled(s, a->fx.node, a->term) &&
          sim_cond_keeps_receiver(&s->nodes[a->fx.node]))) {
         sim_push(s, 20 * SIM_MS, *ev);
         return;
@@ -90,7 +90,7 @@ void sim_action_at(struct sim *s, struct sim_daemon *d, const struct sim_event *
     if (a->fx.kind == FX_PROMOTE && n->recovery)
         a->fork = (struct term_fork){.frontier = sim_tx_frontier(s, a->fx.node, n->replay),
                                      .replayed = n->replay};
-    a->ok = sim_seat_entitled(s, target_of(&a->fx), a->term) &&
+    a->ok = sim_member_entitled(s, target_of(&a->fx), a->term) &&
             (a->fx.kind == FX_STOP || a->fx.kind == FX_START ? sim_stop_act(s, a)
                                                              : sim_pg_act(s, &a->fx));
     const bool names = a->fx.kind == FX_SET_SYNC ||
@@ -139,7 +139,7 @@ void sim_action_done(struct sim *s, struct sim_daemon *d, const struct sim_event
         }
     } else if (ok && a.fx.kind == FX_UNFENCE && !failover_running(&d->m.run)) {
         sim_memory(s, d)->fenced[0] = '\0';
-    } else if (ok && a.fx.kind == FX_CREATE_SLOT && sim_seat_authority(s, d) == AUTHORITY_HELD) {
+    } else if (ok && a.fx.kind == FX_CREATE_SLOT && sim_member_authority(s, d) == AUTHORITY_HELD) {
         a.fx.kind = FX_REPOINT;
         a.fx.deadline = sim_manager_now(s, d) + SIM_SEC;
         sim_action_send(s, d, &a.fx, false);

@@ -58,7 +58,7 @@ static void cohort(struct sim *s, struct sim_daemon *d)
                                   .writer = m->kept,
                                   .policy = &policy,
                                   .random = sim_id(s),
-                                  .term = m->seat.term,
+                                  .term = m->member_status.term,
                                   .now = now};
     m->unnamed = 0;
     if (!cohort_taken(s, d))
@@ -82,7 +82,7 @@ static void cohort(struct sim *s, struct sim_daemon *d)
         if (s->bug != SIM_BUG_NO_INTENT || next.record.n == 1)
             d->durable = *sim_memory(s, d);
         m->taken = true;
-        if (!sim_seat_recorded(s, d, sim_memory(s, d)) || !cohort_taken(s, d))
+        if (!sim_member_recorded(s, d, sim_memory(s, d)) || !cohort_taken(s, d))
             return;
     }
     if (s->quorum.k && next.what == QUORUM_CONFIRM && now >= m->confirm_at) {

@@ -12,9 +12,9 @@ static struct failover_input input(struct sim *s, struct sim_daemon *d)
         .view = &d->m.view,
         .topology = &d->m.topology,
         .policy = &s->failover,
-        .authority = s->bug == SIM_BUG_OLD_OFFICE && failover_running(&d->m.run)
+        .authority = s->bug == SIM_BUG_OLD_LEADER_LEASE && failover_running(&d->m.run)
                          ? AUTHORITY_HELD
-                         : sim_seat_authority(s, d),
+                         : sim_member_authority(s, d),
         .random = sim_id(s),
         .now = sim_manager_now(s, d),
     };
@@ -43,7 +43,7 @@ static void journal(struct sim *s, struct sim_daemon *d, const struct failover_e
     a->ok = !sim_chance(s, (uint32_t)s->journal_fail_percent);
     if (a->ok && s->bug != SIM_BUG_JOURNAL_LIES)
         d->durable = d->m.run.memory;
-    if (s->store.on) { /* it is recorded for all, or the run ends with the office */
+    if (s->store.on) { /* it is recorded for all, or the run ends with the leader lease */
         take_step(&d->m);
         d->durable = d->m.memory;
         for (int i = 0; i < d->m.n_actions;
@@ -65,7 +65,7 @@ void sim_run_recorded(struct sim *s, struct sim_daemon *d)
     if (!m->awaited)
         return;
     take_step(m);
-    if (!sim_seat_recorded(s, d, &m->memory))
+    if (!sim_member_recorded(s, d, &m->memory))
         return;
     for (int i = 0; i < d->m.n_actions; i++)
         if (m->actions[i].id == m->awaited) {
@@ -102,11 +102,11 @@ static void execute(struct sim *s, struct sim_daemon *d, const struct failover_e
         journal(s, d, fx);
         break;
     case FX_HOLD:
-        sim_seat_assign(s, d, TOPO_NO_WRITER, true, fx->epoch);
+        sim_member_assign(s, d, TOPO_NO_WRITER, true, fx->epoch);
         (void)sim_manager_publish(s, d, TOPO_NO_WRITER, true, fx->epoch, fx->grace);
         break;
     case FX_ANNOUNCE:
-        sim_seat_assign(s, d, fx->node, false, fx->epoch);
+        sim_member_assign(s, d, fx->node, false, fx->epoch);
         (void)sim_manager_publish(s, d, fx->node, false, fx->epoch, 0);
         break;
     case FX_DRAIN:
@@ -209,7 +209,7 @@ void sim_manager_drained(struct sim *s, struct sim_daemon *d)
         struct sim_action *a = &d->m.actions[i];
         if (!a->id || a->fx.kind != FX_DRAIN || a->ok)
             continue;
-        if (!sim_manager_workers_drained(d, a->fx.epoch) || !sim_seat_all_drained(s, d))
+        if (!sim_manager_workers_drained(d, a->fx.epoch) || !sim_member_all_drained(s, d))
             continue;
         a->ok = true;
         sim_action_push(s, d, a, SIM_EV_ACTION_BACK, 0);

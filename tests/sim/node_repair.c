@@ -43,7 +43,7 @@ static bool works(const struct sim_node *n)
 static bool is_current(const struct sim *s, const struct sim_daemon *d, const struct sim_job *j)
 {
     return d->m.boot == j->boot && !d->stopped && !s->clock_stood &&
-           sim_seat_authority(s, d) == AUTHORITY_HELD;
+           sim_member_authority(s, d) == AUTHORITY_HELD;
 }
 
 static void make_standby(struct sim *s, int i)
@@ -203,7 +203,7 @@ void sim_node_repair_decide(struct sim *s, struct sim_daemon *d)
 {
     if (!s->repair.on)
         return;
-    const bool leads = sim_seat_authority(s, d) == AUTHORITY_HELD;
+    const bool leads = sim_member_authority(s, d) == AUTHORITY_HELD;
     for (int i = 0; i < s->n_nodes; i++) {
         const struct node_repair_facts f = facts_of(s, d, i);
         struct node_repair *r = &d->m.repairs[i];

@@ -8,9 +8,9 @@
 #define WRITE_TIMEOUT (2 * SIM_SEC)
 
 /* May clients write, and hear of commits? The worker looks at the clock itself. */
-bool sim_proxy_permitted(const struct sim *s, const struct sim_daemon *d)
+bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d)
 {
-    return sim_manager_now(s, d) < d->m.seat.permit;
+    return sim_manager_now(s, d) < d->m.member_status.write_lease;
 }
 
 static void next_write(struct sim *s, struct sim_daemon *d, int w, int c)
@@ -43,7 +43,7 @@ void sim_proxy_mail(struct sim *s, struct sim_daemon *d, const struct topology *
         k->mail = true;
         k->box.epoch = t->epoch;
         k->box.version = t->version;
-        k->box.reign = d->m.seat.k.state.reign;
+        k->box.reign = d->m.member_status.k.state.reign;
         k->box.writer = t->writer;
         k->box.holding = t->holding;
         k->box.grace = grace;
@@ -114,7 +114,8 @@ static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
     const usec_t patience = s->store.on ? 5 * WRITE_TIMEOUT : WRITE_TIMEOUT;
     if (k->clients[c].conn && s->now - k->clients[c].sent_at > patience)
         k->clients[c].conn = 0;
-    if (k->clients[c].conn == 0 && k->writer >= 0 && d->m.alive && sim_proxy_permitted(s, d)) {
+    if (k->clients[c].conn == 0 && k->writer >= 0 && d->m.alive &&
+        sim_proxy_has_write_lease(s, d)) {
         uint64_t conn = sim_id(s);
         k->clients[c].conn = conn;
         k->clients[c].sent_at = s->now;
@@ -229,7 +230,7 @@ static void write_back(struct sim *s, struct sim_daemon *d, const struct sim_eve
     /* A refused connection would veto for ever where nobody else starts the node. */
     if (ev->c == k->writer && (s->nodes[ev->c].up || !s->repair.on))
         d->m.heard_at = d->m.view.heard_at = sim_manager_now(s, d);
-    if (ev->lsn && (sim_proxy_permitted(s, d) ||
+    if (ev->lsn && (sim_proxy_has_write_lease(s, d) ||
                     s->bug == SIM_BUG_NO_SECOND_LOOK)) /* else nobody says that it is done */
         sim_check_ack(s, d,
                       &(struct sim_ack){.worker = ev->a,

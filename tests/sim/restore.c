@@ -3,7 +3,7 @@
 #include "replication/base/bug.h"
 #include "sim.h"
 
-/* A restore takes longer than a permit lasts. */
+/* A restore takes longer than a write lease lasts. */
 #define OUTAGE (7 * SIM_SEC)
 
 static void go_on(struct sim *s, enum sim_restore phase, usec_t after)
@@ -24,10 +24,10 @@ static int founder(const struct sim *s)
 {
     int found = -1;
     for (int i = 0; i < s->n_daemons; i++) {
-        const struct council_mark has = s->daemons[i].durable_mark;
-        if (!council_mark_before(s->store.backup_mark, has))
+        const struct coord_mark has = s->daemons[i].durable_mark;
+        if (!coord_mark_before(s->store.backup_mark, has))
             return -1;
-        if (!council_mark_before(has, s->store.mark))
+        if (!coord_mark_before(has, s->store.mark))
             found = i;
     }
     return s->store.backup_mark.reign ? found : -1;

@@ -74,7 +74,7 @@ static struct roll_input input(struct sim *s, struct sim_daemon *d)
         .primary = failover_running(&m->run) ? -1 : view_find(&m->view, memory->writer),
         .serves = m->topology.writer >= 0,
         .held = m->topology.writer < 0 && sim_manager_workers_drained(d, m->topology.epoch) &&
-                sim_seat_all_drained(s, d),
+                sim_member_all_drained(s, d),
         .published = true,
         .quorum_safe = quorum_safe(&memory->quorum, &m->watch, &l) == QUORUM_OK,
         .now = l.now,
@@ -102,7 +102,7 @@ void sim_roll_tick(struct sim *s, struct sim_daemon *d)
 {
     struct sim_manager *m = &d->m;
     struct err e = {0};
-    if (sim_seat_authority(s, d) != AUTHORITY_HELD || s->healed || s->store_only ||
+    if (sim_member_authority(s, d) != AUTHORITY_HELD || s->healed || s->store_only ||
         s->layout.zones_only)
         m->roll.state = ROLL_OVER;
     else if (s->roll_at && s->now >= s->roll_at && m->topology.writer >= 0 && m->topology.version &&

@@ -39,7 +39,8 @@ static void configure(struct sim *s)
     s->decide.quorum = s->failover.quorum = s->quorum;
     s->failover.wait_timeout = 10 * SIM_SEC;
     s->failover.promote_timeout = 8 * SIM_SEC;
-    if (s->store.on && !s->quorum.k) /* who is silent is waited for until its permit has run out */
+    if (s->store.on &&
+        !s->quorum.k) /* who is silent is waited for until its write lease has run out */
         s->failover.hold_timeout = 7 * SIM_SEC;
     if (sim_chance(s, 40))
         s->failover.step_down = s->seed % 2 ? STEP_DOWN_SQL : STEP_DOWN_STOP;
@@ -231,7 +232,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
         dispatch(s, &ev);
         for (int i = 0; i < s->n_daemons; i++)
             sim_check_always(s, &s->daemons[i]);
-        sim_check_offices(s);
+        sim_check_leaders(s);
     }
     if (!s->check.broken)
         sim_check_end(s);

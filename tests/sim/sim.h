@@ -146,28 +146,28 @@ enum sim_bug {
     SIM_BUG_NO_PRIORITY,      /* priorities are not looked at */
     SIM_BUG_TRUSTS_FOUND,     /* a node that was found by a name counts as a configured one */
     /* of several daemons */
-    SIM_BUG_LATE_PERMIT,       /* a permit is counted from the answer */
-    SIM_BUG_BELL_PERMIT,       /* a bell is taken for a permit */
-    SIM_BUG_OLD_OFFICE,        /* authority is looked at only when a run begins */
-    SIM_BUG_BLIND_OFFICE,      /* the office is taken without comparing */
-    SIM_BUG_EARLY_LIST,        /* who must let go is listed before the hold, not with it */
-    SIM_BUG_GONE_IS_DRAINED,   /* a member whose register vanished counts as drained */
-    SIM_BUG_TIMEOUT_IS_NO,     /* what got no answer is taken for not written */
-    SIM_BUG_DEAF_WATCH,        /* the state is looked at only when a bell says that it changed */
-    SIM_BUG_BUSY_FOLLOWER,     /* who does not decide repairs all the same */
-    SIM_BUG_NO_SECOND_LOOK,    /* clients hear of commits though the permit has run out */
-    SIM_BUG_OLD_SESSION,       /* a node goes on to obey the decider before */
-    SIM_BUG_BROKEN_PROMISE,    /* a leader does not wait for leases that it has confirmed */
-    SIM_BUG_NEWCOMER_LEADS,    /* a daemon outside of the roster takes the office */
-    SIM_BUG_REVOKED_CONFIRMS,  /* the primary answers messages about a revoked roster */
-    SIM_BUG_STALE_POST,        /* a post whose counter stands still confirms */
-    SIM_BUG_MAJORITY_CONFIRMS, /* more than half of the roster renew a lease */
-    SIM_BUG_NO_FAILSAFE,       /* confirmations renew no lease */
-    SIM_BUG_SHARE_UNANNOUNCED, /* a daemon takes connections before it has claimed them */
-    SIM_BUG_SHARE_NO_DEMAND,   /* a claim does not tell of clients that wait */
-    SIM_BUG_UNEQUAL_LEADER,    /* a daemon whose file differs decides all the same */
-    SIM_BUG_OWN_LEASE,         /* its permit follows its own file, not the recorded settings */
-    SIM_BUG_TRUSTS_BACKUP,     /* a daemon that starts believes whatever the store shows */
+    SIM_BUG_LATE_WRITE_LEASE,   /* a write lease is counted from the answer */
+    SIM_BUG_BELL_WRITE_LEASE,   /* a bell is taken for a write lease */
+    SIM_BUG_OLD_LEADER_LEASE,   /* authority is looked at only when a run begins */
+    SIM_BUG_BLIND_LEADER_LEASE, /* the leader lease is taken without comparing */
+    SIM_BUG_EARLY_LIST,         /* who must let go is listed before the hold, not with it */
+    SIM_BUG_GONE_IS_DRAINED,    /* a member whose register vanished counts as drained */
+    SIM_BUG_TIMEOUT_IS_NO,      /* what got no answer is taken for not written */
+    SIM_BUG_DEAF_WATCH,         /* the state is looked at only when a bell says that it changed */
+    SIM_BUG_BUSY_FOLLOWER,      /* who does not decide repairs all the same */
+    SIM_BUG_NO_SECOND_LOOK,     /* clients hear of commits though the write lease has run out */
+    SIM_BUG_OLD_SESSION,        /* a node goes on to obey the decider before */
+    SIM_BUG_BROKEN_PROMISE,     /* a leader does not wait for leases that it has confirmed */
+    SIM_BUG_NEWCOMER_LEADS,     /* a daemon outside of the roster takes the leader lease */
+    SIM_BUG_REVOKED_CONFIRMS,   /* the primary answers messages about a revoked roster */
+    SIM_BUG_STALE_POST,         /* a post whose counter stands still confirms */
+    SIM_BUG_MAJORITY_CONFIRMS,  /* more than half of the roster renew a lease */
+    SIM_BUG_NO_FAILSAFE,        /* confirmations renew no lease */
+    SIM_BUG_SHARE_UNANNOUNCED,  /* a daemon takes connections before it has claimed them */
+    SIM_BUG_SHARE_NO_DEMAND,    /* a claim does not tell of clients that wait */
+    SIM_BUG_UNEQUAL_LEADER,     /* a daemon whose file differs decides all the same */
+    SIM_BUG_OWN_LEASE,     /* its write lease follows its own file, not the recorded settings */
+    SIM_BUG_TRUSTS_BACKUP, /* a daemon that starts believes whatever the store shows */
     SIM_BUG_NR
 };
 
@@ -192,9 +192,9 @@ struct sim_action {
     struct term_fork fork;      /* PROMOTE */
 };
 
-/* Its place among several (seat.c). */
-struct sim_seat {
-    struct council k;
+/* Its place among several (member.c). */
+struct sim_member_shell {
+    struct coord k;
     uint64_t request;           /* under way in the store */
     int64_t revision;           /* of the state that was taken last, */
     uint64_t reign;             /* its reign */
@@ -202,11 +202,11 @@ struct sim_seat {
     uint64_t term;              /* in which it decided when it looked last; 0: it did not */
     char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
     uint64_t epoch_min;         /* for it */
-    usec_t permit;              /* the workers look at it */
+    usec_t write_lease;         /* the workers look at it */
     /* For planted bugs. */
     bool blind, told;
     int n_listed;
-    uint64_t listed[COUNCIL_MEMBERS_MAX];
+    uint64_t listed[COORD_MEMBERS_MAX];
     struct register_row state; /* as it was when a bell told of it */
 };
 
@@ -217,7 +217,7 @@ struct sim_stall {
 };
 
 struct sim_manager {
-    struct sim_seat seat;
+    struct sim_member_shell member_status;
     uint64_t awaited; /* the action that writes a step of the run, until it is recorded; 0 none */
     usec_t heard_at;  /* our clients heard the writer */
     bool alive;
@@ -326,11 +326,11 @@ struct sim_daemon {
     struct sim_manager m;
     struct sim_worker workers[SIM_WORKERS];
     struct decide_memory durable; /* the journal */
-    struct council_mark durable_mark;
+    struct coord_mark durable_mark;
     usec_t clock_offset; /* jumps of its clock */
     bool stopped;        /* the process stands still, time does not */
     usec_t stopped_at;
-    usec_t lost_at; /* it has a run, and no office any more */
+    usec_t lost_at; /* it has a run, and no leader lease any more */
     int rate;       /* its clock is so many of a thousand too fast */
     struct sim_seen seen;
     enum failover_state state; /* of its run, for the check of its length */
@@ -447,7 +447,7 @@ struct sim {
     struct sim_slots slot_model;
     struct sim_shares shares;
     int who;     /* whose event it is, for the trace */
-    int decider; /* the daemon that took the office last */
+    int decider; /* the daemon that took the leader lease last */
     int n_daemons;
     struct sim_daemon daemons[SIM_DAEMONS_MAX];
     struct sim_repair repair;
@@ -494,11 +494,11 @@ struct sim_daemon *sim_decider(struct sim *s);
 /* What is recorded of the cluster. */
 const struct decide_memory *sim_record(const struct sim *s);
 
-/* seat.c */
-void sim_seat_start(struct sim *s, struct sim_daemon *d);
-void sim_seat_answer(struct sim *s, struct sim_daemon *d, struct register_answer *r);
-void sim_seat_bell(struct sim *s, struct sim_daemon *d, bool of_state);
-enum authority sim_seat_authority(const struct sim *s, const struct sim_daemon *d);
+/* member.c */
+void sim_member_start(struct sim *s, struct sim_daemon *d);
+void sim_member_answer(struct sim *s, struct sim_daemon *d, struct register_answer *r);
+void sim_member_bell(struct sim *s, struct sim_daemon *d, bool of_state);
+enum authority sim_member_authority(const struct sim *s, const struct sim_daemon *d);
 
 /* pgmodel.c */
 void sim_pg_init(struct sim *s);
@@ -582,7 +582,7 @@ usec_t sim_manager_now(const struct sim *s, const struct sim_daemon *d);
 void sim_proxy_start(struct sim *s, struct sim_daemon *d);
 void sim_proxy_crash(struct sim_daemon *d);
 void sim_proxy_mail(struct sim *s, struct sim_daemon *d, const struct topology *t, usec_t grace);
-bool sim_proxy_permitted(const struct sim *s, const struct sim_daemon *d);
+bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d);
 /* Commits whose quorum has them by now. */
 void sim_proxy_synced(struct sim *s);
 void sim_proxy_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev);
@@ -617,7 +617,7 @@ void sim_faults_fetch(struct sim *s, int candidate, int source);
 void sim_faults_operator(struct sim *s);
 void sim_faults_event(struct sim *s, const struct sim_event *ev);
 
-/* faults_council.c */
+/* faults_coord.c */
 void sim_trouble_init(struct sim *s);
 void sim_trouble_run(struct sim *s);
 usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d); /* so much later it is sent */
@@ -645,21 +645,21 @@ bool sim_check_calm(struct sim *s);
 void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64_t at);
 void sim_check_end(struct sim *s);
 
-/* check_council.c: several daemons */
+/* check_coord.c: several daemons */
 /* The state in the store changed. */
 void sim_check_state(struct sim *s);
 /* A node is to be promoted: all others have let go of the old writer. */
 void sim_check_others(struct sim *s, struct sim_daemon *d);
 /* A run goes on. */
 void sim_check_step(struct sim *s, const struct failover_effect *fx);
-void sim_check_offices(struct sim *s);
+void sim_check_leaders(struct sim *s);
 /* A client of d may not write now. */
 void sim_check_refused(struct sim *s, struct sim_daemon *d);
 /* From time to time. */
 void sim_check_healed(struct sim *s);
 bool sim_check_hopeless(struct sim *s);
 bool sim_check_all_serve(struct sim *s, int writer);
-void sim_check_council_end(struct sim *s, int writer);
+void sim_check_coord_end(struct sim *s, int writer);
 
 /* run.c: a whole run; false when an invariant broke. */
 struct sim_options {

@@ -5,7 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/coordination/council_text.h"
+#include "replication/core/coordination/coord_text.h"
 #include "replication/cluster/journal.h"
 #include "sim.h"
 
@@ -80,8 +80,8 @@ static void read_state(struct sim *s)
     static struct journal_record record;
     struct err e = {0};
     const struct sim_register *r = find(&s->store.now, "state");
-    BUG_ON(!r || !council_read_state(text + r->value, &s->store.state));
-    s->store.mark = (struct council_mark){s->store.state.reign, r->revision};
+    BUG_ON(!r || !coord_read_state(text + r->value, &s->store.state));
+    s->store.mark = (struct coord_mark){s->store.state.reign, r->revision};
     const char *of = s->store.state.record;
     BUG_ON(journal_decode(of, strlen(of), &record, &e) != 0);
     s->store.record = record.memory;
@@ -102,8 +102,8 @@ static void carry_out(struct sim *s, struct sim_request *r)
     r->outcome = holds(p, t) ? REGISTER_DONE : REGISTER_REFUSED;
     if (r->outcome == REGISTER_DONE && t->n_changes) {
         if (s->store.restore == RESTORE_DONE)
-            sim_check_fail(s, "I4: a restored store gives no permit and no office", "%s is written",
-                           t->changes[0].key);
+            sim_check_fail(s, "I4: a restored store gives no write lease and no leader lease",
+                           "%s is written", t->changes[0].key);
         p->revision++;
         bool state = false;
         for (int i = 0; i < t->n_changes; i++) {
@@ -133,7 +133,7 @@ void sim_store_ask(struct sim *s, struct sim_daemon *d, const struct register_tx
         i++;
     BUG_ON(i == SIM_REQUESTS_MAX);
     struct sim_request *r = &s->store.requests[i];
-    r->id = d->m.seat.request = sim_id(s);
+    r->id = d->m.member_status.request = sim_id(s);
     r->txn = *t;
     r->awaited = true;
     for (int k = 0; k < t->n_changes; k++)
@@ -198,8 +198,8 @@ static void answered(struct sim *s, const struct sim_event *ev, bool late)
     }
     r->awaited = false;
     let_go(r);
-    if (d->m.alive && d->m.seat.request == ev->id)
-        sim_seat_answer(s, d, &a);
+    if (d->m.alive && d->m.member_status.request == ev->id)
+        sim_member_answer(s, d, &a);
 }
 
 void sim_store_event(struct sim *s, const struct sim_event *ev)
@@ -221,7 +221,7 @@ void sim_store_event(struct sim *s, const struct sim_event *ev)
         break;
     case SIM_EV_BELL:
         if (d->m.alive)
-            sim_seat_bell(s, d, ev->c);
+            sim_member_bell(s, d, ev->c);
         break;
     default:
         BUG("not the store's event");

@@ -2,7 +2,7 @@
 #ifndef TANIST_SIM_STORE_H
 #define TANIST_SIM_STORE_H
 
-#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/coord.h"
 
 struct sim;
 struct sim_daemon;
@@ -35,7 +35,7 @@ struct sim_request {
 
 enum sim_restore { RESTORE_NOT = 0, RESTORE_SAVED, RESTORE_AWAY, RESTORE_DONE, RESTORE_CLEARED };
 
-/* What a daemon's file says (files_council.c). */
+/* What a daemon's file says (files_coord.c). */
 enum sim_file {
     FILE_COMMON = 0,
     /* Mistakes in one file: the other replication mode, a longer patience. */
@@ -62,7 +62,7 @@ struct sim_message {
     char text[FAILSAFE_MESSAGE_MAX];
 };
 
-/* One daemon's part in failsafe mode (failsafe_council.c). */
+/* One daemon's part in failsafe mode (failsafe_coord.c). */
 struct sim_failsafe {
     bool on;
     struct failsafe_record file;
@@ -118,10 +118,10 @@ struct sim_store {
     enum sim_restore restore;
     uint64_t served_from; /* older requests are over */
     int founder;          /* the daemon that starts first after it */
-    struct council_mark mark, backup_mark;
+    struct coord_mark mark, backup_mark;
     struct sim_request requests[SIM_REQUESTS_MAX];
     /* What `state` says, and the record in it. */
-    struct council_state state;
+    struct coord_state state;
     struct decide_memory record;
 };
 
@@ -133,9 +133,9 @@ void sim_store_delete(struct sim *s, int daemon);
 void sim_store_restore(struct sim *s);
 void sim_store_clear(struct sim *s);
 
-/* files_council.c */
+/* files_coord.c */
 void sim_files_init(struct sim *s);
-/* Gives the daemon's council its file: at its start, and at each tick if the file was edited. */
+/* Gives the daemon's coordination its file: at its start, and at each tick if the file was edited. */
 void sim_files_load(struct sim *s, struct sim_daemon *d);
 void sim_files_tick(struct sim *s, struct sim_daemon *d);
 /* Returns true while some file has, or will get, a mistake. */
@@ -146,7 +146,7 @@ void sim_files_correct(struct sim *s);
 void sim_files_check_recorded(struct sim *s, const char *text);
 void sim_files_check_leader(struct sim *s, const struct sim_daemon *d);
 
-/* failsafe_council.c */
+/* failsafe_coord.c */
 void sim_failsafe_init(struct sim *s);
 void sim_failsafe_start(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_save(struct sim *s, struct sim_daemon *d);
@@ -155,7 +155,7 @@ void sim_failsafe_replace(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_tick(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_event(struct sim *s, const struct sim_event *ev);
 void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d);
-/* bugs_council.c: a message was made; its answer was taken. */
+/* bugs_coord.c: a message was made; its answer was taken. */
 void sim_bugs_promised(struct sim *s, struct sim_daemon *d);
 void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d);
 

@@ -2,7 +2,7 @@
  *
  *     TANIST_CHECK_LABELS      asks each released server connection whether its state is the tracked one
  *     TANIST_SHARE_AT_ONCE     reads share a connection without a history of short calls
- *     TANIST_NO_PERMIT=FILE    the first cluster has no write lease while the file exists */
+ *     TANIST_NO_WRITE_LEASE=FILE    the first cluster has no write lease while the file exists */
 #include "proxy/context/test_switches.h"
 
 #include <stdlib.h>
@@ -19,8 +19,8 @@ void test_switches_start(struct proxy *p)
 
 void test_switches_tick(struct proxy *p)
 {
-    const char *file = getenv("TANIST_NO_PERMIT");
-    const bool has = publish_permitted_until(p->publish, 0) == USEC_NEVER;
+    const char *file = getenv("TANIST_NO_WRITE_LEASE");
+    const bool has = publish_write_lease_until(p->publish, 0) == USEC_NEVER;
     if (file && has == (access(file, F_OK) == 0))
-        publish_permit(p->publish, 0, has ? clock_now(clock_real()) : USEC_NEVER);
+        publish_write_lease(p->publish, 0, has ? clock_now(clock_real()) : USEC_NEVER);
 }

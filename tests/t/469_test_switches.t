@@ -10,12 +10,12 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my ($product, $variant) = map { slurp_file($_) } $binary, "$binary-test";
-ok(index($product, $_) < 0,  "tanist does not contain $_") for qw(TANIST_CRASH_AT TANIST_NO_PERMIT TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
-ok(index($variant, $_) >= 0, "tanist-test contains $_")    for qw(TANIST_NO_PERMIT TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
+ok(index($product, $_) < 0,  "tanist does not contain $_") for qw(TANIST_CRASH_AT TANIST_NO_WRITE_LEASE TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
+ok(index($variant, $_) >= 0, "tanist-test contains $_")    for qw(TANIST_NO_WRITE_LEASE TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
 
 my $c = TanistCluster->new(replicas => 1);
 my $t = Tanist->new(cluster => $c, program => $binary, settings => { failover => { demote => 'sql' } });
-$t->{env} = { TANIST_CRASH_AT => 'promoting', TANIST_NO_PERMIT => $t->conf_file };
+$t->{env} = { TANIST_CRASH_AT => 'promoting', TANIST_NO_WRITE_LEASE => $t->conf_file };
 $t->start;
 $t->wait_candidates('pg2');
 is(($t->cli('switchover', '--yes'))[0], 0, 'a switchover goes through the step that TANIST_CRASH_AT names');

@@ -45,7 +45,7 @@ sub insert_sql { my ($bytes) = @_; return "INSERT INTO t VALUES (repeat('x', $by
 sub bytes_between { my ($from, $to) = @_; return $c->sql('pg1', "SELECT '$to'::pg_lsn - '$from'") }
 sub own { return ($island->console('SHOW MEMBERS'))[0] }
 
-# Writes at most 2 MB a second until the permit has ended. Returns the position of the last acknowledged row.
+# Writes at most 2 MB a second until the write lease has ended. Returns the position of the last acknowledged row.
 sub write_while_permitted
 {
     my $acknowledged;

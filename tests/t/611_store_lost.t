@@ -47,7 +47,7 @@ for my $mode ('asynchronous', 'quorum') {
     $etcd->kill9($_) for 'm1', 'm2';
     ok(insert($_), "$mode: it goes on without the store") for @wires;
     ok($decider->wait_for_event('office.lost', $mark{$decider}), "$mode: nobody decides any more");
-    eventually_ok(sub { 2 == grep { ($_->console('SHOW MEMBERS'))[0]{state} eq 'silent' } @t }, "$mode: the permits have run out");
+    eventually_ok(sub { 2 == grep { ($_->console('SHOW MEMBERS'))[0]{state} eq 'silent' } @t }, "$mode: the write leases have run out");
     if ($mode eq 'quorum') {
         ok(insert($wires[0]), "$mode: writes go on for ever");
         $etcd->start($_) for 'm1', 'm2';

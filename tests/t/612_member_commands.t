@@ -40,7 +40,7 @@ my @others = grep { $_ != $decider } @t;
 my $row = members($others[0])->{$name};
 is($row->{address}, '127.0.0.1:' . $decider->port, 'where it is');
 like($row->{since}, qr/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/, 'since when it decides');
-cmp_ok($row->{permit_ms}, '<', 5000, 'its permit is fresh');
+cmp_ok($row->{permit_ms}, '<', 5000, 'its write lease is fresh');
 like($row->{if_lost}, qr/^t\d or t\d becomes the leader within 4 s$/, 'who comes next');
 my ($rc, $out, $err) = $others[0]->cli('status');
 is($rc, 0, 'status');

@@ -3,7 +3,7 @@
  *   terms HOST PORT TERM act MILLISECONDS     sets wal_receiver_timeout there
  *   terms HOST PORT TERM sync NAMES           sets synchronous_standby_names there
  *   terms HOST PORT TERM promote
- *   terms HOST PORT TERM claim                holds the office there until its input ends
+ *   terms HOST PORT TERM claim                holds the leader lease there until its input ends
  *
  * Exit code 4: another tanist decides by now. */
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "replication/action/actions_pg.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/action/office.h"
+#include "replication/action/fencing_lock.h"
 #include "replication/pg/probe.h"
 
 static const char CONNINFO[] = "user=postgres dbname=postgres";
@@ -41,7 +41,7 @@ static void act(uv_loop_t *loop, const struct action *what)
 
 static void on_keep(uv_timer_t *t)
 {
-    office_keep(t->data);
+    fencing_lock_keep(t->data);
 }
 
 static void on_input(uv_poll_t *p, int status, int events)
@@ -55,18 +55,18 @@ static void on_input(uv_poll_t *p, int status, int events)
 
 static void claim(uv_loop_t *loop, const struct probe_target *at, uint32_t term)
 {
-    struct office o;
+    struct fencing_lock o;
     uv_timer_t keep;
     uv_poll_t input;
-    office_init(&o, loop, clock_real(), at, "node");
-    office_claim(&o, term);
+    fencing_lock_init(&o, loop, clock_real(), at, "node");
+    fencing_lock_claim(&o, term);
     uv_timer_init(loop, &keep);
     keep.data = &o;
     uv_timer_start(&keep, on_keep, KEEP_MS, KEEP_MS);
     uv_poll_init(loop, &input, 0);
     uv_poll_start(&input, UV_READABLE, on_input);
     uv_run(loop, UV_RUN_DEFAULT);
-    office_close(&o);
+    fencing_lock_close(&o);
     uv_close((uv_handle_t *)&keep, NULL);
     uv_close((uv_handle_t *)&input, NULL);
     uv_run(loop, UV_RUN_DEFAULT);

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/action/actions_pg.h"
-#include "replication/action/office.h"
+#include "replication/action/fencing_lock.h"
 
 /* What the server's shell gets, whatever the paths are. */
 static void demote(void **state)
@@ -21,15 +21,15 @@ static void demote(void **state)
 }
 
 /* The key of a lock has a sign, the term has none. */
-static void office(void **state)
+static void leader_lease(void **state)
 {
     (void)state;
-    char sql[OFFICE_SQL_MAX];
-    office_lock_sql(7, sql, sizeof(sql));
+    char sql[FENCING_LOCK_SQL_MAX];
+    fencing_lock_sql(7, sql, sizeof(sql));
     assert_non_null(strstr(sql, "pg_advisory_lock_shared(1952542313, '7')"));
-    office_lock_sql(UINT32_MAX, sql, sizeof(sql));
+    fencing_lock_sql(UINT32_MAX, sql, sizeof(sql));
     assert_non_null(strstr(sql, "pg_advisory_lock_shared(1952542313, '-1')"));
-    office_look_sql(UINT32_MAX, sql, sizeof(sql));
+    fencing_lock_check_sql(UINT32_MAX, sql, sizeof(sql));
     assert_non_null(strstr(sql, "t < 4294967295 "));
     assert_true(strlen(sql) < sizeof(sql) - 1);
 }
@@ -38,7 +38,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(demote),
-        cmocka_unit_test(office),
+        cmocka_unit_test(leader_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 
 static struct view view;
 static struct topology last;
-static struct council_state state;
+static struct coord_state state;
 static struct decide_memory memory;
 
 static void start(const char *writer)
@@ -22,7 +22,7 @@ static void start(const char *writer)
     for (int i = 0; i < 2; i++)
         view.nodes[i].timeline = 3;
     last = (struct topology){.version = 1, .writer = TOPO_NO_WRITER};
-    state = (struct council_state){.reign = 7};
+    state = (struct coord_state){.reign = 7};
     str_copy(state.writer, sizeof(state.writer), writer);
     memory = (struct decide_memory){.timeline = 3};
 }

@@ -1,4 +1,4 @@
-/* When a member's permit is shortened because the replicas lag. */
+/* When a member's write lease is shortened because the replicas lag. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/coordination/council.h"
+#include "replication/core/coordination/coord.h"
 #include "coreview.h"
 
 #define MS  USEC_PER_MS
@@ -62,49 +62,49 @@ static void only_promotable_replicas_count(void **state)
     assert_int_equal(risk(5000), LOSS_RISK_NONE);
 }
 
-static void permit_is_shortened(void **state)
+static void write_lease_is_shortened(void **state)
 {
     (void)state;
-    static struct council c;
-    struct council_policy p;
-    council_policy_default(&p);
-    council_init(&c, &(struct council_self){.name = "t", .boot = 1}, &p);
+    static struct coord c;
+    struct coord_policy p;
+    coord_policy_default(&p);
+    coord_init(&c, &(struct coord_self){.name = "t", .boot = 1}, &p);
     c.renewed_at = NOW - 900 * MS;
-    c.permit_until = c.renewed_at + p.patience;
+    c.write_lease_until = c.renewed_at + p.patience;
 
     set_positions(5000, 1000, 1000);
-    council_watch_lag(&c, &v, 0, MAX_LAG, NOW);
-    council_watch_lag(&c, &v, 0, MAX_LAG, NOW + 100 * MS);
-    assert_int_equal(council_permit(&c), NOW + 250 * MS);
+    coord_watch_lag(&c, &v, 0, MAX_LAG, NOW);
+    coord_watch_lag(&c, &v, 0, MAX_LAG, NOW + 100 * MS);
+    assert_int_equal(coord_write_lease(&c), NOW + 250 * MS);
     c.renewed_at = NOW;
-    assert_int_equal(council_permit(&c), NOW + 500 * MS);
+    assert_int_equal(coord_write_lease(&c), NOW + 500 * MS);
 
     set_positions(5000, 5000, 5000);
-    council_watch_lag(&c, &v, 0, MAX_LAG, NOW + 600 * MS);
-    assert_int_equal(council_permit(&c), c.permit_until);
+    coord_watch_lag(&c, &v, 0, MAX_LAG, NOW + 600 * MS);
+    assert_int_equal(coord_write_lease(&c), c.write_lease_until);
 }
 
 static void reports_of_other_members(void **state)
 {
     (void)state;
-    static struct council c = {
+    static struct coord c = {
         .policy = {.patience = 5000 * MS},
         .state = {.reign = 3},
         .n_members = 3,
         .members = {{.position = {COREVIEW_SYSID, 1, 7000}, .drained = 2, .changed_at = NOW},
                     {.position = {COREVIEW_SYSID, 2, 8000}, .drained = 3, .changed_at = NOW + MS},
                     {.position = {COREVIEW_SYSID + 1, 1, 9000},
-                     .drained = COUNCIL_GONE,
+                     .drained = COORD_GONE,
                      .changed_at = NOW + MS}}};
     const struct decide_memory m = coreview_memory();
-    assert_int_equal(council_reported_lsn(&c, &m), 7000);
-    assert_int_equal(council_silent_until(&c), NOW + 5000 * MS);
+    assert_int_equal(coord_reported_lsn(&c, &m), 7000);
+    assert_int_equal(coord_silent_until(&c), NOW + 5000 * MS);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(risks), cmocka_unit_test(only_promotable_replicas_count),
-        cmocka_unit_test(permit_is_shortened), cmocka_unit_test(reports_of_other_members)};
+        cmocka_unit_test(write_lease_is_shortened), cmocka_unit_test(reports_of_other_members)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -170,15 +170,15 @@ static void without_workers(void **state)
     loop_fini(&manager);
 }
 
-static void permits(void **state)
+static void write_leases(void **state)
 {
     (void)state;
     struct err e = {0};
     assert_int_equal(loop_init(&manager, "manager", 0, &e), 0);
     struct publish *p = publish_new(&manager);
-    publish_permit(p, 1, 5);
-    assert_true(publish_permitted_until(p, 0) == USEC_NEVER); /* nobody has said otherwise */
-    assert_true(publish_permitted_until(p, 1) == 5);
+    publish_write_lease(p, 1, 5);
+    assert_true(publish_write_lease_until(p, 0) == USEC_NEVER); /* nobody has said otherwise */
+    assert_true(publish_write_lease_until(p, 1) == 5);
     publish_free(p);
     loop_fini(&manager);
 }
@@ -241,10 +241,8 @@ static void an_elder_process(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_and_barrier),
-        cmocka_unit_test(without_workers),
-        cmocka_unit_test(permits),
-        cmocka_unit_test(references),
+        cmocka_unit_test(snapshots_and_barrier), cmocka_unit_test(without_workers),
+        cmocka_unit_test(write_leases),          cmocka_unit_test(references),
         cmocka_unit_test(an_elder_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,7 +11,7 @@
 
 #include "replication/cluster/cluster_agree.h"
 #include "replication/conf/repl_conf.h"
-#include "replication/core/coordination/council_settings.h"
+#include "replication/core/coordination/coord_settings.h"
 
 enum { NODES_MAX = 4 };
 
@@ -74,8 +74,8 @@ static bool differs_from(const char *recorded)
     struct strbuf b;
     char *own = cluster_shared_settings(&conf, "c");
     strbuf_init(&b, why, sizeof(why));
-    const bool ours = council_settings_compare((struct council_settings_pair){own, recorded}, &b);
-    const bool theirs = council_settings_compare((struct council_settings_pair){recorded, own}, &b);
+    const bool ours = coord_settings_compare((struct coord_settings_pair){own, recorded}, &b);
+    const bool theirs = coord_settings_compare((struct coord_settings_pair){recorded, own}, &b);
     free(own);
     assert_int_equal(ours, theirs);
     return ours;

@@ -15,9 +15,9 @@
 #pragma GCC diagnostic ignored "-Woverride-init"
 
 #define SEC USEC_PER_SEC
-#define ALONE                                                                              \
-    .mode = FAILOVER_AUTOMATIC, .verdict = DECIDE_STEADY, .client_hold = 30 * SEC,         \
-    .has_leader = true, .has_permit = true, .primary = PRIMARY_ANSWERS, .published = true, \
+#define ALONE                                                                                   \
+    .mode = FAILOVER_AUTOMATIC, .verdict = DECIDE_STEADY, .client_hold = 30 * SEC,              \
+    .has_leader = true, .has_write_lease = true, .primary = PRIMARY_ANSWERS, .published = true, \
     .n_nodes = 3, .n_candidates = 2
 #define LEADER    ALONE, .etcd = ETCD_CONNECTED
 #define FOLLOWER  LEADER, .verdict = DECIDE_NO_AUTHORITY
@@ -57,8 +57,8 @@ static const struct {
     {"a failover runs", {ALONE, DEAD, .changing = true}, "changing", "ok", "ready logins"},
     {"a failover outlasts client_hold", {ALONE, DEAD, .changing = true, .unwritable_for = 30 * SEC}, "changing", "ok", "logins"},
     {"another member sees the failover", {FOLLOWER, DEAD, .changing = true, .others_reach_primary = true}, "changing", "ok", "ready logins"},
-    {"a switchover outlasts the permit", {FOLLOWER, .published = false, .changing = true, .has_permit = false}, "changing", "ok", "ready logins"},
-    {"the permit is renewed after it", {FOLLOWER, .just_changed = true, .has_permit = false}, "changing", "ok", "ready logins"},
+    {"a switchover outlasts the write lease", {FOLLOWER, .published = false, .changing = true, .has_write_lease = false}, "changing", "ok", "ready logins"},
+    {"the write lease is renewed after it", {FOLLOWER, .just_changed = true, .has_write_lease = false}, "changing", "ok", "ready logins"},
     {"replicas reconnect after it", {ALONE, .just_changed = true, .commits_wait = true}, "changing", "ok", "ready logins"},
     {"a foreign promotion is adopted", {ALONE, DEAD, .verdict = DECIDE_SUCCEEDED}, "changing", "ok", "ready logins"},
     {"the primary restarted in quorum mode", {ALONE, .published = false, .verdict = DECIDE_REFILLING}, "refilling", "ok", "ready logins"},
@@ -85,14 +85,14 @@ static const struct {
     {"a member has other node names", {FOLLOWER, .primary = PRIMARY_NOT_CONFIGURED, .published = false}, "unknown-primary", "no-primary", ""},
     {"a member has other settings", {FOLLOWER, .differs = true}, "ok", "ok", "write ready logins"},
     {"only such members are left", {FOLLOWER, .differs = true, .has_leader = false}, "ok", "differs", "write ready logins"},
-    {"a member has another cluster name", {FOLLOWER, .differs = true, .writes_barred = true, .has_leader = false, .has_permit = false, .published = false}, "differs", "differs", ""},
+    {"a member has another cluster name", {FOLLOWER, .differs = true, .writes_barred = true, .has_leader = false, .has_write_lease = false, .published = false}, "differs", "differs", ""},
     {"no member leads", {FOLLOWER, .has_leader = false}, "ok", "no-leader", "write ready logins"},
     {"etcd is away in quorum mode", {ETCD_AWAY}, "ok", "no-etcd", "write ready logins"},
-    {"etcd is away and the permit ran out", {ETCD_AWAY, .has_permit = false}, "no-permit", "no-etcd", ""},
-    {"the same during a pause", {ETCD_AWAY, .has_permit = false, .paused = true}, "no-permit", "no-etcd", ""},
+    {"etcd is away and the write lease ran out", {ETCD_AWAY, .has_write_lease = false}, "no-permit", "no-etcd", ""},
+    {"the same during a pause", {ETCD_AWAY, .has_write_lease = false, .paused = true}, "no-permit", "no-etcd", ""},
     {"etcd went away in a failover", {ETCD_AWAY, DEAD, .changing = true}, "isolated", "no-etcd", ""},
     {"etcd is away and the primary is dead", {ETCD_AWAY, .primary = PRIMARY_DOWN}, "isolated", "no-etcd", ""},
-    {"a member starts", {ETCD_AWAY, .etcd = ETCD_CONNECTING, .published = false, .has_permit = false}, "starting", "no-etcd", "logins"},
+    {"a member starts", {ETCD_AWAY, .etcd = ETCD_CONNECTING, .published = false, .has_write_lease = false}, "starting", "no-etcd", "logins"},
     {"it was started while etcd was away", {ETCD_AWAY, .etcd = ETCD_NEVER_REACHED, .published = false}, "no-etcd", "no-etcd", ""},
     /* clang-format on */
 };

@@ -246,7 +246,7 @@ static void test_silent_writer(void **state)
     }
 }
 
-/* Without a permit the writer is out of reach for everything; what a replica may serve goes on. */
+/* Without a write lease the writer is out of reach for everything; what a replica may serve goes on. */
 static void test_barred(void **state)
 {
     (void)state;
@@ -270,13 +270,13 @@ static void test_barred(void **state)
                           .balance_state = &balance,
                           .prng = &prng};
     assert_int_equal(route_decide(&in).kind, ROUTE_HOLD);
-    assert_int_equal(route_decide(&in).reason, RR_NO_PERMIT);
+    assert_int_equal(route_decide(&in).reason, RR_NO_WRITE_LEASE);
     in.read = true;
     for (int i = 0; i < 10; i++)
         assert_int_equal(route_decide(&in).node, 1);
     t.nodes[1].unreadable = READ_DOWN;
     assert_int_equal(route_decide(&in).kind, ROUTE_HOLD);
-    assert_int_equal(route_decide(&in).reason, RR_NO_PERMIT);
+    assert_int_equal(route_decide(&in).reason, RR_NO_WRITE_LEASE);
     t.writer = TOPO_NO_WRITER;
     assert_int_equal(route_decide(&in).reason, RR_NO_WRITER);
 }

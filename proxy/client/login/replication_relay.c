@@ -135,8 +135,8 @@ static void readable(struct lease *l, struct server *s)
         server_close(s, got == 0 ? "server closed the connection" : e.text);
         return;
     }
-    if (UNLIKELY(!server_permitted(s))) {
-        server_close(s, route_reason_text(RR_NO_PERMIT));
+    if (UNLIKELY(!server_has_write_lease(s))) {
+        server_close(s, route_reason_text(RR_NO_WRITE_LEASE));
         return;
     }
     s->last_used = worker_now();

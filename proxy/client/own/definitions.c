@@ -5,7 +5,7 @@
 #include "proxy/pool/roles.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "vacate.h"
+#include "idle_closing.h"
 
 void client_tell_defined(struct client *c)
 {
@@ -20,5 +20,5 @@ void client_tell_defined(struct client *c)
     if (defines & (DEFINES_NAMES | DEFINES_CODE))
         catalogs_changed(w, c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
     if (defines & DEFINES_DATABASE)
-        vacate_end(c, c->batch->error == BATCH_FINE);
+        idle_closing_end(c, c->batch->error == BATCH_FINE);
 }

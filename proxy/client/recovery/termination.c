@@ -24,7 +24,7 @@ static void record(struct client *c, const struct server *s, bool in_use)
                                      .server = s->server,
                                      .in_use = in_use};
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    if (c->state != CLIENT_READY || !server_permitted(s) ||
+    if (c->state != CLIENT_READY || !server_has_write_lease(s) ||
         terminated_judge(&event, t, event.at) == TERMINATED_GOES_ON)
         return;
     if (pending->at == 0)

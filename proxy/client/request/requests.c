@@ -169,7 +169,7 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
         return stop;
     const usec_t now = worker_now();
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
-        return STEP_AWAITS_PERMIT;
+        return STEP_AWAITS_WRITE_LEASE;
     session_batch_begins(&c->session);
     c->batch->started = now;
     if (c->session.tx == TX_IDLE)
@@ -255,16 +255,16 @@ static struct step step_linked(struct client *c, const struct frame *f)
     if (UNLIKELY(verdict == TXNODE_REFUSE))
         return step_stops(STEP_RESTART);
     if (UNLIKELY(verdict == TXNODE_WAIT))
-        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
     if (UNLIKELY(verdict == TXNODE_MOVE)) {
         /* The message is inspected again on the primary, if it is not skipped. */
         session_unnote(&c->session, touched);
         return leave(c, before);
     }
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
-        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
     if (UNLIKELY(c->lock_request != NULL) && !replica_locks_admit(c))
-        return send_inspected(c, f, STEP_AWAITS_PERMIT);
+        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
     if (!c->on_replica)
         track_writes_send(c);
     client_aim(c);

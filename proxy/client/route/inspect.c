@@ -24,7 +24,7 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/transaction/table_locks.h"
-#include "proxy/client/own/vacate.h"
+#include "proxy/client/own/idle_closing.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
 
@@ -211,7 +211,7 @@ static void inspect_sql(struct client *c, struct slice sql)
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
         c->batch->tx = k->tx;
     if (UNLIKELY(k->defines & DEFINES_DATABASE))
-        vacate_begin(c, sql);
+        idle_closing_begin(c, sql);
     if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))))
         k = local_note_query(c, sql, k, &fresh);
     if (UNLIKELY(txn_read_only(&c->txn)))
@@ -372,7 +372,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
             note_transaction(c, st);
         if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
-            vacate_begin(c, (struct slice){st->sql, st->sql_len});
+            idle_closing_begin(c, (struct slice){st->sql, st->sql_len});
         struct classification local;
         const struct classification *k = &st->cls;
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)

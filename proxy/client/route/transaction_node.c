@@ -256,7 +256,7 @@ enum step_stop client_begin_look(struct client *c)
     switch (verdict) {
     case TXNODE_WAIT:
         session_unnote(&c->session, touches);
-        return STEP_AWAITS_PERMIT;
+        return STEP_AWAITS_WRITE_LEASE;
     case TXNODE_REFUSE:
         session_unnote(&c->session, touches);
         return refuse_batch(c, &in);

@@ -24,7 +24,7 @@ bool client_begin_reads(const struct client *c);
 bool txn_refuses_unlinked(struct client *c);
 
 /* Inspects a further batch of a transaction that is on a replica or has lost its now(). Returns
- * STEP_GOES_ON if it is for the linked connection, STEP_AWAITS_PERMIT while it waits for the
+ * STEP_GOES_ON if it is for the linked connection, STEP_AWAITS_WRITE_LEASE while it waits for the
  * replica, and STEP_RESTART if the connection was given back. Else as client_scan. */
 enum step_stop client_begin_look(struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,

@@ -28,7 +28,7 @@ struct client *client_find(const struct worker *w, uint32_t slot, uint64_t seria
 bool client_waits_for_write_lease(const struct client *c)
 {
     const struct server *s = c->session.server;
-    return s && (batch_opened(c->batch) || c->in.n > 0) && !server_permitted(s);
+    return s && (batch_opened(c->batch) || c->in.n > 0) && !server_has_write_lease(s);
 }
 
 void client_wake(struct client *c)

@@ -24,7 +24,7 @@ enum step_stop {
     /* The client must read the answers that are buffered for it. */
     STEP_AWAITS_CLIENT,
     /* It keeps its server connection and waits for a write lease, a rule's cap or stand-in locks. */
-    STEP_AWAITS_PERMIT
+    STEP_AWAITS_WRITE_LEASE
 };
 
 struct step {

@@ -185,7 +185,8 @@ static struct route_out to_primary(const struct route_in *in, enum route_reason 
     /* A writer that does not answer is not given up yet (or a replica still hears it): nothing can be sent there. */
     if (!serves(in, writer))
         return (struct route_out){.kind = ROUTE_HOLD,
-                                  .reason = writer >= 0 && in->barred ? RR_NO_PERMIT : RR_NO_WRITER,
+                                  .reason =
+                                      writer >= 0 && in->barred ? RR_NO_WRITE_LEASE : RR_NO_WRITER,
                                   .node = -1};
     if (in->forbidden >> writer & 1)
         return (struct route_out){.kind = ROUTE_REFUSE, .reason = RR_ZONE, .node = -1};

@@ -35,7 +35,7 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_FULL, "max-in-flight", "the node has as many statements in flight as it may")             \
     X(RR_ZONE, "allow-zones", "no node within allow_zones may serve it")                           \
     X(RR_NO_WRITER, "no-writer", "there is no primary now")                                        \
-    X(RR_NO_PERMIT, "no-permit",                                                                   \
+    X(RR_NO_WRITE_LEASE, "no-permit",                                                              \
       "this tanist has not reached etcd in time, and may not use the primary")                     \
     X(RR_RETRY, "retry", "it failed on a replica and runs again on the primary")                   \
     X(RR_ONLY_REPLICA, "replica-only", "the listener serves reads only")                           \
@@ -85,7 +85,7 @@ struct route_in {
     struct route_lag *lag;   /* NULL: as if not own */
     bool read;               /* safe on a replica */
     bool monotonic;          /* monotonic_wait is not off */
-    bool barred;             /* this tanist has no permit to use the writer */
+    bool barred;             /* this tanist has no write lease to use the writer */
     bool force_primary;      /* listener, setting or hint */
     bool force_replica;      /* the listener's route = replica */
     bool retry;              /* failed on a replica: the primary now */

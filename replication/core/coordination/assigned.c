@@ -17,7 +17,7 @@ static int writer_of(const struct assigned *a)
 
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
 {
-    const struct council_state *s = a->state;
+    const struct coord_state *s = a->state;
     const struct topology *last = a->last;
     const bool granted = strcmp(s->writer, a->wanted) == 0 && s->reign;
     what->writer = writer_of(a);
@@ -33,7 +33,7 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     }
 }
 
-bool assigned_overtakes(const struct council_state *s, const struct decide_memory *of_run)
+bool assigned_overtakes(const struct coord_state *s, const struct decide_memory *of_run)
 {
     return s->writer[0] && strcmp(s->writer, of_run->writer) != 0;
 }

@@ -11,7 +11,7 @@ enum {
     REGISTER_VALUE_MAX = 20000,
     REGISTER_OPS_MAX = 4,
     REGISTER_WHY_MAX = 400,
-    REGISTER_ROWS_MAX = 80 /* more than a picture may have (COUNCIL_MEMBERS_MAX) */
+    REGISTER_ROWS_MAX = 80 /* more than a picture may have (COORD_MEMBERS_MAX) */
 };
 
 struct register_compare {

@@ -1,8 +1,8 @@
 /* Asynchronous mode with several members: how close the writes that this member acknowledges come to failover_max_lag. Pure.
  *
- * A member that is cut off together with the primary keeps its permit for `patience`. The leader does not see what is written in
+ * A member that is cut off together with the primary keeps its write lease for `patience`. The leader does not see what is written in
  * that time, and promotes a replica that was current when contact was lost. So a member watches the lag itself, and shortens its
- * permit (council_watch_lag) when the lag nears the bound. */
+ * write lease (coord_watch_lag) when the lag nears the bound. */
 #ifndef TANIST_CORE_LOSS_BOUND_H
 #define TANIST_CORE_LOSS_BOUND_H
 
@@ -10,7 +10,7 @@
 
 enum loss_risk {
     LOSS_RISK_NONE = 0,
-    /* Over a quarter of the bound: the permit is renewed more often. */
+    /* Over a quarter of the bound: the write lease is renewed more often. */
     LOSS_RISK_RISING,
     /* Over three quarters: only a recent renewal counts. The rest is for what is written between two samples. */
     LOSS_RISK_HIGH

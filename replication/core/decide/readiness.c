@@ -55,9 +55,9 @@ static const struct {
     [WRITE_NO_ETCD] = {"no-etcd", EFFECT_REFUSED,
                        "this tanist has not read the primary from etcd since it started",
                        "check etcd and the connection to it"},
-    [WRITE_NO_PERMIT] = {"no-permit", EFFECT_REFUSED,
-                         "this tanist cannot renew its write lease in etcd",
-                         "check etcd and the connection to it"},
+    [WRITE_NO_LEASE] = {"no-permit", EFFECT_REFUSED,
+                        "this tanist cannot renew its write lease in etcd",
+                        "check etcd and the connection to it"},
     [WRITE_ISOLATED] = {"isolated", EFFECT_REFUSED,
                         "this tanist reaches neither etcd nor a primary",
                         "check etcd, the primary and the network to them"},
@@ -149,9 +149,9 @@ static enum write_reason why_write(const struct readiness_facts *f)
         return WRITE_STARTING;
     if (f->etcd == ETCD_NEVER_REACHED)
         return WRITE_NO_ETCD;
-    /* No permit is renewed while transactions on an old primary are awaited. */
-    if (!f->has_permit && (f->published || f->etcd == ETCD_LOST))
-        return f->etcd == ETCD_CONNECTED && f->just_changed ? WRITE_CHANGING : WRITE_NO_PERMIT;
+    /* No write lease is renewed while transactions on an old primary are awaited. */
+    if (!f->has_write_lease && (f->published || f->etcd == ETCD_LOST))
+        return f->etcd == ETCD_CONNECTED && f->just_changed ? WRITE_CHANGING : WRITE_NO_LEASE;
     if (f->etcd == ETCD_LOST && (!f->published || f->primary == PRIMARY_DOWN))
         return WRITE_ISOLATED;
     if (f->primary == PRIMARY_NOT_CONFIGURED)

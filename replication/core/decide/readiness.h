@@ -48,7 +48,7 @@ struct readiness_facts {
     enum decide_verdict verdict;
     /* A failover or switchover runs, here or on the leader. */
     bool changing;
-    /* One ended a moment ago: replicas reconnect, and members renew their permits. */
+    /* One ended a moment ago: replicas reconnect, and members renew their write leases. */
     bool just_changed;
     /* For how long earlier assessments have said that clients cannot write. */
     usec_t unwritable_for;
@@ -61,7 +61,7 @@ struct readiness_facts {
     bool excluded;
     /* A member holds the leader lease. */
     bool has_leader;
-    bool has_permit;
+    bool has_write_lease;
     /* Another member has reached the primary since this one lost it. */
     bool others_reach_primary;
     /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
@@ -102,7 +102,7 @@ enum write_reason {
     WRITE_READ_ONLY,
     WRITE_NO_QUORUM,
     WRITE_NO_ETCD,
-    WRITE_NO_PERMIT,
+    WRITE_NO_LEASE,
     WRITE_ISOLATED,
     WRITE_UNREACHABLE,
     WRITE_UNKNOWN_PRIMARY,

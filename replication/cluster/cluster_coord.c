@@ -1,0 +1,357 @@
+#include "cluster_coord.h"
+
+#include <stdlib.h>
+
+#include "cluster.h"
+#include "cluster_agree.h"
+#include "cluster_command.h"
+#include "cluster_forwarded_command.h"
+#include "cluster_etcd.h"
+#include "cluster_failover.h"
+#include "cluster_failsafe.h"
+#include "cluster_observe.h"
+#include "cluster_publish.h"
+#include "cluster_quorum.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/coordination/assigned.h"
+#include "replication/core/coordination/member_status.h"
+#include "replication/etcd/store.h"
+
+static const usec_t PART_MAX = USEC_PER_SEC;
+
+/* ---- what the store shows ---- */
+
+enum record_from {
+    /* Ours: we know better, but for the writer: it is the one that we wished for only from now on. */
+    FROM_US,
+    FROM_DECIDER,     /* whom we follow */
+    FROM_PREDECESSOR, /* whose work we go on with */
+};
+
+static void take_record(struct cluster *c, enum record_from whom)
+{
+    struct err e = {0};
+    struct journal_record *r = calloc(1, sizeof(*r));
+    const char *text = c->coord->state.record;
+    BUG_ON(!r);
+    if (journal_decode(text, strlen(text), r, &e) != 0) {
+        log_event(LOG_ERROR, "council.record", LOG_KV({"cluster", c->conf.name}), 1,
+                  "the leader's record cannot be read: %s", e.text);
+    } else {
+        const uint64_t epoch = c->memory.epoch;
+        c->memory = r->memory;
+        c->memory.epoch = epoch;
+    }
+    if (!e.code && whom != FROM_US) {
+        c->maintenance = r->maintenance;
+        c->interrupted = whom == FROM_PREDECESSOR && r->memory.kind != 0;
+        cluster_take_drained(c, r);
+        c->plan_at = 0;
+        if (whom == FROM_PREDECESSOR)
+            cluster_plan_take(c, r);
+    }
+    free(r);
+}
+
+/* The promotion came after we had let go of the old writer: what its decider learned then holds for us, too. */
+static void take_fork(struct cluster *c)
+{
+    const struct coord_state *s = &c->coord->state;
+    c->fork = (struct term_fork){0};
+    if (!s->frontier || c->member_status.let_go_reign + 1 != s->reign)
+        return;
+    c->fork.frontier = s->frontier;
+    c->fork.replayed = s->replayed;
+    c->fork.at = c->member_status.let_go_at;
+    str_copy(c->fork.node, sizeof(c->fork.node), s->writer);
+}
+
+static void take_state(struct cluster *c)
+{
+    struct coord *k = c->coord;
+    if (c->member_status.revision == k->state_revision)
+        return;
+    const bool decides = cluster_authority(c) == AUTHORITY_HELD;
+    const bool anew = c->member_status.reign != k->state.reign;
+    c->member_status.revision = k->state_revision;
+    if (anew && decides && assigned_overtakes(&k->state, &c->failover.memory))
+        cluster_run_drop(c);
+    if (k->state.reign && (!decides || (anew && k->state.writer[0])))
+        take_record(c, decides ? FROM_US : FROM_DECIDER);
+    if (anew && k->state.writer[0] && !decides)
+        take_fork(c);
+    cluster_publish(c, TOPO_NO_WRITER, true, 0);
+    /* Any journal may have to found the store anew. Held clients do not wait for that. A new reign must be on disk before a
+     * promotion, or a restart in failsafe mode would confirm the old one. */
+    if ((k->state.writer[0] || anew) && coord_mark_before(c->member_status.journaled, k->newest))
+        cluster_journal_now(c);
+    if (anew) {
+        c->member_status.reign = k->state.reign;
+        c->member_status.epoch = c->topo.epoch;
+        cluster_probe_all(c);
+    }
+    cluster_mark_dirty(c);
+}
+
+void cluster_claim_nodes(struct cluster *c)
+{
+    for (int i = 0; c->coord && i < c->n_nodes; i++)
+        node_claim(c->nodes[i], cluster_term(c));
+}
+
+static void set_leader(struct cluster *c, uint64_t held)
+{
+    const struct coord *k = c->coord;
+    const bool has = held != 0;
+    char term[24];
+    c->member_status.term = held;
+    cluster_claim_nodes(c);
+    snprintf(term, sizeof(term), "%llu", (unsigned long long)k->term);
+    log_event(has ? LOG_NOTICE : LOG_WARNING, has ? "office.taken" : "office.lost",
+              LOG_KV({"cluster", c->conf.name}, {"term", term}), 2,
+              has ? "this tanist is now the leader"
+                  : "another tanist is the leader, or may be soon");
+    if (!has)
+        cluster_run_drop(c);
+    else if (k->state.reign)
+        take_record(c, FROM_PREDECESSOR);
+    cluster_mark_dirty(c);
+}
+
+static void check_leader_lease(struct cluster *c)
+{
+    const uint64_t held = coord_term_held(c->coord, clock_now(c->clock));
+    if (c->member_status.term && c->member_status.term != held)
+        set_leader(c, 0);
+    if (c->member_status.term != held)
+        set_leader(c, held);
+}
+
+static void log_trouble(struct cluster *c)
+{
+    const enum coord_trouble now = c->coord->trouble;
+    if (now == c->member_status.trouble)
+        return;
+    c->member_status.trouble = now;
+    if (now)
+        log_event(LOG_ERROR, "council.trouble", LOG_KV({"cluster", c->conf.name}), 1, "%s",
+                  coord_trouble_text(now));
+}
+
+/* One line when requests have failed for a second, one a minute from then on, and one at the end. */
+static void log_etcd(struct cluster *c)
+{
+    static const usec_t FIRST = USEC_PER_SEC, AGAIN = 60 * USEC_PER_SEC;
+    struct cluster_member_status *s = &c->member_status;
+    const char *trouble = store_trouble(c->store);
+    const usec_t now = clock_now(c->clock);
+    if (!trouble[0]) {
+        if (s->etcd_logged)
+            log_event(LOG_NOTICE, "etcd.works", LOG_KV({"cluster", c->conf.name}), 1, "%s answers",
+                      store_endpoint(c->store));
+        s->etcd_logged = false;
+        s->etcd_log_at = 0;
+    } else if (!s->etcd_log_at) {
+        s->etcd_log_at = now + FIRST;
+    } else if (now >= s->etcd_log_at) {
+        log_event(LOG_WARNING, "etcd.failed", LOG_KV({"cluster", c->conf.name}), 1, "%s", trouble);
+        s->etcd_logged = true;
+        s->etcd_log_at = now + AGAIN;
+    }
+}
+
+/* One line an hour while etcd's database is large. */
+static void watch_quota(struct cluster *c)
+{
+    static const usec_t AGAIN = 3600 * USEC_PER_SEC;
+    const usec_t now = clock_now(c->clock);
+    const struct store_usage u = store_usage(c->store);
+    char text[256];
+    struct strbuf b;
+    store_measure(c->store);
+    strbuf_init(&b, text, sizeof(text));
+    if (now < c->member_status.quota_log_at || !coord_quota_low(u.size, u.quota, &b))
+        return;
+    log_event(LOG_WARNING, "etcd.quota", LOG_KV({"cluster", c->conf.name}), 1, "%s", text);
+    c->member_status.quota_log_at = now + AGAIN;
+}
+
+/* ---- questions and answers ---- */
+
+static void on_answer(void *arg, const struct register_answer *a)
+{
+    struct cluster *c = arg;
+    struct coord *k = c->coord;
+    if (c->closing)
+        return;
+    coord_learn(k, a, clock_now(c->clock));
+    if (c->member_status.parting) {
+        cluster_parted(c);
+        return;
+    }
+    log_trouble(c);
+    log_etcd(c);
+    if (k->store)
+        watch_quota(c);
+    check_leader_lease(c);
+    if (!k->trouble && k->store)
+        take_state(c);
+    cluster_run_recorded(c);
+    cluster_forwarded_commands_see(c, a);
+    cluster_forwarded_commands_work(c);
+    cluster_coord_tick(c);
+}
+
+static void on_bell(void *arg)
+{
+    struct cluster *c = arg;
+    coord_ring(c->coord);
+    if (!c->closing && !c->member_status.parting)
+        cluster_etcd_send(c);
+}
+
+/* Clients notice first that a writer is gone, and they may all be at members that do not decide. */
+static void look_at_writer(struct cluster *c)
+{
+    const int w = c->topo.writer;
+    const bool well = w < 0 || c->view.nodes[w].health.verdict == HEALTH_OK;
+    coord_doubts(c->coord, !well);
+    if (w >= 0 && well && c->member_status.term &&
+        coord_others_doubt(c->coord, clock_now(c->clock)))
+        node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->health_policy));
+}
+
+/* Keeps what a failover loses within failover_max_lag, also if this member and the primary are cut off from the rest. */
+static void watch_lag(struct cluster *c)
+{
+    static const usec_t IN_USE = 200 * USEC_PER_MS;
+    const usec_t now = clock_now(c->clock);
+    const bool bounded = !coord_counted(c->coord) && c->decide_policy.mode != FAILOVER_FOLLOW;
+    const int primary = bounded ? c->topo.writer : TOPO_NO_WRITER;
+    coord_watch_lag(c->coord, &c->view, primary, c->failover_conf.failover_max_lag, now);
+    /* Probes alone are too rare for that. */
+    if (primary >= 0 && now - publish_heard_at(c->publish, c->index) < IN_USE)
+        cluster_want_sample(c, SAMPLE_OF_USE);
+}
+
+/* A leader that has lost the primary measures the replicas against what other members have seen of it since. */
+static void take_reported_lsn(struct cluster *c)
+{
+    const int w = view_find(&c->view, c->memory.writer);
+    const lsn_t reported = coord_reported_lsn(c->coord, &c->memory);
+    if (c->member_status.term && w >= 0 && c->view.nodes[w].health.verdict != HEALTH_OK &&
+        !failover_running(&c->failover) && reported > c->memory.writer_lsn)
+        c->memory.writer_lsn = reported;
+}
+
+/* A leader in follow mode records the primary that the other manager has chosen. Beside members of a version that compares no
+ * settings, a member in follow mode leaves the lead to them, as it did in that version. */
+static bool may_decide(const struct cluster *c)
+{
+    const struct coord *k = c->coord;
+    const bool uncompared = k->state.reign && !k->agreement.revision;
+    return c->member_status.may_decide && !c->retired &&
+           !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
+}
+
+void cluster_coord_tick(struct cluster *c)
+{
+    struct coord *k = c->coord;
+    if (!k)
+        return;
+    k->policy.decides = may_decide(c);
+    cluster_agree_tick(c);
+    check_leader_lease(c);
+    look_at_writer(c);
+    watch_lag(c);
+    take_reported_lsn(c);
+    k->safe = cluster_quorum_safe(c);
+    coord_heard(k, publish_heard_at(c->publish, c->index));
+    const bool drained = c->member_status.reign == k->state.reign &&
+                         publish_all_drained(c->publish, c->index, c->member_status.epoch);
+    if (drained && k->drained != k->state.reign) {
+        c->member_status.let_go_reign = k->state.reign;
+        c->member_status.let_go_at = clock_now(c->clock);
+        coord_drained(k, k->state.reign);
+    }
+    /* A write lease is good for whatever writer the workers still use. Quorum mode has none, and does not wait for silent members. */
+    if (c->member_status.revision == k->state_revision && (drained || coord_counted(k)))
+        coord_follow(k);
+    publish_write_lease(c->publish, c->index, coord_write_lease(k));
+    cluster_failsafe_tick(c);
+    cluster_etcd_send(c);
+}
+
+/* ---- life ---- */
+
+static void name_self(struct coord_self *self, const struct coordination_conf *conf,
+                      const char *version)
+{
+    str_copy(self->name, sizeof(self->name), conf->name);
+    str_copy(self->address, sizeof(self->address), conf->address);
+    str_copy(self->version, sizeof(self->version), version);
+    self->boot = cluster_random();
+}
+
+static void set_policy(struct cluster *c, const struct repl_conf *conf)
+{
+    struct coord_policy *p = &c->coord->policy;
+    c->member_status.failsafe.wanted = conf->coordination.failsafe;
+    const bool failsafe = cluster_failsafe_enabled(c);
+    coord_policy_default(p);
+    c->member_status.may_decide = conf->coordination.decide;
+    p->decides = may_decide(c);
+    p->counted = c->quorum_policy.k > 0;
+    p->patience = conf->coordination.patience;
+    p->failsafe = failsafe;
+    if (!p->counted) /* a silent member is waited for until its write lease has run out */
+        c->failover_policy.hold_timeout = p->patience + 2 * USEC_PER_SEC;
+}
+
+void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
+{
+    if (!c->store)
+        return;
+    if (!c->coord) {
+        struct coord_self self;
+        struct coord_policy none = {0};
+        c->coord = calloc(1, sizeof(*c->coord));
+        BUG_ON(!c->coord);
+        name_self(&self, &conf->coordination, conf->version);
+        coord_init(c->coord, &self, &none);
+        c->coord->newest = c->member_status.journaled;
+        cluster_failsafe_load(c);
+        c->member_status.on_answer = on_answer;
+        c->forwarded_commands = cluster_forwarded_commands_new();
+        store_bell(c->store, c->conf.name, on_bell, c);
+    }
+    set_policy(c, conf);
+    cluster_agree_configure(c, conf);
+}
+
+void cluster_coord_resign(struct cluster *c)
+{
+    if (!c->coord)
+        return;
+    c->member_status.may_decide = c->coord->policy.decides = false;
+    cluster_etcd_send(c);
+}
+
+bool cluster_coord_part(struct cluster *c)
+{
+    const usec_t now = clock_now(c->clock);
+    if (!c->coord || c->coord->left)
+        return true;
+    if (!c->coord->leaving) {
+        coord_leave(c->coord);
+        cluster_failsafe_close(c);
+        c->member_status.part_until = now + PART_MAX;
+    }
+    if (now >= c->member_status.part_until)
+        return true;
+    cluster_failsafe_save(c);
+    cluster_etcd_send(c);
+    return false;
+}

@@ -1,0 +1,193 @@
+#include "cluster_forwarded_command.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "cluster_command.h"
+#include "cluster_coord.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+
+/* ---- a command as text: KIND LOSS DELAY NODE ---- */
+
+static const struct {
+    const char *name;
+    enum manager_cmd_kind kind;
+} kinds[] = {{"switchover", MANAGER_SWITCHOVER},
+             {"failover", MANAGER_FAILOVER},
+             {"roll", MANAGER_ROLL},
+             {"cancel", MANAGER_CANCEL},
+             {"adopt", MANAGER_ADOPT},
+             {"rebuild", MANAGER_REBUILD},
+             {"rebuild-wait", MANAGER_REBUILD_WAIT},
+             {"drain", MANAGER_DRAIN},
+             {"undrain", MANAGER_UNDRAIN},
+             {"maintenance-on", MANAGER_MAINTENANCE_ON},
+             {"maintenance-off", MANAGER_MAINTENANCE_OFF}};
+
+static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMMAND_WHAT_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, out, FORWARDED_COMMAND_WHAT_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (kinds[i].kind == cmd->kind)
+            strbuf_adds(&b, kinds[i].name);
+    strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss, (long long)cmd->delay, cmd->node);
+}
+
+/* The next word; *p is moved behind the blank after it. */
+static bool take_word(const char **p, char *out, size_t cap)
+{
+    const size_t n = strcspn(*p, " ");
+    if (n >= cap || !(*p)[n])
+        return false;
+    memcpy(out, *p, n);
+    out[n] = '\0';
+    *p += n + 1;
+    return true;
+}
+
+static bool read_command(const char *p, struct manager_cmd *out)
+{
+    char kind[24], loss[4], delay[24];
+    uint64_t us = 0;
+    *out = (struct manager_cmd){0};
+    if (!take_word(&p, kind, sizeof(kind)) || !take_word(&p, loss, sizeof(loss)) ||
+        !take_word(&p, delay, sizeof(delay)) || !str_to_u64(delay, &us) || us > INT64_MAX / 2 ||
+        !str_copy(out->node, sizeof(out->node), p))
+        return false;
+    out->accept_data_loss = strcmp(loss, "1") == 0;
+    out->delay = (usec_t)us;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (strcmp(kinds[i].name, kind) == 0)
+            out->kind = kinds[i].kind;
+    return out->kind != 0;
+}
+
+/* ---- here a command was given ---- */
+
+void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
+                          void *arg)
+{
+    char what[FORWARDED_COMMAND_WHAT_MAX];
+    struct err e = {0};
+    write_command(cmd, what);
+    const int i = forwarded_commands_ask(&c->forwarded_commands->core, what, clock_now(c->clock));
+    if (i < 0) {
+        err_set(&e, ERR_LIMIT, "%d commands are already waiting for the leader",
+                FORWARDED_COMMAND_ASKS_MAX);
+        done(arg, &e, "");
+        return;
+    }
+    c->forwarded_commands->asks[i].done = done;
+    c->forwarded_commands->asks[i].arg = arg;
+    c->forwarded_commands->asks[i].rolls = cmd->kind == MANAGER_ROLL;
+    if (cmd->kind == MANAGER_ROLL)
+        (void)publish_take_longest_wait(c->publish, c->index);
+    cluster_coord_tick(c);
+}
+
+static void tell_results(struct cluster *c)
+{
+    struct forwarded_command *r = malloc(sizeof(*r));
+    BUG_ON(!r);
+    int i;
+    while ((i = forwarded_commands_result(&c->forwarded_commands->core, c->coord,
+                                          clock_now(c->clock), r)) >= 0) {
+        struct err e = {0};
+        if (r->code)
+            err_set(&e, r->code, "%s", r->error);
+        const size_t n = strlen(r->report);
+        if (c->forwarded_commands->asks[i].rolls && n > 0)
+            snprintf(r->report + n, sizeof(r->report) - n,
+                     "longest pause of a client of this member: %lld ms\n",
+                     (long long)(publish_take_longest_wait(c->publish, c->index) / USEC_PER_MS));
+        c->forwarded_commands->asks[i].done(c->forwarded_commands->asks[i].arg, &e, r->report);
+    }
+    free(r);
+}
+
+/* ---- here it is run ---- */
+
+static void on_run(void *arg, const struct err *e, const char *text)
+{
+    struct forwarded_command_run *r = arg;
+    r->busy = false;
+    forwarded_commands_done(&r->c->forwarded_commands->core, &r->job, e, text);
+    if (!r->c->closing)
+        cluster_mark_dirty(r->c);
+}
+
+static void start_job(struct cluster *c, const struct forwarded_command_job *j)
+{
+    struct forwarded_command_run *r = &c->forwarded_commands->runs[j->slot];
+    struct manager_cmd cmd;
+    struct err e = {0};
+    if (r->busy)
+        err_set(&e, ERR_STATE, "an earlier command has not ended");
+    else if (!read_command(j->what, &cmd))
+        err_set(&e, ERR_INVALID, "the leader does not know this command");
+    if (e.code) {
+        forwarded_commands_done(&c->forwarded_commands->core, j, &e, "");
+        return;
+    }
+    *r = (struct forwarded_command_run){.c = c, .job = *j, .busy = true};
+    cmd.cluster = c->index;
+    log_event(LOG_INFO, "command.carried", LOG_KV({"cluster", c->conf.name}), 1,
+              "from another tanist: %s", j->what);
+    cluster_command(c, &cmd, on_run, r);
+}
+
+/* ---- between the coordination and the store ---- */
+
+void cluster_forwarded_commands_see(struct cluster *c, const struct register_answer *a)
+{
+    forwarded_commands_see(&c->forwarded_commands->core, c->coord, a, clock_now(c->clock));
+}
+
+static void on_forwarded_command_answer(void *arg, const struct register_answer *a)
+{
+    struct cluster *c = arg;
+    if (c->closing)
+        return;
+    forwarded_commands_learn(&c->forwarded_commands->core, c->coord, a, clock_now(c->clock));
+    if (c->member_status.parting) {
+        cluster_parted(c);
+        return;
+    }
+    if (a->outcome == REGISTER_REFUSED)
+        coord_ring(c->coord);
+    cluster_forwarded_commands_work(c);
+    cluster_coord_tick(c);
+}
+
+void cluster_forwarded_commands_work(struct cluster *c)
+{
+    struct forwarded_command_job j;
+    while (forwarded_commands_job(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &j))
+        start_job(c, &j);
+    tell_results(c);
+}
+
+/* ---- life ---- */
+
+struct cluster_forwarded_commands *cluster_forwarded_commands_new(void)
+{
+    struct cluster_forwarded_commands *e = calloc(1, sizeof(*e));
+    BUG_ON(!e);
+    forwarded_commands_init(&e->core);
+    e->on_answer = on_forwarded_command_answer;
+    return e;
+}
+
+void cluster_forwarded_commands_end(struct cluster *c, const struct err *e)
+{
+    for (int i = 0; c->forwarded_commands && i < FORWARDED_COMMAND_ASKS_MAX; i++)
+        if (c->forwarded_commands->core.asks[i].number) {
+            c->forwarded_commands->core.asks[i].number = 0;
+            c->forwarded_commands->asks[i].done(c->forwarded_commands->asks[i].arg, e, "");
+        }
+}

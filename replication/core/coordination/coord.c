@@ -1,0 +1,205 @@
+#include "coord.h"
+
+#include <string.h>
+
+#include "coord_private.h"
+
+void coord_policy_default(struct coord_policy *p)
+{
+    *p = (struct coord_policy){
+        .decides = true,
+        .patience = 5 * USEC_PER_SEC,
+        .renew = USEC_PER_SEC,
+        .leader_lease = 2500 * USEC_PER_MS,
+        .vacancy = 2550 * USEC_PER_MS,
+    };
+}
+
+void coord_init(struct coord *c, const struct coord_self *self, const struct coord_policy *p)
+{
+    memset(c, 0, sizeof(*c));
+    c->self = *self;
+    c->policy = *p;
+    c->followed = -1;
+    coord_compare(c);
+    c->agreement.said = coord_announcement(c);
+}
+
+bool coord_mark_before(struct coord_mark a, struct coord_mark b)
+{
+    return a.reign < b.reign || (a.reign == b.reign && a.revision < b.revision);
+}
+
+enum authority coord_authority(const struct coord *c, usec_t now)
+{
+    const bool held = is_leader(c, now) && !c->trouble && !c->agreement.differs;
+    return held ? AUTHORITY_HELD : AUTHORITY_LOST;
+}
+
+uint64_t coord_term_held(const struct coord *c, usec_t now)
+{
+    return coord_authority(c, now) == AUTHORITY_HELD ? c->term : 0;
+}
+
+usec_t coord_write_lease(const struct coord *c)
+{
+    if (coord_writes_barred(c))
+        return 0;
+    if (coord_counted(c))
+        return USEC_NEVER;
+    const usec_t confirmed = c->failsafe.confirmed_at;
+    const bool failsafe = confirmed > c->renewed_at;
+    const usec_t whole = failsafe ? confirmed + coord_patience(c) : c->write_lease_until;
+    if (c->risk != LOSS_RISK_HIGH)
+        return whole;
+    const usec_t renewed = (failsafe ? confirmed : c->renewed_at) + RISK_WRITE_LEASE;
+    const usec_t grace = c->risk_since + RISK_GRACE;
+    const usec_t until = renewed > grace ? renewed : grace;
+    return until < whole ? until : whole;
+}
+
+/* ---- the bound of a failover's loss ---- */
+
+static lsn_t lsn_on(struct coord_position p, uint64_t system_identifier, uint64_t timeline)
+{
+    return p.system_identifier == system_identifier && p.timeline == timeline ? p.lsn : 0;
+}
+
+void coord_watch_lag(struct coord *c, const struct view *v, int primary, uint64_t max_lag,
+                     usec_t now)
+{
+    const struct view_node *n = primary >= 0 ? &v->nodes[primary] : NULL;
+    if (coord_counted(c) || !n || !n->seen || n->obs.role != ROLE_PRIMARY) {
+        c->risk = LOSS_RISK_NONE;
+        return;
+    }
+    c->position = (struct coord_position){.system_identifier = n->obs.system_identifier,
+                                          .timeline = n->timeline,
+                                          .lsn = view_position(v, primary)};
+    const struct loss_facts f = {
+        .view = v,
+        .primary = primary,
+        .max_lag = max_lag,
+        .reported = lsn_on(c->position_said, n->obs.system_identifier, n->timeline)};
+    if (c->risk == LOSS_RISK_NONE)
+        c->risk_since = now;
+    c->risk = loss_risk_of(&f);
+}
+
+lsn_t coord_reported_lsn(const struct coord *c, const struct decide_memory *m)
+{
+    lsn_t highest = lsn_on(c->failsafe.position, m->system_identifier, m->timeline);
+    for (int i = 0; i < c->n_members; i++) {
+        const lsn_t lsn = lsn_on(c->members[i].position, m->system_identifier, m->timeline);
+        highest = lsn > highest ? lsn : highest;
+    }
+    return highest;
+}
+
+usec_t coord_silent_until(const struct coord *c)
+{
+    const usec_t promised = c->failsafe.promised_at;
+    usec_t until =
+        promised && roster_undrained(c, c->state.reign) ? promised + c->policy.patience : 0;
+    for (int i = 0; i < c->n_members; i++) {
+        const struct coord_member *m = &c->members[i];
+        if (m->drained < c->state.reign && m->changed_at + c->policy.patience > until)
+            until = m->changed_at + c->policy.patience;
+    }
+    return until;
+}
+
+/* ---- the shell's side ---- */
+
+void coord_ring(struct coord *c)
+{
+    c->rung = true;
+}
+
+static bool says_same(const struct coord_state *a, const struct coord_state *b)
+{
+    return strcmp(a->writer, b->writer) == 0 && a->holding == b->holding &&
+           strcmp(a->record, b->record) == 0;
+}
+
+bool coord_record(struct coord *c, const struct coord_state *s, usec_t now)
+{
+    if (coord_authority(c, now) != AUTHORITY_HELD)
+        return false;
+    if (!c->wished && c->state.reign && says_same(&c->state, s))
+        return true;
+    if (c->wished && says_same(&c->wish, s))
+        return false;
+    c->wish = *s;
+    c->wish.mark = 0;
+    c->wished = true;
+    c->wished_on = c->state.reign;
+    return false;
+}
+
+void coord_follow(struct coord *c)
+{
+    c->followed = c->state_revision;
+}
+
+void coord_drained(struct coord *c, uint64_t reign)
+{
+    c->drained = reign;
+}
+
+void coord_heard(struct coord *c, usec_t at)
+{
+    c->heard_at = at;
+}
+
+void coord_doubts(struct coord *c, bool doubts)
+{
+    c->doubts = doubts;
+}
+
+bool coord_others_doubt(const struct coord *c, usec_t now)
+{
+    for (int i = 0; i < c->n_members; i++)
+        if (c->members[i].doubts && now - c->members[i].changed_at < c->policy.patience)
+            return true;
+    return false;
+}
+
+/* Quorum mode: a member that died or is cut off can do no harm, and a living one is not silent for long. One that has been idle gets a
+ * moment to notice the new reign. */
+static bool is_given_up(const struct coord *c, const struct coord_member *m, usec_t now)
+{
+    const usec_t silence = now - m->changed_at, late = c->policy.renew / 2;
+    if (!c->policy.counted)
+        return silence >= c->policy.patience + MARGIN;
+    return silence >= c->policy.renew + late &&
+           (!m->id || silence >= IDLE_RENEW + late || now - c->reign_seen_at >= late);
+}
+
+bool coord_barrier(const struct coord *c, uint64_t reign, usec_t now, const char **who)
+{
+    const char *awaited = NULL;
+    for (int i = 0; i < c->n_members && !awaited; i++)
+        if (c->members[i].drained < reign && !is_given_up(c, &c->members[i], now))
+            awaited = c->members[i].name;
+    if (!awaited && !c->policy.counted && roster_promised(c, now))
+        awaited = roster_undrained(c, reign);
+    if (awaited && who)
+        *who = awaited;
+    return !awaited && c->state.reign >= reign;
+}
+
+usec_t coord_heard_at(const struct coord *c)
+{
+    usec_t at = 0;
+    for (int i = 0; i < c->n_members; i++)
+        if (c->members[i].heard_at > at)
+            at = c->members[i].heard_at;
+    return at;
+}
+
+void coord_leave(struct coord *c)
+{
+    c->leaving = true;
+    c->write_lease_until = c->failsafe.confirmed_at = 0;
+}

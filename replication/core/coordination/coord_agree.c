@@ -1,0 +1,105 @@
+/* Whether this member's configuration agrees with the cluster's, and what follows if it does not. */
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "coord_private.h"
+
+static void compare_with_record(struct coord *c, struct strbuf *why)
+{
+    struct coord_agreement *a = &c->agreement;
+    const struct coord_settings_pair texts = {.own = a->own, .recorded = a->recorded};
+    const enum coord_difference d = a->revision ? coord_settings_compare(texts, why) : COORD_EQUAL;
+    const bool lacks_primary =
+        a->own[0] && c->state.writer[0] && !coord_settings_has_node(a->own, c->state.writer);
+    a->differs = d != COORD_EQUAL;
+    a->writes_barred = d == COORD_SWAPPED || lacks_primary;
+    /* The leader is of a version that records no settings. */
+    if (lacks_primary && !a->differs)
+        strbuf_addf(why, "[node %s] is missing", c->state.writer);
+}
+
+void coord_compare(struct coord *c)
+{
+    struct coord_agreement *a = &c->agreement;
+    const struct coord_lease_rules none = {.quorum_mode = true, .patience = USEC_NEVER};
+    struct strbuf why;
+    strbuf_init(&why, a->why, sizeof(a->why));
+    a->lease = a->revision ? coord_settings_lease(a->recorded, none) : none;
+    if (a->claim != COORD_CLAIM_OTHER) {
+        compare_with_record(c, &why);
+        return;
+    }
+    a->differs = a->writes_barred = true;
+    strbuf_addf(&why, "the name of [cluster]: these servers are cluster %s in etcd", a->claimed_by);
+}
+
+void coord_set_settings(struct coord *c, const char *text)
+{
+    struct coord_agreement *a = &c->agreement;
+    BUG_ON(!str_copy(a->own, sizeof(a->own), text));
+    a->digest = coord_settings_digest(text);
+    coord_compare(c);
+}
+
+void coord_set_claim(struct coord *c, enum coord_claim claim, const char *owner)
+{
+    struct coord_agreement *a = &c->agreement;
+    BUG_ON(claim == COORD_CLAIM_OTHER && !owner[0]);
+    a->claim = claim;
+    (void)str_copy(a->claimed_by, sizeof(a->claimed_by), owner);
+    coord_compare(c);
+}
+
+const char *coord_difference(const struct coord *c)
+{
+    return c->agreement.why[0] ? c->agreement.why : NULL;
+}
+
+bool coord_writes_barred(const struct coord *c)
+{
+    return c->agreement.writes_barred;
+}
+
+bool coord_counted(const struct coord *c)
+{
+    return c->policy.counted && c->agreement.lease.quorum_mode;
+}
+
+usec_t coord_patience(const struct coord *c)
+{
+    const usec_t recorded = c->agreement.lease.patience;
+    return recorded < c->policy.patience ? recorded : c->policy.patience;
+}
+
+/* The process has ended or is silent, and a later one has its name. */
+static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
+{
+    const usec_t recorded = c->agreement.lease.patience;
+    const usec_t patience = recorded == USEC_NEVER ? c->policy.patience : recorded;
+    if (m->drained != COORD_GONE && now - m->changed_at < patience + MARGIN)
+        return false;
+    bool later = strcmp(m->name, c->self.name) == 0;
+    for (int i = 0; i < c->n_members && !later; i++)
+        later = c->members[i].revision > m->revision && strcmp(c->members[i].name, m->name) == 0;
+    return later;
+}
+
+const char *coord_dissenter(const struct coord *c, usec_t now)
+{
+    for (int i = 0; i < c->n_members; i++) {
+        const struct coord_member *m = &c->members[i];
+        const bool wants_same = m->difference[0] && m->settings == c->agreement.digest;
+        if (!wants_same && !is_superseded(c, m, now))
+            return m->name;
+    }
+    return NULL;
+}
+
+bool coord_may_lead(const struct coord *c, usec_t now)
+{
+    const struct coord_agreement *a = &c->agreement;
+    if (a->claim != COORD_CLAIM_OURS)
+        return false;
+    /* The answer to our own announcement has shown the members as they are now. */
+    return !a->differs || (a->said == coord_announcement(c) && !coord_dissenter(c, now));
+}

@@ -1,0 +1,291 @@
+/* What a member asks the store next. */
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "coord_private.h"
+#include "coord_text.h"
+
+static const usec_t RACE = 100 * USEC_PER_MS;
+/* Bells of many members must not make everybody read all the time. */
+static const usec_t LOOK_GAP = 5 * USEC_PER_MS;
+
+static void own_key(const struct coord *c, char key[REGISTER_KEY_MAX])
+{
+    snprintf(key, REGISTER_KEY_MAX, "member/%s.%llx", c->self.name,
+             (unsigned long long)c->self.boot);
+}
+
+static void compare(struct register_txn *t, const char *key, int64_t revision)
+{
+    BUG_ON(t->n_compares == REGISTER_OPS_MAX);
+    struct register_compare *r = &t->compares[t->n_compares++];
+    (void)str_copy(r->key, sizeof(r->key), key);
+    r->revision = revision;
+}
+
+static void change(struct register_txn *t, const char *key, const char *value)
+{
+    BUG_ON(t->n_changes == REGISTER_OPS_MAX);
+    struct register_change *r = &t->changes[t->n_changes++];
+    (void)str_copy(r->key, sizeof(r->key), key);
+    r->value = value;
+}
+
+static void put_leader_lease(struct coord *c, struct register_txn *t,
+                             const struct coord_leader_lease *o)
+{
+    struct strbuf b;
+    strbuf_init(&b, c->text[0], sizeof(c->text[0]));
+    coord_write_leader_lease(o, &b);
+    compare(t, "decider", c->decider_revision);
+    change(t, "decider", c->text[0]);
+}
+
+static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_t term, usec_t now)
+{
+    struct coord_leader_lease o = {.boot = c->self.boot, .term = term, .safe = c->safe};
+    if (term == c->term)
+        o.held = now - c->decider_since;
+    (void)str_copy(o.name, sizeof(o.name), c->self.name);
+    return o;
+}
+
+static void put_member(struct coord *c, struct register_txn *t, usec_t now)
+{
+    char key[REGISTER_KEY_MAX];
+    struct strbuf b;
+    struct coord_member m = {.boot = c->self.boot,
+                             .drained = c->leaving ? COORD_GONE : c->drained,
+                             .heard_at = c->heard_at,
+                             .decides = c->policy.decides,
+                             .doubts = c->doubts,
+                             .position = c->position,
+                             .id = c->policy.failsafe ? c->failsafe.id : 0,
+                             .withdrawn_from = roster_withdrawal(c),
+                             .retired = c->failsafe.retired,
+                             .settings = c->agreement.digest,
+                             .writes_barred = coord_writes_barred(c)};
+    (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);
+    c->agreement.sent = coord_announcement(c);
+    (void)str_copy(m.name, sizeof(m.name), c->self.name);
+    (void)str_copy(m.address, sizeof(m.address), c->self.address);
+    (void)str_copy(m.version, sizeof(m.version), c->self.version);
+    c->position_sent = m.position;
+    c->failsafe.sent = m.withdrawn_from;
+    c->sent = m.drained;
+    c->said_doubts = m.doubts;
+    own_key(c, key);
+    strbuf_init(&b, c->text[1], sizeof(c->text[1]));
+    coord_write_member(&m, now, &b);
+    compare(t, key, c->member_revision);
+    change(t, key, c->text[1]);
+}
+
+/* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
+ * shown as long, unless many restarts in a row would fill the coordination with them. A member with a lease from failsafe
+ * mode is silent in etcd, but alive. */
+static void forget_one(const struct coord *c, struct register_txn *t, usec_t now)
+{
+    for (int i = 0; i < c->n_members; i++) {
+        const struct coord_member *m = &c->members[i];
+        if (m->id && m->drained != COORD_GONE && roster_promised(c, now))
+            continue;
+        const bool crowds = m->drained == COORD_GONE && c->n_members > COORD_MEMBERS_MAX / 4;
+        if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.patience))
+            continue;
+        char key[REGISTER_KEY_MAX];
+        snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
+        compare(t, key, m->revision);
+        change(t, key, NULL);
+        return;
+    }
+}
+
+/* The guard is written before the first roster, and removed after the last one. */
+static bool needs_guard(const struct coord *c)
+{
+    return c->failsafe.roster.n > 0 || roster_wanted(c);
+}
+
+static bool guard_is_outdated(const struct coord *c)
+{
+    return c->agreement.own[0] && c->agreement.guarded != needs_guard(c);
+}
+
+/* Returns false if etcd has our settings already. */
+static bool put_settings(struct coord *c, struct register_txn *t)
+{
+    const struct coord_agreement *a = &c->agreement;
+    struct strbuf b;
+    if (!a->own[0] || (a->revision && strcmp(a->own, a->recorded) == 0 && !guard_is_outdated(c)))
+        return false;
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    strbuf_addf(&b, "%s%s", a->own, needs_guard(c) ? COORD_SETTINGS_GUARD : "");
+    BUG_ON(b.truncated);
+    compare(t, "settings", a->revision);
+    change(t, "settings", c->text[2]);
+    return true;
+}
+
+/* Returns false if the roster stays as it is. */
+static bool put_roster(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+{
+    struct roster r;
+    struct strbuf b;
+    if (!roster_next(c, now, &r))
+        return false;
+    r.mark = random | 1;
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    coord_write_roster(&r, &b);
+    BUG_ON(b.truncated);
+    compare(t, "failsafe", c->failsafe.revision);
+    change(t, "failsafe", c->text[2]);
+    return true;
+}
+
+static bool gives_up_leader_lease(const struct coord *c)
+{
+    return c->leaving || !c->policy.decides || c->agreement.differs;
+}
+
+static void fill_renew(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+{
+    if (!c->leaving)
+        compare(t, "state", c->followed);
+    put_member(c, t, now);
+    if (!is_leader(c, now))
+        return;
+    struct coord_leader_lease o = our_leader_lease(c, c->term, now);
+    if (gives_up_leader_lease(c))
+        o.name[0] = '\0';
+    put_leader_lease(c, t, &o);
+    /* The decider's settings are recorded anew if a node has moved, or the key was deleted. */
+    if (!gives_up_leader_lease(c) && !put_settings(c, t) && !put_roster(c, t, now, random))
+        forget_one(c, t, now);
+}
+
+static void fill_record(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+{
+    struct strbuf b;
+    struct coord_state *w = &c->wish;
+    const bool same = strcmp(w->writer, c->state.writer) == 0 && w->holding == c->state.holding;
+    /* An empty store goes on from our journal, so that the others find it no older than theirs. */
+    w->reign = c->newest.reign + (same && c->state.reign ? 0 : 1);
+    w->term = c->term;
+    if (!w->mark)
+        w->mark = random | 1;
+    strbuf_init(&b, c->text[2], sizeof(c->text[2]));
+    coord_write_state(w, &b);
+    BUG_ON(b.truncated);
+    const struct coord_leader_lease o = our_leader_lease(c, c->term, now);
+    put_leader_lease(c, t, &o);
+    compare(t, "state", c->state_revision);
+    change(t, "state", c->text[2]);
+}
+
+/* Is the leader lease free for us? Whoever held it last counted its time from an earlier moment than we do. */
+static bool may_take(const struct coord *c, usec_t now)
+{
+    const struct coord_policy *p = &c->policy;
+    if (!p->decides || c->leaving || is_leader(c, now) || !coord_may_lead(c, now) ||
+        !roster_may_lead(c))
+        return false;
+    if (!c->decider_revision || !c->decider[0] || c->decider_boot == c->self.boot)
+        return true;
+    return now - c->decider_changed_at >= p->vacancy + c->race_for;
+}
+
+usec_t coord_look_at(const struct coord *c)
+{
+    return c->rung && !c->asked ? c->sent_at + LOOK_GAP * c->n_members : USEC_NEVER;
+}
+
+static bool has_news(const struct coord *c, usec_t now)
+{
+    struct roster next;
+    if (c->said != c->drained || c->said_doubts != c->doubts ||
+        c->agreement.said != coord_announcement(c) || roster_has_news(c, now))
+        return true;
+    return is_leader(c, now) &&
+           (gives_up_leader_lease(c) || guard_is_outdated(c) || roster_next(c, now, &next));
+}
+
+/* Nobody needs to know soon what this member has heard of the primary, and failsafe mode covers a late renewal. */
+static bool is_idle(const struct coord *c, usec_t now)
+{
+    return roster_armed(c) && !c->risk && !c->doubts && !coord_others_doubt(c, now) &&
+           c->decider[0] && now - c->decider_changed_at < c->policy.renew;
+}
+
+static enum coord_ask choose(const struct coord *c, usec_t now)
+{
+    if (c->left || now < c->retry_at)
+        return COORD_NOTHING;
+    if (!c->store)
+        return COORD_READ;
+    if (c->trouble)
+        return now >= c->renew_at ? COORD_READ : COORD_NOTHING;
+    if (c->leaving)
+        return COORD_LEAVE;
+    if (c->wished && coord_authority(c, now) == AUTHORITY_HELD)
+        return COORD_RECORD;
+    if (may_take(c, now))
+        return COORD_TAKE;
+    const bool idle = is_idle(c, now) && coord_idle_renew(c) > c->policy.renew;
+    const bool due = now >= (idle ? c->renewed_at + coord_idle_renew(c) : c->renew_at) ||
+                     (c->risk && now >= c->renewed_at + RISK_RENEW);
+    if (c->followed == c->state_revision && (due || has_news(c, now)))
+        return COORD_RENEW;
+    if ((idle || c->followed != c->state_revision) && is_leader(c, now) &&
+        !gives_up_leader_lease(c) &&
+        now >= c->leader_until - c->policy.leader_lease + c->policy.renew / 2)
+        return COORD_EXTEND;
+    /* The decider's writes ring twice a second. Without them an outage has begun, or the bell is broken. */
+    if (now - c->sent_at >= IDLE_LOOK && roster_armed(c))
+        return COORD_READ;
+    return now >= coord_look_at(c) ? COORD_READ : COORD_NOTHING;
+}
+
+bool coord_next(struct coord *c, usec_t now, uint64_t random, struct register_txn *t)
+{
+    if (c->asked)
+        return false;
+    t->n_compares = t->n_changes = 0;
+    c->asked = choose(c, now);
+    switch (c->asked) {
+    case COORD_NOTHING:
+        return false;
+    case COORD_READ:
+        break;
+    case COORD_RENEW:
+    case COORD_LEAVE:
+        fill_renew(c, t, now, random);
+        break;
+    case COORD_TAKE: {
+        const uint64_t last = c->term > c->state.term ? c->term : c->state.term;
+        const struct coord_leader_lease o = our_leader_lease(c, last + 1, now);
+        put_leader_lease(c, t, &o);
+        if (!put_settings(c, t))
+            compare(t, "settings", c->agreement.revision);
+        break;
+    }
+    case COORD_EXTEND: {
+        const struct coord_leader_lease o = our_leader_lease(c, c->term, now);
+        put_leader_lease(c, t, &o);
+        break;
+    }
+    case COORD_RECORD:
+        fill_record(c, t, now, random);
+        break;
+    case COORD_ASK_NR:
+        BUG("no question");
+    }
+    c->rung = false;
+    c->sent_at = now;
+    if (!c->unanswered_since)
+        c->unanswered_since = now;
+    c->race_for = (usec_t)(random >> 16) % RACE;
+    return true;
+}

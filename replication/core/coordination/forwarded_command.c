@@ -1,0 +1,255 @@
+#include "forwarded_command.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+
+static const usec_t UNTAKEN = 10 * USEC_PER_SEC; /* then there is no decider */
+static const usec_t SILENT = 15 * USEC_PER_SEC;  /* of the store */
+static const usec_t KEPT = 60 * USEC_PER_SEC;    /* an answer that nobody fetches */
+static const usec_t RETRY = 50 * USEC_PER_MS;
+
+void forwarded_commands_init(struct forwarded_commands *e)
+{
+    memset(e, 0, sizeof(*e));
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++)
+        e->slots[i].now.state = FORWARDED_COMMAND_FREE;
+}
+
+static void key_of(int slot, char key[REGISTER_KEY_MAX])
+{
+    snprintf(key, REGISTER_KEY_MAX, "command/%d", slot);
+}
+
+static bool is_ours(const struct coord *c, const struct forwarded_command *d)
+{
+    return d->state != FORWARDED_COMMAND_FREE && d->asker == c->self.boot;
+}
+
+static struct forwarded_command_ask *ask_of(struct forwarded_commands *e, const struct coord *c,
+                                            const struct forwarded_command *d)
+{
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++)
+        if (is_ours(c, d) && e->asks[i].number && e->asks[i].number == d->number)
+            return &e->asks[i];
+    return NULL;
+}
+
+/* ---- what the store shows ---- */
+
+static void see_slot(struct forwarded_command_slot *s, const struct register_row *r, usec_t now)
+{
+    if (r->revision == s->revision)
+        return;
+    s->revision = r->revision;
+    s->changed_at = now;
+    s->running = s->finished = false;
+    /* Of another version: whoever wrote it frees it. */
+    if (!forwarded_command_read(r->value, &s->now))
+        s->now = (struct forwarded_command){.state = FORWARDED_COMMAND_ANSWERED};
+}
+
+void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,
+                            const struct register_answer *a, usec_t now)
+{
+    char key[REGISTER_KEY_MAX];
+    if (a->outcome == REGISTER_UNKNOWN || a->revision < e->revision)
+        return;
+    e->revision = a->revision;
+    e->seen_at = now;
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
+        key_of(i, key);
+        for (int row = 0; row < a->n_rows; row++)
+            if (strcmp(a->rows[row].key, key) == 0)
+                see_slot(&e->slots[i], &a->rows[row], now);
+        struct forwarded_command_ask *ask = ask_of(e, c, &e->slots[i].now);
+        if (ask) {
+            ask->slot = i;
+            ask->placed = true;
+        }
+    }
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++) {
+        struct forwarded_command_ask *ask = &e->asks[i];
+        if (!ask->placed && ask->slot >= 0 && e->slots[ask->slot].revision != ask->over)
+            ask->slot = -1;
+    }
+}
+
+void forwarded_commands_learn(struct forwarded_commands *e, const struct coord *c,
+                              const struct register_answer *a, usec_t now)
+{
+    BUG_ON(!e->under_way);
+    e->under_way = false;
+    if (a->outcome != REGISTER_DONE)
+        e->retry_at = now + RETRY;
+    forwarded_commands_see(e, c, a, now);
+}
+
+/* ---- what to write ---- */
+
+static struct forwarded_command_ask *unplaced(struct forwarded_commands *e, int slot)
+{
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++) {
+        struct forwarded_command_ask *a = &e->asks[i];
+        if (a->number && !a->placed && (a->slot < 0 || a->slot == slot))
+            return a;
+    }
+    return NULL;
+}
+
+/* What shall be in the slot: e->next. False: what is there. */
+static bool want(struct forwarded_commands *e, const struct coord *c, int slot, usec_t now)
+{
+    struct forwarded_command_slot *s = &e->slots[slot];
+    const bool decides = coord_authority(c, now) == AUTHORITY_HELD;
+    struct forwarded_command_ask *ask = ask_of(e, c, &s->now);
+    const usec_t age = now - s->changed_at;
+    struct forwarded_command *n = &e->next;
+    *n = s->now;
+    switch (s->now.state) {
+    case FORWARDED_COMMAND_FREE:
+        ask = unplaced(e, slot);
+        if (!ask)
+            return false;
+        ask->slot = slot;
+        ask->over = s->revision;
+        *n = (struct forwarded_command){
+            .state = FORWARDED_COMMAND_ASKED, .asker = c->self.boot, .number = ask->number};
+        (void)str_copy(n->what, sizeof(n->what), ask->what);
+        return true;
+    case FORWARDED_COMMAND_ASKED:
+        if (is_ours(c, &s->now) && (!ask || (!decides && age >= UNTAKEN))) {
+            n->state = FORWARDED_COMMAND_FREE;
+            return true;
+        }
+        n->state = FORWARDED_COMMAND_TAKEN;
+        n->taker = c->self.boot;
+        return decides;
+    case FORWARDED_COMMAND_TAKEN:
+        n->state = FORWARDED_COMMAND_ANSWERED;
+        if (s->now.taker == c->self.boot)
+            return s->finished;
+        n->code = ERR_STATE;
+        (void)str_copy(
+            n->error, sizeof(n->error),
+            "the leader changed while the command ran: check its result with tanist status");
+        return decides;
+    case FORWARDED_COMMAND_ANSWERED:
+        *n = (struct forwarded_command){.state = FORWARDED_COMMAND_FREE};
+        return is_ours(c, &s->now) ? !ask : decides && age >= KEPT;
+    case FORWARDED_COMMAND_STATE_NR:
+        break;
+    }
+    BUG("no such state");
+}
+
+bool forwarded_commands_next(struct forwarded_commands *e, const struct coord *c, usec_t now,
+                             struct register_txn *t)
+{
+    if (e->under_way || c->asked || !c->store || c->trouble || now < e->retry_at)
+        return false;
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
+        struct strbuf b;
+        if (!want(e, c, i, now))
+            continue;
+        strbuf_init(&b, e->text, sizeof(e->text));
+        forwarded_command_write(&e->next, &b);
+        BUG_ON(b.truncated);
+        *t = (struct register_txn){.n_compares = 1, .n_changes = 1};
+        key_of(i, t->compares[0].key);
+        key_of(i, t->changes[0].key);
+        t->compares[0].revision = e->slots[i].revision;
+        t->changes[0].value = e->text;
+        e->under_way = true;
+        return true;
+    }
+    return false;
+}
+
+/* ---- for who asked ---- */
+
+int forwarded_commands_ask(struct forwarded_commands *e, const char *what, usec_t now)
+{
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++) {
+        struct forwarded_command_ask *a = &e->asks[i];
+        if (a->number)
+            continue;
+        *a = (struct forwarded_command_ask){.number = ++e->n_asked, .slot = -1, .asked_at = now};
+        BUG_ON(!str_copy(a->what, sizeof(a->what), what));
+        return i;
+    }
+    return -1;
+}
+
+static void fail_ask(struct forwarded_command *out, int code, const char *why)
+{
+    *out = (struct forwarded_command){.state = FORWARDED_COMMAND_ANSWERED, .code = code};
+    (void)str_copy(out->error, sizeof(out->error), why);
+}
+
+static bool ended(const struct forwarded_commands *e, const struct coord *c,
+                  const struct forwarded_command_ask *a, usec_t now, struct forwarded_command *out)
+{
+    const struct forwarded_command *there = a->placed ? &e->slots[a->slot].now : NULL;
+    const bool shown = there && is_ours(c, there) && there->number == a->number;
+    const usec_t heard = e->seen_at > a->asked_at ? e->seen_at : a->asked_at;
+    if (shown && there->state == FORWARDED_COMMAND_ANSWERED)
+        *out = *there;
+    else if (there && !shown)
+        fail_ask(out, ERR_REFUSED, "there is no leader now: nothing was done");
+    else if (now - heard >= SILENT || (!there && now - a->asked_at >= SILENT))
+        fail_ask(out, ERR_TIMEOUT,
+                 "etcd does not answer: check with tanist status whether the command was run");
+    else
+        return false;
+    return true;
+}
+
+int forwarded_commands_result(struct forwarded_commands *e, const struct coord *c, usec_t now,
+                              struct forwarded_command *out)
+{
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++) {
+        struct forwarded_command_ask *a = &e->asks[i];
+        if (!a->number || !ended(e, c, a, now, out))
+            continue;
+        a->number = 0;
+        return i;
+    }
+    return -1;
+}
+
+/* ---- for the decider ---- */
+
+bool forwarded_commands_job(struct forwarded_commands *e, const struct coord *c, usec_t now,
+                            struct forwarded_command_job *out)
+{
+    if (coord_authority(c, now) != AUTHORITY_HELD)
+        return false;
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
+        struct forwarded_command_slot *s = &e->slots[i];
+        if (s->now.state != FORWARDED_COMMAND_TAKEN || s->now.taker != c->self.boot || s->running)
+            continue;
+        s->running = true;
+        *out = (struct forwarded_command_job){
+            .slot = i, .asker = s->now.asker, .number = s->now.number};
+        (void)str_copy(out->what, sizeof(out->what), s->now.what);
+        return true;
+    }
+    return false;
+}
+
+void forwarded_commands_done(struct forwarded_commands *e, const struct forwarded_command_job *j,
+                             const struct err *why, const char *report)
+{
+    struct forwarded_command_slot *s = &e->slots[j->slot];
+    if (!s->running || s->now.asker != j->asker || s->now.number != j->number)
+        return; /* somebody else has answered it */
+    s->finished = true;
+    s->now.code = why->code;
+    (void)str_copy(s->now.error, sizeof(s->now.error), why->text);
+    for (char *p = s->now.error; *p; p++)
+        *p = *p == '\n' ? ' ' : *p;
+    (void)str_copy(s->now.report, sizeof(s->now.report), report ? report : "");
+}

@@ -1,0 +1,147 @@
+/* Invariants of several daemons: one leader lease, one writer for each reign, nobody who could still write to an old primary when its
+ * successor is promoted. */
+#include <string.h>
+
+#include "sim.h"
+
+#define SERVE_WITHIN (15 * SIM_SEC)
+
+/* Recorded steps of a reign do not change who is the writer. */
+void sim_check_state(struct sim *s)
+{
+    const struct coord_state *now = &s->store.state;
+    struct sim_reign *last = &s->check.reign;
+    const int writer = now->writer[0] ? view_find(&s->names, now->writer) : TOPO_NO_WRITER;
+    if (now->reign < last->reign || now->term < last->term)
+        sim_check_fail(s, "I4: reigns and terms never go back", "reign %llu after %llu",
+                       (unsigned long long)now->reign, (unsigned long long)last->reign);
+    if (now->reign == last->reign && writer != last->writer)
+        sim_check_fail(s, "I4: a reign has one writer", "reign %llu has %d and %d",
+                       (unsigned long long)now->reign, last->writer, writer);
+    const bool anew = now->reign > last->reign;
+    const usec_t since = anew ? s->now : last->since;
+    *last = (struct sim_reign){
+        .reign = now->reign, .term = now->term, .writer = writer, .since = since};
+    sim_trace(s, "state: reign %llu term %llu writer %d step %d", (unsigned long long)now->reign,
+              (unsigned long long)now->term, writer, s->store.record.step);
+    if (anew && writer >= 0)
+        sim_check_announced(s, sim_decider(s), writer, now->reign);
+}
+
+static bool may_write(const struct sim *s, const struct sim_daemon *d)
+{
+    if (!d->m.alive || !sim_proxy_has_write_lease(s, d))
+        return false;
+    for (int w = 0; w < SIM_WORKERS; w++)
+        if (d->workers[w].writer >= 0)
+            return true;
+    return false;
+}
+
+void sim_check_others(struct sim *s, struct sim_daemon *d)
+{
+    if (!s->store.on)
+        return;
+    const struct coord_state *now = &s->store.state;
+    if (now->writer[0] || now->term != d->m.member_status.k.term)
+        sim_check_fail(s, "I5: no step without its record", "the state has term %llu writer %s",
+                       (unsigned long long)now->term, now->writer);
+    for (int i = 0; !s->quorum.k && i < s->n_daemons; i++)
+        if (may_write(s, &s->daemons[i]))
+            sim_check_fail(s, "I2: nobody may write when a node is promoted",
+                           "t%d has a write lease for %lld ms", i,
+                           (long long)((s->daemons[i].m.member_status.write_lease -
+                                        sim_manager_now(s, &s->daemons[i])) /
+                                       SIM_MS));
+}
+
+void sim_check_step(struct sim *s, const struct failover_effect *fx)
+{
+    const int step = sim_record(s)->step;
+    const bool fits = fx->kind == FX_HOLD ? step == FAILOVER_HOLDING
+                      : fx->kind == FX_ANNOUNCE
+                          ? step == FAILOVER_ANNOUNCING || step == FAILOVER_ABORTING
+                          : true;
+    if (s->store.on && !fits)
+        sim_check_fail(s, "I5: no step without its record", "%s, the store has step %d",
+                       failover_effect_name(fx->kind), step);
+}
+
+void sim_check_order(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx)
+{
+    if (sim_member_authority(s, d) != AUTHORITY_HELD)
+        sim_check_fail(s, "I1: only the decider changes nodes", "t%d: %s of node %d", d->index,
+                       failover_effect_name(fx->kind), fx->node);
+}
+
+static void check_run_ends(struct sim *s, struct sim_daemon *d)
+{
+    const bool lost = d->m.alive && !d->stopped && failover_running(&d->m.run) &&
+                      sim_member_authority(s, d) != AUTHORITY_HELD;
+    if (lost && d->lost_at && s->now - d->lost_at > 100 * SIM_MS)
+        sim_check_fail(s, "I1: a run ends with the leader lease", "t%d goes on", d->index);
+    if (!lost || !d->lost_at)
+        d->lost_at = lost ? s->now : 0;
+}
+
+void sim_check_leaders(struct sim *s)
+{
+    int held = 0;
+    for (int i = 0; s->store.on && i < s->n_daemons; i++) {
+        check_run_ends(s, &s->daemons[i]);
+        sim_files_check_leader(s, &s->daemons[i]);
+    }
+    for (int i = 0; i < s->n_daemons; i++)
+        held += s->daemons[i].m.alive && !s->daemons[i].stopped && !s->clock_stood &&
+                sim_member_authority(s, &s->daemons[i]) == AUTHORITY_HELD;
+    if (s->store.on && held > 1)
+        sim_check_fail(s, "I1: one daemon decides", "%d do", held);
+}
+
+static bool serves(const struct sim *s, const struct sim_daemon *d, int writer)
+{
+    return d->m.alive && d->m.topology.writer == writer && s->now - d->seen.acked_at < 3 * SIM_SEC;
+}
+
+/* I6. Who has served once knows the writer, and it lives. In the first second workers hear of it one after the other. */
+void sim_check_refused(struct sim *s, struct sim_daemon *d)
+{
+    sim_failsafe_check_refused(s, d);
+    if (s->store_only && s->quorum.k && d->seen.acked_at && s->now > SIM_SEC)
+        sim_check_fail(s, "I6: in quorum mode a lost store refuses no write",
+                       "t%d has writer %d, the store has %d", d->index, d->m.topology.writer,
+                       s->check.reign.writer);
+}
+
+/* I7: soon after the last fault, or the last change of the writer after it. */
+void sim_check_healed(struct sim *s)
+{
+    const struct sim_reign *r = &s->check.reign;
+    const usec_t since = r->since > s->heal_at ? r->since : s->heal_at;
+    if (!s->store.on || !s->healed || r->writer < 0 || s->now - since < SERVE_WITHIN ||
+        sim_check_hopeless(s))
+        return;
+    sim_check_coord_end(s, r->writer);
+}
+
+bool sim_check_all_serve(struct sim *s, int writer)
+{
+    for (int i = 0; s->store.on && i < s->n_daemons; i++)
+        if (!serves(s, &s->daemons[i], writer))
+            return false;
+    return !s->store.on || sim_member_authority(s, sim_decider(s)) == AUTHORITY_HELD;
+}
+
+void sim_check_coord_end(struct sim *s, int writer)
+{
+    if (!s->store.on)
+        return;
+    if (sim_member_authority(s, sim_decider(s)) != AUTHORITY_HELD)
+        sim_check_fail(s, "I7: in the end somebody decides", "t%d did last", s->decider);
+    for (int i = 0; i < s->n_daemons; i++)
+        if (!serves(s, &s->daemons[i], writer))
+            sim_check_fail(s, "I7: in the end every daemon serves",
+                           "t%d has writer %d, last write %lld ms ago", i,
+                           s->daemons[i].m.topology.writer,
+                           (long long)((s->now - s->daemons[i].seen.acked_at) / SIM_MS));
+}
