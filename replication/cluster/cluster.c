@@ -11,6 +11,7 @@
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_follow.h"
+#include "cluster_history.h"
 #include "cluster_node_command.h"
 #include "cluster_node_repair.h"
 #include "cluster_observe.h"
@@ -108,6 +109,8 @@ static void decide_steady(struct cluster *c)
     policy.planned = c->planned.state != PLANNED_NONE || cluster_roll_restarts_primary(c);
     if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
         policy.mode = FAILOVER_MANUAL;
+    policy.deliberate = cluster_history_deliberate(c);
+    cluster_history_judge(c, &policy);
     c->view.drained =
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
     c->view.heard_at = cluster_heard_at(c);
@@ -134,6 +137,7 @@ static void decide_steady(struct cluster *c)
     }
     if (!abandon(c, d))
         return;
+    cluster_history_announce(c, &policy, d->writer);
     const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
@@ -161,6 +165,7 @@ static void cluster_decide(struct cluster *c)
     cluster_discover(c);
     cluster_outliers(c);
     cluster_judge_patroni(c);
+    cluster_history_watch(c);
     view_refresh(&c->view, c->topo.writer, &c->lag_policy, clock_now(c->clock));
     if (failover_running(&c->failover)) {
         cluster_node_repair_tick(c);
@@ -358,6 +363,7 @@ void cluster_close(struct cluster *c, void (*done)(void *arg), void *arg)
     BUG_ON(c->closing || c->member_status.parting);
     c->on_closed = done;
     c->closed_arg = arg;
+    cluster_history_save(c);
     c->member_status.parting = true;
     cluster_parted(c);
 }

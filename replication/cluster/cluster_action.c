@@ -248,7 +248,7 @@ static uint64_t stuck(struct cluster *c)
         const struct view_node *n = &c->view.nodes[i];
         const struct observation *o = &n->obs;
         if (!n->seen || o->role != ROLE_REPLICA || o->streaming || !points_at(n, w) ||
-            n->timeline > w->timeline)
+            n->timeline > w->timeline || n->history == HISTORY_DIVERGED)
             c->silent_since[i] = 0;
         else if (!c->silent_since[i])
             c->silent_since[i] = now;
@@ -301,6 +301,8 @@ static void rejoin(struct cluster *c, int i, int w)
     const bool asked = c->view.lineage.timeline == c->topo.timeline;
     const bool command = c->failover_conf.rejoin_command[0] != '\0';
     const struct node_repair *r = &c->nodes[i]->repair;
+    if (n->history == HISTORY_DIVERGED || n->history == HISTORY_UNVERIFIED)
+        return;
     if ((c->repairing & BIT(i)) || now < c->rejoin_at[i] || node_repair_running(r) ||
         node_repair_rebuilding(r) || (c->failover_conf.node_command[0] && !command))
         return;

@@ -3,20 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster_history.h"
 #include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/adopt.h"
-
-/* Positions and transaction ids of the old cluster say nothing about the new one. */
-static void forget(struct cluster *c)
-{
-    c->topo.n_terms = 0;
-    memset(&c->fork, 0, sizeof(c->fork));
-    c->view.history_of = -1;
-    memset(&c->view.lineage, 0, sizeof(c->view.lineage));
-    c->slotless = 0;
-}
+#include "replication/core/decide/history.h"
 
 static void report(const struct cluster *c, const struct decide_memory *next, struct strbuf *b)
 {
@@ -37,6 +29,25 @@ static void report(const struct cluster *c, const struct decide_memory *next, st
     }
 }
 
+/* The operator chooses one of the histories of the same cluster. */
+static void report_choice(const struct cluster *c, const struct decide_memory *next, int node,
+                          struct strbuf *b)
+{
+    const struct history_mark *own = history_mark_of(&c->memory, next->writer);
+    const lsn_t kept =
+        own && own->lsn ? own->lsn : history_shared(&c->view, node, c->memory.timeline);
+    const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
+    char from[24], to[24];
+    strbuf_addf(b, "primary: %s, timeline %u\n", next->writer, next->timeline);
+    if (kept < acknowledged)
+        strbuf_addf(b, "given up: the commits of timeline %u from %s to %s\n", c->memory.timeline,
+                    lsn_text(kept, from), lsn_text(acknowledged, to));
+    for (int k = 0; k < next->n_marks; k++)
+        if (next->marks[k].history == HISTORY_DIVERGED)
+            strbuf_addf(b, "%s: serves nothing until it is a new copy of the primary\n",
+                        next->marks[k].node);
+}
+
 void cluster_adopt(struct cluster *c, const struct manager_cmd *cmd, int node, manager_done_cb done,
                    void *arg)
 {
@@ -45,16 +56,20 @@ void cluster_adopt(struct cluster *c, const struct manager_cmd *cmd, int node, m
     struct err e = {0};
     struct decide_memory next = c->memory;
     strbuf_init(&b, text, sizeof(text));
+    const bool same = view_of_cluster(&c->view.nodes[node], c->memory.system_identifier);
     if (failover_running(&c->failover))
         err_set(&e, ERR_STATE, "a failover is under way");
-    else if (adopt(&c->view, c->topo.writer, node, &next, &e) == 0)
+    else if (adopt(&c->view, c->topo.writer, node, &next, &e) == 0 && same)
+        report_choice(c, &next, node, &b);
+    else if (e.code == 0)
         report(c, &next, &b);
     if (e.code == 0 && !cmd->dry_run && cluster_journal(c, &next, &e) == 0) {
         log_event(LOG_NOTICE, "cluster.adopted",
                   LOG_KV({"cluster", c->conf.name}, {"node", next.writer}), 2,
-                  "by command: %s is the primary of a re-created cluster", next.writer);
+                  "by command: %s is the primary%s", next.writer,
+                  same ? ", and what it lacks is given up" : " of a re-created cluster");
         c->memory = next;
-        forget(c);
+        cluster_history_forget(c);
         cluster_mark_dirty(c);
     }
     done(arg, &e, text);

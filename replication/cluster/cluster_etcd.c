@@ -1,6 +1,7 @@
 #include "cluster_etcd.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -30,6 +31,15 @@ void cluster_etcd_send(struct cluster *c)
     }
 }
 
+/* Members of a version before 0.3 could not read a record with marks. Each leader then finds them by itself. */
+static bool all_read_marks(const struct coord *k)
+{
+    for (int i = 0; i < k->n_members; i++)
+        if (!k->members[i].vanished && strverscmp(k->members[i].version, "0.3") < 0)
+            return false;
+    return true;
+}
+
 /* What all members share. Epochs, versions and positions of followers are each daemon's own. */
 static void record_text(const struct cluster *c, const struct decide_memory *m, char *out,
                         size_t cap)
@@ -41,7 +51,10 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     r->memory.epoch = 0;
     r->version_reserved = 0;
     r->n_followers = 0;
-    BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, and it fits the journal */
+    if (!all_read_marks(c->coord) || journal_encode(r, out, cap, &e) < 0) {
+        r->memory.n_marks = 0;
+        BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, so the rest fits */
+    }
     free(r);
 }
 

@@ -21,6 +21,17 @@ static void reserve_versions(struct cluster *c)
     c->version_reserved = c->topo.version + VERSIONS_RESERVED;
 }
 
+/* The shared record changes only with decisions, but this daemon's journal has the newest position. Without etcd, the next start
+ * takes it for a position of the incarnation `writer_start`. */
+static void add_position(const struct cluster *c, struct decide_memory *m)
+{
+    const struct acknowledged *a = &c->view.acknowledged;
+    if (a->system_identifier == m->system_identifier && a->timeline == m->timeline &&
+        a->state == ACKNOWLEDGED_CONFIRMED && (c->coord || a->incarnation == m->writer_start) &&
+        a->lsn > m->writer_lsn)
+        m->writer_lsn = a->lsn;
+}
+
 static int journal_locally(struct cluster *c, const struct decide_memory *m, struct err *e)
 {
     if (!c->state_dir[0] || c->retired)
@@ -29,6 +40,7 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
     if (!r)
         return err_set(e, ERR_NOMEM, "out of memory");
     cluster_fill_record(c, m, r);
+    add_position(c, &r->memory);
     if (c->coord)
         r->mark = c->member_status.journaled = c->coord->newest;
     c->followers = view_on_timeline(&c->view, m->timeline);

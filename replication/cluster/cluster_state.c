@@ -61,7 +61,9 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
-        .writer_lsn = writer >= 0 ? view_position(&c->view, writer) : c->memory.writer_lsn,
+        .writer_lsn = writer >= 0 && !view_is_refused(&c->view.nodes[writer])
+                          ? view_position(&c->view, writer)
+                          : c->memory.writer_lsn,
         .writer = writer,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */

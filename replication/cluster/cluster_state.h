@@ -112,6 +112,18 @@ struct cluster_wishes {
     _Atomic uint64_t shows; /* somebody waits for what the writer shows (core/observe/visible.h) */
 };
 
+/* The shell's part of core/decide/history.h (cluster_history.c). */
+struct cluster_history {
+    /* The primary's position that was journaled last, and when. */
+    lsn_t saved_lsn;
+    usec_t saved_at;
+    /* When the operator was last known to work on the nodes; 0: the primary has been judged since. */
+    usec_t work_at;
+    /* The server that was last announced without a failover. */
+    int64_t announced_start;
+    uint32_t announced_timeline;
+};
+
 struct cluster_node_run;
 struct name_watch;
 struct strbuf;
@@ -208,6 +220,7 @@ struct cluster {
     bool
         interrupted; /* an earlier process ended in the middle of a run: it may have left a soft fence behind */
 
+    struct cluster_history history;
     struct cluster_readiness readiness;
     struct decision decision;
     enum decide_verdict said; /* verdict that was logged last */

@@ -10,6 +10,7 @@
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/lines.h"
+#include "replication/core/decide/history.h"
 #include "replication/core/decide/planned.h"
 
 enum { JOURNAL_PATH_MAX = 1024, JOURNAL_FORMAT = 1 };
@@ -62,6 +63,10 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     strbuf_addf(&b, "writer_start %llu\n", (unsigned long long)m->writer_start);
     encode_record(&b, "quorum", &m->quorum);
     encode_record(&b, "plan", &m->plan);
+    for (int i = 0; i < m->n_marks; i++)
+        strbuf_addf(&b, "marked_lsn %llu\nmarked_as %s\nmarked %s\n",
+                    (unsigned long long)m->marks[i].lsn, history_name(m->marks[i].history),
+                    m->marks[i].node);
     strbuf_addf(&b, "maintenance %d\n", r->maintenance ? 1 : 0);
     if (r->mark.reign)
         strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.reign,
@@ -103,6 +108,8 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
         m->writer_start = (int64_t)n;
     else if (slice_eq(key, "follower_lsn") && r->n_followers < TOPO_NODES_MAX)
         r->followers[r->n_followers].lsn = n;
+    else if (slice_eq(key, "marked_lsn") && m->n_marks < TOPO_NODES_MAX)
+        m->marks[m->n_marks].lsn = n;
     else if (slice_eq(key, "switchover_at"))
         r->switchover_at = (int64_t)n;
     else if (slice_eq(key, "planned") && n < PLANNED_NR)
@@ -154,6 +161,21 @@ static bool set_quorum(struct journal_record *r, struct slice key, const char *v
     return false;
 }
 
+/* The node's name comes last, and completes a mark. */
+static bool set_mark(struct decide_memory *m, struct slice key, const char *value)
+{
+    if (m->n_marks == TOPO_NODES_MAX)
+        return false;
+    struct history_mark *mark = &m->marks[m->n_marks];
+    if (slice_eq(key, "marked_as"))
+        mark->history = history_of_name(value);
+    else if (str_copy(mark->node, sizeof(mark->node), value))
+        m->n_marks++;
+    else
+        return false;
+    return mark->history != HISTORY_SHARED;
+}
+
 /* Unknown keys are an error: a newer program wrote them, and to forget what it meant could be unsafe. */
 static bool set_field(struct journal_record *r, struct slice key, const char *value)
 {
@@ -176,6 +198,8 @@ static bool set_field(struct journal_record *r, struct slice key, const char *va
     if (slice_eq(key, "follower"))
         return r->n_followers < TOPO_NODES_MAX &&
                str_copy(r->followers[r->n_followers++].name, TOPO_NAME_MAX, value);
+    if (slice_eq(key, "marked_as") || slice_eq(key, "marked"))
+        return set_mark(&r->memory, key, value);
     bool good = false;
     if (set_quorum(r, key, value, &good))
         return good;

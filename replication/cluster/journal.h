@@ -13,7 +13,7 @@
 #include "replication/core/coordination/coord.h"
 #include "replication/core/decide/decide.h"
 
-enum { JOURNAL_TEXT_MAX = 16384 };
+enum { JOURNAL_TEXT_MAX = 32768 };
 
 struct journal_record {
     char cluster[TOPO_NAME_MAX];

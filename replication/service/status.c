@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/advice.h"
+#include "replication/core/decide/history.h"
 #include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "replication/manager_private.h"
@@ -321,7 +322,12 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
                                        .planned = c->planned.state,
                                        .starts_primary = starts_primary(c)};
     const bool running = failover_running(&c->failover);
-    if (!running) {
+    const int rival = c->topo.writer < 0 ? history_rival(&c->view, &c->memory, &c->decision) : -1;
+    if (!running && rival >= 0) {
+        struct strbuf b;
+        strbuf_init(&b, text, sizeof(text));
+        history_describe(&c->view, &c->memory, rival, &b);
+    } else if (!running) {
         const struct advice a = advise(&facts);
         advice_text(&c->view, &a, text, sizeof(text));
     }

@@ -770,12 +770,13 @@ static void exhaustive(void **state)
     assert_int_equal(calls, 54L * 54 * 54 * POLICIES);
     assert_true(starts > 0);
     /* The domain reaches these verdicts, and no other unexpectedly. */
-    assert_true(seen[0] == (SM_TO(DECIDE_DISCOVERED) | SM_TO(DECIDE_FENCED) | SM_TO(DECIDE_NONE) |
-                            SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY)));
+    assert_true(seen[0] ==
+                (SM_TO(DECIDE_DISCOVERED) | SM_TO(DECIDE_FENCED) | SM_TO(DECIDE_NONE) |
+                 SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY) | SM_TO(DECIDE_CONFLICT)));
     assert_true(seen[1] == (SM_TO(DECIDE_STEADY) | SM_TO(DECIDE_SUSPECT) | SM_TO(DECIDE_SUCCEEDED) |
                             SM_TO(DECIDE_FAILOVER) | SM_TO(DECIDE_DOWN_MANUAL) |
                             SM_TO(DECIDE_DOWN_NO_CANDIDATE) | SM_TO(DECIDE_DEMOTED) |
-                            SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY)));
+                            SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY) | SM_TO(DECIDE_NONE)));
 }
 
 int main(void)

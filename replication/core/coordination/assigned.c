@@ -15,6 +15,16 @@ static int writer_of(const struct assigned *a)
     return later || foreign ? TOPO_NO_WRITER : w;
 }
 
+/* etcd names a node, not its data. A member checks these before it begins to send writes, and stops by itself if they went back. */
+static bool is_in_doubt(const struct assigned *a, int writer, int published)
+{
+    const struct acknowledged *known = &a->view->acknowledged;
+    if (a->view->follows || known->timeline != a->view->nodes[writer].timeline)
+        return false;
+    return known->state == ACKNOWLEDGED_SET_BACK ||
+           (known->state == ACKNOWLEDGED_CHECKING && published != writer && !a->epoch_min);
+}
+
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
 {
     const struct coord_state *s = a->state;
@@ -26,8 +36,9 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     /* Our own workers go from one writer to the next by none, too, though we may have missed that state. */
     const int was =
         last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;
-    if (what->writer >= 0 && last->version && was != what->writer &&
-        (last->writer >= 0 || !a->drained)) {
+    const bool too_soon =
+        last->version && was != what->writer && (last->writer >= 0 || !a->drained);
+    if (what->writer >= 0 && (too_soon || is_in_doubt(a, what->writer, was))) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;
     }

@@ -1,5 +1,6 @@
 #include "adopt.h"
 
+#include "history.h"
 #include "replication/base/str.h"
 
 static int refuse(const struct view *v, int writer, int node, const struct decide_memory *m,
@@ -8,13 +9,20 @@ static int refuse(const struct view *v, int writer, int node, const struct decid
     const struct view_node *n = &v->nodes[node];
     if (!n->seen || n->health.verdict != HEALTH_OK)
         return err_set(e, ERR_REFUSED, "%s %s", n->name, health_reason_text(n->health.reason));
-    if (!m->system_identifier || n->obs.system_identifier == m->system_identifier)
+    const bool ours = !m->system_identifier || n->obs.system_identifier == m->system_identifier;
+    if (ours && (writer == node || n->obs.role != ROLE_PRIMARY))
         return err_set(e, ERR_REFUSED, "%s belongs to this cluster already", n->name);
     if (n->obs.role != ROLE_PRIMARY)
         return err_set(e, ERR_REFUSED, "%s is a replica: name the primary of its cluster", n->name);
     if (n->found && !v->follows)
         return err_set(e, ERR_REFUSED,
                        "%s was found by a name: give it a [node] section of its own", n->name);
+    if (ours && writer >= 0)
+        return err_set(e, ERR_REFUSED,
+                       "the primary %s serves: run tanist maintenance on and stop it first",
+                       v->nodes[writer].name);
+    if (ours)
+        return 0;
     if (writer >= 0 && writer != node)
         return err_set(e, ERR_REFUSED,
                        "%s belongs to another cluster, and the primary of this one, "
@@ -31,6 +39,30 @@ static int refuse(const struct view *v, int writer, int node, const struct decid
     return 0;
 }
 
+/* The chosen primary has written other WAL under a timeline number that the cluster has used further. */
+static void mark_those_ahead(struct decide_memory *next, const struct view *v,
+                             const struct decide_memory *m, int node)
+{
+    const struct view_node *w = &v->nodes[node];
+    const struct history_mark *own = history_mark_of(m, w->name);
+    const bool set_back = own && own->history == HISTORY_DIVERGED;
+    const lsn_t kept = set_back ? own->lsn : w->obs.flush_lsn;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const struct history_mark *old = history_mark_of(m, n->name);
+        if (i == node || (n->seen && n->obs.system_identifier != w->obs.system_identifier))
+            continue;
+        const lsn_t has = n->seen ? view_position(v, i) : m->writer_lsn;
+        if (old && old->history == HISTORY_DIVERGED)
+            history_set_mark(next, n->name, HISTORY_DIVERGED, old->lsn);
+        else if (has > kept && (set_back || (n->timeline == w->timeline &&
+                                             n->obs.role == ROLE_REPLICA && !n->obs.streaming)))
+            history_set_mark(next, n->name, HISTORY_DIVERGED, has);
+        else if (n->obs.role == ROLE_PRIMARY && n->timeline > w->timeline)
+            history_set_mark(next, n->name, HISTORY_PROMOTED, 0);
+    }
+}
+
 int adopt(const struct view *v, int writer, int node, struct decide_memory *m, struct err *e)
 {
     const int rc = refuse(v, writer, node, m, e);
@@ -42,6 +74,8 @@ int adopt(const struct view *v, int writer, int node, struct decide_memory *m, s
                                  .timeline = v->nodes[node].timeline,
                                  .writer_lsn = o->flush_lsn};
     (void)str_copy(next.writer, sizeof(next.writer), v->nodes[node].name);
+    if (!m->system_identifier || m->system_identifier == next.system_identifier)
+        mark_those_ahead(&next, v, m, node);
     *m = next;
     return 0;
 }

@@ -1,11 +1,11 @@
 /* A cluster made anew (pg_upgrade, initdb, a restore elsewhere) has another system identifier than the one that is remembered, so
- * its nodes serve nothing. An operator may say that it is the one. Pure. */
+ * its nodes serve nothing. Nor does a primary that history.h has refused. An operator may say that it is the one. Pure. */
 #ifndef TANIST_CORE_ADOPT_H
 #define TANIST_CORE_ADOPT_H
 
 #include "decide.h"
 
-/* Checks that node is its only primary and that the remembered cluster has none that serves (`writer`, published; or
+/* Checks that node is a primary, the only one if its cluster is new, and that the remembered cluster has none that serves (`writer`, published; or
  * TOPO_NO_WRITER). ERR_REFUSED with the reason, or m is what is to be remembered from now on: journal it. */
 int adopt(const struct view *v, int writer, int node, struct decide_memory *m, struct err *e)
     MUST_CHECK;

@@ -204,6 +204,7 @@ struct advice advise(const struct advice_facts *f)
     case DECIDE_FAILOVER:
     case DECIDE_DOWN_TOO_SOON:
     case DECIDE_NO_AUTHORITY:
+    case DECIDE_CONFLICT:
     case DECIDE_NR:
         break;
     }

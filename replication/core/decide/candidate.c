@@ -47,7 +47,7 @@ static bool is_left_behind(const struct view *v, const struct candidate_rules *r
     if (r->writer < 0 || r->accept_loss || (r->stopped & (UINT64_C(1) << i)))
         return false;
     const struct view_node *w = &v->nodes[r->writer];
-    return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
+    return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY && !view_is_refused(w) &&
            !v->nodes[i].obs.streaming && missing_bytes(v, i, r->writer_lsn) > 0;
 }
 
@@ -70,7 +70,7 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
     if (r->system_identifier && n->obs.system_identifier != r->system_identifier)
         return CANDIDATE_FOREIGN;
     /* One that is still on an older timeline, and could follow, would give its next one a number that is taken. */
-    if (r->timeline && n->timeline != r->timeline)
+    if ((r->timeline && n->timeline != r->timeline) || view_is_refused(n))
         return CANDIDATE_TIMELINE;
     if (refilling(&n->obs))
         return CANDIDATE_REFILLING;

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "alias.h"
 #include "decide_private.h"
+#include "history.h"
 #include "replication/core/failover/failover.h"
 
 void decide_policy_default(struct decide_policy *p)
@@ -24,8 +25,30 @@ static void answer(struct decision *d, enum decide_verdict verdict, int writer, 
     d->holding = holding;
 }
 
+/* Without a journal, only the replicas tell what was acknowledged. One that streams from the primary may be ahead of it only
+ * because it was asked later. */
+static bool replica_has_more(const struct scene *s, const struct decide_policy *p, int w)
+{
+    const struct view_node *primary = &s->v->nodes[w];
+    const bool followed = view_followers(s->v, w) > 0;
+    for (int i = 0; i < s->v->n_nodes && p->mode != FAILOVER_FOLLOW; i++) {
+        const struct view_node *n = &s->v->nodes[i];
+        if (!view_of_cluster(n, s->system_identifier) || n->obs.role != ROLE_REPLICA || n->found)
+            continue;
+        const lsn_t has = view_position(s->v, i), shared = history_shared(s->v, w, n->timeline);
+        if (has <= shared)
+            continue;
+        if (n->timeline == primary->timeline
+                ? !n->obs.streaming ||
+                      (n->obs.latest_end_lsn && n->obs.latest_end_lsn < n->obs.replay_lsn)
+                : !followed && has - shared > p->failover_max_lag)
+            return true;
+    }
+    return false;
+}
+
 /* Nothing announced ever (or its node is gone from the configuration). */
-static void discover(const struct scene *s, struct decision *d)
+static void discover(const struct scene *s, const struct decide_policy *p, struct decision *d)
 {
     d->fenced = s->claims;
     if (!s->system_identifier) {
@@ -52,6 +75,10 @@ static void discover(const struct scene *s, struct decision *d)
     }
     if (n->health.verdict != HEALTH_OK) {
         answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
+        return;
+    }
+    if (view_is_refused(n) || replica_has_more(s, p, w)) {
+        answer(d, DECIDE_CONFLICT, TOPO_NO_WRITER, true);
         return;
     }
     d->fenced &= ~BIT(w);
@@ -83,7 +110,15 @@ static bool refilling(const struct scene *s, const struct decide_policy *p)
            !quorum_covered(&s->m->quorum, s->v, s->announced, a->obs.flush_lsn);
 }
 
-static void announced_claims(const struct scene *s, const struct decide_policy *p,
+/* The announced writer has restarted or changed its timeline, and the replicas may have more than it has. */
+static bool is_unchecked(const struct scene *s, const struct decide_policy *p)
+{
+    if (s->v->nodes[s->announced].timeline > s->m->timeline)
+        return !s->all_asked && p->mode != FAILOVER_FOLLOW;
+    return s->v->acknowledged.state == ACKNOWLEDGED_CHECKING;
+}
+
+static void announced_claims(const struct scene *s, const struct decide_policy *p, int published,
                              struct decision *d)
 {
     const struct view_node *a = &s->v->nodes[s->announced];
@@ -97,6 +132,10 @@ static void announced_claims(const struct scene *s, const struct decide_policy *
     if (other >= 0) {
         d->fenced = s->claims & ~BIT(other);
         answer(d, DECIDE_SUCCEEDED, other, false);
+        return;
+    }
+    if (published < 0 && is_unchecked(s, p)) {
+        answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
         return;
     }
     if (refilling(s, p)) {
@@ -126,7 +165,7 @@ static void rank_for_failover(const struct scene *s, const struct decide_policy 
     };
     lsn_t seen = view_position(s->v, s->announced);
     if (view_of_cluster(&s->v->nodes[s->announced], s->system_identifier) &&
-        seen > rules.writer_lsn)
+        !view_is_refused(&s->v->nodes[s->announced]) && seen > rules.writer_lsn)
         rules.writer_lsn = seen;
     (void)candidate_rank(s->v, &rules, &d->candidates);
 }
@@ -142,6 +181,12 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
     const int w = decide_successor_after(s, p, demoted);
     if (w == -2) {
         answer(d, DECIDE_MANY, TOPO_NO_WRITER, false);
+        return;
+    }
+    /* A replica that has not answered yet may have more than the successor. */
+    if (w >= 0 && !s->all_asked && p->mode != FAILOVER_FOLLOW &&
+        strcmp(s->m->target, s->v->nodes[w].name) != 0) {
+        answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
         return;
     }
     if (w >= 0) {
@@ -186,6 +231,19 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
     d->start = true;
 }
 
+/* The announced writer answers with another history. Its commits are as far out of reach as if it were down. */
+static void announced_refused(const struct scene *s, const struct decide_policy *p, usec_t now,
+                              struct decision *d)
+{
+    announced_gone(s, p, now, d);
+    if (d->verdict == DECIDE_FAILOVER || d->verdict == DECIDE_SUCCEEDED)
+        return;
+    if (s->v->nodes[s->announced].timeline < s->m->timeline)
+        answer(d, DECIDE_FENCED, TOPO_NO_WRITER, false);
+    else
+        answer(d, DECIDE_CONFLICT, TOPO_NO_WRITER, true);
+}
+
 /* The old writer's leases must be gone before another one is published: first a snapshot without a writer, then, when
  * all workers have drained it, the successor. */
 static void barrier(const struct view *v, const struct topology *prev, int published,
@@ -219,7 +277,8 @@ static bool target_not_asked(const struct scene *s)
 static int keep_if_primary(const struct scene *s)
 {
     const struct view_node *a = &s->v->nodes[s->announced];
-    return a->seen && a->obs.role == ROLE_PRIMARY ? s->announced : TOPO_NO_WRITER;
+    return a->seen && a->obs.role == ROLE_PRIMARY && !view_is_refused(a) ? s->announced
+                                                                         : TOPO_NO_WRITER;
 }
 
 /* Follow mode. The other manager will rewind a primary that it has replaced, so such a primary takes no write, even if its
@@ -253,7 +312,7 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
         return;
     }
     if (s.announced < 0) {
-        discover(&s, out);
+        discover(&s, p, out);
         respect_patroni(v, published, out);
         return;
     }
@@ -265,8 +324,10 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
         answer(out, DECIDE_FENCED, TOPO_NO_WRITER, false);
     else if (renamed >= 0)
         answer(out, DECIDE_SUCCEEDED, renamed, false);
+    else if ((s.claims & BIT(s.announced)) && view_is_refused(w))
+        announced_refused(&s, p, now, out);
     else if (s.claims & BIT(s.announced))
-        announced_claims(&s, p, out);
+        announced_claims(&s, p, published, out);
     else if (w->health.verdict == HEALTH_UNKNOWN || (!w->seen && w->health.verdict != HEALTH_DOWN))
         answer(out, DECIDE_NONE, TOPO_NO_WRITER,
                true); /* After a restart: ask it before judging it. */

@@ -20,13 +20,22 @@ struct decide_policy {
     enum failover_mode mode;
     uint64_t failover_max_lag; /* bytes */
     struct quorum_policy quorum;
-    bool planned; /* work on the writer is under way (planned.h): its silence is no failure */
+    bool planned;    /* work on the writer is under way (planned.h): its silence is no failure */
+    bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
     /* A replica vetoes when its last message of the writer is at most this old, clients when its last answer is. More
      * than the pause between two messages that the replicas ask for themselves (half of wal_receiver_timeout). */
     usec_t veto_fresh;
 };
 
 void decide_policy_default(struct decide_policy *p); /* manual, 1MB, 2s */
+
+/* What history.h has found about a node. */
+struct history_mark {
+    char node[TOPO_NAME_MAX];
+    enum node_history history;
+    /* HISTORY_DIVERGED: where the WAL that it had then ends. */
+    lsn_t lsn;
+};
 
 /* Survives restarts in the journal. Zeroed: a first start. */
 struct decide_memory {
@@ -45,6 +54,8 @@ struct decide_memory {
         writer_start; /* start of the writer's postmaster when it was last admitted; 0 unknown */
     struct quorum_record quorum; /* of the announced writer */
     struct quorum_record plan;   /* of `target`, in force there before it is promoted */
+    int n_marks;
+    struct history_mark marks[TOPO_NODES_MAX];
 };
 
 enum decide_verdict {
@@ -70,6 +81,7 @@ enum decide_verdict {
     DECIDE_TILT,         /* time jumped: as before */
     DECIDE_NO_AUTHORITY, /* as before */
     DECIDE_SUPERSEDED, /* follow mode: a newer timeline exists, and its primary cannot be adopted yet */
+    DECIDE_CONFLICT, /* the primary lacks acknowledged WAL, and no failover can start (history.h) */
     DECIDE_NR
 };
 
@@ -115,7 +127,7 @@ uint64_t decide_common_identifier(const struct view *v);
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now);
 
 /* A node that was last seen on a timeline that descends from the writer's, a primary if there is one; -1 if there is none. A
- * newer timeline whose history is not known counts. */
+ * newer timeline whose history is not known counts. Nothing supersedes the writer of a managed service. */
 int decide_superseder(const struct view *v, int writer);
 
 /* Bit i: replica i follows nobody although it should follow the writer (its primary_conninfo is empty or names another of

@@ -3,8 +3,10 @@
 
 #include <string.h>
 
+#include "history.h"
 #include "replication/base/bug.h"
 #include "replication/core/failover/failover.h"
+#include "replication/core/observe/manager_signs.h"
 
 /* The node was sent a promotion whose result is unknown. */
 static bool is_target(const struct scene *s, int i)
@@ -37,6 +39,16 @@ static bool titled(const struct scene *s, const struct decide_policy *p, int i)
     return !p->quorum.k || !s->m->quorum.n || is_target(s, i);
 }
 
+/* A refused node is accepted beside the announced one only if the operator has moved every replica to it. */
+static bool has_every_replica(const struct scene *s, int w)
+{
+    for (int i = 0; i < s->v->n_nodes; i++)
+        if (i != w && i != s->announced && !s->v->nodes[i].found &&
+            s->v->nodes[i].obs.role != ROLE_PRIMARY && view_upstream(s->v, i) != w)
+            return false;
+    return true;
+}
+
 int decide_successor_beside(const struct scene *s, const struct decide_policy *p, uint32_t than)
 {
     uint64_t claims = s->claims & ~BIT(s->announced);
@@ -48,6 +60,12 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
         return -1;
     if (is_target(s, w) || s->v->nodes[w].patroni_leader)
         return w;
+    const struct view_node *n = &s->v->nodes[w];
+    if (manager_is_service(n->obs.manager) && p->mode == FAILOVER_FOLLOW)
+        return -1;
+    if ((n->drained && p->mode != FAILOVER_FOLLOW) ||
+        (view_is_refused(n) && !has_every_replica(s, w)) || !history_suffices(s->v, s->m, p, w))
+        return -1;
     if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
         return -1;
     /* Follow mode: a promoted node that replicas ignore may be a copy that was taken out of the cluster. */
@@ -62,12 +80,16 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
 static bool forked_off(const struct scene *s, const struct decide_policy *p, int i)
 {
     const struct view_node *n = &s->v->nodes[i], *a = &s->v->nodes[s->announced];
+    if (view_is_refused(n) && !is_target(s, i))
+        return true;
     if (p->mode == FAILOVER_FOLLOW)
         return false;
     /* The old primary of an interrupted switchover answers beside the target, but is fenced. */
     if (!is_target(s, i) && n->primary_since && a->health.last_ok > n->primary_since &&
         a->obs.role == ROLE_PRIMARY)
         return true;
+    if (!is_target(s, i) && !p->deliberate)
+        return n->timeline > s->m->timeline && !history_suffices(s->v, s->m, p, i);
     return n->obs.flush_lsn < s->m->writer_lsn &&
            s->m->writer_lsn - n->obs.flush_lsn > p->failover_max_lag;
 }
@@ -122,7 +144,7 @@ int decide_superseder(const struct view *v, int writer)
     BUG_ON(writer < 0 || writer >= v->n_nodes);
     const struct view_node *w = &v->nodes[writer];
     int found = -1;
-    for (int i = 0; i < v->n_nodes; i++) {
+    for (int i = 0; i < v->n_nodes && !manager_is_service(w->obs.manager); i++) {
         const struct view_node *n = &v->nodes[i];
         const struct timeline_history *h = &n->obs.lineage;
         if (!view_of_cluster(n, w->obs.system_identifier) || n->timeline <= w->timeline ||

@@ -38,6 +38,8 @@ static const struct {
                        "the only primary is not on the newest known timeline and may not serve"},
     [DECIDE_SUPERSEDED] = {"superseded",
                            "another node was promoted: the old primary takes no writes any more"},
+    [DECIDE_CONFLICT] = {"conflict", "the primary lacks WAL that was acknowledged: writes wait "
+                                     "until an operator chooses a history"},
     [DECIDE_TILT] = {"tilt", "time jumped: observing only"},
     [DECIDE_NO_AUTHORITY] = {"no-authority", "this tanist is not the leader of the cluster"},
 };

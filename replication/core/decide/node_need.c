@@ -98,7 +98,8 @@ static bool promotion_may_have_begun(const struct node_need_scene *s)
     const struct decide_memory *m = s->f->memory;
     for (int i = 0; i < s->f->view->n_nodes; i++) {
         const struct view_node *n = &s->f->view->nodes[i];
-        if (view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline)
+        if (view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline &&
+            !view_is_refused(n))
             return true;
     }
     return m->target[0] != '\0';
@@ -174,13 +175,26 @@ static enum node_need need_of_other(const struct node_repair *r, const struct no
                                                                          : NODE_NEED_REWIND;
 }
 
+/* A node that was never seen is started if it is a replica, because only then can its WAL be compared. */
+static enum node_need need_of_unverified(const struct node_repair *r,
+                                         const struct node_need_scene *s)
+{
+    return !s->n->seen && start_may_help(r, s) ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
+}
+
 enum node_need node_need_of(const struct node_repair *r, const struct node_need_scene *s,
                             bool streams)
 {
     BUG_ON(s->announced < 0);
     if (s->node == s->announced)
         return need_of_announced(s);
-    return streams ? NODE_NEED_NOTHING : need_of_other(r, s);
+    /* A mark outlasts a new copy until that is seen to replay. */
+    const enum node_history history = r->copies && r->copied ? HISTORY_SHARED : s->n->history;
+    if (history == HISTORY_DIVERGED)
+        return NODE_NEED_COPY;
+    const enum node_need need = streams ? NODE_NEED_NOTHING : need_of_other(r, s);
+    return need == NODE_NEED_REWIND && history == HISTORY_UNVERIFIED ? need_of_unverified(r, s)
+                                                                     : need;
 }
 
 bool node_need_in_quorum(const struct node_need_scene *s)

@@ -11,7 +11,9 @@ enum node_need {
     NODE_NEED_PRIMARY,
     NODE_NEED_START_REPLICA,
     NODE_NEED_START_PRIMARY,
-    NODE_NEED_REWIND
+    NODE_NEED_REWIND,
+    NODE_NEED_COPY,    /* HISTORY_DIVERGED */
+    NODE_NEED_OPERATOR /* a rewind of a node that is HISTORY_UNVERIFIED */
 };
 
 /* What the rules look at, gathered once. */

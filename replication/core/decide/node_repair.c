@@ -17,6 +17,8 @@ static const usec_t PAUSE = USEC_PER_SEC, COPY_PAUSE = 5 * USEC_PER_SEC;
 enum { DOUBLINGS = 3, COPY_DOUBLINGS = 7, COUNT_MAX = 1 << 30 };
 
 static const char NO_EFFECT[] = "the last try succeeded without effect: see PostgreSQL's log";
+static const char DIVERGED[] =
+    "its WAL differs from the primary's within one timeline, so it cannot be rewound";
 
 static const struct {
     const char *name, *text;
@@ -26,6 +28,9 @@ static const struct {
                                 "is left alone until its drain, the maintenance or the pause ends"},
     [NODE_REPAIR_WAITING] = {"waiting", "stays stopped until another node is the primary"},
     [NODE_REPAIR_HOOK] = {"rejoin-command", "is left to rejoin_command: see tanist events"},
+    [NODE_REPAIR_PROTECTED] =
+        {"protected",
+         "may have commits that the primary lacks: to discard them, run tanist rebuild"},
     [NODE_REPAIR_STARTING] = {"starting", "is being started"},
     [NODE_REPAIR_REWINDING] = {"rewinding", "is being made a replica, with a rewind if necessary"},
     [NODE_REPAIR_CATCHING_UP] = {"catching-up", "was started as a replica and does not stream yet"},
@@ -171,11 +176,17 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
     if (r->state == NODE_REPAIR_NEEDS_REBUILD) {
-        if (s->f->automatic_rebuild && !hands_off && s->primary >= 0 &&
+        const bool protected = s->n->history == HISTORY_UNVERIFIED && s->n->seen;
+        if (s->f->automatic_rebuild && !hands_off && !protected && s->primary >= 0 &&
             s->f->now >= r->copy_not_before)
             ask_for_copy(r);
+    } else if (need == NODE_NEED_COPY) {
+        fail(r, NODE_REPAIR_NEEDS_REBUILD, DIVERGED);
+    } else if (need == NODE_NEED_OPERATOR) {
+        r->state = NODE_REPAIR_PROTECTED;
     } else if (need == NODE_NEED_TIME) {
-        if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_WAITING)
+        if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_PROTECTED ||
+            r->state == NODE_REPAIR_WAITING)
             r->state = NODE_REPAIR_NONE;
     } else if (!may_act(r, s)) {
         return NO_STEP;

@@ -153,7 +153,8 @@ bool quorum_covered(const struct quorum_record *r, const struct view *v, int wri
 
 static bool suitable(const struct view_node *n)
 {
-    return n->promotable && !n->found && !n->drained && !n->obs.delayed;
+    return n->promotable && !n->found && !n->drained && !n->obs.delayed &&
+           n->history != HISTORY_DIVERGED;
 }
 
 static void add_members(struct quorum_config *c, const struct view *v, uint64_t bits)

@@ -232,7 +232,8 @@ static int refuse(const struct failover *f, const struct failover_request *r,
                        "commits: start the primary. If it is lost for good, run pg_promote() on "
                        "the replica you choose, and it is adopted");
     const struct view_node *w = &in->view->nodes[writer];
-    if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY && !r->accept_loss)
+    if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY &&
+        !view_is_refused(w) && !r->accept_loss)
         return err_set(e, ERR_REFUSED,
                        "the primary %s answers (use switchover, or accept data loss)", w->name);
     return 0;

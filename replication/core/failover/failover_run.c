@@ -115,7 +115,7 @@ bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
     return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_REPLICA && !n->found;
+           n->obs.role == ROLE_REPLICA && !n->found && n->history != HISTORY_DIVERGED;
 }
 
 uint64_t failover_run_absent(const struct failover_ctx *c)
@@ -131,7 +131,9 @@ bool failover_run_old_back(const struct failover_ctx *c, usec_t after)
         return false;
     const struct view_node *n = failover_run_node(c, f->old_writer);
     return failover_run_ours(c, f->old_writer) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_PRIMARY && n->timeline == f->old_timeline && n->obs.sent_at >= after;
+           n->obs.role == ROLE_PRIMARY && n->timeline == f->old_timeline &&
+           n->obs.sent_at >= after && !view_is_refused(n) &&
+           c->in->view->acknowledged.state != ACKNOWLEDGED_SET_BACK;
 }
 
 bool failover_run_old_fits(const struct failover_ctx *c)
@@ -143,8 +145,12 @@ static void learn_old_lsn(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (f->old_writer < 0 || !failover_run_ours(c, f->old_writer) ||
-        failover_run_node(c, f->old_writer)->obs.role != ROLE_PRIMARY)
+        failover_run_node(c, f->old_writer)->obs.role != ROLE_PRIMARY ||
+        view_is_refused(failover_run_node(c, f->old_writer)))
         return;
+    if (c->in->view->acknowledged.timeline == f->old_timeline &&
+        c->in->view->acknowledged.lsn > f->old_lsn)
+        f->old_lsn = c->in->view->acknowledged.lsn;
     lsn_t at = view_position(c->in->view, f->old_writer);
     if (failover_run_node(c, f->old_writer)->timeline == f->old_timeline && at > f->old_lsn)
         f->old_lsn = at;

@@ -5,6 +5,9 @@
 #ifndef TANIST_CORE_MANAGER_SIGNS_H
 #define TANIST_CORE_MANAGER_SIGNS_H
 
+#include <stdbool.h>
+#include <string.h>
+
 /* The name of the manager, or NULL. p.others counts the settings that Patroni passes on the command line of a server that it started.
  *
  * A Patroni that took over a running server shows only by its session: "Patroni" in 3.0, "Patroni heartbeat" in later versions.
@@ -29,5 +32,13 @@
     " (SELECT min(CASE WHEN slot_name ~ '^stolon_[0-9a-f]{8}$' THEN 'Stolon'"                   \
     " WHEN slot_name ~ '^pgautofailover_standby_[0-9]+$' THEN 'pg_auto_failover' END)"          \
     " FROM pg_catalog.pg_replication_slots WHERE active AND slot_type = 'physical')) END"
+
+/* Returns true if the manager is a managed service. Such a service stops the primary before it fails over, so a replica that is
+ * promoted beside a running primary has been detached. */
+static inline bool manager_is_service(const char *manager)
+{
+    return strcmp(manager, "Amazon RDS") == 0 || strcmp(manager, "Cloud SQL") == 0 ||
+           strcmp(manager, "Azure") == 0;
+}
 
 #endif

@@ -72,6 +72,8 @@ const char OBSERVE_SQL[] =
     " current_setting('allow_alter_system', true) = 'off',"
     " NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'execute'),"
     " p.pending, pg_size_bytes(current_setting('wal_segment_size')),"
+    " CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.checkpoint_lsn END,"
+    " CASE WHEN NOT r.rec THEN y.lsn END,"
     " current_setting('max_connections'), current_setting('max_worker_processes'),"
     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
     " current_setting('max_locks_per_transaction')"
@@ -135,6 +137,8 @@ enum column {
     COL_NO_PROMOTE,
     COL_PENDING_RESTART,
     COL_SEGMENT_SIZE,
+    COL_START_CHECKPOINT,
+    COL_RECOVERED,
     COL_LIMITS,
     COL_NR = COL_LIMITS + OBSERVE_LIMITS
 };
@@ -267,6 +271,8 @@ static uint64_t row_xid(struct row *r, int col)
 static void parse_settings(struct row *r, struct observation *o)
 {
     o->postmaster_start = row_i64(r, COL_START);
+    o->start_checkpoint = row_lsn(r, COL_START_CHECKPOINT);
+    o->recovered_lsn = row_lsn(r, COL_RECOVERED);
     o->clock = row_i64(r, COL_CLOCK);
     o->server_version_num = (int)row_u64(r, COL_VERSION, 10000000);
     o->commit_flushes = row_bool(r, COL_FLUSHES);

@@ -65,6 +65,10 @@ struct observation {
     usec_t clock; /* the node's, since 1970; 0: not known */
     uint64_t
         start_xid; /* primary: the next transaction id when it was started; 0: not known any more */
+    /* Primary: where the checkpoint of its start begins; 0: there has been another one since. */
+    lsn_t start_checkpoint;
+    /* Primary: the end of what it replayed before its promotion, or after a crash; 0: it has replayed nothing. */
+    lsn_t recovered_lsn;
     int server_version_num;
     bool
         commit_flushes; /* synchronous_commit is not off, neither by default nor for any role or database */
@@ -101,7 +105,7 @@ struct observation {
 /* One row for a node. observe_parse takes these columns in this order. Whoever may not call a function of it gets nothing at
  * all, also where a CASE would leave it out: these are for every member of pg_monitor. */
 extern const char OBSERVE_SQL[];
-enum { OBSERVE_COLUMNS = 44 };
+enum { OBSERVE_COLUMNS = 46 };
 
 /* fields[i] is NULL for SQL NULL. Fills all of *out but outcome, times and detail on error; sets outcome OK. */
 int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "acknowledged.h"
 #include "health.h"
 #include "lag.h"
 #include "observe.h"
@@ -17,6 +18,18 @@
 
 /* No server is crashed, recovered, used and crashed again within that. */
 #define VIEW_GAP USEC_PER_SEC
+
+/* What is known about a node's WAL, compared with the cluster's (core/decide/history.h). */
+enum node_history {
+    HISTORY_SHARED = 0,
+    /* The node was promoted outside of tanist, and refused. A rewind makes it a replica again. */
+    HISTORY_PROMOTED,
+    /* The node has other WAL under the same timeline number. pg_rewind cannot see that, so only a new copy helps. */
+    HISTORY_DIVERGED,
+    /* The node may have acknowledged commits that the primary lacks. Only an operator may discard them. */
+    HISTORY_UNVERIFIED,
+    HISTORY_NR
+};
 
 struct view_node {
     /* Configured; set by the manager at start and reload. */
@@ -38,10 +51,11 @@ struct view_node {
     /* Known. */
     int64_t server; /* as in struct topo_node */
     struct health health;
-    char sqlstate[6];       /* of the last probe, if the node gave one */
-    bool seen;              /* obs is valid */
-    struct observation obs; /* the last good one, however old (see health) */
-    uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
+    char sqlstate[6];          /* of the last probe, if the node gave one */
+    bool seen;                 /* obs is valid */
+    struct observation obs;    /* the last good one, however old (see health) */
+    uint32_t timeline;         /* best knowledge: a stopped wal receiver does not make us forget */
+    enum node_history history; /* set by history_mark_nodes() */
     struct lag lag;
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     /* The same by view.inserted. */
@@ -79,11 +93,18 @@ struct view {
     struct topo_sample sample; /* newest of the present writer */
     struct visible visible;    /* of the present writer */
     struct timeline_history
-        lineage;  /* of the present writer, or of the last one; timeline 0: not known */
-    int peers_of; /* node that peers belong to; -1 none */
+        lineage; /* of the present writer, or of the last one; timeline 0: not known */
+    struct acknowledged acknowledged; /* of the announced writer; kept by the manager */
+    int peers_of;                     /* node that peers belong to; -1 none */
     struct observe_peers peers;
     struct view_node nodes[TOPO_NODES_MAX];
 };
+
+/* Returns true if the node's WAL is known not to be the cluster's, so that the node may serve nothing. */
+static inline bool view_is_refused(const struct view_node *n)
+{
+    return n->history == HISTORY_PROMOTED || n->history == HISTORY_DIVERGED;
+}
 
 void view_init(struct view *v, const char *cluster);
 /* Returns the new index, or -1 when full. The caller fills the configured fields but the name. */

@@ -1,0 +1,191 @@
+#include "cluster_history.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster_publish.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/core/decide/history.h"
+
+/* The journal's position of the primary is at most so old, unless less than SAVE_BYTES were written. */
+static const usec_t SAVE_INTERVAL = 5 * USEC_PER_SEC;
+enum { SAVE_BYTES = 64 * 1024 };
+/* A finding is given up when the leader, or Patroni, has kept the primary for so long. */
+static const usec_t OVERRULED_AFTER = 30 * USEC_PER_SEC;
+
+static void start_anew(struct cluster *c, int64_t incarnation)
+{
+    const struct decide_memory *m = &c->memory;
+    acknowledged_reset(&c->view.acknowledged, m->system_identifier, m->timeline, m->writer_lsn,
+                       incarnation);
+    c->history.saved_lsn = m->writer_lsn;
+}
+
+/* Only a daemon that is alone has journaled the position together with the incarnation that reported it. */
+static int64_t journaled_incarnation(const struct cluster *c)
+{
+    return c->coord ? 0 : c->memory.writer_start;
+}
+
+static bool is_overruled(const struct cluster *c, int primary, usec_t now)
+{
+    const struct acknowledged *a = &c->view.acknowledged;
+    const bool kept = c->coord ? c->coord->state.writer[0] != '\0' : c->topo.writer == primary;
+    return a->state == ACKNOWLEDGED_SET_BACK && kept && now - a->set_back_at > OVERRULED_AFTER;
+}
+
+void cluster_history_save(struct cluster *c)
+{
+    if (c->view.acknowledged.lsn <= c->history.saved_lsn)
+        return;
+    c->history.saved_lsn = c->view.acknowledged.lsn;
+    c->history.saved_at = clock_now(c->clock);
+    cluster_journal_now(c);
+}
+
+/* The operator may end the maintenance before a probe has shown the restored primary. */
+static void watch_work(struct cluster *c, usec_t now)
+{
+    const int w = c->topo.writer;
+    if (c->maintenance || c->planned.state == PLANNED_PAUSED || c->planned.state == PLANNED_LEFT)
+        c->history.work_at = now;
+    else if (w >= 0 && c->view.nodes[w].obs.sent_at > c->history.work_at &&
+             c->view.nodes[w].obs.role == ROLE_PRIMARY &&
+             c->view.nodes[w].timeline == c->memory.timeline &&
+             c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED)
+        c->history.work_at = 0;
+}
+
+bool cluster_history_deliberate(const struct cluster *c)
+{
+    return c->history.work_at != 0;
+}
+
+void cluster_history_watch(struct cluster *c)
+{
+    struct acknowledged *a = &c->view.acknowledged;
+    const struct decide_memory *m = &c->memory;
+    const usec_t now = clock_now(c->clock);
+    const int primary = view_find(&c->view, m->writer);
+    history_mark_nodes(&c->view, m);
+    if (a->system_identifier != m->system_identifier || a->timeline != m->timeline)
+        start_anew(c, journaled_incarnation(c));
+    if (primary >= 0 && is_overruled(c, primary, now))
+        cluster_history_forget(c);
+    /* The mark of a refused primary carries the finding. */
+    if (primary >= 0 && view_is_refused(&c->view.nodes[primary]))
+        *a = (struct acknowledged){0};
+    else if (primary >= 0)
+        acknowledged_watch(a, &c->view, primary, c->coord ? coord_reported_lsn(c->coord, m) : 0,
+                           now);
+    if (a->state == ACKNOWLEDGED_CHECKING && a->compared_at == now)
+        node_probe(c->nodes[primary], c->health_policy.check_timeout);
+    if (a->lsn >= c->history.saved_lsn + SAVE_BYTES && now - c->history.saved_at >= SAVE_INTERVAL &&
+        !failover_running(&c->failover))
+        cluster_history_save(c);
+    watch_work(c, now);
+}
+
+void cluster_history_forget(struct cluster *c)
+{
+    const int primary = view_find(&c->view, c->memory.writer);
+    c->topo.n_terms = 0;
+    memset(&c->fork, 0, sizeof(c->fork));
+    c->view.history_of = -1;
+    memset(&c->view.lineage, 0, sizeof(c->view.lineage));
+    c->slotless = 0;
+    start_anew(c, primary < 0 ? 0 : c->view.nodes[primary].obs.postmaster_start);
+    history_mark_nodes(&c->view, &c->memory);
+}
+
+static void log_loss(const struct cluster *c, int primary, lsn_t from, lsn_t to)
+{
+    char from_text[24], to_text[24], bytes[24];
+    if (to <= from)
+        return;
+    snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)(to - from));
+    log_event(
+        LOG_WARNING, "history.loss",
+        LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, primary)},
+               {"lsn_from", lsn_text(from, from_text)}, {"lsn_to", lsn_text(to, to_text)},
+               {"bytes", bytes}),
+        5,
+        "%s is the primary without %s bytes of WAL that were written before: writes in it are lost",
+        cluster_node_name(c, primary), bytes);
+}
+
+static void log_mark(const struct cluster *c, int i)
+{
+    static const char *const texts[HISTORY_NR] = {
+        [HISTORY_PROMOTED] = "was promoted outside of tanist, and is not accepted as the primary",
+        [HISTORY_DIVERGED] = "lacks WAL that it had, or has WAL that the primary has given up",
+        [HISTORY_UNVERIFIED] = "may have commits that the primary lacks, so it is not rewound",
+    };
+    const struct view_node *n = &c->view.nodes[i];
+    log_event(
+        n->history == HISTORY_UNVERIFIED ? LOG_INFO : LOG_WARNING, "history.marked",
+        LOG_KV({"cluster", c->conf.name}, {"node", n->name}, {"history", history_name(n->history)}),
+        3, "%s %s", n->name, texts[n->history]);
+}
+
+static void show_marks(struct cluster *c)
+{
+    enum node_history was[TOPO_NODES_MAX];
+    for (int i = 0; i < c->view.n_nodes; i++)
+        was[i] = c->view.nodes[i].history;
+    history_mark_nodes(&c->view, &c->memory);
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if (c->view.nodes[i].history != was[i] && c->view.nodes[i].history != HISTORY_SHARED)
+            log_mark(c, i);
+}
+
+void cluster_history_judge(struct cluster *c, const struct decide_policy *policy)
+{
+    struct err e = {0};
+    if (cluster_authority(c) != AUTHORITY_HELD)
+        return;
+    const struct history_mark *own = history_mark_of(&c->memory, c->memory.writer);
+    const lsn_t kept = own ? own->lsn : c->view.acknowledged.kept;
+    const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
+    const enum history_finding finding = history_judge(&c->memory, &c->view, policy);
+    if (finding == HISTORY_NO_NEWS)
+        return;
+    if (finding == HISTORY_SET_BACK_ACCEPTED) {
+        log_loss(c, view_find(&c->view, c->memory.writer), kept, acknowledged);
+        cluster_history_forget(c);
+    }
+    show_marks(c);
+    (void)cluster_journal(c, &c->memory, &e);
+}
+
+void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer)
+{
+    struct decide_memory *m = &c->memory;
+    if (writer < 0)
+        return;
+    const struct view_node *n = &c->view.nodes[writer];
+    if (strcmp(n->name, m->writer) == 0 && n->timeline == m->timeline) {
+        /* The journal pairs the position with this incarnation (add_position in cluster_publish.c). */
+        if (c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED && writer == c->topo.writer &&
+            !c->coord && m->writer_start != n->obs.postmaster_start) {
+            m->writer_start = n->obs.postmaster_start;
+            m->writer_lsn = c->view.acknowledged.lsn;
+        }
+        return;
+    }
+    /* With etcd the same announcement is repeated until it is recorded. */
+    if (c->history.announced_start == n->obs.postmaster_start &&
+        c->history.announced_timeline == n->timeline)
+        return;
+    c->history.announced_start = n->obs.postmaster_start;
+    c->history.announced_timeline = n->timeline;
+    if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW)
+        log_loss(c, writer, history_shared(&c->view, writer, m->timeline),
+                 history_acknowledged(&c->view, m));
+    if (strcmp(n->name, m->target) == 0 || (policy->deliberate && m->writer[0]))
+        history_set_mark(m, n->name, HISTORY_SHARED, 0);
+    else
+        history_protect(m, &c->view, policy, writer);
+    show_marks(c);
+}

@@ -1,0 +1,22 @@
+/* Applies the rule of core/decide/history.h to a cluster: it feeds the rule, journals its marks, and logs them. */
+#ifndef TANIST_CLUSTER_HISTORY_H
+#define TANIST_CLUSTER_HISTORY_H
+
+#include "cluster_state.h"
+
+/* Compares the primary with what was acknowledged. Every member calls it before each decision, also during a failover. */
+void cluster_history_watch(struct cluster *c);
+/* Lets the leader mark the nodes that the rule refuses. Call it right before decide(), with the same policy. */
+void cluster_history_judge(struct cluster *c, const struct decide_policy *policy);
+/* Call it before the leader announces node `writer` outside of a failover. If that changes the cluster's history, the other nodes
+ * are protected from automatic rewinds, and the loss is logged. */
+void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer);
+
+/* Returns true while the operator works on the nodes, and until the primary has been judged once afterwards. */
+bool cluster_history_deliberate(const struct cluster *c);
+/* Forgets the positions and transaction ids of a history that the primary does not have any more. */
+void cluster_history_forget(struct cluster *c);
+/* Journals the primary's position if it has advanced. Call it before the daemon stops. */
+void cluster_history_save(struct cluster *c);
+
+#endif

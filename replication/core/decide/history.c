@@ -1,0 +1,286 @@
+#include "history.h"
+
+#include <string.h>
+
+#include "alias.h"
+#include "decide_private.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/failover/failover.h"
+#include "replication/core/observe/manager_signs.h"
+
+/* ---- the rule ---- */
+
+uint64_t history_loss_allowed(const struct decide_memory *m, const struct decide_policy *p)
+{
+    if (p->mode == FAILOVER_FOLLOW)
+        return UINT64_MAX;
+    return p->quorum.k && m->quorum.n ? 0 : p->failover_max_lag;
+}
+
+static lsn_t later(lsn_t a, lsn_t b)
+{
+    return a > b ? a : b;
+}
+
+lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m)
+{
+    const struct acknowledged *a = &v->acknowledged;
+    const bool same = a->system_identifier == m->system_identifier && a->timeline == m->timeline;
+    const lsn_t replicas =
+        acknowledged_on_replicas(v, view_find(v, m->writer), m->system_identifier, m->timeline);
+    return later(later(m->writer_lsn, replicas), same ? a->lsn : 0);
+}
+
+/* Two promotions may choose the same number. Their timelines are told apart by where they began. */
+static bool begins_like(const struct timeline_history *descendant, const struct timeline_history *h)
+{
+    lsn_t end = 0;
+    return h->n == 0 || (timeline_fork_point(descendant, h->forks[h->n - 1].timeline, &end) &&
+                         end == h->forks[h->n - 1].end);
+}
+
+lsn_t history_shared(const struct view *v, int i, uint32_t timeline)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct observation *o = &v->nodes[i].obs;
+    lsn_t end = 0;
+    if (v->nodes[i].timeline <= timeline)
+        return v->nodes[i].timeline == timeline ? o->flush_lsn : 0;
+    if (o->lineage.timeline != v->nodes[i].timeline)
+        return o->recovered_lsn ? o->recovered_lsn : o->flush_lsn;
+    if (v->lineage.timeline == timeline && !begins_like(&o->lineage, &v->lineage))
+        return 0;
+    return timeline_fork_point(&o->lineage, timeline, &end) ? end : 0;
+}
+
+static bool is_within(lsn_t has, lsn_t of, uint64_t allowed)
+{
+    return has >= of || of - has <= allowed;
+}
+
+bool history_suffices(const struct view *v, const struct decide_memory *m,
+                      const struct decide_policy *p, int i)
+{
+    return is_within(history_shared(v, i, m->timeline), history_acknowledged(v, m),
+                     history_loss_allowed(m, p));
+}
+
+/* ---- marks ---- */
+
+const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node)
+{
+    for (int k = 0; k < m->n_marks; k++)
+        if (strcmp(m->marks[k].node, node) == 0)
+            return &m->marks[k];
+    return NULL;
+}
+
+void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
+                      lsn_t lsn)
+{
+    struct history_mark mark = {.history = history, .lsn = lsn};
+    (void)str_copy(mark.node, sizeof(mark.node), node);
+    const struct history_mark *old = history_mark_of(m, mark.node);
+    if (old) {
+        m->marks[old - m->marks] = m->marks[m->n_marks - 1];
+        m->marks[--m->n_marks] = (struct history_mark){0};
+    }
+    /* The marks of nodes that have left the view are removed first, so there is room. */
+    if (history != HISTORY_SHARED && m->n_marks < TOPO_NODES_MAX)
+        m->marks[m->n_marks++] = mark;
+}
+
+void history_mark_nodes(struct view *v, const struct decide_memory *m)
+{
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct history_mark *mark = history_mark_of(m, v->nodes[i].name);
+        v->nodes[i].history = mark ? mark->history : HISTORY_SHARED;
+    }
+}
+
+static bool answers_as_primary(const struct view_node *n, const struct decide_memory *m)
+{
+    return view_of_cluster(n, m->system_identifier) && decide_answers(n) &&
+           n->obs.role == ROLE_PRIMARY;
+}
+
+/* A replica with other WAL of the same timeline also streams, but its replay stays at `end`, where that WAL ends. */
+static bool replays_from(const struct view *v, int i, int primary, lsn_t end)
+{
+    const struct view_node *n = &v->nodes[i], *w = &v->nodes[primary];
+    return n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && n->obs.streaming &&
+           n->obs.system_identifier == w->obs.system_identifier && n->timeline == w->timeline &&
+           (n->obs.replay_lsn > end || n->obs.replay_lsn == w->obs.flush_lsn);
+}
+
+/* Returns true if node i is known to have no more than `allowed` bytes of WAL that the primary lacks. */
+static bool is_expendable(const struct view *v, int i, int primary, uint64_t allowed)
+{
+    const struct view_node *n = &v->nodes[i], *w = &v->nodes[primary];
+    if (!n->seen)
+        return false;
+    if (n->obs.system_identifier != w->obs.system_identifier || alias_of(v, i, primary))
+        return true;
+    if (n->timeline >= w->timeline)
+        return n->timeline == w->timeline && n->obs.role == ROLE_REPLICA &&
+               (n->obs.streaming || is_within(w->obs.flush_lsn, view_position(v, i), allowed));
+    return is_within(history_shared(v, primary, n->timeline), view_position(v, i), allowed);
+}
+
+void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,
+                     int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    history_set_mark(m, v->nodes[primary].name, HISTORY_SHARED, 0);
+    for (int i = 0; i < v->n_nodes && p->mode != FAILOVER_FOLLOW; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (i != primary && !n->found && !history_mark_of(m, n->name) &&
+            !is_expendable(v, i, primary, p->failover_max_lag))
+            history_set_mark(m, n->name, HISTORY_UNVERIFIED, 0);
+    }
+}
+
+/* ---- judging ---- */
+
+/* What the rules look at. */
+struct trial {
+    struct decide_memory *m;
+    const struct view *v;
+    const struct decide_policy *p;
+    int announced;
+    /* The announced node was last seen as the primary of its timeline, and is not refused. */
+    bool rightful;
+    bool all_asked;
+};
+
+static bool has_ended(const struct trial *t, const struct history_mark *mark)
+{
+    const int i = view_find(t->v, mark->node);
+    if (i < 0)
+        return !t->v->looking && t->m->n_marks > TOPO_NODES_MAX - t->v->n_nodes;
+    const struct view_node *n = &t->v->nodes[i];
+    if (i == t->announced)
+        return mark->history != HISTORY_DIVERGED && answers_as_primary(n, t->m) &&
+               n->timeline == t->m->timeline;
+    if (!t->rightful)
+        return false;
+    if (mark->history == HISTORY_UNVERIFIED)
+        return is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
+    return replays_from(t->v, i, t->announced, mark->lsn) && n->obs.replay_lsn >= t->m->writer_lsn;
+}
+
+static bool is_target(const struct trial *t, const struct view_node *n)
+{
+    return t->m->step >= FAILOVER_PROMOTING && strcmp(t->m->target, n->name) == 0;
+}
+
+/* Patroni compares the nodes itself, and holds a lease for the one that it has chosen. */
+static bool is_patronis(const struct trial *t, const struct view_node *n)
+{
+    return t->p->mode == FAILOVER_FOLLOW &&
+           (n->patroni_leader || strcmp(n->obs.manager, "Patroni") == 0);
+}
+
+/* Node i is a primary on a newer timeline, and not the announced one. */
+static bool is_copy(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    if (is_target(t, n))
+        return false;
+    const bool beside = t->rightful && n->primary_since && a->obs.sent_at > n->primary_since;
+    if (t->p->mode == FAILOVER_FOLLOW)
+        return beside && manager_is_service(a->obs.manager);
+    return beside || n->drained ||
+           (t->all_asked && !t->p->deliberate && !history_suffices(t->v, t->m, t->p, i));
+}
+
+/* A former primary has at least the WAL up to the fork, unless it came back from a snapshot. */
+static bool is_former_set_back(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    lsn_t fork = 0;
+    return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.sent_at > a->primary_since &&
+           timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && n->obs.flush_lsn < fork;
+}
+
+static bool judge_other(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    if (!answers_as_primary(n, t->m) || history_mark_of(t->m, n->name))
+        return false;
+    if (n->timeline > t->m->timeline && is_copy(t, i))
+        history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
+    else if (n->timeline < t->m->timeline && is_former_set_back(t, i))
+        history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.flush_lsn);
+    return history_mark_of(t->m, n->name) != NULL;
+}
+
+static bool judge_announced(const struct trial *t)
+{
+    const struct view_node *a = &t->v->nodes[t->announced];
+    const struct acknowledged *known = &t->v->acknowledged;
+    if (!answers_as_primary(a, t->m) || is_patronis(t, a) || history_mark_of(t->m, a->name))
+        return false;
+    const lsn_t acknowledged = history_acknowledged(t->v, t->m);
+    if (a->timeline == t->m->timeline && known->timeline == a->timeline &&
+        known->state == ACKNOWLEDGED_SET_BACK)
+        history_set_mark(t->m, a->name, HISTORY_DIVERGED, known->kept);
+    else if (a->timeline < t->m->timeline && t->p->mode != FAILOVER_FOLLOW)
+        history_set_mark(t->m, a->name, HISTORY_DIVERGED, a->obs.flush_lsn);
+    else if (a->timeline > t->m->timeline && !t->p->deliberate &&
+             !history_suffices(t->v, t->m, t->p, t->announced))
+        history_set_mark(t->m, a->name, HISTORY_PROMOTED, 0);
+    else
+        return false;
+    /* A failover measures its candidates against this. */
+    t->m->writer_lsn = acknowledged;
+    return true;
+}
+
+/* A replica that has more of the same timeline could never follow, so no loss is small enough then. */
+static bool may_stay_set_back(const struct trial *t, lsn_t kept)
+{
+    const struct view_node *a = &t->v->nodes[t->announced];
+    if (!answers_as_primary(a, t->m) || a->timeline != t->m->timeline || !t->all_asked)
+        return false;
+    for (int i = 0; i < t->v->n_nodes; i++) {
+        const struct view_node *n = &t->v->nodes[i];
+        if (i == t->announced || view_is_refused(n) || alias_of(t->v, i, t->announced))
+            continue;
+        if (!n->seen
+                ? !n->found
+                : view_of_cluster(n, t->m->system_identifier) && view_position(t->v, i) > kept &&
+                      !replays_from(t->v, i, t->announced, UINT64_MAX))
+            return false;
+    }
+    return t->p->deliberate || is_within(kept, t->m->writer_lsn, history_loss_allowed(t->m, t->p));
+}
+
+enum history_finding history_judge(struct decide_memory *m, const struct view *v,
+                                   const struct decide_policy *p)
+{
+    const struct scene s = decide_scene(v, m, p);
+    if (s.announced < 0 || v->tilt)
+        return HISTORY_NO_NEWS;
+    const struct view_node *a = &v->nodes[s.announced];
+    struct trial t = {.m = m, .v = v, .p = p, .announced = s.announced, .all_asked = s.all_asked};
+    bool changed = judge_announced(&t);
+    const struct history_mark *own = history_mark_of(m, a->name);
+    if (own && own->history == HISTORY_DIVERGED && may_stay_set_back(&t, own->lsn)) {
+        history_set_mark(m, a->name, HISTORY_SHARED, 0);
+        m->writer_lsn = a->obs.flush_lsn;
+        return HISTORY_SET_BACK_ACCEPTED;
+    }
+    t.rightful = !own && view_of_cluster(a, m->system_identifier) && a->obs.role == ROLE_PRIMARY &&
+                 a->timeline == m->timeline;
+    for (int k = m->n_marks - 1; k >= 0; k--) {
+        if (has_ended(&t, &m->marks[k])) {
+            history_set_mark(m, m->marks[k].node, HISTORY_SHARED, 0);
+            changed = true;
+        }
+    }
+    for (int i = 0; i < v->n_nodes; i++)
+        changed |= i != s.announced && judge_other(&t, i);
+    return changed ? HISTORY_MARKED : HISTORY_NO_NEWS;
+}

@@ -1,0 +1,58 @@
+/* The rule for who may be the primary: a node whose history contains what is known to have been acknowledged, less the loss that the
+ * mode allows. Pure.
+ *
+ * Fork points are compared, not present positions, because a copy writes WAL of its own. What the rule has found is kept in
+ * memory.marks, and so in the journal and in etcd: the evidence may be gone after a restart. A mark ends when its node replays the
+ * primary's WAL again, or with `tanist adopt`. */
+#ifndef TANIST_CORE_HISTORY_H
+#define TANIST_CORE_HISTORY_H
+
+#include "decide.h"
+
+/* Returns the bytes of WAL that a primary may lack. */
+uint64_t history_loss_allowed(const struct decide_memory *m, const struct decide_policy *p);
+/* Returns the highest position of the announced primary's timeline that tanist or a replica knows of. */
+lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m);
+/* Returns the position up to which node i, a primary, has the WAL of `timeline`; 0 if it descends from another one. If the node's
+ * history file cannot be read, the result is an upper bound. */
+lsn_t history_shared(const struct view *v, int i, uint32_t timeline);
+/* The rule. Returns true if the history of node i, a primary, contains enough of what was acknowledged. */
+bool history_suffices(const struct view *v, const struct decide_memory *m,
+                      const struct decide_policy *p, int i);
+
+/* What history_judge() has found besides marks. */
+enum history_finding {
+    HISTORY_NO_NEWS = 0,
+    HISTORY_MARKED,
+    /* The primary lacks WAL that it had, and stays: no node has more, and the loss is allowed or deliberate. */
+    HISTORY_SET_BACK_ACCEPTED
+};
+
+/* Marks the nodes that the rule refuses, and removes marks that have ended. Only the leader calls it, outside of failovers. Unless
+ * it returns HISTORY_NO_NEWS, m has changed: journal it, and call history_mark_nodes(). */
+enum history_finding history_judge(struct decide_memory *m, const struct view *v,
+                                   const struct decide_policy *p);
+/* Copies the marks of m into the view's nodes. */
+void history_mark_nodes(struct view *v, const struct decide_memory *m);
+/* Returns the mark of a node (borrowed), or NULL. */
+const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node);
+/* Sets the mark of a node. HISTORY_SHARED removes it. */
+void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
+                      lsn_t lsn);
+
+/* The second guard. Node `primary` is about to be announced without a failover or a command, so nothing records what the other nodes
+ * may lose. Marks those that may have more than the allowed loss as HISTORY_UNVERIFIED. */
+void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,
+                     int primary);
+
+/* Returns a refused node that answers as a primary, the announced one if it is such a node; -1 if there is none. */
+int history_rival(const struct view *v, const struct decide_memory *m, const struct decision *d);
+/* Appends the history of that node, the acknowledged one, and the commands that choose. */
+void history_describe(const struct view *v, const struct decide_memory *m, int rival,
+                      struct strbuf *b);
+
+/* Return the token of a mark in the journal and in events, and the mark of a token (HISTORY_SHARED: unknown). */
+const char *history_name(enum node_history h);
+enum node_history history_of_name(const char *name);
+
+#endif

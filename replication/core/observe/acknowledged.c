@@ -1,0 +1,105 @@
+#include "acknowledged.h"
+
+#include "replication/base/bug.h"
+#include "view.h"
+
+/* A checkpoint record is shorter than this, also with a page header in it. */
+enum { CHECKPOINT_RECORD_MAX = 256 };
+
+void acknowledged_reset(struct acknowledged *a, uint64_t system_identifier, uint32_t timeline,
+                        lsn_t lsn, int64_t incarnation)
+{
+    *a = (struct acknowledged){.system_identifier = system_identifier,
+                               .timeline = timeline,
+                               .lsn = lsn,
+                               .incarnation = incarnation};
+}
+
+/* A replica without a receiver may name an older timeline than it is on, and two promotions may have chosen the same number. */
+static bool follows_another(const struct view *v, int i, int primary)
+{
+    const struct observation *o = &v->nodes[i].obs;
+    const int source = o->streaming
+                           ? view_upstream(v, i)
+                           : view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+    return source >= 0 && source != primary && v->nodes[source].obs.role == ROLE_PRIMARY &&
+           v->nodes[source].timeline >= v->nodes[i].timeline;
+}
+
+lsn_t acknowledged_on_replicas(const struct view *v, int primary, uint64_t system_identifier,
+                               uint32_t timeline)
+{
+    lsn_t highest = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const bool counts = i != primary && view_of_cluster(n, system_identifier) &&
+                            n->obs.role == ROLE_REPLICA && n->timeline == timeline &&
+                            !view_is_refused(n) && !follows_another(v, i, primary);
+        if (counts && view_position(v, i) > highest)
+            highest = view_position(v, i);
+    }
+    return highest;
+}
+
+static bool all_replicas_asked(const struct view *v)
+{
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].health.verdict == HEALTH_UNKNOWN && !v->nodes[i].found)
+            return false;
+    return true;
+}
+
+static void set_back(struct acknowledged *a, lsn_t kept, usec_t now)
+{
+    a->state = ACKNOWLEDGED_SET_BACK;
+    a->kept = kept;
+    a->set_back_at = now;
+    if (a->others > a->lsn)
+        a->lsn = a->others;
+}
+
+static void confirm(struct acknowledged *a, const struct observation *o)
+{
+    acknowledged_reset(a, a->system_identifier, a->timeline, o->flush_lsn, o->postmaster_start);
+    a->state = ACKNOWLEDGED_CONFIRMED;
+}
+
+/* Returns the most WAL that the server can have had when it started. Until its next checkpoint, the one of its start tells that. */
+static lsn_t had_at_start(const struct observation *o)
+{
+    const lsn_t after_checkpoint = o->start_checkpoint + CHECKPOINT_RECORD_MAX;
+    return o->start_checkpoint && after_checkpoint < o->flush_lsn ? after_checkpoint : o->flush_lsn;
+}
+
+void acknowledged_watch(struct acknowledged *a, const struct view *v, int primary, lsn_t reported,
+                        usec_t now)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const struct view_node *n = &v->nodes[primary];
+    const struct observation *o = &n->obs;
+    if (a->state == ACKNOWLEDGED_SET_BACK || !view_of_cluster(n, a->system_identifier) ||
+        o->role != ROLE_PRIMARY || n->timeline != a->timeline)
+        return;
+    const bool restarted = o->postmaster_start != a->incarnation;
+    const lsn_t kept = restarted && a->incarnation ? had_at_start(o) : o->flush_lsn;
+    if (a->incarnation && kept < a->lsn) {
+        set_back(a, kept, now);
+        return;
+    }
+    if (!restarted) {
+        confirm(a, o);
+        return;
+    }
+    a->state = ACKNOWLEDGED_CHECKING;
+    if (!a->compared_at && all_replicas_asked(v)) {
+        const lsn_t replicas =
+            acknowledged_on_replicas(v, primary, a->system_identifier, a->timeline);
+        a->others = replicas > reported ? replicas : reported;
+        a->compared_at = now;
+    }
+    /* Only a position that was asked for later can show that the primary is behind them. */
+    if (a->compared_at && o->flush_lsn >= a->others && o->flush_lsn >= a->lsn)
+        confirm(a, o);
+    else if (a->compared_at && o->position_at > a->compared_at)
+        set_back(a, had_at_start(o), now);
+}

@@ -1,0 +1,274 @@
+/* The rule for who may be the primary, and the marks that it leaves. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include <string.h>
+
+#include "coreview.h"
+#include "replication/base/str.h"
+#include "replication/cluster/journal.h"
+#include "replication/core/decide/adopt.h"
+#include "replication/core/decide/history.h"
+
+#define SEC USEC_PER_SEC
+#define MB  (UINT64_C(1) << 20)
+
+static struct view v;
+static struct decide_memory m;
+static struct decide_policy p;
+static struct decision d;
+static struct topology nothing_published;
+static usec_t now;
+
+/* One round of probes, and the decision that the shell takes after it. */
+static enum decide_verdict round_of_probes(void)
+{
+    now += SEC;
+    for (int i = 0; i < v.n_nodes; i++)
+        if (v.nodes[i].health.verdict == HEALTH_OK)
+            coreview_ok(&v, i, now);
+    if (!view_is_refused(&v.nodes[0]))
+        acknowledged_watch(&v.acknowledged, &v, 0, 0, now);
+    if (history_judge(&m, &v, &p) == HISTORY_SET_BACK_ACCEPTED)
+        acknowledged_reset(&v.acknowledged, COREVIEW_SYSID, 1, m.writer_lsn,
+                           v.nodes[0].obs.postmaster_start);
+    history_mark_nodes(&v, &m);
+    decide(&v, &m, &p, AUTHORITY_HELD, &nothing_published, now, &d);
+    return d.verdict;
+}
+
+/* Three nodes at 10 MB of timeline 1. The journal knows of 1000 bytes only. */
+static int setup(void **state)
+{
+    (void)state;
+    now = 100 * SEC;
+    coreview_make(&v, 3, now);
+    coreview_primary(&v, 0, 1, 10 * MB);
+    v.nodes[0].obs.postmaster_start = 1;
+    coreview_replica(&v, 1, 0, 10 * MB, 10 * MB);
+    coreview_replica(&v, 2, 0, 10 * MB, 10 * MB);
+    m = coreview_memory();
+    acknowledged_reset(&v.acknowledged, COREVIEW_SYSID, 1, m.writer_lsn, 0);
+    decide_policy_default(&p);
+    p.mode = FAILOVER_AUTOMATIC;
+    return 0;
+}
+
+/* Node i is promoted at `fork`, and writes far past everybody. */
+static void promote(int i, lsn_t fork)
+{
+    coreview_primary(&v, i, 2, 50 * MB);
+    v.nodes[i].primary_since = now;
+    v.nodes[i].obs.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, fork}}};
+}
+
+static void lose_primary(void)
+{
+    coreview_down(&v, 0, SEC);
+    coreview_unfollow(&v, 1);
+    coreview_unfollow(&v, 2);
+}
+
+static void restart_primary(lsn_t checkpoint, lsn_t flush)
+{
+    coreview_primary(&v, 0, 1, flush);
+    v.nodes[0].obs.postmaster_start++;
+    v.nodes[0].obs.start_checkpoint = checkpoint;
+    coreview_unfollow(&v, 1);
+    coreview_unfollow(&v, 2);
+}
+
+static void fork_points_count(void **state)
+{
+    (void)state;
+    lose_primary();
+    promote(2, 9 * MB);
+    assert_true(history_suffices(&v, &m, &p, 2));
+    promote(2, 9 * MB - 1);
+    assert_false(history_suffices(&v, &m, &p, 2));
+    /* The role may not read the history file. */
+    v.nodes[2].obs.lineage.timeline = 0;
+    v.nodes[2].obs.recovered_lsn = 5 * MB;
+    assert_false(history_suffices(&v, &m, &p, 2));
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+    assert_int_equal(d.candidates.order[0], 1);
+    p.mode = FAILOVER_FOLLOW;
+    assert_true(history_suffices(&v, &m, &p, 2));
+}
+
+static void twin_timelines_share_nothing(void **state)
+{
+    (void)state;
+    v.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 5 * MB}}};
+    coreview_primary(&v, 2, 3, 50 * MB);
+    v.nodes[2].obs.lineage =
+        (struct timeline_history){.timeline = 3, .n = 2, .forks = {{1, 5 * MB}, {2, 40 * MB}}};
+    assert_int_equal(history_shared(&v, 2, 2), 40 * MB);
+    v.nodes[2].obs.lineage.forks[0].end = 4 * MB;
+    assert_int_equal(history_shared(&v, 2, 2), 0);
+}
+
+static void successor_with_everything(void **state)
+{
+    (void)state;
+    lose_primary();
+    promote(2, 10 * MB);
+    v.nodes[1].health.verdict = HEALTH_UNKNOWN;
+    assert_int_equal(round_of_probes(), DECIDE_NONE);
+    v.nodes[1].health.verdict = HEALTH_OK;
+    assert_int_equal(round_of_probes(), DECIDE_SUCCEEDED);
+    v.nodes[2].drained = true;
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+}
+
+static void refusal_is_journaled(void **state)
+{
+    (void)state;
+    static struct journal_record r, back;
+    static char text[JOURNAL_TEXT_MAX];
+    struct err e = {0};
+    promote(2, 10 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(v.nodes[2].history, HISTORY_PROMOTED);
+    history_set_mark(&m, "pg 9", HISTORY_DIVERGED, 77);
+    r.memory = m;
+    const int n = journal_encode(&r, text, sizeof(text), &e);
+    assert_int_equal(journal_decode(text, (size_t)n, &back, &e), 0);
+    assert_int_equal(history_mark_of(&back.memory, "pg 9")->lsn, 77);
+
+    assert_int_equal(setup(NULL), 0);
+    m = back.memory;
+    lose_primary();
+    v.nodes[0].seen = false;
+    promote(2, 10 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+}
+
+static void mark_ends_with_replay(void **state)
+{
+    (void)state;
+    history_set_mark(&m, "pg3", HISTORY_DIVERGED, 11 * MB);
+    coreview_primary(&v, 0, 1, 12 * MB);
+    coreview_replica(&v, 2, 0, 12 * MB, 11 * MB);
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[2].history, HISTORY_DIVERGED);
+    coreview_replica(&v, 2, 0, 12 * MB, 11 * MB + 1);
+    (void)round_of_probes();
+    assert_int_equal(m.n_marks, 0);
+}
+
+static void honest_restart(void **state)
+{
+    (void)state;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    /* A replica that was asked later is ahead for a moment. */
+    restart_primary(10 * MB - 120, 10 * MB);
+    coreview_replica(&v, 1, 0, 11 * MB, 11 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_NONE);
+    coreview_primary(&v, 0, 1, 11 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(m.n_marks, 0);
+}
+
+static void snapshot_that_has_written_on(void **state)
+{
+    (void)state;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    restart_primary(10 * MB - 1000, 50 * MB);
+    p.mode = FAILOVER_MANUAL;
+    assert_int_equal(round_of_probes(), DECIDE_CONFLICT);
+    assert_true(d.holding && d.writer < 0 && d.kept < 0);
+    assert_int_equal(m.writer_lsn, 10 * MB);
+    p.mode = FAILOVER_AUTOMATIC;
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+}
+
+static void snapshot_that_only_replicas_know(void **state)
+{
+    (void)state;
+    restart_primary(0, 9 * MB);
+    p.mode = FAILOVER_MANUAL;
+    p.deliberate = true;
+    assert_int_equal(round_of_probes(), DECIDE_NONE);
+    assert_int_equal(round_of_probes(), DECIDE_CONFLICT);
+    /* The operator sets the replicas back, too. */
+    coreview_replica(&v, 1, 0, 9 * MB, 9 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_CONFLICT);
+    coreview_replica(&v, 2, -1, 8 * MB, 8 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(m.writer_lsn, 9 * MB);
+}
+
+static void restore_needs_maintenance(void **state)
+{
+    (void)state;
+    p.mode = FAILOVER_MANUAL;
+    promote(0, 5 * MB);
+    p.deliberate = true;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    p.deliberate = false;
+    assert_int_equal(round_of_probes(), DECIDE_CONFLICT);
+    assert_int_equal(history_rival(&v, &m, &d), 0);
+}
+
+static void former_primary_from_a_snapshot(void **state)
+{
+    (void)state;
+    promote(1, 10 * MB);
+    (void)str_copy(m.writer, sizeof(m.writer), "pg2");
+    m.timeline = 2;
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[0].history, HISTORY_SHARED);
+    coreview_primary(&v, 0, 1, 9 * MB);
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[0].history, HISTORY_DIVERGED);
+}
+
+static void adopt_marks_those_ahead(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    restart_primary(0, 5 * MB);
+    coreview_replica(&v, 2, -1, 4 * MB, 4 * MB);
+    p.mode = FAILOVER_MANUAL;
+    assert_int_equal(round_of_probes(), DECIDE_CONFLICT);
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 0, &m, &e), 0);
+    assert_int_equal(m.n_marks, 1);
+    assert_int_equal(history_mark_of(&m, "pg2")->history, HISTORY_DIVERGED);
+}
+
+static void protection(void **state)
+{
+    (void)state;
+    promote(2, 5 * MB);
+    coreview_replica(&v, 1, -1, 6 * MB, 6 * MB);
+    history_protect(&m, &v, &p, 2);
+    assert_int_equal(history_mark_of(&m, "pg1")->history, HISTORY_UNVERIFIED);
+    assert_null(history_mark_of(&m, "pg2"));
+    v.nodes[1].seen = false;
+    history_protect(&m, &v, &p, 2);
+    assert_int_equal(history_mark_of(&m, "pg2")->history, HISTORY_UNVERIFIED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(fork_points_count, setup),
+        cmocka_unit_test_setup(twin_timelines_share_nothing, setup),
+        cmocka_unit_test_setup(successor_with_everything, setup),
+        cmocka_unit_test_setup(refusal_is_journaled, setup),
+        cmocka_unit_test_setup(mark_ends_with_replay, setup),
+        cmocka_unit_test_setup(honest_restart, setup),
+        cmocka_unit_test_setup(snapshot_that_has_written_on, setup),
+        cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
+        cmocka_unit_test_setup(restore_needs_maintenance, setup),
+        cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
+        cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
+        cmocka_unit_test_setup(protection, setup),
+    };
+    return cmocka_run_group_tests_name("decide_history", tests, NULL, NULL);
+}
