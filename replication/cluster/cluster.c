@@ -142,6 +142,7 @@ static void decide_steady(struct cluster *c)
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return;
+    cluster_history_detach(c);
     cluster_quorum(c);
     if (!c->maintenance)
         cluster_repair(c);

@@ -248,7 +248,7 @@ static uint64_t stuck(struct cluster *c)
         const struct view_node *n = &c->view.nodes[i];
         const struct observation *o = &n->obs;
         if (!n->seen || o->role != ROLE_REPLICA || o->streaming || !points_at(n, w) ||
-            n->timeline > w->timeline || n->history == HISTORY_DIVERGED)
+            n->timeline > w->timeline)
             c->silent_since[i] = 0;
         else if (!c->silent_since[i])
             c->silent_since[i] = now;
@@ -356,7 +356,7 @@ void cluster_repair(struct cluster *c)
                             c->quorum_step.unnamed | cluster_slots_unattached(c);
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
-        if (n->found)
+        if (n->found || (n->history == HISTORY_DIVERGED && n->obs.role == ROLE_REPLICA))
             continue;
         /* node_command tells two primaries of one timeline apart by the fence. */
         const bool twin = c->failover_conf.node_command[0] && n->timeline == c->topo.timeline;

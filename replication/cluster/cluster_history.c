@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster_action.h"
 #include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -11,6 +12,7 @@
 /* The journal's position of the primary is at most so old, unless less than SAVE_BYTES were written. */
 static const usec_t SAVE_INTERVAL = 5 * USEC_PER_SEC;
 enum { SAVE_BYTES = 64 * 1024 };
+static const usec_t DETACH_TIMEOUT = 5 * USEC_PER_SEC;
 /* A finding is given up when the leader, or Patroni, has kept the primary for so long. */
 static const usec_t OVERRULED_AFTER = 30 * USEC_PER_SEC;
 
@@ -157,6 +159,25 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
     }
     show_marks(c);
     (void)cluster_journal(c, &c->memory, &e);
+}
+
+void cluster_history_detach(struct cluster *c)
+{
+    const usec_t now = clock_now(c->clock);
+    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt)
+        return;
+    const uint64_t replicas = history_endangered(&c->view, &c->memory) & ~c->repairing;
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        if (!(replicas & BIT(i)) || now < c->history.detach_at[i])
+            continue;
+        c->history.detach_at[i] = now + DETACH_TIMEOUT;
+        log_event(LOG_WARNING, "history.detached",
+                  LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, i)}), 2,
+                  "%s is detached from %s, whose WAL would overwrite its own",
+                  cluster_node_name(c, i), c->memory.writer);
+        if (cluster_action(c, FX_STOP_RECEIVER, i, -1, DETACH_TIMEOUT, true) == 0)
+            c->repairing |= BIT(i);
+    }
 }
 
 void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer)

@@ -11,6 +11,9 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
 /* Call it before the leader announces node `writer` outside of a failover. If that changes the cluster's history, the other nodes
  * are protected from automatic rewinds, and the loss is logged. */
 void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer);
+/* Lets the leader detach the replicas whose WAL a refused primary would overwrite. That keeps both histories as they are, so it is
+ * also done during maintenance. */
+void cluster_history_detach(struct cluster *c);
 
 /* Returns true while the operator works on the nodes, and until the primary has been judged once afterwards. */
 bool cluster_history_deliberate(const struct cluster *c);

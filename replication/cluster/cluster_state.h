@@ -122,6 +122,8 @@ struct cluster_history {
     /* The server that was last announced without a failover. */
     int64_t announced_start;
     uint32_t announced_timeline;
+    /* When each replica may be detached again. */
+    usec_t detach_at[TOPO_NODES_MAX];
 };
 
 struct cluster_node_run;

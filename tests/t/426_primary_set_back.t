@@ -3,6 +3,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use JSON::PP qw(decode_json);
 use NodeRepair;
 use Snapshot;
 use TanistCluster;
@@ -17,13 +18,13 @@ my $t = Tanist->new(cluster => $c,
     settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0, node_command => $r->command } });
 $t->start;
 
-sub cluster { return ($t->console('SHOW CLUSTERS'))[0] }
-sub safe { return eventually_ok(sub { cluster()->{failover_safe} eq 't' && cluster()->{quorum} =~ /,/ }, 'both replicas are in the quorum') }
+sub cluster { return decode_json(($t->cli('status', '--json'))[1])->{clusters}[0] }
+sub safe { return eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' && $row->{quorum} =~ /,/ }, 'both replicas are in the quorum') }
 sub rows { return $t->safe_psql('app', 'WITH w AS (INSERT INTO other VALUES (0)) SELECT count(*) FROM ledger') }
 sub cli_ok { my (@args) = @_; my ($rc, $out, $err) = $t->cli(@args); return is($rc, 0, "tanist @args") || diag("$out$err") }
 sub repair_is { my ($node, $state, $name) = @_; return eventually_ok(sub { ($r->row($t, $node)->{repair} // '') eq $state }, $name) }
 
-# Takes a snapshot of the primary, after which 100 more rows are acknowledged. They are far less than failover_max_lag.
+# Takes a snapshot of the primary, after which 5000 more rows are acknowledged. They are far less than failover_max_lag.
 sub snapshot_and_write
 {
     my ($primary) = @_;
@@ -32,7 +33,7 @@ sub snapshot_and_write
     my $snapshot = Snapshot->new($c, $primary);
     $r->all_follow($t, $primary);
     cli_ok(qw(maintenance off));
-    $t->safe_psql('app', 'INSERT INTO ledger SELECT generate_series(1, 100)');
+    $t->safe_psql('app', 'INSERT INTO ledger SELECT generate_series(1, 5000)');
     $c->wait_catchup;
     safe();
     return $snapshot;
@@ -51,7 +52,7 @@ is($t->wait_for_event('history.marked', $mark, node => 'pg1')->{history}, 'diver
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'conflict'), 'writes are held while no replica answers');
 $c->stop('pg1');
 my $primary = $t->wait_for_event('failover.done', $mark)->{node};
-is(rows(), 100, 'a replica takes over, with every acknowledged row');
+is(rows(), 5000, 'a replica takes over, with every acknowledged row');
 repair_is('pg1', 'needs-rebuild', 'pg_rewind could not see the difference, so the old primary needs a new copy');
 cli_ok(qw(rebuild pg1 --yes));
 $r->whole($t, 'after which all nodes serve');
@@ -66,11 +67,16 @@ eventually_ok(sub { cluster()->{verdict} eq 'conflict' }, 'maintenance does not 
 like(cluster()->{advice}, qr/$primary has gone back to \S+ of timeline 2; .* has timeline 2 up to .*tanist failover.*tanist adopt $primary/,
     'status shows both histories, and the commands that choose');
 isnt(($t->cli('status'))[0], 0, 'and does not end with 0');
-is(cluster()->{failover_possible}, 't', 'a failover is possible');
+ok(cluster()->{failover_possible}, 'a failover is possible');
+for my $replica (grep { $_ ne $primary } $c->names) {
+    ok($t->wait_for_event('failover.action.done', $mark, node => $replica, action => 'stop-receiver'), "$replica is detached");
+}
+# Streamed to the replicas, this WAL would replace theirs.
+$c->sql($primary, 'SET synchronous_commit = local; CREATE TABLE direct AS SELECT generate_series(1, 20000); SELECT pg_switch_wal()');
 cli_ok(qw(maintenance off));
 my $old = $primary;
 $primary = $t->wait_for_event('failover.done', $mark)->{node};
-is(rows(), 200, 'a replica takes over after the maintenance, with every acknowledged row');
+is(rows(), 10000, 'a replica takes over after the maintenance, with every acknowledged row');
 cli_ok('rebuild', $old, '--yes');
 $r->whole($t, 'all nodes serve again');
 
@@ -84,7 +90,7 @@ cli_ok(qw(maintenance off));
 ok($t->wait_for_event('history.loss', $mark, node => $primary), 'a restore under maintenance is accepted, and its loss is logged');
 $r->all_follow($t, $primary);
 $r->whole($t, 'the replicas are rewound');
-is(rows(), 200, 'the restored data is served');
+is(rows(), 10000, 'the restored data is served');
 
 # ---- The operator chooses the snapshot ----
 
@@ -104,7 +110,7 @@ for my $replica (grep { $_ ne $primary } $c->names) {
 }
 $r->whole($t, 'all nodes serve again');
 safe();
-is(rows(), 200, 'the data of the snapshot');
+is(rows(), 10000, 'the data of the snapshot');
 
 $t->stop;
 done_testing();

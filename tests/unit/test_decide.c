@@ -776,7 +776,7 @@ static void exhaustive(void **state)
     assert_true(seen[1] == (SM_TO(DECIDE_STEADY) | SM_TO(DECIDE_SUSPECT) | SM_TO(DECIDE_SUCCEEDED) |
                             SM_TO(DECIDE_FAILOVER) | SM_TO(DECIDE_DOWN_MANUAL) |
                             SM_TO(DECIDE_DOWN_NO_CANDIDATE) | SM_TO(DECIDE_DEMOTED) |
-                            SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY) | SM_TO(DECIDE_NONE)));
+                            SM_TO(DECIDE_MANY) | SM_TO(DECIDE_NO_AUTHORITY)));
 }
 
 int main(void)

@@ -39,7 +39,7 @@ uint64_t decide_strays(const struct view *v, const struct topology *t, int write
         const struct view_node *n = &v->nodes[i];
         if (i == writer || !view_of_cluster(n, t->system_identifier) ||
             n->health.verdict != HEALTH_OK || n->obs.role != ROLE_REPLICA ||
-            n->timeline > t->timeline || n->history == HISTORY_DIVERGED)
+            n->timeline > t->timeline)
             continue;
         if (is_stray(v, i, writer))
             strays |= UINT64_C(1) << i;

@@ -141,6 +141,24 @@ void history_protect(struct decide_memory *m, const struct view *v, const struct
     }
 }
 
+uint64_t history_endangered(const struct view *v, const struct decide_memory *m)
+{
+    const int primary = view_find(v, m->writer);
+    const struct history_mark *own = history_mark_of(m, m->writer);
+    uint64_t replicas = 0;
+    if (primary < 0 || !own || own->history != HISTORY_DIVERGED)
+        return 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct observation *o = &v->nodes[i].obs;
+        const bool has_more = view_position(v, i) > own->lsn && o->replay_lsn <= m->writer_lsn &&
+                              !replays_from(v, i, primary, UINT64_MAX);
+        if (has_more &&
+            view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i) == primary)
+            replicas |= BIT(i);
+    }
+    return replicas & view_ready(v, primary);
+}
+
 /* ---- judging ---- */
 
 /* What the rules look at. */

@@ -45,6 +45,10 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
 void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,
                      int primary);
 
+/* Returns the replicas that have more than the announced primary, which has gone back, and are still pointed at it. A WAL receiver
+ * starts at the beginning of a segment, so it would overwrite their newest commits with that primary's other WAL. */
+uint64_t history_endangered(const struct view *v, const struct decide_memory *m);
+
 /* Returns a refused node that answers as a primary, the announced one if it is such a node; -1 if there is none. */
 int history_rival(const struct view *v, const struct decide_memory *m, const struct decision *d);
 /* Appends the history of that node, the acknowledged one, and the commands that choose. */

@@ -111,7 +111,9 @@ static enum node_need need_of_announced(const struct node_need_scene *s)
         return NODE_NEED_NOTHING;
     if (!is_down(s) || !node_need_refuses(s->n) || !no_failover_follows(s))
         return NODE_NEED_TIME;
-    return promotion_may_have_begun(s) ? NODE_NEED_PRIMARY : NODE_NEED_START_PRIMARY;
+    /* Replicas would stream from a refused primary, and overwrite the better WAL. */
+    return promotion_may_have_begun(s) || view_is_refused(s->n) ? NODE_NEED_PRIMARY
+                                                                : NODE_NEED_START_PRIMARY;
 }
 
 /* A failover or the primary's quorum needs the replicas. A node that an interrupted failover has
