@@ -204,6 +204,9 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
     if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW)
         log_loss(c, writer, history_shared(&c->view, writer, m->timeline),
                  history_acknowledged(&c->view, m));
+    /* The members of a restored primary's quorum have another history. */
+    if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, writer))
+        m->quorum.n = 0;
     if (strcmp(n->name, m->target) == 0 || (policy->deliberate && m->writer[0]))
         history_set_mark(m, n->name, HISTORY_SHARED, 0);
     else

@@ -12,7 +12,7 @@ use TestEnv qw(eventually_ok);
 use Test::More;
 
 # The console's login by password needs a node that serves.
-sub cluster { my ($t) = @_; return decode_json(($t->cli('status', '--json'))[1])->{clusters}[0] }
+sub cluster { my ($t) = @_; return decode_json(($t->cli('status', '--format', 'json'))[1])->{clusters}[0] }
 sub writer_is { my ($t, $node, $name) = @_; return eventually_ok(sub { (cluster($t)->{writer} // '') eq $node }, $name) }
 sub rows { my ($t) = @_; return $t->safe_psql('app', 'WITH w AS (INSERT INTO other VALUES (0)) SELECT count(*) FROM ledger') }
 

@@ -18,7 +18,7 @@ my $t = Tanist->new(cluster => $c,
     settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0, node_command => $r->command } });
 $t->start;
 
-sub cluster { return decode_json(($t->cli('status', '--json'))[1])->{clusters}[0] }
+sub cluster { return decode_json(($t->cli('status', '--format', 'json'))[1])->{clusters}[0] }
 sub safe { return eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_safe} eq 't' && $row->{quorum} =~ /,/ }, 'both replicas are in the quorum') }
 sub rows { return $t->safe_psql('app', 'WITH w AS (INSERT INTO other VALUES (0)) SELECT count(*) FROM ledger') }
 sub cli_ok { my (@args) = @_; my ($rc, $out, $err) = $t->cli(@args); return is($rc, 0, "tanist @args") || diag("$out$err") }

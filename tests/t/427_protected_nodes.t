@@ -19,7 +19,7 @@ $c->stop('pg1');
 
 my $r = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', rebuild => 'automatic', node_command => $r->command } });
-sub cluster { return decode_json(($t->cli('status', '--json'))[1])->{clusters}[0] }
+sub cluster { return decode_json(($t->cli('status', '--format', 'json'))[1])->{clusters}[0] }
 
 $t->start(topology => 0);
 eventually_ok(sub { cluster()->{verdict} eq 'conflict' }, 'without a journal, a replica shows that the only primary is a copy');

@@ -104,6 +104,9 @@ static bool refilling(const struct scene *s, const struct decide_policy *p)
     const struct quorum_config *c = quorum_newest(&s->m->quorum);
     if (!p->quorum.k || !c || !c->k)
         return false;
+    /* The replicas cannot follow a restored writer before it is announced and they are rewound. */
+    if (a->timeline > s->m->timeline && !history_suffices(s->v, s->m, p, s->announced))
+        return false;
     if (a->health.verdict != HEALTH_OK)
         return a->health.reason == HEALTH_REFUSED_ONCE || a->health.reason == HEALTH_STARTING;
     return s->m->writer_start && a->obs.postmaster_start != s->m->writer_start &&
