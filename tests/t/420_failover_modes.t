@@ -141,10 +141,16 @@ ok(readable($_), "maintenance: $_ is readable") for qw(pg2 pg3);
 $t->set(failover => mode => 'manual');
 reload_ok('failover.mode = manual');
 $load = Load->new(tanist => $t, readers => 2);
-ok($load->wait_acks(5), 'manual: readers run');
+# A session whose last read was on the primary waits for it.
+sub primary_reads { my ($row) = grep { $_->{node} eq 'pg1' } $t->console('SHOW NODES'); return $row->{reads} }
+eventually_ok(sub { my $before = primary_reads(); $load->wait_acks(5) && primary_reads() == $before }, 'manual: readers run on the replicas');
 $mark = $t->log_offset;
 $c->kill9('pg1');
 ok(verdict('down-manual', $mark), 'manual: down, an event says that it waits');
+# A write that is still sent to the dead primary may have committed, so reads of its table would wait. The verdict is logged before
+# the workers know it, and each of them answers SHOW CLIENTS after it has taken the new topology.
+$t->wait_for_event('epoch.published', $mark, writer => 'none');
+$t->console('SHOW CLIENTS');
 $w = waiting_write('manual');
 ok($load->wait_acks(10), 'manual: reads go on');
 is(promoted($mark), 0, 'manual: nothing is promoted');
