@@ -33,6 +33,11 @@ static int64_t journaled_incarnation(const struct cluster *c)
 static bool is_overruled(const struct cluster *c, int primary, usec_t now)
 {
     const struct acknowledged *a = &c->view.acknowledged;
+    const int64_t start = c->view.nodes[primary].obs.postmaster_start;
+    /* The leader has admitted this incarnation, so the operator or the mode has given up what it lacks. */
+    if (c->coord && a->state == ACKNOWLEDGED_SET_BACK && start != a->incarnation &&
+        start == c->memory.writer_start)
+        return true;
     const bool kept = c->coord ? c->coord->state.writer[0] != '\0' : c->topo.writer == primary;
     return a->state == ACKNOWLEDGED_SET_BACK && kept && now - a->set_back_at > OVERRULED_AFTER;
 }
@@ -98,14 +103,25 @@ void cluster_history_forget(struct cluster *c)
     memset(&c->view.lineage, 0, sizeof(c->view.lineage));
     c->slotless = 0;
     start_anew(c, primary < 0 ? 0 : c->view.nodes[primary].obs.postmaster_start);
+    /* The leader's position may be newer than this member's last probe. */
+    c->view.acknowledged.lsn = 0;
     history_mark_nodes(&c->view, &c->memory);
 }
 
 static void log_loss(const struct cluster *c, int primary, lsn_t from, lsn_t to)
 {
     char from_text[24], to_text[24], bytes[24];
-    if (to <= from)
+    if (to <= from) {
+        log_event(LOG_NOTICE, "history.loss",
+                  LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, primary)},
+                         {"lsn_from", lsn_text(from, from_text)},
+                         {"lsn_to", lsn_text(from, to_text)}, {"bytes", "unknown"}),
+                  5,
+                  "%s has everything that was seen of the old primary; what that wrote in its "
+                  "last moments is not known",
+                  cluster_node_name(c, primary));
         return;
+    }
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)(to - from));
     log_event(
         LOG_WARNING, "history.loss",
@@ -156,6 +172,9 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
     if (finding == HISTORY_SET_BACK_ACCEPTED) {
         log_loss(c, view_find(&c->view, c->memory.writer), kept, acknowledged);
         cluster_history_forget(c);
+        /* In quorum mode the incarnation is admitted when its replicas have caught up. */
+        if (!c->memory.quorum.n)
+            c->memory.writer_start = c->view.acknowledged.incarnation;
     }
     show_marks(c);
     (void)cluster_journal(c, &c->memory, &e);

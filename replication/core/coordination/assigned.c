@@ -16,13 +16,22 @@ static int writer_of(const struct assigned *a)
 }
 
 /* etcd names a node, not its data. A member checks these before it begins to send writes, and stops by itself if they went back. */
-static bool is_in_doubt(const struct assigned *a, int writer, int published)
+static bool is_in_doubt(const struct assigned *a, int writer, int published, int decided)
 {
     const struct acknowledged *known = &a->view->acknowledged;
-    if (a->view->follows || known->timeline != a->view->nodes[writer].timeline)
+    const struct view_node *n = &a->view->nodes[writer];
+    if (a->view->follows)
         return false;
+    /* The leader publishes another timeline only by a decision, which has judged it. */
+    if (view_is_refused(n) ||
+        (a->memory->timeline && n->timeline != a->memory->timeline && decided != writer))
+        return true;
+    if (known->timeline != n->timeline)
+        return false;
+    const bool unchecked =
+        known->state == ACKNOWLEDGED_CHECKING || known->incarnation != n->obs.postmaster_start;
     return known->state == ACKNOWLEDGED_SET_BACK ||
-           (known->state == ACKNOWLEDGED_CHECKING && published != writer && !a->epoch_min);
+           (unchecked && published != writer && !a->epoch_min);
 }
 
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
@@ -30,6 +39,7 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     const struct coord_state *s = a->state;
     const struct topology *last = a->last;
     const bool granted = strcmp(s->writer, a->wanted) == 0 && s->reign;
+    const int decided = what->writer;
     what->writer = writer_of(a);
     what->holding = what->writer < 0 && (s->holding || !s->reign || s->writer[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
@@ -38,7 +48,7 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
         last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;
     const bool too_soon =
         last->version && was != what->writer && (last->writer >= 0 || !a->drained);
-    if (what->writer >= 0 && (too_soon || is_in_doubt(a, what->writer, was))) {
+    if (what->writer >= 0 && (too_soon || is_in_doubt(a, what->writer, was, decided))) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;
     }

@@ -107,7 +107,9 @@ static bool want(struct forwarded_commands *e, const struct coord *c, int slot, 
     struct forwarded_command_ask *ask = ask_of(e, c, &s->now);
     const usec_t age = now - s->changed_at;
     struct forwarded_command *n = &e->next;
-    *n = s->now;
+    /* Most slots are free, and a command is large. */
+    if (s->now.state != FORWARDED_COMMAND_FREE)
+        *n = s->now;
     switch (s->now.state) {
     case FORWARDED_COMMAND_FREE:
         ask = unplaced(e, slot);

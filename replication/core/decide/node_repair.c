@@ -109,6 +109,9 @@ static const char *why_cancel(const struct node_repair *r, const struct node_nee
 {
     if (r->state == NODE_REPAIR_REBUILD_DUE)
         return "a rebuild was asked for";
+    const bool entitled = s->node == s->announced || strcmp(s->f->memory->target, s->n->name) == 0;
+    if (r->action == NODE_ACTION_START_PRIMARY && !entitled)
+        return "another node is the primary";
     if (r->action == NODE_ACTION_START_PRIMARY)
         return s->f->run != NODE_REPAIR_NO_RUN ? "a failover has begun" : NULL;
     if (r->action == NODE_ACTION_START_REPLICA || r->action == NODE_ACTION_DISCARD)
@@ -176,7 +179,10 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
     if (r->state == NODE_REPAIR_NEEDS_REBUILD) {
-        const bool protected = s->n->history == HISTORY_UNVERIFIED && s->n->seen;
+        /* A primary that was set back may have acknowledged commits before a member found it out. */
+        const bool wrote =
+            s->n->history == HISTORY_DIVERGED && (!s->n->seen || s->n->obs.role == ROLE_PRIMARY);
+        const bool protected = wrote || (s->n->history == HISTORY_UNVERIFIED && s->n->seen);
         if (s->f->automatic_rebuild && !hands_off && !protected && s->primary >= 0 &&
             s->f->now >= r->copy_not_before)
             ask_for_copy(r);
