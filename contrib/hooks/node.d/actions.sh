@@ -5,21 +5,29 @@
 # old server may have run since.
 resume() {
     swapped=''
-    if [[ -f $work/rewinding ]]; then settle_rewind; fi
+    if [[ -f $work/rewinding ]]; then in_stage settle_rewind; fi
+    unstage
     if grep -qsF "$BARRED" "$data/postgresql.auto.conf"; then unbar; fi
     if [[ -f $work/swapping && ! -e $data && -d $data.tanist-new ]]; then
         swap
         swapped=yes server_options=()
         read_last_start
+    elif [[ (-f $work/moving-out || -f $work/moving-in) && ! -e $data/PG_VERSION && -f $data/.tanist-new/PG_VERSION ]]; then
+        swap_inside
+        swapped=yes
     fi
-    rm -f "$work/swapping"
+    rm -f "$work"/{swapping,moving-out,moving-in}
+    # Backups of the node would contain an unfinished copy.
+    [[ ! -d $data/.tanist-new ]] || rm -rf --one-file-system "$data"/{.,pg_wal,pg_tblspc/*}/.tanist-new
     finish_shutdown
 }
+
+is_unfinished() { [[ -f $work/rewinding || -f $work/staged || -f $work/swapping || -f $work/moving-out || -f $work/moving-in ]]; }
 
 action_status() {
     local state=stopped role=replica
     has_data || state=empty
-    if [[ -f $work/rewinding || -f $work/swapping ]] || grep -qsF "$BARRED" "$data"/{recovery,postgresql.auto}.conf; then state=unfinished; fi
+    if is_unfinished || grep -qsF "$BARRED" "$data"/{recovery,postgresql.auto}.conf; then state=unfinished; fi
     if runs; then state=running; fi
     choose_manager
     say state "$state"
@@ -36,12 +44,12 @@ action_status() {
 
 action_check() {
     local tool
-    for tool in "$bin"/{postgres,psql,pg_ctl,pg_isready,pg_rewind,pg_waldump,pg_basebackup,initdb} flock setsid mountpoint awk; do
+    for tool in "$bin"/{postgres,psql,pg_ctl,pg_isready,pg_rewind,pg_waldump,pg_basebackup,initdb} flock setsid awk find xargs; do
         command -v "$tool" >/dev/null || fail "$REFUSED" "$tool is missing on the node. Install it"
     done
     action_status
     runs || expect_silence
-    if has_data && [[ ! -f $work/rewinding ]]; then
+    if has_data && ! is_unfinished; then
         expect_whole
         read_control
         is_unused "${given[SYSTEM_ID]}" || expect_cluster "${given[SYSTEM_ID]}" ''
@@ -58,8 +66,11 @@ action_check() {
         [[ $(sql "SELECT has_function_privilege('pg_read_binary_file(text, bigint, bigint, boolean)', 'EXECUTE')") == t ]] ||
             say warning "pg_rewind may not read the primary's files. Grant what its manual names, or set SOURCE to a superuser"
     fi
-    list_places
-    can_swap || say warning "tanist rebuild will not work: $REPLY"
+    warn_of_unarchived
+    ! is_unfinished || return 0
+    can_rewind || say warning "a rewind will not work: $REPLY"
+    warn_of_unreadable
+    can_copy || say warning "tanist rebuild will not work: $REPLY"
 }
 
 # Clients wait for this in a switchover. Under systemd a signal stops the server as systemctl would, and needs no rights.
@@ -69,15 +80,21 @@ action_stop() {
         if is_unused "${given[SYSTEM_ID]}"; then say state stopped && return; fi
         expect_cluster "${given[SYSTEM_ID]}" "${given[TIMELINE]}"
     fi
+    if runs && [[ ${given[COPY]} ]]; then
+        read_primary
+        expect_copy_works
+    fi
     if runs; then
         : >"$data/standby.signal"
         kill -INT "$pid"
         signal_standby
+        clear_plain_recovery_target
         await_shutdown
     else
         expect_silence
         has_data || { say state empty && return; }
         signal_standby
+        clear_plain_recovery_target
         clear_remains
         read_control
     fi
@@ -100,7 +117,7 @@ action_start() {
     if [[ ${given[ROLE]} == primary ]]; then
         ! runs || runs_as_primary || fail "$REFUSED" "the node runs as a standby. Promote it"
         expect_may_lead
-        rm -f "$data/standby.signal"
+        rm -f "$data"/{standby,recovery}.signal
         sync "$data"
     elif runs; then
         ! runs_as_primary || fail "$REFUSED" "the node runs as a primary. Stop or rewind it"
@@ -118,7 +135,9 @@ action_restart() {
     prepare_start
     if starts_as_primary || runs_as_primary; then
         expect_may_lead
-        rm -f "$data/standby.signal"
+        rm -f "$data"/{standby,recovery}.signal
+    else
+        signal_standby
     fi
     halt INT
     launch
@@ -131,6 +150,7 @@ action_rewind() {
     expect_whole
     read_primary
     expect_replaced
+    if runs_as_primary; then expect_rewind_works; fi
     if was_primary && { ! runs || runs_as_primary; }; then retire; fi
     runs || clear_remains
     need_streaming
@@ -140,6 +160,7 @@ action_rewind() {
     fi
     reserve_wal
     if has_diverged; then
+        expect_rewind_works
         retire
         follow "$data"
         rewind_data
@@ -152,46 +173,73 @@ action_rewind() {
     runs || launch
 }
 
+# A new disk may have lost+found, and further disks below it.
+is_empty() {
+    local path
+    for path in "$data"/*; do
+        [[ ${path##*/} =~ ^(lost\+found|pg_wal|\.tanist-new)$ ]] || is_fixed "$path" || return 1
+    done
+}
+
 # Sets `used` if the node has data of this cluster.
 expect_replaceable() {
-    local entries=("$data"/*)
     used=''
     if has_data; then
         read_control
         is_unused "$primary_system" || { used=yes && expect_replaced; }
-    elif runs || { ((${#entries[@]} > 0)) && [[ ! -f $data/PG_VERSION ]]; }; then
+    elif runs || { [[ ! -f $data/PG_VERSION ]] && ! is_empty; }; then
         fail "$REFUSED" "$data is neither empty nor the data directory of a stopped server. Check DATADIR"
     fi
 }
 
-action_clone() {
-    local old=("$data".tanist-old.*) new=$data.tanist-new
-    resume
+keep_unarchived_of_old_data() {
+    list_ready "$data/pg_wal"
+    if [[ $used ]] && ((${#ready[@]} > 0)); then find_fork; fi
+    keep_unarchived
+}
+
+# Stops the node, and saves what must outlive its data. The node may have been promoted since the last look.
+give_up_data() {
     read_primary
-    if [[ ! $swapped ]]; then
-        runs || expect_silence
-        expect_replaceable
-        ((${#old[@]} < ${given[OLD_DATA_MAX]:-3})) || fail "$REFUSED" "${#old[@]} earlier copies have not streamed. Find out why, and remove $data.tanist-old.*"
-        list_places
-        can_swap || fail "$REFUSED" "a new copy cannot take the place of the old one: $REPLY"
-        need_streaming
-        if [[ $used ]] && was_primary; then retire; fi
-        reserve_wal
-        copy_primary
-        # The node may have been promoted meanwhile.
-        read_primary
-        expect_replaceable
-        if [[ $used ]]; then retire; fi
-        # What ALTER SYSTEM has set on the primary, such as max_connections, is better than the empty file of initdb.
-        [[ $used ]] || ! has_data || rm -f "$data/postgresql.auto.conf"
-        list_own_files
-        copy_over "$new" "${own[@]}"
-        if [[ ! -f $config && -f $new/postgresql.conf ]]; then echo "port = ${given[PORT]}" >>"$new/postgresql.conf"; fi
-        follow "$new"
-        long_step swap logged "$work/sync.log" "$bin/initdb" --sync-only -D "$new"
-        printf '%s\n' ".tanist-old.$(date -u +%Y%m%dT%H%M%S.%3N)" "${places[@]}" | write_file "$work/swapping"
+    expect_replaceable
+    if [[ $used ]]; then retire; fi
+    keep_unarchived_of_old_data
+    # What ALTER SYSTEM has set on the primary, such as max_connections, is better than the empty file of initdb.
+    [[ $used ]] || ! has_data || rm -f "$data/postgresql.auto.conf"
+}
+
+replace_data() {
+    local suffix
+    runs || expect_silence
+    list_places
+    list_mounts
+    expect_replaceable
+    expect_copy_works
+    if [[ $used ]] && was_primary; then retire; fi
+    reserve_wal
+    # Where that WAL has no room, this fails before hours of copying.
+    runs || keep_unarchived_of_old_data
+    if [[ ${given[COPY]} == in-place ]]; then
+        give_up_data
+        long_step remove remove_data
+    fi
+    copy_primary
+    [[ ${given[COPY]} == in-place ]] || give_up_data
+    prepare_copy
+    suffix=.tanist-old.$(date -u +%Y%m%dT%H%M%S.%3N)
+    if [[ $inside ]]; then
+        write_places "$work/moving-out" "$suffix"
+        swap_inside
+    else
+        printf '%s\n' "$suffix" "${places[@]}" | write_file "$work/swapping"
         swap
     fi
+}
+
+action_clone() {
+    resume
+    read_primary
+    [[ $swapped ]] || replace_data
     say_old_data
     expect_whole
     launch
@@ -224,4 +272,5 @@ main() {
     fi
     [[ ${given[ACTION]} == stop ]] || remember_log
     "action_${given[ACTION]}"
+    [[ ${given[ACTION]} =~ ^(check|status|stop)$ ]] || archive_kept
 }

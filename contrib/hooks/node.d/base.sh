@@ -2,12 +2,12 @@
 # shellcheck shell=bash
 
 set -euo pipefail
-shopt -s nullglob
+shopt -s nullglob dotglob
 
 readonly NEEDS_COPY=65 AGAIN=75 REFUSED=77 KEPT_WAL_MAX=5
 readonly BARRED='# tanist has not finished a rewind'
 declare -A given=() option=() control=()
-data='' work='' bin='' config='' cluster='' pid='' watcher='' reported='' timeline=0
+data='' work='' bin='' config='' cluster='' pid='' watcher='' reported='' major='' timeline=0
 server_options=()
 
 # ---- Output ----

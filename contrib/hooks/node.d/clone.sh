@@ -1,46 +1,53 @@
 # A new copy beside the old data, and the exchange of the two.
 # shellcheck shell=bash
 
-# The data directory, a separate pg_wal and each tablespace are places. The copy of PLACE is made in PLACE.tanist-new, and the old one
-# becomes PLACE.tanist-old.TIME. Sets `places`, and `links` to the symbolic link that leads to each.
-list_places() {
-    local rows oid theirs place
-    places=("$data") links=('') mappings=()
-    if [[ -L $data/pg_wal ]]; then
-        places+=("$(realpath -m "$data/pg_wal")") links+=(pg_wal)
-        mappings+=("--waldir=${places[1]}.tanist-new")
-    fi
-    [[ ${given[NEW_HOST]} ]] || return 0
-    rows=$(sql "SELECT oid, pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'") ||
-        fail "$AGAIN" "the tablespaces of $primary cannot be read"
-    while IFS='|' read -r oid theirs; do
-        [[ $oid ]] || continue
-        place=$theirs
-        [[ ! -L $data/pg_tblspc/$oid ]] || place=$data/pg_tblspc/$oid
-        place=$(realpath -m "$place")
-        places+=("$place") links+=("pg_tblspc/$oid")
-        mappings+=("--tablespace-mapping=${theirs//=/\\=}=${place//=/\\=}.tanist-new")
-    done <<<"$rows"
+# The copy of PLACE is made in PLACE.tanist-new, and the old one becomes PLACE.tanist-old.TIME. Sets `inside` to / where a place cannot be
+# renamed, or must keep some of its files: these folders are then made inside of each place.
+choose_swap() {
+    local place
+    inside=''
+    if [[ $shared || ${given[COPY]} == in-place ]] || ((${#mounts[@]} > 0)); then inside=/; fi
+    for place in "${places[@]}"; do
+        [[ ! -d $place || -w ${place%/*}/ ]] || inside=/
+    done
 }
 
-# Fails if a place cannot be exchanged for its copy; REPLY then says why.
-can_swap() {
-    local i place entries
+# Lists the places of a copy. Fails if it cannot be made; REPLY then says why.
+can_copy() {
+    local i place old=("$data"{,/}.tanist-old.*)
+    list_places_of_copy
+    survey
+    choose_swap
     for i in "${!places[@]}"; do
-        place=${places[i]} entries=("${places[i]}"/*)
-        if [[ -d $place ]] && mountpoint -q "$place"; then
-            REPLY="$place is a mount point. Use a directory below it"
-        elif [[ ! -w ${place%/*}/ ]]; then
-            REPLY="$(id -un) cannot write in ${place%/*}/. Allow that"
-        elif [[ $place == "$data"/* ]]; then
-            REPLY="$place is within the data directory. Move it out"
-        elif [[ ${links[i]} == pg_tblspc/* ]] && ((${#entries[@]} > $([[ -L $data/${links[i]} ]] && echo 1 || echo 0))); then
+        place=${places[i]}
+        list_data "$i"
+        if [[ ! -w $place && (-d $place || ! -w ${place%/*}/) ]]; then
+            REPLY="$(id -un) cannot write in $place. Make that directory, with this owner"
+        elif [[ ${links[i]} == pg_tblspc/* && ! -L $data/${links[i]} ]] && ((${#entries[@]} > 0)); then
             REPLY="the tablespace $place has files of another server. Move them away"
         else
             continue
         fi
         return 1
     done
+    if [[ $foreign ]]; then
+        REPLY="$foreign is not PostgreSQL's. Move it away"
+    elif [[ $inner ]]; then
+        REPLY="$inner is a mount point or a link within PostgreSQL's data. Use a tablespace instead"
+    elif ((${#old[@]} >= ${given[OLD_DATA_MAX]:-3})); then
+        REPLY="${#old[@]} earlier copies have not streamed. Find out why, and remove ${old[0]%.tanist-old.*}.tanist-old.*"
+    else
+        has_room
+        return
+    fi
+    return 1
+}
+
+# Refuses what would let the copy fail. It changes nothing, so it can run before the node is stopped.
+expect_copy_works() {
+    can_copy || fail "$REFUSED" "$REPLY"
+    need_streaming
+    expect_readable '^[.]/pg_(wal|tblspc)$'
 }
 
 # is_unused SYSTEM: another cluster than that one, stopped and as initdb left it, as where Debian's package was just installed. The first
@@ -51,17 +58,41 @@ is_unused() {
 }
 
 copy_primary() {
-    local line
+    local line i new mappings=()
     say step copy
-    rm -rf "${places[@]/%/.tanist-new}"
+    rm -rf --one-file-system "${places[@]/%/.tanist-new}" "${places[@]/%//.tanist-new}"
+    # An ordinary pg_wal is renamed with the data directory.
+    [[ $inside || ${places[1]-} != "$data/pg_wal" ]] || unset 'places[1]' 'links[1]'
+    for i in "${!places[@]}"; do
+        new=${places[i]}$inside.tanist-new
+        [[ ${links[i]} != pg_wal ]] || mappings+=("--waldir=$new")
+        [[ ${links[i]} != pg_tblspc/* ]] || mappings+=("--tablespace-mapping=${sources[i]//=/\\=}=${new//=/\\=}")
+    done
     log_in "$streaming"
-    if ! PGPASSWORD=$secret LC_ALL=C "$bin/pg_basebackup" -w -d "$login" -D "$data.tanist-new" -X stream -c fast --progress --no-sync \
+    if ! PGPASSWORD=$secret LC_ALL=C "$bin/pg_basebackup" -w -d "$login" -D "$data$inside.tanist-new" -X stream -c fast --progress --no-sync \
         --no-manifest "${mappings[@]}" 2>&1 </dev/null | while read -r line; do
         if [[ $line =~ ^([0-9]+/[0-9]+)\ kB ]]; then say progress "${BASH_REMATCH[1]}"; else echo "$line" >&2; fi
     done; then
-        rm -rf "${places[@]/%/.tanist-new}"
+        rm -rf "${places[@]/%/$inside.tanist-new}"
+        [[ ${given[COPY]} != in-place ]] || fail 1 "pg_basebackup failed; the log has its messages. The node has no data: run tanist rebuild again"
         fail 1 "pg_basebackup failed; the log has its messages. The old data is unchanged"
     fi
+    # The primary may still have the old data of its own last copy.
+    rm -rf "$data$inside.tanist-new"/.tanist-*
+}
+
+# Gives the copy the node's own files and settings, and makes it durable.
+prepare_copy() {
+    local new=$data$inside.tanist-new
+    list_own_files
+    if [[ $inside ]]; then
+        own=()
+        [[ ! -f $data/postgresql.auto.conf ]] || own=("$data/postgresql.auto.conf")
+    fi
+    copy_over "$new" "${own[@]}"
+    if [[ ! -f $config && -f $new/postgresql.conf ]]; then echo "port = ${given[PORT]}" >>"$new/postgresql.conf"; fi
+    follow "$new"
+    long_step swap logged "$work/sync.log" "$bin/initdb" --sync-only -D "$new"
 }
 
 # Begins by moving the data directory away and ends by moving its copy in, so no server starts on a mixture. Can be repeated.
@@ -91,5 +122,5 @@ swap() {
 
 say_old_data() {
     local path
-    for path in "$data".tanist-old.*; do say old_data "$path"; done
+    for path in "$data"{,/}.tanist-old.*; do say old_data "$path"; done
 }

@@ -20,7 +20,7 @@ read_primary() {
 choose_streaming() {
     local mine='' theirs each choices=("${given[REPLICATION]-}")
     if [[ ! ${given[REPLICATION]-} ]]; then
-        if has_data; then mine=$(setting primary_conninfo) || true; fi
+        if [[ -f $data/PG_VERSION ]]; then mine=$(setting primary_conninfo) || true; fi
         parse_conninfo ''
         option+=([user]=${given[REPLICATION_USER]})
         format_conninfo
@@ -123,6 +123,8 @@ retire() {
 
 expect_may_lead() {
     was_primary || fail "$REFUSED" "the node has run as a standby. Start it as a replica, and promote it"
+    [[ ! -f $data/recovery.signal ]] || runs_as_primary ||
+        fail "$REFUSED" "recovery.signal would make the node begin another timeline. Start a restore by hand, or remove that file"
     if ((timeline != ${given[TIMELINE]:-$timeline})) || grep -qsx "${control[Database system identifier]} $timeline" "$work/replaced"; then
         fail "$REFUSED" "another primary has replaced the node. Rewind it"
     fi

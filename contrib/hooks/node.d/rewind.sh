@@ -101,11 +101,13 @@ listen_addresses = '' $BARRED"
     fail 1 "crash recovery did not finish. Read $work/recover.log"
 }
 
-# The folder's name tells the fork, so a repeated call finds it and does not push an older one out.
+# Sets `folder`. Its name tells the fork, so a repeated call finds it and does not push an older one out.
+name_diverged() { printf -v folder '%s/diverged-%08X-%016X' "$work" "$timeline" "$fork"; }
+
 keep_wal() {
     local folder folders path
     say step keep-wal
-    printf -v folder '%s/diverged-%08X-%016X' "$work" "$timeline" "$fork"
+    name_diverged
     rm -rf "$work/diverged.tmp"
     mkdir -p "$work/diverged.tmp" "$folder"
     list_segments $((fork / segment_bytes)) $((checkpoint / segment_bytes + 1))
@@ -120,9 +122,9 @@ keep_wal() {
 
 # fetch_segment NAME: pg_rewind's restore_command. Segments before the fork are the same on the primary.
 fetch_segment() {
-    local command=${restore//%%/$'\1'}
-    command=${command//%f/$1} && command=${command//%p/pg_wal/$1} && command=${command//%r/000000000000000000000000}
-    if [[ $command ]] && (cd "$data" && env -u PGPASSWORD sh -c "${command//$'\1'/%}"); then return 0; fi
+    local command=${restore//%%/$'\1'} target=$data/pg_wal/$1
+    command=${command//%f/$1} && command=${command//%p/${target#"$home"/}} && command=${command//%r/000000000000000000000000}
+    if [[ $command ]] && (cd "$home" && env -u PGPASSWORD sh -c "${command//$'\1'/%}"); then return 0; fi
     segment_of "$1"
     ((REPLY < fork / segment_bytes)) &&
         "$bin/psql" -XAtqw -d "$login" -c "SELECT encode(pg_read_binary_file('pg_wal/$1'), 'base64')" | base64 -d >"$data/pg_wal/$1" &&
@@ -150,9 +152,8 @@ $(</proc/sys/kernel/random/boot_id)"
 # pg_rewind removes every file that would keep a server from starting, but leaves the directory's mode, which PostgreSQL refuses.
 # An interrupted pg_rewind cannot be repeated, so it has a session of its own, and finishes even if the caller gives up.
 run_pg_rewind() {
-    restore=$(setting restore_command)
     log_in "${given[SOURCE]-}"
-    { echo 'set -o pipefail' && declare -p restore data bin login fork segment_bytes && declare -f segment_of fetch_segment &&
+    { echo 'set -o pipefail' && declare -p restore home data bin login fork segment_bytes && declare -f segment_of fetch_segment &&
         echo 'fetch_segment "$@"'; } >"$work/fetch"
     save_for_rewind "$1"
     chmod o+w "$data"
@@ -198,7 +199,7 @@ settle_rewind() {
     if [[ $outcome != replaced ]]; then
         read_control
         if [[ $outcome == whole && -f $data/backup_label ]]; then restore_wal; fi
-        rm -f "$data/postgresql.conf"
+        rm -rf "$data/postgresql.conf" "$data"/.tanist-*
         copy_over "$data" "$work"/own/*
         list_own_files
         find "${own[@]}" -maxdepth 1 \( -type f -o -type d \) -exec sync {} +
@@ -210,6 +211,12 @@ settle_rewind() {
     rm "$work/rewinding"
     sync "$work"
     rm -rf "$work/own" "$work/wal" "$work/fetch"
+}
+
+# Refuses what would let pg_rewind fail. It changes nothing, so it can run before the node is stopped.
+expect_rewind_works() {
+    can_rewind || fail "$REFUSED" "$REPLY"
+    expect_readable '^$'
 }
 
 rewind_data() {
@@ -227,7 +234,11 @@ rewind_data() {
     fi
     expect_wal "$fork"
     keep_wal
-    run_pg_rewind "$first"
+    keep_unarchived
+    restore=$(setting restore_command)
+    [[ ! $shared ]] || stage
+    in_stage run_pg_rewind "$first"
+    unstage
     why=$(grep -m 1 -E 'error|fatal' "$work/rewind.log") || true
     if [[ $outcome == untouched ]] && ! grep -qE 'could not (restore|find previous|read) (file|WAL)' "$work/rewind.log"; then
         fail 1 "pg_rewind could not begin: $why"

@@ -36,16 +36,16 @@ read_last_start() {
             [[ ${words[i]} != -c ]] || i=$((i + 1))
             : "${config:=${words[i]#*=}}"
             ;;
+        -crecovery[-_]target* | --recovery[-_]target*) [[ ${words[i]} != -c ]] || i=$((i + 1)) ;;
         *) server_options+=("${words[i]}") ;;
         esac
     done
 }
 
 find_programs() {
-    local version='*' found
+    local version=${major:-*} found
     bin=${given[BINDIR]:-$bin}
     [[ ! $bin ]] || return 0
-    [[ ! -f $data/PG_VERSION ]] || read -r version <"$data/PG_VERSION"
     # shellcheck disable=SC2206 # without data, the version is a pattern
     found=(/usr/lib/postgresql/$version/bin/postgre[s] /usr/pgsql-$version/bin/postgre[s])
     ((${#found[@]} == 1)) || found=("$(command -v postgres)") || fail "$REFUSED" "PostgreSQL's programs were not found. Set BINDIR"
@@ -70,6 +70,7 @@ locate() {
     cd /
     [[ $EUID != 0 && (! -e $data || -O $data) ]] || fail "$REFUSED" "$(id -un) cannot run the server of $data. Set SSH to log in as its owner"
     read_last_start
+    [[ ! -f $data/PG_VERSION ]] || read -r major <"$data/PG_VERSION" || true
     find_programs
     [[ -x $bin/pg_controldata ]] || fail "$REFUSED" "$bin does not have PostgreSQL's programs. Set BINDIR"
     config=${given[CONFIG]:-${config:-$data/postgresql.conf}}
@@ -119,8 +120,10 @@ runs_as_primary() { runs && { starts_as_primary || [[ ${control[Database cluster
 is_fenced() { grep -qs "^default_transaction_read_only = 'on'" "$data/postgresql.auto.conf"; }
 is_broken() { grep -qsF "$BARRED" "$data/recovery.conf"; }
 
+# A promotion leaves recovery.signal where there are both, and the next start would begin another timeline.
 signal_standby() {
     : >"$data/standby.signal"
+    rm -f "$data/recovery.signal"
     sync "$data/standby.signal" "$data"
 }
 
@@ -228,9 +231,15 @@ await_unit() {
 
 # Starts the server, which does not inherit the lock. Recovery of a standby can take hours, so it is awaited for 5 s only.
 launch() {
-    local job began=$SECONDS
+    local job began
     say step start
     clear_remains
+    if ! starts_as_primary; then
+        read_control
+        if was_primary; then keep_unarchived; fi
+        clear_restore
+    fi
+    began=$SECONDS
     if under_systemd; then await_unit; fi
     choose_manager
     chmod o-w "$data"
@@ -258,7 +267,8 @@ list_own_files() {
     own=()
     for path in "$data"/*; do
         case ${path##*/} in
-        base | global | PG_VERSION | backup_* | tablespace_map* | *.signal | recovery.conf | postmaster.pid | lost+found) ;;
+        base | global | PG_VERSION | backup_label* | backup_manifest | tablespace_map* | *.signal | recovery.conf | postmaster.pid) ;;
+        lost+found | .s.PGSQL.* | .tanist-*) ;;
         pg_log | pg_*.*) own+=("$path") ;;
         pg_*) ;;
         *) own+=("$path") ;;

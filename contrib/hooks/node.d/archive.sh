@@ -1,0 +1,128 @@
+# WAL that waits for the archive. A standby, pg_rewind and a rebuild would each remove it, and the new primary takes its own copies for
+# archived. No backup could be replayed across that gap.
+# shellcheck shell=bash
+
+readonly ARCHIVE_PAUSE_MAX=10 ARCHIVE_FAILURES_MAX=3
+
+# Sets `kept`, a folder that looks like pg_wal, because pgBackRest and WAL-G read archive_status beside a segment.
+name_kept() { kept=$work/unarchived-${control[Database system identifier]-unknown}; }
+
+# list_ready DIRECTORY: sets `ready`, the names of its files that wait for the archive.
+list_ready() {
+    local name
+    ready=()
+    for name in "$1"/archive_status/*.ready; do
+        name=${name##*/} name=${name%.ready}
+        [[ ! $name =~ ^[0-9A-F]{8} || ! -f $1/$name ]] || ready+=("$name")
+    done
+}
+
+# is_shared NAME: the file is a part of the primary's history, or no fork is known. Other WAL could take a name that the primary needs.
+is_shared() {
+    local number=$((16#${1:0:8}))
+    [[ -v fork ]] || return 0
+    if ((number == primary_timeline)) && was_primary; then return 1; fi
+    [[ $1 != *.history ]] || return $((number > fork_timeline))
+    segment_of "${1:0:24}"
+    ((number < fork_timeline || (number == fork_timeline && REPLY < fork / segment_bytes)))
+}
+
+# archive_file PATH: runs the node's archive_command as the server does, and with its environment if it runs.
+archive_file() {
+    local command environment=()
+    [[ $(setting archive_mode) != off && ! $(setting archive_library) ]] || return 1
+    command=$(setting archive_command) && [[ $command ]] || return 1
+    # The command puts the path into a shell's line as it is.
+    [[ $1 =~ ^[[:alnum:]/._+@:-]+$ ]] || return 1
+    if runs; then mapfile -d '' -t environment < <(grep -zE '^[A-Za-z_][A-Za-z0-9_]*=' "/proc/$pid/environ"); fi
+    command=${command//%%/$'\1'} && command=${command//%f/${1##*/}} && command=${command//%p/$1}
+    (cd "$data" && env ${environment[0]+-i} "${environment[@]}" /bin/sh -c "${command//$'\1'/%}" </dev/null)
+}
+
+# Where the files do not fit into `kept`, only the archive itself can take them.
+archive_now() {
+    local name
+    for name in "${ready[@]}"; do
+        is_shared "$name" || continue
+        long_step archive archive_file "pg_wal/$name" ||
+            fail "$AGAIN" "archive_command fails, and the WAL that waits for it does not fit into $work. Repair the archive, or free space there"
+        mv "$data/pg_wal/archive_status/$name".{ready,done}
+    done
+    list_ready "$data/pg_wal"
+}
+
+# keep_file NAME FOLDER. It is a copy, because PostgreSQL overwrites the files that it recycles.
+keep_file() {
+    mkdir -p "$2/archive_status"
+    cp --reflink=auto "$data/pg_wal/$1" "$2/$1.tmp" || { rm -f "$2/$1.tmp" && fail 1 "WAL that waits for the archive cannot be copied to $2"; }
+    sync "$2/$1.tmp"
+    mv -f "$2/$1.tmp" "$2/$1"
+    : >"$2/archive_status/$1.ready"
+    sync "$2/archive_status" "$2" "$work"
+    # After another promotion the server would archive the file a second time, which many commands refuse for ever.
+    mv "$data/pg_wal/archive_status/$1".{ready,done}
+}
+
+# Takes over from the stopped server what waits for the archive. Its diverged part is kept, but not archived.
+keep_unarchived() {
+    local mode name folder count=0
+    list_ready "$data/pg_wal"
+    ((${#ready[@]} > 0)) || return 0
+    mode=$(setting archive_mode) || true
+    [[ $mode != off ]] || return 0
+    name_kept
+    say step keep-wal
+    size_of "${ready[@]/#/$data/pg_wal/}"
+    (($(free_kb "$work") > REPLY + SPARE_KB)) || archive_now
+    for name in "${ready[@]}"; do
+        # pg_rewind gives a standby the primary's notes of what it has to archive.
+        if [[ $mode == on && $((16#${name:0:8})) == "${primary_timeline-}" ]] && has_data && ! was_primary; then continue; fi
+        folder=$kept
+        if is_shared "$name"; then count=$((count + 1)); else name_diverged; fi
+        say step keep-wal
+        keep_file "$name" "$folder"
+    done
+    ((count == 0)) || say warning "$count files of WAL waited for the archive. They are kept in $kept until archive_command has taken them"
+}
+
+# The archiver of `kept`. It ends when the folder is empty or the server has stopped.
+archive_loop() {
+    local name failures rounds=0 i
+    while runs && list_ready "$kept" && ((${#ready[@]} > 0)); do
+        failures=0
+        for name in "${ready[@]}"; do
+            if runs && archive_file "$kept/$name" >"$work/archive.log" 2>&1; then
+                rm -f "$kept/archive_status/$name.ready" "$kept/$name"
+            else
+                # A file that the archive has already may fail for ever, and must not hold up the others.
+                ((++failures < ARCHIVE_FAILURES_MAX)) || break
+            fi
+        done
+        ((failures == 0 || rounds == ARCHIVE_PAUSE_MAX)) || rounds=$((rounds + 1))
+        for ((i = 0; failures > 0 && i < rounds; i++)); do runs && sleep 1; done
+    done
+}
+
+# Starts that archiver in a session of its own, unless one runs.
+archive_kept() {
+    local waiting=("$work"/unarchived-*/archive_status/*.ready)
+    ((${#waiting[@]} > 0)) && runs || return 0
+    read_control
+    name_kept
+    {
+        echo 'shopt -s nullglob'
+        declare -p data work kept bin config server_options ARCHIVE_PAUSE_MAX ARCHIVE_FAILURES_MAX
+        declare -f is_server runs setting list_ready archive_file archive_loop
+        echo archive_loop
+    } | write_file "$work/archive"
+    setsid -f flock -o -w 5 "$work/archive.lock" bash "$work/archive" </dev/null >/dev/null 2>&1 {lock}>&-
+}
+
+warn_of_unarchived() {
+    local folder
+    for folder in "$work"/unarchived-*; do
+        list_ready "$folder"
+        ((${#ready[@]} == 0)) ||
+            say warning "${#ready[@]} files of WAL wait for the archive in $folder. Repair archive_command (see $work/archive.log), or archive and remove them by hand"
+    done
+}
