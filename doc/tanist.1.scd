@@ -30,7 +30,7 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
 
-*tanist* *rebuild* _node_ [*--yes*] [*-c* _file_]
+*tanist* *rebuild* _node_ [*--in-place*] [*--yes*] [*-c* _file_]
 
 *tanist* *pause*|*resume* [_database_] [*-c* _file_]
 
@@ -89,8 +89,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
 	primary.
 
-*rebuild* _node_
-	Replaces its data by a new copy of the primary.
+*rebuild* _node_ [*--in-place*]
+	Replaces its data by a new copy of the primary. The old data stays until the copy streams. *--in-place* removes it
+	first, for a disk on which two copies do not fit.
 
 *drain* _node_, *undrain* _node_
 	Sends no new work to a node; takes it back.

@@ -79,6 +79,7 @@ struct manager_cmd {
     char node[TOPO_NAME_MAX]; /* target; empty: choose */
     bool dry_run;
     bool accept_data_loss;
+    bool in_place; /* REBUILD: remove the old data before the copy */
     usec_t delay; /* SWITCHOVER: begin so much later; the command ends at once */
 };
 

@@ -39,6 +39,7 @@ enum option_id {
     OPT_LISTENER = 1 << 21,
     OPT_TLS = 1 << 22,
     OPT_REPLICATION = 1 << 23,
+    OPT_IN_PLACE = 1 << 24,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
@@ -75,6 +76,7 @@ static const struct option options[] = {
     {"timeout", 0, "SECONDS", OPT_TIMEOUT, "how long to wait for the answer"},
     {"dry-run", 'n', NULL, OPT_DRY_RUN, "only print what would be done"},
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
+    {"in-place", 0, NULL, OPT_IN_PLACE, "remove the old data first, where two copies do not fit"},
     {"yes", 'y', NULL, OPT_YES, "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, "take over from the daemon that runs, without a pause"},
     {"live", 0, NULL, OPT_LIVE, "also connect to every node, and to etcd"},
@@ -126,7 +128,7 @@ static const struct command commands[] = {
      cli_failover, "promote a replica although the primary is gone"},
     {"adopt", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES, cli_adopt,
      "accept a re-created cluster (pg_upgrade, initdb); NODE is its primary"},
-    {"rebuild", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_YES, cli_rebuild,
+    {"rebuild", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_IN_PLACE | OPT_YES, cli_rebuild,
      "replace the data of NODE by a new copy of the primary. It goes on if this command is "
      "interrupted"},
     {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new work to a node"},
@@ -355,6 +357,8 @@ static bool apply_option(struct cli *cli, enum option_id id, const char *value)
         return set_seconds(&cli->timeout_s, "timeout", value);
     case OPT_DRY_RUN:
         return cli->dry_run = true;
+    case OPT_IN_PLACE:
+        return cli->in_place = true;
     case OPT_ACCEPT:
         return cli->accept_data_loss = true;
     case OPT_YES:

@@ -190,6 +190,8 @@ int cli_rebuild(const struct cli *cli)
     strbuf_init(&b, sql, sizeof sql);
     add_name(&b, "REBUILD ", cli->args[0]);
     add_name(&b, " CLUSTER ", cli->cluster);
+    if (cli->in_place)
+        strbuf_adds(&b, " IN PLACE");
     if (!confirmed(cli, sql))
         return CLI_REFUSED;
     int rc = cli_ask_connect(cli, &conn);

@@ -59,6 +59,10 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
              s->action == NODE_ACTION_START_PRIMARY   ? "primary"
              : s->action == NODE_ACTION_START_REPLICA ? "replica"
                                                       : NULL);
+    set_text(env, "COPY",
+             s->copy == NODE_COPY_BESIDE     ? "beside"
+             : s->copy == NODE_COPY_IN_PLACE ? "in-place"
+                                             : NULL);
     set_text(env, "CLUSTER", s->cluster);
     set_number(env, "EPOCH", s->epoch);
     set_text(env, "NODE", s->node.name);
@@ -82,6 +86,7 @@ static void on_line(void *arg, const char *line)
                                 {"action", node_report_action_name(n->action)},
                                 {"directory", n->report.wal_kept}};
     const bool was_kept = n->report.wal_kept[0] != '\0';
+    const int n_warnings = n->report.n_warnings;
     if (n->action == NODE_ACTION_REWIND || n->action == NODE_ACTION_CLONE)
         hook_renew(n->hook);
     if (!node_report_take(&n->report, line)) {
@@ -91,6 +96,9 @@ static void on_line(void *arg, const char *line)
         log_event(LOG_WARNING, "rejoin.wal_kept", kv, 4,
                   "the WAL that only %s had is kept in %s on its host", n->node,
                   n->report.wal_kept);
+    } else if (n->report.n_warnings > n_warnings && n->action != NODE_ACTION_CHECK) {
+        log_event(LOG_WARNING, "node.warning", kv, 3, "%s: %s", n->node,
+                  n->report.warnings[n_warnings]);
     }
 }
 

@@ -14,10 +14,14 @@ struct node_command_place {
     unsigned port;
 };
 
+/* The copy that a stop or a clone belongs to. */
+enum node_copy { NODE_COPY_NONE = 0, NODE_COPY_BESIDE, NODE_COPY_IN_PLACE };
+
 /* Texts are lent for the call. Those that are NULL, and numbers that are 0, are passed as empty. */
 struct node_command_spec {
     const char *command;
     enum node_action action;
+    enum node_copy copy;
     const char *cluster;
     struct node_command_place node, primary;
     uint64_t epoch, system_identifier;

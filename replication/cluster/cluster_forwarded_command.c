@@ -28,13 +28,17 @@ static const struct {
              {"maintenance-on", MANAGER_MAINTENANCE_ON},
              {"maintenance-off", MANAGER_MAINTENANCE_OFF}};
 
+/* It is a kind of its own, so that a leader of an older version refuses it. */
+static const char REBUILD_IN_PLACE[] = "rebuild-in-place";
+
 static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMMAND_WHAT_MAX])
 {
     struct strbuf b;
     strbuf_init(&b, out, FORWARDED_COMMAND_WHAT_MAX);
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (kinds[i].kind == cmd->kind)
-            strbuf_adds(&b, kinds[i].name);
+            strbuf_adds(&b, cmd->in_place && cmd->kind == MANAGER_REBUILD ? REBUILD_IN_PLACE
+                                                                          : kinds[i].name);
     strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss, (long long)cmd->delay, cmd->node);
 }
 
@@ -64,6 +68,9 @@ static bool read_command(const char *p, struct manager_cmd *out)
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (strcmp(kinds[i].name, kind) == 0)
             out->kind = kinds[i].kind;
+    out->in_place = strcmp(kind, REBUILD_IN_PLACE) == 0;
+    if (out->in_place)
+        out->kind = MANAGER_REBUILD;
     return out->kind != 0;
 }
 

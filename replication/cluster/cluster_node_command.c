@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "replication/action/node_command.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
@@ -85,6 +84,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
     const struct node_command_spec spec = {
         .command = c->failover_conf.node_command,
         .action = r->action,
+        .copy = r->copy,
         .cluster = c->conf.name,
         .node = place_of(c, r->node),
         .primary = place_of(c, r->primary),

@@ -3,7 +3,7 @@
 #define TANIST_CLUSTER_NODE_COMMAND_H
 
 #include "cluster_state.h"
-#include "replication/core/decide/node_report.h"
+#include "replication/action/node_command.h"
 
 /* `node` is the index by now, or -1 if a reload has removed it. r is lent for the call; e is set
  * unless r->result is NODE_RESULT_DONE. The next action on the node may be started from here. */
@@ -16,6 +16,7 @@ struct cluster_node_request {
     int primary;       /* the node to stream from; -1: none */
     uint32_t timeline; /* the newest one that the node may be on; 0: the primary's */
     usec_t timeout;    /* of a rewind and a clone: since their last line of output */
+    enum node_copy copy;
     cluster_node_cb done;
 };
 

@@ -89,6 +89,14 @@ static void on_ended(struct cluster *c, int node, const struct node_report *repo
         end_action(c, node, report->result, e->text);
 }
 
+/* The stop is told of the copy too, so that it can refuse one that cannot work. */
+static enum node_copy copy_of(const struct node_repair *r)
+{
+    if (!node_repair_rebuilding(r))
+        return NODE_COPY_NONE;
+    return r->in_place ? NODE_COPY_IN_PLACE : NODE_COPY_BESIDE;
+}
+
 static void start_action(struct cluster *c, int i, const struct node_repair_step *step)
 {
     struct err e = {0};
@@ -98,6 +106,7 @@ static void start_action(struct cluster *c, int i, const struct node_repair_step
                                                  .node = i,
                                                  .primary = step->primary,
                                                  .timeline = step->timeline,
+                                                 .copy = copy_of(&c->nodes[i]->repair),
                                                  .timeout = is_short ? TIMEOUT_SHORT : TIMEOUT,
                                                  .done = on_ended};
     log_start(c, i);

@@ -9,16 +9,17 @@
 static const usec_t WAIT_MAX = 30 * USEC_PER_SEC;
 enum { PERCENT_STEP = 5 };
 
-static void begin(struct cluster *c, int node, manager_done_cb done, void *arg)
+static void begin(struct cluster *c, int node, bool in_place, manager_done_cb done, void *arg)
 {
     struct err e = {0};
     char text[3 * TOPO_NAME_MAX + 64] = "";
     const struct node_repair_facts f = cluster_node_repair_facts(c);
+    struct node_repair *r = &c->nodes[node]->repair;
     if (cluster_node_command_allowed(c, &e) == 0 &&
-        node_repair_rebuild(&c->nodes[node]->repair, &f, node, &e) == 0) {
-        snprintf(text, sizeof(text),
-                 "%s gets a new copy of %s; its old data stays until it streams\n",
-                 cluster_node_name(c, node), c->memory.writer);
+        (in_place ? node_repair_rebuild_in_place : node_repair_rebuild)(r, &f, node, &e) == 0) {
+        snprintf(text, sizeof(text), "%s gets a new copy of %s; its old data %s\n",
+                 cluster_node_name(c, node), c->memory.writer,
+                 r->in_place ? "is removed first" : "stays until it streams");
         cluster_mark_dirty(c);
     }
     done(arg, &e, text);
@@ -37,8 +38,8 @@ static bool has_ended(const struct cluster *c, int node, struct err *e)
     const char *name = cluster_node_name(c, node);
     if (node_repair_rebuilding(r))
         return false;
-    if (r->error[0])
-        err_set(e, ERR_REFUSED, "%s: %s", name, r->error);
+    if (r->error[0] || r->rebuild_error[0])
+        err_set(e, ERR_REFUSED, "%s: %s", name, r->error[0] ? r->error : r->rebuild_error);
     else if (!r->copied)
         err_set(e, ERR_REFUSED, "no rebuild of %s is under way: see tanist events", name);
     return e->code || (r->old_data == OLD_DATA_NONE && r->state == NODE_REPAIR_NONE);
@@ -97,7 +98,7 @@ void cluster_rebuild(struct cluster *c, const struct manager_cmd *cmd, manager_d
         err_set(&e, ERR_INVALID, "name the node");
         done(arg, &e, "");
     } else if (cmd->kind == MANAGER_REBUILD) {
-        begin(c, node, done, arg);
+        begin(c, node, cmd->in_place, done, arg);
     } else {
         wait_for_news(c, node, done, arg);
     }

@@ -143,8 +143,8 @@ static struct node_repair_step rebuild(struct node_repair *r, const struct node_
 static void ask_for_copy(struct node_repair *r)
 {
     r->state = NODE_REPAIR_REBUILD_DUE;
-    r->copied = false;
-    r->error[0] = '\0';
+    r->copied = r->in_place = false;
+    r->error[0] = r->rebuild_error[0] = '\0';
     if (!node_repair_running(r))
         r->action = NODE_ACTION_NONE;
 }
@@ -276,6 +276,8 @@ void node_repair_ended(struct node_repair *r, enum node_result result, const cha
         r->old_data = OLD_DATA_POSSIBLE;
         r->copied = result == NODE_RESULT_DONE;
     }
+    if (action == NODE_ACTION_STOP || action == NODE_ACTION_CLONE)
+        (void)str_copy(r->rebuild_error, sizeof(r->rebuild_error), error);
     if (result != NODE_RESULT_DONE) {
         fail(r, state_after_failure(r), error);
         return;
@@ -326,6 +328,16 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
                        name, name);
     ask_for_copy(r);
     return 0;
+}
+
+int node_repair_rebuild_in_place(struct node_repair *r, const struct node_repair_facts *f, int node,
+                                 struct err *e)
+{
+    const bool under_way = node_repair_rebuilding(r);
+    const int rc = node_repair_rebuild(r, f, node, e);
+    if (rc == 0 && !under_way)
+        r->in_place = true;
+    return rc;
 }
 
 bool node_repair_rebuilding(const struct node_repair *r)

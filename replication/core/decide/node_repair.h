@@ -47,7 +47,10 @@ struct node_repair {
     lsn_t position;
     usec_t moved_at, diverged_at;
     enum { OLD_DATA_UNKNOWN = 0, OLD_DATA_NONE, OLD_DATA_POSSIBLE } old_data;
-    bool copied; /* the last rebuild has made its copy */
+    bool copied;   /* the last rebuild has made its copy */
+    bool in_place; /* an operator has ordered that it removes the old data first */
+    /* Why it has failed. A node that was never stopped has no `error` a moment later. */
+    char rebuild_error[ERR_TEXT_MAX];
 };
 
 enum node_repair_run {
@@ -91,6 +94,9 @@ bool node_repair_starts_primary(const struct node_repair *r, usec_t now);
 /* An operator wants a new copy of the node. Returns ERR_REFUSED and why, if it cannot be made. */
 int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f, int node,
                         struct err *e) MUST_CHECK;
+/* Does the same for a copy that removes the old data first. A rebuild under way stays as it is. */
+int node_repair_rebuild_in_place(struct node_repair *r, const struct node_repair_facts *f, int node,
+                                 struct err *e) MUST_CHECK;
 /* Returns true from then until the copy is made or has failed. */
 bool node_repair_rebuilding(const struct node_repair *r);
 
