@@ -80,7 +80,7 @@ struct manager_cmd {
     bool dry_run;
     bool accept_data_loss;
     bool in_place; /* REBUILD: remove the old data before the copy */
-    usec_t delay; /* SWITCHOVER: begin so much later; the command ends at once */
+    usec_t delay;  /* SWITCHOVER: begin so much later; the command ends at once */
 };
 
 void manager_command(struct manager *m, const struct manager_cmd *cmd, manager_done_cb done,

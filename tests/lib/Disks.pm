@@ -25,7 +25,7 @@ sub _prepare
     my $dir = File::Temp::tempdir('tanist-disks-XXXXXX', DIR => -w '/dev/shm' && ($room // 0) > 4 << 20 ? '/dev/shm' : '/var/tmp');
     my @disks = map { "$dir/$_" } 1 .. $count;
     for my $disk (@disks) {
-        mkdir $disk and mkdir "$disk/lost+found", $> == 0 ? 0700 : 0 or die "$disk: $!\n";
+        mkdir $disk and mkdir "$disk/lost+found", $> == 0 ? oct(700) : 0 or die "$disk: $!\n";
         run('install', '-m', '644', '/dev/null', "$disk/certificate");
     }
     my @owner = $> == 0 ? (getpwnam('postgres') // getpwnam('nobody'), -1) : ($>, -1);

@@ -292,6 +292,26 @@ static void a_rebuild_is_refused_or_ends_with_its_primary(void **state)
     assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
 }
 
+static void only_the_copy_that_was_ordered_so_is_in_place(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    assert_int_equal(node_repair_rebuild_in_place(&r, &f, PRIMARY, &e), ERR_REFUSED);
+    assert_false(r.in_place);
+    assert_int_equal(node_repair_rebuild_in_place(&r, &f, NODE, &e), 0);
+    assert_true(r.in_place);
+    ASKS(NODE, 1, STOP);
+    node_repair_ended(&r, NODE_RESULT_REFUSED, "no room", f.now);
+    ASKS(NODE, 5, NONE);
+    assert_false(node_repair_rebuilding(&r));
+    assert_string_equal(r.rebuild_error, "no room");
+
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), 0);
+    assert_int_equal(node_repair_rebuild_in_place(&r, &f, NODE, &e), 0);
+    assert_false(r.in_place);
+    assert_string_equal(r.rebuild_error, "");
+}
+
 static void only_replicas_that_confirm_commits_can_stand_in(void **state)
 {
     (void)state;
@@ -359,6 +379,7 @@ int main(void)
         TEST(the_primary_is_started_only_if_nothing_replaces_it),
         TEST(a_node_that_was_promoted_unseen_is_started_as_the_primary),
         TEST(a_rebuild_is_refused_or_ends_with_its_primary),
+        TEST(only_the_copy_that_was_ordered_so_is_in_place),
         TEST(only_replicas_that_confirm_commits_can_stand_in),
         TEST(a_new_leader_discards_what_the_last_one_may_have_left),
         TEST(output_is_parsed),

@@ -31,7 +31,7 @@ can_copy() {
         return 1
     done
     if [[ $foreign ]]; then
-        REPLY="$foreign is not PostgreSQL's. Move it away"
+        REPLY="$foreign lies within PostgreSQL's data, but is not its own. Move it away, or change its owner"
     elif [[ $inner ]]; then
         REPLY="$inner is a mount point or a link within PostgreSQL's data. Use a tablespace instead"
     elif ((${#old[@]} >= ${given[OLD_DATA_MAX]:-3})); then

@@ -116,13 +116,16 @@ is_within_data() {
 
 # find_in_places EXPRESSION...: sets `found`. Mount points that are not PostgreSQL's may be large, and are not entered.
 find_in_places() {
-    local path roots=()
+    local path roots=() limit=0
+    # tanist gives a check half a minute, and a cluster may have millions of files.
+    [[ ${given[ACTION]} != check ]] || limit=6
     for path in "${places[@]}"; do [[ ! -d $path ]] || roots+=("$path"); done
     for path in "${mounts[@]}"; do
         if is_within_data "$path"; then roots+=("$path"); fi
     done
     found=()
-    ((${#roots[@]} == 0)) || mapfile -d '' -t found < <(find "${roots[@]}" -xdev -mindepth 1 -name '.tanist-*' -prune -o \( "$@" \) -prune -print0 2>/dev/null)
+    ((${#roots[@]} > 0)) || return 0
+    mapfile -d '' -t found < <(timeout --foreground "$limit" find "${roots[@]}" -xdev -mindepth 1 -name '.tanist-*' -prune -o \( "$@" \) -prune -print0 2>/dev/null)
 }
 
 # Sets `shared` if the places hold anything that must stay where it is. `foreign` is a file of another owner within PostgreSQL's data,
@@ -133,7 +136,7 @@ survey() {
     list_mounts
     find_in_places ! -uid "$EUID" -o -name lost+found
     for path in "${found[@]}"; do
-        if is_within_data "$path"; then foreign=$path; else shared=yes; fi
+        if ! is_within_data "$path"; then shared=yes; elif [[ ! -L $path ]]; then foreign=$path; fi
     done
     for path in "${mounts[@]}"; do
         if is_within_data "$path"; then inner=$path; elif ! is_place "$path"; then shared=yes; fi
@@ -154,7 +157,7 @@ can_rewind() {
     list_places
     survey
     if [[ $foreign ]]; then
-        REPLY="$foreign is not PostgreSQL's. Move it away"
+        REPLY="$foreign lies within PostgreSQL's data, but is not its own. Move it away, or change its owner"
     elif [[ $inner && ($shared || -L $inner || $inner == */pgsql_tmp) ]]; then
         REPLY="$inner is a mount point or a link within PostgreSQL's data. Use a tablespace instead"
     else

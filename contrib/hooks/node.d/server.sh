@@ -216,7 +216,8 @@ choose_manager() {
         [[ ! ${given[PG_CLUSTER_CONF_ROOT]-} ]] || starter=(env "PG_CLUSTER_CONF_ROOT=${given[PG_CLUSTER_CONF_ROOT]}" "${starter[@]}")
     else
         for word in "${server_options[@]}" -c "config_file=$config"; do options+=" '${word//\'/\'\\\'\'}'"; done
-        manager=pg_ctl starter=("$bin/pg_ctl" start -s -D "$data" -l "$log" -o "$options")
+        # pgBackRest compares data_directory with its own setting, so links in the path are not resolved.
+        manager=pg_ctl starter=("$bin/pg_ctl" start -s -D "${given[DATADIR]:-$data}" -l "$log" -o "$options")
     fi
 }
 
