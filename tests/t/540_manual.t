@@ -192,7 +192,8 @@ sub command
 }
 
 for my $page (@pages) {
-    my $text = slurp_file("$top/$page");
+    # The runbook's recipes change the cluster, and have tests of their own: 489_restore and 489_recipes.
+    my $text = slurp_file("$top/$page") =~ s/^## Recipes\n.*?(?=^## )//msr;
     $repairs = $page =~ /first-cluster/;
     if ($text =~ /CREATE ROLE tanist LOGIN SUPERUSER/) {
         finish();
