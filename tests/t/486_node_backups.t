@@ -81,7 +81,7 @@ switch_to('pg2', 'pg1');
 my $r = $program->ends(0, 'the old primary of a switchover starts as a replica', 'start', 'pg1', ROLE => 'replica', from => 'pg2');
 like($r->{warning}, qr/files of WAL waited for the archive/, 'with a warning');
 streams('pg1', 'pg2');
-like($program->run('check', 'pg1')->{warning}, qr/files of WAL wait for the archive in \Q$data{pg1}\E/, 'which check repeats');
+like($program->run('check', 'pg1')->{text}, qr/warning=\d+ files of WAL wait for the archive in \Q$data{pg1}\E/, 'which check repeats');
 ok(!-e "$data{pg1}/pg_wal/archive_status/$waiting[0].ready", 'the server will not archive them a second time');
 reach_the_archive('pg1', @waiting);
 
@@ -98,6 +98,7 @@ for my $case ([qw(rewind pg2 pg1)], [qw(clone pg1 pg2)]) {
     $c->poll_sql($new, "SELECT state = 'streaming' FROM pg_stat_replication");
     $program->ends(0, 'discard', 'discard', $old, from => $new);
     reach_the_archive($old, @waiting);
+    is(join(' ', glob "$data{$old}/pg_wal/archive_status/*.ready"), '', 'after a promotion the node would not archive the files of another');
     ok(!-e "$dir/archive/$diverged" && (grep { -e } glob "$data{$old}.tanist/diverged-*/$diverged"), 'diverged WAL is kept, but not archived');
 }
 
@@ -110,9 +111,6 @@ switch_to('pg1', 'pg2');
     append_to_file("$dir/bin/df", "#!/bin/sh\nprintf 'head\\ndisk 100 100 0 100%% /\\n'\n");
     chmod 0755, "$dir/bin/df";
     local $ENV{PATH} = "$dir/bin:$ENV{PATH}";
-    # The old primary would wait for its archiver.
-    adopt();
-    $c->stop('pg2', 'immediate') if $c->running('pg2');
     $r = $program->ends(75, 'WAL that can be neither kept nor archived keeps the node stopped', 'start', 'pg2', ROLE => 'replica', from => 'pg1');
     like($r->{error}, qr/Repair the archive, or free space/, 'the error says what to do');
     unlink "$dir/away";
@@ -127,6 +125,7 @@ my $TARGETS = q(SELECT string_agg(setting, '' ORDER BY name) FROM pg_settings WH
 $c->stop('pg2');
 system_or_bail('pg_ctl', 'start', '-s', '-D', $data{pg2}, '-l', $c->node('pg2')->logfile, '-o', '-c recovery_target_name=x');
 $program->ends(0, 'a restart', 'restart', 'pg2');
+streams('pg2', 'pg1');
 is($c->sql('pg2', $TARGETS), 'latest', 'drops a target of the command line');
 
 for my $file (qw(postgresql.auto.conf postgresql.conf)) {

@@ -92,8 +92,11 @@ intact();
 # ---- While pg2 is the primary, the other node cannot read all of its files ----
 
 like($program->run('check', 'pg2', from => 'pg1')->{text}, qr/warning=\S+ may not read \S+lost\+found, so other nodes cannot/, 'check names lost+found');
+my $segment = $c->sql('pg1', 'CHECKPOINT; INSERT INTO t VALUES (1); SELECT pg_walfile_name(pg_switch_wal())');
+$c->sql('pg1', 'INSERT INTO t VALUES (1)');
 $c->wait_catchup;
 $c->promote('pg2');
+$c->sql('pg2', 'CHECKPOINT');
 $c->sql('pg2', 'INSERT INTO t VALUES (2)');
 for my $call ([ 'rewind' ], [ 'stop', COPY => 'beside' ]) {
     $r = $program->ends(77, "$call->[0] is refused", $call->[0], 'pg1', from => 'pg2', @$call[ 1 .. $#$call ]);
@@ -110,7 +113,12 @@ $c->node('pg1')->append_conf('postgresql.conf', "recovery_target_timeline = 'cur
 $c->start('pg1');
 $c->promote('pg1');
 $c->kill9('pg2');
+# pg_rewind needs this segment. As pgBackRest does, the restore_command looks for the control file.
+unlink "$data/pg_wal/$segment";
+$c->node('pg2')->append_conf('postgresql.auto.conf',
+    "restore_command = 'test %f = $segment -a -f global/pg_control && cp $data{pg1}/pg_wal/%f %p && echo %f >>$dir/restored'");
 interrupt("$data/.tanist-stage/PG_VERSION", 'rewind', 'pg2', from => 'pg1');
+like(slurp_file("$dir/restored"), qr/^$segment$/m, 'restore_command has worked for pg_rewind');
 $program->ends(0, 'the next call', 'rewind', 'pg2', from => 'pg1');
 streams('pg2', 'pg1');
 is($c->sql('pg2', 'SELECT count(*) FROM t WHERE i = 2'), 0, 'without what only it had');

@@ -75,7 +75,7 @@ keep_unarchived() {
     size_of "${ready[@]/#/$data/pg_wal/}"
     (($(free_kb "$work") > REPLY + SPARE_KB)) || archive_now
     for name in "${ready[@]}"; do
-        # pg_rewind gives a standby the primary's notes of what it has to archive.
+        # A standby may have such notes of the primary's own files, from pg_rewind.
         if [[ $mode == on && $((16#${name:0:8})) == "${primary_timeline-}" ]] && has_data && ! was_primary; then continue; fi
         folder=$kept
         if is_shared "$name"; then count=$((count + 1)); else name_diverged; fi
@@ -83,6 +83,14 @@ keep_unarchived() {
         keep_file "$name" "$folder"
     done
     ((count == 0)) || say warning "$count files of WAL waited for the archive. They are kept in $kept until archive_command has taken them"
+}
+
+# pg_rewind brings the primary's notes of what it has to archive. After a promotion the node would archive those files a second time.
+clear_foreign_ready() {
+    local name
+    list_ready "$data/pg_wal"
+    ((${#ready[@]} > 0)) && grep -qsx 'BACKUP METHOD: pg_rewind' "$data/backup_label" && [[ $(setting archive_mode) == on ]] || return 0
+    for name in "${ready[@]}"; do mv "$data/pg_wal/archive_status/$name".{ready,done}; done
 }
 
 # The archiver of `kept`. It ends when the folder is empty or the server has stopped.

@@ -237,7 +237,7 @@ launch() {
     clear_remains
     if ! starts_as_primary; then
         read_control
-        if was_primary; then keep_unarchived; fi
+        if was_primary; then keep_unarchived; else clear_foreign_ready; fi
         clear_restore
     fi
     began=$SECONDS
