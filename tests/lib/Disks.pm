@@ -11,7 +11,6 @@ package Disks;
 use strict;
 use warnings;
 use File::Temp ();
-use POSIX ();
 
 my ($n_used, $owner, @mounted) = (0, 0);
 
@@ -28,7 +27,7 @@ sub _prepare
         mkdir $disk and mkdir "$disk/lost+found", $> == 0 ? oct(700) : 0 or die "$disk: $!\n";
         run('install', '-m', '644', '/dev/null', "$disk/certificate");
     }
-    my @owner = $> == 0 ? (getpwnam('postgres') // getpwnam('nobody'), -1) : ($>, -1);
+    my @owner = $> == 0 ? (getpwnam('postgres') // scalar getpwnam('nobody'), -1) : ($>, -1);
     chown @owner, $dir, @disks;
     chmod 0700, @disks;
     return $dir;
@@ -41,6 +40,11 @@ sub import
     # As root, this starts the test again as another user.
     require TestEnv if $> == 0;
     return $owner = $$ if $ENV{DISKS_ENTERED}++;
+    if (system('unshare -Urm true 2>/dev/null') != 0) {
+        $owner = $$;
+        print "1..0 # SKIP this user may not make namespaces\n";
+        exit 0;
+    }
     # Only the right to mount stays, or the user could read every file of its own.
     exec qw(unshare -U --map-current-user --keep-caps -m setpriv), (map { "--$_-caps=-all,+sys_admin" } qw(inh ambient)), $^X, $0, @ARGV;
     die "unshare: $!\n";

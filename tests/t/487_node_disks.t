@@ -17,7 +17,9 @@ my $c = TanistCluster->new(replicas => 1, slots => 0);
 my %data = map { $_ => abs_path($c->node($_)->data_dir) } $c->names;
 my $data = $data{pg2};
 mkdir "$dir/$_" for qw(bin space1);
-append_to_file("$dir/node.conf", "BINDIR='$TestEnv::server_bindir'\n" . join '', map { "DATADIR_$_='$data{$_}'\n" } keys %data);
+# PostgreSQL's programs; the test can put another in the place of one.
+symlink $_, "$dir/bin/" . s{.*/}{}r for glob "$TestEnv::server_bindir/*";
+append_to_file("$dir/node.conf", "BINDIR='$dir/bin'\n" . join '', map { "DATADIR_$_='$data{$_}'\n" } keys %data);
 my $program = NodeProgram->new(config => "$dir/node.conf", monitor => 'user=tanist dbname=postgres password=tanist-secret',
     ports => { map { $_ => $c->node($_)->port } $c->names });
 
@@ -126,7 +128,12 @@ intact();
 
 # ---- A copy in place ----
 
-$program->ends(0, 'a copy in place', 'clone', 'pg2', from => 'pg1', COPY => 'in-place');
+rename "$dir/bin/pg_basebackup", "$dir/pg_basebackup" and symlink '/bin/false', "$dir/bin/pg_basebackup" or die "pg_basebackup: $!\n";
+$r = $program->ends(1, 'a copy in place fails', 'clone', 'pg2', from => 'pg1', COPY => 'in-place');
+ok($r->{error} =~ /The node has no data/ && !-e "$data/base", 'after it has removed the old data');
+rename "$dir/pg_basebackup", "$dir/bin/pg_basebackup" or die "pg_basebackup: $!\n";
+$program->ends(65, 'the node then asks for a copy', 'rewind', 'pg2', from => 'pg1');
+$program->ends(0, 'which works', 'clone', 'pg2', from => 'pg1');
 streams('pg2', 'pg1');
 discard();
 intact();

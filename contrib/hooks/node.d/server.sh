@@ -42,6 +42,14 @@ read_last_start() {
     done
 }
 
+# An interrupted rewind or swap has PG_VERSION in its folder.
+read_major() {
+    local file
+    for file in "$data"/{.,.tanist-stage,.tanist-new}/PG_VERSION; do
+        if [[ -f $file ]] && read -r major <"$file"; then return 0; fi
+    done
+}
+
 find_programs() {
     local version=${major:-*} found
     bin=${given[BINDIR]:-$bin}
@@ -70,7 +78,7 @@ locate() {
     cd /
     [[ $EUID != 0 && (! -e $data || -O $data) ]] || fail "$REFUSED" "$(id -un) cannot run the server of $data. Set SSH to log in as its owner"
     read_last_start
-    [[ ! -f $data/PG_VERSION ]] || read -r major <"$data/PG_VERSION" || true
+    read_major
     find_programs
     [[ -x $bin/pg_controldata ]] || fail "$REFUSED" "$bin does not have PostgreSQL's programs. Set BINDIR"
     config=${given[CONFIG]:-${config:-$data/postgresql.conf}}
