@@ -79,9 +79,9 @@ sub switch_to
 my @waiting = backlog('pg1');
 switch_to('pg2', 'pg1');
 my $r = $program->ends(0, 'the old primary of a switchover starts as a replica', 'start', 'pg1', ROLE => 'replica', from => 'pg2');
-like($r->{warning}, qr/files of WAL waited for the archive/, 'with a warning');
+like($r->{warning}, qr/WAL that waited for the archive/, 'with a warning');
 streams('pg1', 'pg2');
-like($program->run('check', 'pg1')->{text}, qr/warning=\d+ files of WAL wait for the archive in \Q$data{pg1}\E/, 'which check repeats');
+like($program->run('check', 'pg1')->{text}, qr/warning=WAL waits for the archive in \Q$data{pg1}\E/, 'which check repeats');
 ok(!-e "$data{pg1}/pg_wal/archive_status/$waiting[0].ready", 'the server will not archive them a second time');
 reach_the_archive('pg1', @waiting);
 

@@ -29,8 +29,9 @@ sub pgbackrest { my ($name, @words) = @_; return system_or_bail('pgbackrest', '-
 pgbackrest('pg1', 'stanza-create');
 
 my $r = NodeRepair->new($c);
-# Two failovers follow each other within seconds.
-my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0, node_command => $r->command } });
+# Two failovers follow each other within seconds. They lead to pg2 and then to pg3, which so gets the backup of another node.
+my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0, node_command => $r->command },
+    'node pg2' => { priority => 300 }, 'node pg3' => { priority => 200 } });
 $t->start;
 
 sub note_down { my ($text) = @_; return $t->safe_psql('app', "INSERT INTO notes (note) VALUES ('$text')") }
@@ -75,27 +76,25 @@ poll_until(sub { !kept() });
 
 my @replicas = grep { $_ ne $primary } $c->names;
 my $recipe = Recipe->new('Restore to a point in time', tanist => $t, cluster => $c, nodes => { pg1 => $primary, pg2 => $replicas[0], pg3 => $replicas[1] },
-    replace => { '2026-11-21 14:05:00+00' => $point }, pgbackrest => sub { '--config=' . config($_[0]) },
-    on => { map { my $value = $_; ("# in quorum mode: set synchronous = $value" => sub { $t->set('failover', synchronous => $value)->write_conf; 1 }) } qw(off quorum) });
+    replace => { '2026-11-21 14:05:00+00' => $point }, pgbackrest => sub { '--config=' . config($_[0]) });
 $recipe->run_block for 1, 2;
 $c->poll_sql($primary, 'SELECT NOT pg_is_in_recovery()');
-eventually_ok(sub { ($r->row($t, $primary)->{timeline} // 0) == 4 && ($t->cli('status'))[0] == 0 },
+eventually_ok(sub { $t->find_event('epoch.published', 0, writer => $primary, timeline => 4) },
     'tanist takes the restored node for the primary') or diag(($t->cli('status'))[1]);
 my $restored = 'before the backup, not archived, first primary, second primary';
 is(notes($primary), $restored, 'which has the commits up to that point');
-note_down('restored');
 $recipe->run_block;
 $recipe->done;
+$r->all_follow($t, $primary);
 $r->whole($t, 'the replicas stream');
 
 # ---- With the target that the restore has left, the node would promote itself again as a replica ----
 
-$t->wait_ready(writer => $primary);
 my ($rc, $out, $err) = $t->cli('switchover', '--to', $replicas[0], '--yes');
 is($rc, 0, 'a switchover') or diag($out, $err);
 note_down('after the switchover');
 $r->all_follow($t, $replicas[0]);
-eventually_ok(sub { notes($_) eq "$restored, restored, after the switchover" }, "$_ has that commit") for $c->names;
+eventually_ok(sub { notes($_) eq "$restored, after the switchover" }, "$_ has that commit") for $c->names;
 is(join(' ', grep { !$c->in_recovery($_) } $c->names), $replicas[0], 'and there is one primary');
 
 $t->stop;

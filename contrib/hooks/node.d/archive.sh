@@ -82,7 +82,7 @@ keep_unarchived() {
         say step keep-wal
         keep_file "$name" "$folder"
     done
-    ((count == 0)) || say warning "$count files of WAL waited for the archive. They are kept in $kept until archive_command has taken them"
+    ((count == 0)) || say warning "WAL that waited for the archive is kept in $kept until archive_command has taken it (files: $count)"
 }
 
 # pg_rewind brings the primary's notes of what it has to archive. After a promotion the node would archive those files a second time.
@@ -131,6 +131,6 @@ warn_of_unarchived() {
     for folder in "$work"/unarchived-*; do
         list_ready "$folder"
         ((${#ready[@]} == 0)) ||
-            say warning "${#ready[@]} files of WAL wait for the archive in $folder. Repair archive_command (see $work/archive.log), or archive and remove them by hand"
+            say warning "WAL waits for the archive in $folder (files: ${#ready[@]}). Repair archive_command (see $work/archive.log), or archive and remove it by hand"
     done
 }
