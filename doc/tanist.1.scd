@@ -87,7 +87,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *adopt* _node_
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
-	primary.
+	primary. Also accepts a primary that was refused because it lacks commits; *--dry-run* names them.
 
 *rebuild* _node_ [*--in-place*]
 	Replaces its data by a new copy of the primary. The old data stays until the copy streams. *--in-place* removes it

@@ -160,6 +160,7 @@ void commands_manager(struct console_call *call)
         .cluster = commands_cluster(call),
         .dry_run = call->parsed.dry_run,
         .accept_data_loss = call->parsed.accept_data_loss,
+        .in_place = call->parsed.in_place,
     };
     if (cmd.cluster == -2) {
         char message[128];

@@ -186,8 +186,10 @@ static int parse_node_args(const char **p, struct console_parsed *out, struct er
         rc = parse_cluster(p, out, e);
     if (rc == 0 && out->id == CONSOLE_ADOPT)
         out->dry_run = accept_words(p, "DRY RUN");
-    if (rc == 0 && out->id == CONSOLE_REBUILD)
+    if (rc == 0 && out->id == CONSOLE_REBUILD) {
+        out->in_place = accept_words(p, "IN PLACE");
         out->wait = accept(p, "WAIT");
+    }
     return rc;
 }
 

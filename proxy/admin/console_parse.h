@@ -20,7 +20,7 @@ enum console_access {
 enum console_args_kind {
     CONSOLE_ARGS_NONE = 1,
     CONSOLE_ARGS_ANY,       /* not looked at */
-    CONSOLE_ARGS_NODE,      /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [WAIT] */
+    CONSOLE_ARGS_NODE,      /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [IN PLACE] [WAIT] */
     CONSOLE_ARGS_CLUSTER,   /* [CLUSTER name] */
     CONSOLE_ARGS_CHANGE,    /* [TO node] [CLUSTER name] [AT time] [DRY RUN] [ACCEPT DATA LOSS] */
     CONSOLE_ARGS_ON_OFF,    /* ON|OFF [CLUSTER name] */
@@ -90,8 +90,8 @@ enum console_args_kind {
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
       "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild")           \
     X(ADOPT, "ADOPT", "node [CLUSTER name] [DRY RUN]", CHANGE, NODE,                               \
-      "accept a re-created cluster (pg_upgrade, initdb); node is its primary")                     \
-    X(REBUILD, "REBUILD", "node [CLUSTER name] [WAIT]", CHANGE, NODE,                              \
+      "accept node as the primary of a re-created cluster, or although it lacks commits")          \
+    X(REBUILD, "REBUILD", "node [CLUSTER name] [IN PLACE] [WAIT]", CHANGE, NODE,                   \
       "replace a node's data by a new copy; WAIT only waits for its progress")                     \
     X(DRAIN, "DRAIN", "node [CLUSTER name]", CHANGE, NODE, "send no new work to a node")           \
     X(UNDRAIN, "UNDRAIN", "node [CLUSTER name]", CHANGE, NODE, "undo DRAIN")                       \
@@ -156,7 +156,7 @@ struct console_parsed {
     char application[CONSOLE_NAME_MAX], address[CONSOLE_NAME_MAX], listener[CONSOLE_NAME_MAX];
     char floor[CONSOLE_NAME_MAX];      /* of EXPLAIN ROUTE */
     char literal[CONSOLE_LITERAL_MAX]; /* of SELECT; time of AT */
-    bool dry_run, accept_data_loss, on, wait;
+    bool dry_run, accept_data_loss, on, wait, in_place;
     bool tls, replication; /* of EXPLAIN LOGIN */
     uint64_t client;       /* of KILL_CLIENT */
     const char *sql; /* of EXPLAIN ROUTE; what follows SET and other commands with any arguments */

@@ -127,7 +127,8 @@ static const struct command commands[] = {
     {"failover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
      cli_failover, "promote a replica although the primary is gone"},
     {"adopt", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES, cli_adopt,
-     "accept a re-created cluster (pg_upgrade, initdb); NODE is its primary"},
+     "accept NODE as the primary of a re-created cluster (pg_upgrade, initdb), or although it "
+     "lacks commits"},
     {"rebuild", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_IN_PLACE | OPT_YES, cli_rebuild,
      "replace the data of NODE by a new copy of the primary. It goes on if this command is "
      "interrupted"},
