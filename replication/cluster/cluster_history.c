@@ -136,7 +136,8 @@ static void log_loss(const struct cluster *c, int primary, lsn_t from, lsn_t to)
 static void log_mark(const struct cluster *c, int i)
 {
     static const char *const texts[HISTORY_NR] = {
-        [HISTORY_PROMOTED] = "was promoted outside of tanist, and is not accepted as the primary",
+        [HISTORY_PROMOTED] =
+            "is on a timeline that was begun outside of tanist and is not accepted",
         [HISTORY_DIVERGED] = "lacks WAL that it had, or has WAL that the primary has given up",
         [HISTORY_UNVERIFIED] = "may have commits that the primary lacks, so it is not rewound",
     };
@@ -214,10 +215,14 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         }
         return;
     }
-    /* With etcd the same announcement is repeated until it is recorded. */
+    /* With etcd the same announcement is repeated until it is recorded. A new leadership takes the old record again, and then no
+     * snapshot changes that would bring the timeline into it. */
     if (c->history.announced_start == n->obs.postmaster_start &&
-        c->history.announced_timeline == n->timeline)
+        c->history.announced_timeline == n->timeline) {
+        if (writer == c->topo.writer && strcmp(n->name, m->writer) == 0)
+            decide_remember(m, &c->topo);
         return;
+    }
     c->history.announced_start = n->obs.postmaster_start;
     c->history.announced_timeline = n->timeline;
     if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW)

@@ -15,6 +15,8 @@ static struct coord_state state;
 static struct decide_memory memory;
 /* The writer of the caller's own decision. */
 static int decided;
+/* The epoch that a failover has asked for; 0: none did. */
+static uint64_t epoch_min;
 
 static void start(const char *writer)
 {
@@ -28,6 +30,7 @@ static void start(const char *writer)
     str_copy(state.writer, sizeof(state.writer), writer);
     memory = (struct decide_memory){.timeline = 3};
     decided = 0;
+    epoch_min = 40;
 }
 
 static struct decide_publish publish(bool decides, bool drained)
@@ -39,7 +42,7 @@ static struct decide_publish publish(bool decides, bool drained)
                                .drained = drained,
                                .decides = decides,
                                .wanted = "pg2",
-                               .epoch_min = 40};
+                               .epoch_min = epoch_min};
     struct decide_publish what = {.writer = decided, .now = 5};
     assigned_publish(&a, &what);
     return what;
@@ -97,6 +100,7 @@ static void test_other_data(void **unused)
 {
     (void)unused;
     start("pg1");
+    epoch_min = 0;
     view.acknowledged = (struct acknowledged){.state = ACKNOWLEDGED_CHECKING, .timeline = 3};
     assert_int_equal(publish(false, true).writer, TOPO_NO_WRITER);
     view.acknowledged.state = ACKNOWLEDGED_CONFIRMED;

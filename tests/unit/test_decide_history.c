@@ -227,6 +227,28 @@ static void former_primary_from_a_snapshot(void **state)
     assert_int_equal(v.nodes[0].history, HISTORY_DIVERGED);
 }
 
+static void followers_share_the_refusal(void **state)
+{
+    (void)state;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    promote(0, 5 * MB);
+    coreview_unfollow(&v, 1);
+    coreview_replica(&v, 2, 0, 50 * MB, 50 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+    assert_int_equal(d.candidates.n, 1);
+    assert_int_equal(d.candidates.order[0], 1);
+
+    assert_int_equal(setup(NULL), 0);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    restart_primary(0, 9 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+    coreview_primary(&v, 0, 1, 12 * MB);
+    coreview_replica(&v, 2, 0, 11 * MB, 11 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+    assert_int_equal(d.candidates.n, 1);
+    assert_int_equal(d.candidates.order[0], 1);
+}
+
 static void adopt_marks_those_ahead(void **state)
 {
     (void)state;
@@ -267,6 +289,7 @@ int main(void)
         cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
         cmocka_unit_test_setup(restore_needs_maintenance, setup),
         cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
+        cmocka_unit_test_setup(followers_share_the_refusal, setup),
         cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
         cmocka_unit_test_setup(protection, setup),
     };

@@ -145,7 +145,7 @@ static uint32_t newest_timeline(const struct view *v, const struct candidate_rul
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         if (view_of_cluster(n, r->system_identifier) && n->timeline > newest &&
-            (!r->timeline || n->obs.role == ROLE_REPLICA))
+            !view_is_refused(n) && (!r->timeline || n->obs.role == ROLE_REPLICA))
             newest = n->timeline;
     }
     return newest;
@@ -178,6 +178,21 @@ static int preferred_of(const struct view *v, const struct candidate_rules *r,
     return best;
 }
 
+/* A replica that was behind a snapshot may have followed the primary into its other WAL. It then receives what it is sent, and never
+ * replays it. So none fetches WAL, and replay decides between equal positions. */
+static void prefer_replayed(const struct view *v, struct candidate_list *list)
+{
+    for (int k = 1; k < list->n; k++) {
+        const int i = list->order[k], best = list->order[0];
+        if (view_position(v, i) != view_position(v, best) ||
+            v->nodes[i].obs.replay_lsn <= v->nodes[best].obs.replay_lsn)
+            continue;
+        list->order[0] = i;
+        list->order[k] = best;
+    }
+    list->preferred = list->n ? list->order[0] : -1;
+}
+
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out)
 {
@@ -196,6 +211,8 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     }
     BUG_ON(out->n > v->n_nodes);
     out->preferred = preferred_of(v, r, out);
+    if (r->writer >= 0 && v->nodes[r->writer].history == HISTORY_DIVERGED)
+        prefer_replayed(v, out);
     return out->n ? out->order[0] : -1;
 }
 

@@ -59,7 +59,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return why_no_writer(v, i, t);
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
-    if ((t->timeline && n->timeline != t->timeline) || n->history == HISTORY_DIVERGED ||
+    if ((t->timeline && n->timeline != t->timeline) || view_is_refused(n) ||
         may_follow_another(v, i, t->writer))
         return READ_TIMELINE;
     if (n->drained)

@@ -185,6 +185,10 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return false;
     if (mark->history == HISTORY_UNVERIFIED)
         return is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
+    /* A refused primary may have a timeline of the same number. */
+    const int source = view_upstream(t->v, i);
+    if (source >= 0 && source != t->announced && view_is_refused(&t->v->nodes[source]))
+        return false;
     return replays_from(t->v, i, t->announced, mark->lsn) && n->obs.replay_lsn >= t->m->writer_lsn;
 }
 
@@ -220,6 +224,24 @@ static bool is_former_set_back(const struct trial *t, int i)
     lsn_t fork = 0;
     return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.sent_at > a->primary_since &&
            timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && n->obs.flush_lsn < fork;
+}
+
+/* A replica that has replayed WAL of a refused primary has that primary's history. */
+static bool judge_replica(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const int source = view_upstream(t->v, i);
+    const struct history_mark *of =
+        source < 0 ? NULL : history_mark_of(t->m, t->v->nodes[source].name);
+    if (!of || t->v->nodes[source].obs.role != ROLE_PRIMARY || history_mark_of(t->m, n->name))
+        return false;
+    if (of->history == HISTORY_PROMOTED && n->timeline > t->m->timeline)
+        history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
+    else if (of->history == HISTORY_DIVERGED && source == t->announced &&
+             n->obs.replay_lsn != t->m->writer_lsn &&
+             replays_from(t->v, i, source, t->m->writer_lsn))
+        history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
+    return history_mark_of(t->m, n->name) != NULL;
 }
 
 static bool judge_other(const struct trial *t, int i)
@@ -299,6 +321,6 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced && judge_other(&t, i);
+        changed |= i != s.announced && (judge_other(&t, i) || judge_replica(&t, i));
     return changed ? HISTORY_MARKED : HISTORY_NO_NEWS;
 }

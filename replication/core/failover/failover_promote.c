@@ -326,6 +326,9 @@ bool failover_promote_promoting(const struct failover_ctx *c)
                                failover_end_followers(c, view_position(c->in->view, f->candidate)),
                                f->candidate);
         f->phase = 2;
+        /* Somebody else has just promoted it. The action needs the plan, which the announcement takes away. */
+        if (failover_run_node(c, f->candidate)->obs.role == ROLE_PRIMARY)
+            return false;
     }
     if (failover_run_adopt(c, "promotion seen"))
         return true;

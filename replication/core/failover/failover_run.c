@@ -115,7 +115,7 @@ bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
     return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_REPLICA && !n->found && n->history != HISTORY_DIVERGED;
+           n->obs.role == ROLE_REPLICA && !n->found && !view_is_refused(n);
 }
 
 uint64_t failover_run_absent(const struct failover_ctx *c)
