@@ -36,6 +36,8 @@ struct manager {
         [REPL_CLUSTERS_MAX]; /* bit i: node i. fetch_or by any thread, exchange by the manager */
     /* Bit i: cluster i. Relaxed: fetch_or by any thread, exchange by the manager. */
     _Atomic uint64_t disk_hints;
+    /* Bit i: node i has refused a server connection (login_check.h). Likewise. */
+    _Atomic uint64_t login_hints[REPL_CLUSTERS_MAX];
     struct cluster_wishes wishes;
 
     bool started, freed;

@@ -93,6 +93,15 @@ groups:
           action: Check the PostgreSQL server and the network to it. `tanist topology` shows the reason.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnodedown
 
+      - alert: TanistArchiveBehind
+        expr: tanist_cluster_archive_wait_seconds > 60
+        for: 4m
+        labels: {severity: warning}
+        annotations:
+          summary: WAL of cluster {{ $labels.cluster }} has waited {{ $value | humanizeDuration }} for the archive
+          action: Read the log of the primary, and repair archive_command or the archive.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistarchivebehind
+
       - alert: TanistSlotKeepsWal
         expr: tanist_slot_kept_bytes > 256 * 1024 * 1024 and tanist_slot_unused == 1
         for: 5m

@@ -171,7 +171,8 @@ static void traffic_on_nodes(void *arg, struct table *t)
     struct console_call *call = arg;
     struct table *const parts[] = {traffic_merged(t, 2), status_spread(call->proxy->manager),
                                    shares_table(call->proxy->shares),
-                                   status_repairs(call->proxy->manager)};
+                                   status_repairs(call->proxy->manager),
+                                   status_differences(call->proxy->manager)};
     struct table *out = status_nodes(call->proxy->manager);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         struct table *joined = out && parts[i] ? traffic_join(out, parts[i]) : NULL;

@@ -15,13 +15,20 @@ static bool is(const struct table *t, int row, const char *column, const char *v
     return text && strcmp(text, value) == 0;
 }
 
+static bool has(const struct table *t, int row, const char *column)
+{
+    const char *text = table_value(t, row, column);
+    return text && *text;
+}
+
 /* can_write decides. A daemon that is older than this program lacks that column: then the writer
- * and the write lease do. A pause of a single database counts as well. */
+ * and the write lease do. A pause of a single database counts as well, and so do a single
+ * database that the primary cannot open, and a second node that takes writes. */
 int cli_status_exit(const struct cli_status *s)
 {
     for (int row = 0; row < table_n_rows(s->clusters); row++) {
-        const char *writer = table_value(s->clusters, row, "writer");
-        if (is(s->clusters, row, "can_write", "f") || !writer || !*writer)
+        if (is(s->clusters, row, "can_write", "f") || !has(s->clusters, row, "writer") ||
+            has(s->clusters, row, "refused_sessions") || has(s->clusters, row, "two_primaries"))
             return CLI_WAITING;
     }
     for (int row = 0; s->members && row < table_n_rows(s->members); row++)
@@ -68,7 +75,12 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
         }
         if (is(t, row, "can_write", "f"))
             add_note(&b, "clients cannot write", table_value(t, row, "write_because"));
+        add_note(&b, "", table_value(t, row, "refused_sessions"));
+        add_note(&b, "", table_value(t, row, "two_primaries"));
+        add_note(&b, "", table_value(t, row, "lost_commits"));
+        add_note(&b, "", table_value(t, row, "last_primary_because"));
         add_note(&b, "", table_value(t, row, "advice"));
+        add_note(&b, "", table_value(t, row, "archive_backlog"));
         add_note(&b, "failover_possible", table_value(t, row, "because"));
         add_note(&b, "failover_safe", table_value(t, row, "safe_because"));
         add_note(&b, "zones that may be lost",
@@ -107,6 +119,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         add_note(&b, "", table_value(t, row, "repair_note"));
         add_note(&b, "last error", table_value(t, row, "repair_error"));
         add_note(&b, "waits for a restart", table_value(t, row, "pending_restart"));
+        add_note(&b, "differs from the primary in", table_value(t, row, "differs"));
         add_note(&b, "Patroni", table_value(t, row, "patroni"));
         table_cell(shown, text);
     }

@@ -16,7 +16,8 @@ struct cli_status {
     const struct table *slots;            /* SHOW SLOTS; likewise */
 };
 
-/* CLI_OK: every cluster has its primary, this tanist may use it, and nothing is paused. Else CLI_WAITING: some clients wait. */
+/* CLI_OK: every cluster has its primary, this tanist may use it, and nothing is paused. Else CLI_WAITING: some clients wait
+ * or are refused, or two nodes take writes. */
 int cli_status_exit(const struct cli_status *s);
 void cli_status_print(const struct cli_status *s, const struct cli_style *style, FILE *out);
 

@@ -211,6 +211,7 @@ void metrics_show(const struct exchange *x)
     s->tables[FROM_NODES] = status_nodes(p->manager);
     s->tables[FROM_SPREAD] = status_spread(p->manager);
     s->tables[FROM_REPAIRS] = status_repairs(p->manager);
+    s->tables[FROM_DIFFERENCES] = status_differences(p->manager);
     s->tables[FROM_SLOTS] = status_slots(p->manager);
     METRICS_ASK(FROM_TRAFFIC, 2, nodes);
     METRICS_ASK(FROM_POOLS, 2, pools);

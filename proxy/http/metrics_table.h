@@ -15,6 +15,7 @@ enum metric_source {
     FROM_NODES,
     FROM_SPREAD,
     FROM_REPAIRS,
+    FROM_DIFFERENCES,
     FROM_SLOTS,
     FROM_TRAFFIC,
     FROM_POOLS,

@@ -4,7 +4,9 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/core/observe/login_refusal.h"
 #include "replication/manager.h"
+#include "replication/service/login_check.h"
 #include "lease.h"
 #include "node_auth.h"
 #include "node_binding.h"
@@ -205,6 +207,9 @@ static void on_error_response(struct server *s, const uint8_t *body, size_t n)
         return;
     if (strncmp(e.sqlstate, "57P", 3) == 0)
         manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
+    if (login_refusal_classify(e.sqlstate, m.message) >= LOGIN_FAULT ||
+        login_refusal_classify(e.sqlstate, m.detail) >= LOGIN_FAULT)
+        login_check_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
     server_login_fail(s, &e);
 }
 

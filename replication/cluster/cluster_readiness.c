@@ -3,6 +3,7 @@
 #include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/core/coordination/member_status.h"
+#include "replication/core/decide/split_brain.h"
 #include "replication/etcd/store.h"
 
 /* After a promotion, replicas reconnect and members renew their write leases within this time. */
@@ -73,6 +74,11 @@ static bool others_reach_primary(const struct cluster *c, int primary, usec_t no
     return false;
 }
 
+static enum login_scope refused_scope(const struct cluster *c, int primary)
+{
+    return primary < 0 ? REFUSES_NONE : c->nodes[primary]->logins.refusal.scope;
+}
+
 static enum readiness_primary primary_state(const struct cluster *c, int primary)
 {
     if (primary < 0) {
@@ -91,6 +97,8 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
         return PRIMARY_NOT_PROBED;
     if (h->reason == HEALTH_STALLED)
         return PRIMARY_STALLED;
+    if (h->reason == HEALTH_DAMAGED || refused_scope(c, primary) == REFUSES_ALL)
+        return PRIMARY_REFUSES_SESSIONS;
     /* The WAL writer may take three rounds to flush a heartbeat. */
     if (h->verdict == HEALTH_OK)
         return n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay ? PRIMARY_STALLED
@@ -135,6 +143,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),
         .read_only = cluster_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
+        .refuses_some = refused_scope(c, primary) == REFUSES_SOME,
+        .has_rival = split_brain_rival(&c->view, c->topo.writer) >= 0,
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
@@ -154,6 +164,7 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
 {
     struct cluster_readiness *s = &c->readiness;
     const usec_t now = clock_now(c->clock);
+    cluster_loss_update(c);
     struct readiness_facts f = gather_facts(c, now);
     const struct publish_refusals refusals = {.with_write_lease = refusal(f, true),
                                               .without_write_lease = refusal(f, false)};

@@ -3,12 +3,17 @@
 #ifndef TANIST_CLUSTER_READINESS_H
 #define TANIST_CLUSTER_READINESS_H
 
+#include "cluster_loss.h"
 #include "replication/core/decide/readiness.h"
 #include "replication/core/decide/sync_standbys.h"
+#include "replication/core/observe/archive_backlog.h"
+#include "replication/core/observe/login_refusal.h"
+#include "replication/core/observe/observe_config.h"
 
 enum write_check_kind { WRITE_CHECK_DISK = 0, WRITE_CHECK_READ_ONLY, WRITE_CHECK_NR };
 
 struct cluster;
+struct manager;
 
 /* One check of one cluster (service/write_check.c). Zeroed at first. */
 struct write_check {
@@ -17,6 +22,27 @@ struct write_check {
     /* The node that was queried last. */
     int node;
     bool confirmed;
+    usec_t not_before;
+};
+
+/* The round of logins that is under way in one cluster (service/login_check.c). */
+struct login_check {
+    /* NULL: none is. */
+    struct manager *manager;
+    /* A name, because a reload may move the nodes. */
+    char node[TOPO_NAME_MAX];
+    int n_databases, next;
+    char databases[OBSERVE_CONFIG_DATABASES][TOPO_NAME_MAX];
+    struct login_round round;
+    /* Of the first login that met a fault or damage. */
+    char refused_database[TOPO_NAME_MAX], error[ERR_TEXT_MAX];
+};
+
+/* The archive of one cluster's primary (service/archive_check.c). Zeroed at first. */
+struct archive_check {
+    bool running;
+    char node[TOPO_NAME_MAX];
+    struct archive_backlog backlog;
     usec_t not_before;
 };
 
@@ -32,6 +58,9 @@ struct cluster_readiness {
     /* Set by status_note_failed_checks() and status_note_no_rules(). */
     bool check_fails, no_rules;
     struct write_check checks[WRITE_CHECK_NR];
+    struct login_check logins;
+    struct archive_check archive;
+    struct cluster_loss loss;
 };
 
 /* Assesses the cluster now and publishes the result for logins, so that they never contradict

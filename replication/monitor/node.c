@@ -339,6 +339,7 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
         .on_result = on_second, .on_sample = on_second_sample, .on_lost = on_second_lost, .arg = n};
     probe_init(&n->probe, loop, clock, &n->target, &events);
     probe_init(&n->second, loop, clock, &n->target, &second);
+    n->second.config_at = USEC_NEVER;
     await_init(&n->await, loop, clock, &n->address.observed, on_reached, n);
     fencing_lock_init(&n->fencing_lock, loop, clock, &n->address.observed, n->conf.name);
     patroni_api_init(&n->patroni, loop, clock, &n->conf, on_patroni, n);

@@ -10,8 +10,10 @@
 #include "await.h"
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "replication/core/decide/last_primary.h"
 #include "replication/core/decide/node_repair.h"
 #include "replication/core/observe/health.h"
+#include "replication/core/observe/login_refusal.h"
 #include "node_address.h"
 #include "replication/action/fencing_lock.h"
 #include "patroni_api.h"
@@ -41,6 +43,17 @@ struct node_slot_work {
     usec_t log_at, attach_at;
 };
 
+/* Whether the node takes new sessions (service/login_check.c). */
+struct node_logins {
+    struct login_refusal refusal;
+    /* A worker has sent a hint since the last round began. */
+    bool clients_refused;
+    /* The end of the last round; 0: there was none. */
+    usec_t checked_at;
+    /* A database that it refused then, and the server's message. */
+    char database[TOPO_NAME_MAX], error[ERR_TEXT_MAX];
+};
+
 struct node {
     struct node_conf conf;
     int index; /* in the view and in the topology */
@@ -63,6 +76,10 @@ struct node {
     bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
     struct observe_slots slots;
     struct node_slot_work slot_work;
+    struct node_logins logins;
+    /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
+    struct last_primary_disk disk;
+    usec_t disk_ask_at;
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

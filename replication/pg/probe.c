@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/observe/login_refusal.h"
 
 /* Cheap enough for every few milliseconds. The inner rows are made first, so that the next transaction id (what the age of
  * the oldest possible one tells) is of a moment behind the position; the snapshot is the statement's, of a moment before.
@@ -31,20 +32,11 @@ static const char SAMPLE_DETAILS[] = SAMPLE_SQL(SNAPSHOT, "");
                          "IS DISTINCT FROM 'in progress' END) END")
 enum { SAMPLE_SQL_MAX = 8192 };
 
-/* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
- * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
- * told from their silence. The CASE guards a node that became a replica meanwhile. It gives NULL where logical decoding
- * would show the message. */
-static const char BEAT_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() AND "
-                               "pg_catalog.current_setting('wal_level') <> 'logical' THEN "
-                               "pg_catalog.pg_logical_emit_message(false, 'tanist', '') END";
-/* The heartbeat there is the abort record of an empty transaction, which no output plugin gets. BEGIN comes second, so that an
- * error leaves no transaction open. */
-static const char BEAT_UNDECODED_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
-                                         "pg_catalog.txid_current() END; BEGIN; ROLLBACK";
-
 /* The slots of a replica change seldom, and a failover probes it many times a second. */
 static const usec_t REPLICA_SLOTS_EVERY = 900 * USEC_PER_MS;
+static const usec_t CONFIG_EVERY = 1900 * USEC_PER_MS;
+/* Each refusal stands in the server's log, and each timeout costs the connection. */
+static const usec_t CONFIG_AFTER_FAILURE = 60 * USEC_PER_SEC;
 
 static void probe_connect(struct probe *p);
 static void probe_observe(struct probe *p);
@@ -98,15 +90,20 @@ static enum observe_outcome outcome_of(enum pgconn_fail fail, const struct err *
     return connecting ? OBSERVE_UNREACHABLE : OBSERVE_QUERY;
 }
 
-static void probe_finish(struct probe *p)
+static void probe_deliver(struct probe *p)
 {
-    p->result.obs.received_at = clock_now(p->clock);
     p->state = PROBE_IDLE;
     p->events.on_result(p->events.arg, &p->result);
     if (p->closed || p->state != PROBE_IDLE || !p->again)
         return;
     p->again = false;
     probe_run(p, p->again_timeout);
+}
+
+static void probe_finish(struct probe *p)
+{
+    p->result.obs.received_at = clock_now(p->clock);
+    probe_deliver(p);
 }
 
 static void probe_fail(struct probe *p, const struct err *e, enum observe_outcome outcome)
@@ -135,6 +132,52 @@ static int row_of(const struct pgresult *r, int row, const char **fields, int ma
     return n;
 }
 
+/* The node has answered the probe already, so no failure of these queries counts against it. */
+static void end_config(struct probe *p, const struct err *e, enum pgconn_fail fail)
+{
+    if (fail == PGCONN_SERVER || fail == PGCONN_TIMEOUT)
+        p->config_at = clock_now(p->clock) + CONFIG_AFTER_FAILURE;
+    p->config_damaged = fail == PGCONN_SERVER &&
+                        login_refusal_classify(e->sqlstate, slice_of(e->text)) == LOGIN_DAMAGE;
+    /* The next probe finds out at once why the connection has ended. */
+    p->again = !pgconn_usable(p->conn);
+    p->again_timeout = p->deadline - p->result.obs.sent_at;
+    probe_deliver(p);
+}
+
+static void on_hba(void *arg, const struct pgresult *r, const struct err *e, enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
+    str_copy(p->config.hba, sizeof(p->config.hba), hash ? hash : "");
+    end_config(p, e, fail);
+}
+
+static void on_config(void *arg, const struct pgresult *r, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const char *fields[OBSERVE_CONFIG_COLUMNS];
+    const int n = r && pgresult_rows(r) == 1 ? row_of(r, 0, fields, OBSERVE_CONFIG_COLUMNS) : 0;
+    if (observe_config_parse(fields, n, &p->config) && p->config.may_read_hba)
+        probe_ask(p, OBSERVE_HBA_SQL, PROBE_CONFIG, on_hba);
+    else
+        end_config(p, e, fail);
+}
+
+/* The last step of a good probe. One that has used half of its time leaves it to a later one. */
+static void take_config(struct probe *p)
+{
+    const usec_t now = clock_now(p->clock);
+    p->result.obs.received_at = now;
+    if (now < p->config_at || p->deadline - now < now - p->result.obs.sent_at) {
+        probe_deliver(p);
+        return;
+    }
+    p->config_at = now + CONFIG_EVERY;
+    probe_ask(p, OBSERVE_CONFIG_SQL, PROBE_CONFIG, on_config);
+}
+
 static void on_history(void *arg, const struct pgresult *r, const struct err *e,
                        enum pgconn_fail fail)
 {
@@ -150,7 +193,7 @@ static void on_history(void *arg, const struct pgresult *r, const struct err *e,
     if (!text || timeline_parse(o->timeline, text, strlen(text), &p->history, &pe) != 0)
         p->history.timeline = 0;
     o->lineage = p->history;
-    probe_finish(p);
+    take_config(p);
 }
 
 /* What a timeline descends from does not change, so it is asked for once over each connection: a role that may not read the
@@ -162,7 +205,7 @@ static void take_history(struct probe *p)
     if (o->role != ROLE_PRIMARY || o->timeline == 1 || o->timeline == p->history_of) {
         if (o->role == ROLE_PRIMARY && o->timeline != 1)
             o->lineage = p->history;
-        probe_finish(p);
+        take_config(p);
         return;
     }
     snprintf(sql, sizeof(sql),
@@ -225,7 +268,7 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
         return;
     }
     if (r && pgresult_rows(r) == 1 && !pgresult_text(r, 0, 0)) {
-        const struct pgconn_query q = {.sql = BEAT_UNDECODED_SQL, .timeout = time_left(p)};
+        const struct pgconn_query q = {.sql = OBSERVE_BEAT_UNDECODED_SQL, .timeout = time_left(p)};
         pgconn_query(p->conn, &q, on_beat, p);
         return;
     }
@@ -268,7 +311,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     }
     p->result.has_peers = true;
     if (p->beat)
-        probe_ask(p, BEAT_SQL, PROBE_BEATING, on_beat);
+        probe_ask(p, OBSERVE_BEAT_SQL, PROBE_BEATING, on_beat);
     else
         probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
 }

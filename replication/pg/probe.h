@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "replication/core/observe/observe.h"
+#include "replication/core/observe/observe_config.h"
 #include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
@@ -67,6 +68,7 @@ enum probe_state {
     PROBE_PEERS,
     PROBE_SLOTS,
     PROBE_HISTORY,
+    PROBE_CONFIG,
     PROBE_SAMPLING
 };
 
@@ -85,6 +87,12 @@ struct probe {
     bool retried;
     /* When the slots were asked for last. */
     usec_t slots_at;
+    /* The last answers on the node's configuration, however old. */
+    struct observe_config config;
+    /* The last query for it failed on a missing or damaged file. */
+    bool config_damaged;
+    /* When a probe asks for it next. The owner may set USEC_NEVER. */
+    usec_t config_at;
     usec_t deadline; /* of the probe under way */
     bool asked;      /* the sample under way asks about transactions */
     bool again;      /* a probe was asked for during a sample */

@@ -46,7 +46,7 @@ struct line {
     struct list_node link;
     struct query_service *service;
     int cluster;
-    bool has_dbname, on_replica;
+    bool has_dbname, on_replica, tests_login;
     char dbname[DBNAME_MAX];
     /* query_spec.node, or empty. */
     char only[TOPO_NAME_MAX];
@@ -206,7 +206,7 @@ static int line_node(const struct line *l)
     const bool crowded = clock_now(l->service->m->clock) < l->crowded_until;
     if (l->only[0]) {
         const int node = topology_find(t, l->only);
-        return node >= 0 && t->nodes[node].unreadable != READ_DOWN ? node : -1;
+        return node >= 0 && (l->tests_login || t->nodes[node].unreadable != READ_DOWN) ? node : -1;
     }
     /* A writer that only we lost (a replica vetoes) still serves: who knows it from a replica goes on. */
     if (t->writer < 0 ||
@@ -441,6 +441,7 @@ static struct line *line_find(struct query_service *s, const struct query_spec *
         const bool same_db =
             spec->dbname ? l->has_dbname && strcmp(l->dbname, spec->dbname) == 0 : !l->has_dbname;
         if (l->cluster == spec->cluster && l->on_replica == (spec->replica_at != 0) && same_db &&
+            l->tests_login == spec->tests_login &&
             strcmp(l->only, spec->node ? spec->node : "") == 0)
             return l;
     }
@@ -462,6 +463,7 @@ static struct line *line_new(struct query_service *s, const struct query_spec *s
     l->cluster = spec->cluster;
     l->on_replica = spec->replica_at != 0;
     l->has_dbname = spec->dbname != NULL;
+    l->tests_login = spec->tests_login;
     l->used_at = clock_now(s->m->clock);
     str_copy(l->dbname, sizeof(l->dbname), spec->dbname ? spec->dbname : "");
     str_copy(l->only, sizeof(l->only), spec->node ? spec->node : "");

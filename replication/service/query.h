@@ -36,6 +36,9 @@ struct query_spec {
     usec_t keep;
     /* sql is a constant that runs often, so each connection prepares it. */
     bool repeated;
+    /* With node and dbname: the query shares no connection with others, and is also tried on a node
+     * that is down. */
+    bool tests_login;
 };
 
 /* r is NULL when e->code is not 0. */

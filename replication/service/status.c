@@ -10,6 +10,7 @@
 #include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "replication/manager_private.h"
+#include "status_warnings.h"
 
 static void cell_ms(struct table *t, usec_t v)
 {
@@ -385,6 +386,7 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     advice_cells(t, c, r.hint);
     readiness_cells(t, &r);
     protection_cells(t, c);
+    status_warnings_cells(t, c);
 }
 
 void status_note_failed_checks(struct manager *m, uint64_t clusters)
@@ -407,20 +409,41 @@ struct readiness status_readiness(struct manager *m, int cluster, bool stopping)
 
 struct table *status_clusters(struct manager *m, bool stopping)
 {
-    static const char *const columns[] = {"cluster",         "epoch",
-                                          "version",         "timeline",
-                                          "writer",          "mode",
-                                          "authority",       "failover_possible",
-                                          "because",         "system_identifier",
-                                          "nodes",           "quorum",
-                                          "failover_safe",   "safe_because",
-                                          "weak_commits",    "verdict",
-                                          "advice",          "can_write",
-                                          "write_reason",    "write_because",
-                                          "failover_reason", "ready",
-                                          "accepts_logins",  "healthy",
-                                          "quorum_yielded",  "losable_zones",
-                                          "blocking_zones"};
+    static const char *const columns[] = {"cluster",
+                                          "epoch",
+                                          "version",
+                                          "timeline",
+                                          "writer",
+                                          "mode",
+                                          "authority",
+                                          "failover_possible",
+                                          "because",
+                                          "system_identifier",
+                                          "nodes",
+                                          "quorum",
+                                          "failover_safe",
+                                          "safe_because",
+                                          "weak_commits",
+                                          "verdict",
+                                          "advice",
+                                          "can_write",
+                                          "write_reason",
+                                          "write_because",
+                                          "failover_reason",
+                                          "ready",
+                                          "accepts_logins",
+                                          "healthy",
+                                          "quorum_yielded",
+                                          "losable_zones",
+                                          "blocking_zones",
+                                          "two_primaries",
+                                          "refused_sessions",
+                                          "lost_commits",
+                                          "last_primary",
+                                          "last_primary_because",
+                                          "archive_backlog",
+                                          "archive_segments",
+                                          "archive_wait_ms"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
         cluster_row(t, m->clusters[i], stopping);

@@ -16,6 +16,8 @@ struct table *status_nodes(struct manager *m);
 struct table *status_spread(struct manager *m);
 /* cluster, node, repair, repair_percent, repair_note, repair_error: they follow in SHOW NODES */
 struct table *status_repairs(struct manager *m);
+/* cluster, node, differs: it follows those */
+struct table *status_differences(struct manager *m);
 
 /* cluster, node, eligible, reason, lag_ms, lag_bytes, max_lag_ms, max_lag_bytes, resume_ms, resume_bytes, received_lsn,
  * replay_lsn, writer_lsn, streaming, paused, zone, weight, share, ejected_ms, returns_ms, drained */
@@ -48,7 +50,8 @@ bool status_maintenance(const struct manager *m, int cluster);
 
 /* cluster, epoch, version, timeline, writer, mode, authority, failover_possible, because, system_identifier, nodes, quorum,
  * failover_safe, safe_because, weak_commits, verdict, advice, can_write, write_reason, write_because, failover_reason,
- * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones. stopping: the daemon has begun a planned stop. */
+ * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones, and those of status_warnings.h.
+ * stopping: the daemon has begun a planned stop. */
 struct table *status_clusters(struct manager *m, bool stopping);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */

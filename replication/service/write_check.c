@@ -2,9 +2,13 @@
  * and that it is read-only by default. Each needs a query that is too costly for every probe, so
  * it runs only after a hint, and again for as long as it confirms it. Manager's loop only.
  *
- * manager.h declares the two entry points. */
+ * manager.h declares the two entry points. The periodic one also drives the other checks of this
+ * folder. */
 #include <string.h>
 
+#include "archive_check.h"
+#include "cold_start.h"
+#include "login_check.h"
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "replication/manager_private.h"
@@ -75,6 +79,9 @@ void manager_check_writes(struct manager *m)
     const uint64_t hints = atomic_exchange_explicit(&m->disk_hints, 0, memory_order_relaxed);
     for (int i = 0; i < m->n_clusters && !m->closing; i++) {
         struct cluster *c = m->clusters[i];
+        login_check_tick(m, c);
+        archive_check_tick(m, c);
+        cold_start_tick(c);
         const struct view_node *primary =
             c->topo.writer < 0 ? NULL : &c->view.nodes[c->topo.writer];
         /* Otherwise the query service would ask a replica. */

@@ -116,6 +116,21 @@ tests:
               summary: A failover of cluster prod could lose slot feed
               action: Run `tanist status`. It says what to change.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotnotready
+  # The archive of prod is away. That of busy keeps up, a few seconds behind.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_cluster_archive_wait_seconds{job="tanist", instance="a", cluster="prod"}', values: '0+15x40'}
+      - {series: 'tanist_cluster_archive_wait_seconds{job="tanist", instance="a", cluster="busy"}', values: '5x40'}
+    alert_rule_test:
+      - {alertname: TanistArchiveBehind, eval_time: 4m}
+      - alertname: TanistArchiveBehind
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod}
+            exp_annotations:
+              summary: WAL of cluster prod has waited 6m 0s for the archive
+              action: Read the log of the primary, and repair archive_command or the archive.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistarchivebehind
   # etcd's database passes half of its quota after five minutes.
   - interval: 15s
     input_series:

@@ -8,6 +8,7 @@
 #include "replication/base/table.h"
 #include "replication/manager.h"
 #include "replication/service/channels.h"
+#include "replication/service/login_check.h"
 #include "replication/service/query.h"
 #include "replication/service/status.h"
 #include "fake_answers.h"
@@ -289,6 +290,7 @@ WRAP(manager_use_sample); void __wrap_manager_use_sample(struct manager *m, int 
 
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}
+WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int cluster, int node) {}
 WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
 WRAP(manager_query_leave); void __wrap_manager_query_leave(struct manager *m, int cluster, const char *dbname) {}

@@ -32,6 +32,19 @@ sub daemon
 
 sub cluster { my ($t) = @_; return $t->{http}->get('/api/v1/clusters')->{json}[0] }
 
+# Returns what `tanist status` prints, as one line.
+sub text { my ($t) = @_; return ($t->cli('status'))[1] =~ s/\s+/ /gr }
+
+# A test that `tanist status` comes to print this.
+sub prints
+{
+    my ($t, $want, $name) = @_;
+    my $got;
+    local $Test::Builder::Level = $Test::Builder::Level + 1;
+    true_within(sub { ($got = text($t)) =~ $want });
+    return like($got, $want, $name);
+}
+
 sub metric
 {
     my ($t, $name) = @_;

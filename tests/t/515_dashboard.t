@@ -63,6 +63,15 @@ sub accessible
 
 $b->run('await page.goto(args.url)', url => "$url/");
 shows('#verdict', 'All is well', 'all is well');
+# 525 to 528 bring these columns about on real servers.
+for my $column (qw(two_primaries refused_sessions lost_commits last_primary_because archive_backlog)) {
+    my $first = $b->run(q{return await page.evaluate(async (column) => {
+        const [{ state }, { findings }] = await Promise.all([import('/page/state.js'), import('/page/findings.js')]);
+        const clusters = state.sample.clusters.map((c) => ({ ...c, [column]: 'not well' }));
+        return findings({ ...state.sample, clusters }, state.events)[0].text;
+    }, args.column)}, column => $column);
+    is($first, 'Not well.', "$column is the headline");
+}
 shows("#nodes tr", $_, "$_ is shown") for qw(pg1primary pg2replica pg3replica);
 shows('#pools', $evil, 'a name is text');
 shows('#timeline', 'tanist is ready', 'events are shown');

@@ -297,6 +297,12 @@ static void stalled_manual(void)
     refuses(0, HEALTH_DOWN, HEALTH_STALLED, "");
 }
 
+static void damaged_manual(void)
+{
+    p.mode = FAILOVER_MANUAL;
+    refuses(0, HEALTH_DOWN, HEALTH_DAMAGED, "");
+}
+
 static void superseded(void)
 {
     p.mode = FAILOVER_FOLLOW;
@@ -348,6 +354,7 @@ static const struct row {
     {not_leader, "not-leader", "not-leader", "patronictl"},
     {refilling, "refilling", "refilling", "pg1"},
     {stalled_manual, "down-manual", "stalled", "pg1 runs but cannot commit"},
+    {damaged_manual, "down-manual", "damaged", "pg1 runs but has lost database files"},
     {superseded, "superseded", "superseded", "pg2 is on a newer timeline than pg1"},
     {tilt, "tilt", "tilt", "clock"},
 };

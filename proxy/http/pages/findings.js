@@ -72,6 +72,34 @@ function ofPromotion(s, events, c) {
   }));
 }
 
+/** Dangers to data, whether clients can write or not. @param {Sample} s @param {Cluster} c @returns {Finding[]} */
+function ofData(s, c) {
+  const names = s.nodes.map((n) => n.node);
+  /** @type {[Level, string, string | null][]} */
+  const all = [
+    ['bad', 'primaries', c.two_primaries],
+    ['bad', 'sessions', c.refused_sessions],
+    ['warn', 'last', c.last_primary_because],
+    ['warn', 'archive', c.archive_backlog],
+  ];
+  for (const n of s.nodes)
+    if (n.cluster === c.cluster && n.differs)
+      all.push(['warn', `differs ${n.node}`, `${n.node} differs from the primary in ${n.differs}`]);
+  const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
+  return all.flatMap(([level, key, text]) =>
+    text ? [{ level, key: `${key} ${c.cluster}`, text: prefix + sentence(text, names) }] : [],
+  );
+}
+
+/** Lost commits lead the line about the promotion. @param {Sample} s @param {Event_[]} events @param {Cluster} c @returns {Finding[]} */
+function ofPromotionAndLoss(s, events, c) {
+  const found = ofPromotion(s, events, c);
+  if (!c.lost_commits) return found;
+  const loss = (s.clusters.length > 1 ? `${c.cluster}: ` : '') + sentence(c.lost_commits);
+  const text = found.length ? `${loss} ${found[0].text}` : loss;
+  return [{ ...found[0], level: 'bad', key: `loss ${c.cluster}`, text }, ...found.slice(1)];
+}
+
 /** @param {Sample} s @param {string} cluster @returns {Finding[]} */
 function ofCluster(s, cluster) {
   const c = /** @type {import('./state.js').Cluster} */ (s.clusters.find((o) => o.cluster === cluster));
@@ -228,7 +256,10 @@ const ORDER = { bad: 0, warn: 1, info: 2 };
 export function findings(s, events) {
   /** @type {Finding[]} */
   const out = s.clusters.flatMap((c) =>
-    [...ofPromotion(s, events, c), ...ofCluster(s, c.cluster)].map((f) => ({ ...f, cluster: c.cluster })),
+    [...ofPromotionAndLoss(s, events, c), ...ofCluster(s, c.cluster), ...ofData(s, c)].map((f) => ({
+      ...f,
+      cluster: c.cluster,
+    })),
   );
   for (const p of s.pauses) {
     const all = p.database === '*';

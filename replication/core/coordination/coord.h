@@ -22,6 +22,7 @@
 #include "coord_settings.h"
 #include "replication/core/decide/decide.h"
 #include "replication/core/decide/loss_bound.h"
+#include "replication/core/decide/lost_commits.h"
 #include "registers.h"
 
 enum {
@@ -166,7 +167,8 @@ struct coord {
     usec_t reign_seen_at;
     char decider[TOPO_NAME_MAX]; /* empty: the leader lease is free */
     uint64_t decider_boot, term;
-    enum quorum_reason safe; /* what the decider says of a failover; set by its shell */
+    enum quorum_reason safe;  /* what the decider says of a failover; set by its shell */
+    struct lost_commits lost; /* the last loss that it knows of; likewise */
     usec_t decider_changed_at, decider_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];

@@ -45,7 +45,8 @@ static void put_leader_lease(struct coord *c, struct register_txn *t,
 
 static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_t term, usec_t now)
 {
-    struct coord_leader_lease o = {.boot = c->self.boot, .term = term, .safe = c->safe};
+    struct coord_leader_lease o = {
+        .boot = c->self.boot, .term = term, .safe = c->safe, .lost = c->lost};
     if (term == c->term)
         o.held = now - c->decider_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);

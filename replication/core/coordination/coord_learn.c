@@ -23,6 +23,8 @@ static enum coord_trouble learn_leader_lease(struct coord *c, const struct regis
     c->decider_boot = o.boot;
     c->term = o.term;
     c->safe = o.safe;
+    if (o.lost.at > c->lost.at)
+        c->lost = o.lost;
     (void)str_copy(c->decider, sizeof(c->decider), o.name);
     return COORD_FINE;
 }

@@ -62,6 +62,11 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
     strbuf_addf(b, "decider %s\nboot %llu\nterm %llu\nnote.held %lld\nnote.safe %s\n", o->name,
                 (unsigned long long)o->boot, (unsigned long long)o->term, (long long)o->held,
                 quorum_reason_name(o->safe));
+    if (o->lost.at) {
+        char text[LOST_COMMITS_TEXT_MAX];
+        lost_commits_encode(&o->lost, text);
+        strbuf_addf(b, "note.lost %s\n", text);
+    }
 }
 
 bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
@@ -73,6 +78,8 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
     while (line_next(&rest, &l)) {
         if (strcmp(l.key, "note.safe") == 0)
             out->safe = quorum_reason_of(l.value);
+        else if (strcmp(l.key, "note.lost") == 0)
+            out->lost = lost_commits_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
                  !time_of(&l, "note.held", &out->held) && !line_is_note(&l))

@@ -11,6 +11,7 @@ struct coord_leader_lease {
     uint64_t boot, term;
     usec_t held;             /* for so long */
     enum quorum_reason safe; /* would a failover lose nothing? */
+    struct lost_commits lost;
 };
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b);

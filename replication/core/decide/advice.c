@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "last_primary.h"
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 
@@ -23,6 +24,8 @@ static enum advice_id trouble(const struct view_node *n)
         return ADVICE_BROKEN;
     case HEALTH_STALLED:
         return ADVICE_STALLED;
+    case HEALTH_DAMAGED:
+        return ADVICE_DAMAGED;
     case HEALTH_REFUSED_ONCE:
     case HEALTH_REFUSED:
     case HEALTH_SILENT_ONCE:
@@ -46,9 +49,9 @@ static struct advice about(enum advice_id id, int node, int other)
 /* Any of them may be the primary. What only an operator can mend comes before what may pass. */
 static struct advice first_trouble(const struct view *v)
 {
-    static const enum advice_id order[] = {ADVICE_WAIT,     ADVICE_LOGIN,  ADVICE_RIGHTS,
-                                           ADVICE_FULL,     ADVICE_BROKEN, ADVICE_STALLED,
-                                           ADVICE_STARTING, ADVICE_SILENT};
+    static const enum advice_id order[] = {ADVICE_WAIT,    ADVICE_LOGIN,    ADVICE_RIGHTS,
+                                           ADVICE_FULL,    ADVICE_BROKEN,   ADVICE_STALLED,
+                                           ADVICE_DAMAGED, ADVICE_STARTING, ADVICE_SILENT};
     int silent = 0;
     for (int i = 0; i < v->n_nodes; i++)
         silent += trouble(&v->nodes[i]) == ADVICE_SILENT;
@@ -106,7 +109,11 @@ static struct advice no_primary(const struct advice_facts *f)
             v->nodes[i].obs.role == ROLE_PRIMARY &&
             v->nodes[i].obs.system_identifier == decide_common_identifier(v))
             return about(ADVICE_FOUND_PRIMARY, i, -1);
-    const struct advice a = first_trouble(v);
+    struct advice a = first_trouble(v);
+    /* Of several nodes that do not answer, the one that the replicas follow matters most. */
+    const int last = last_primary_find(v, NULL).node;
+    if (a.id == ADVICE_SILENT && last >= 0 && trouble(&v->nodes[last]) == ADVICE_SILENT)
+        a.node = last;
     return a.id != ADVICE_NONE ? a : headless(f->view, f->memory);
 }
 
@@ -142,8 +149,8 @@ static struct advice down(const struct advice_facts *f, int w)
     const enum decide_verdict verdict = f->decision->verdict;
     if (n->health.verdict == HEALTH_OK && !view_of_cluster(n, f->memory->system_identifier))
         return about(ADVICE_ANEW, w, -1);
-    if (n->health.reason == HEALTH_STALLED)
-        return about(ADVICE_STALLED, w, -1);
+    if (health_down_but_running(&n->health))
+        return about(trouble(n), w, -1);
     if (f->starts_primary)
         return about(ADVICE_NODE_COMMAND, w, -1);
     if (verdict == DECIDE_DOWN_PLANNED)
@@ -291,6 +298,9 @@ static const struct {
         {"refilling",
          "$1 was restarted: clients wait until its synchronous replicas have caught up"},
     [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},
+    [ADVICE_DAMAGED] = {"damaged",
+                        "$1 runs but has lost database files: check its storage, or see what "
+                        "tanist failover --dry-run says"},
     [ADVICE_SUPERSEDED] =
         {"superseded", "$2 is on a newer timeline than $1: wait for the manager of the cluster, or "
                        "remove $2 from the configuration if it has left the cluster"},

@@ -46,6 +46,7 @@ enum advice_id {
     ADVICE_SUPERSEDED,
     ADVICE_NO_ADDRESS,
     ADVICE_FOUND_PRIMARY,
+    ADVICE_DAMAGED,
     ADVICE_NR
 };
 

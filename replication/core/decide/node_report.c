@@ -22,6 +22,12 @@ static void take_progress(struct node_report *r, const char *value)
     }
 }
 
+static uint32_t timeline_in(const char *value)
+{
+    uint64_t n = 0;
+    return str_to_u64(value, &n) && n <= UINT32_MAX ? (uint32_t)n : 0;
+}
+
 bool node_report_take(struct node_report *r, const char *line)
 {
     const char *equals = strchr(line, '=');
@@ -37,6 +43,8 @@ bool node_report_take(struct node_report *r, const char *line)
         (void)str_copy(r->role, sizeof(r->role), value);
     else if (slice_eq(key, "checkpoint") && !lsn_parse(value, &r->checkpoint))
         r->checkpoint = 0;
+    else if (slice_eq(key, "timeline"))
+        r->timeline = timeline_in(value);
     else if (slice_eq(key, "progress"))
         take_progress(r, value);
     else if (slice_eq(key, "wal_kept"))

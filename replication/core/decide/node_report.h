@@ -35,7 +35,8 @@ struct node_report {
     char step[16];
     char state[16]; /* running, stopped, empty or unfinished */
     char role[16];
-    lsn_t checkpoint; /* the start of the shutdown checkpoint; 0: not said */
+    uint32_t timeline; /* 0: not said */
+    lsn_t checkpoint;  /* the start of the shutdown checkpoint; 0: not said */
     uint64_t done_kb, total_kb;
     char wal_kept[NODE_REPORT_TEXT_MAX], old_data[NODE_REPORT_TEXT_MAX];
     char error[NODE_REPORT_TEXT_MAX];

@@ -74,6 +74,9 @@ static const struct {
     [WRITE_NO_RULES] = {"no-rules", EFFECT_REFUSED,
                         "this tanist does not know the rules of the primary's pg_hba.conf",
                         "correct what SHOW FAILED_CHECKS names"},
+    [WRITE_REFUSES_SESSIONS] = {"refuses-sessions", EFFECT_READS_ONLY,
+                                "the primary runs, but refuses every new session",
+                                "check the log and the storage of the primary"},
 };
 
 static const struct {
@@ -108,6 +111,8 @@ static enum write_reason without_primary(const struct readiness_facts *f)
         return WRITE_CHANGING;
     if (f->primary == PRIMARY_STALLED)
         return WRITE_STALLED;
+    if (f->primary == PRIMARY_REFUSES_SESSIONS)
+        return WRITE_REFUSES_SESSIONS;
     if (f->verdict == DECIDE_REFILLING)
         return WRITE_REFILLING;
     if (f->primary == PRIMARY_NOT_PROBED)
@@ -131,6 +136,8 @@ static enum write_reason with_primary(const struct readiness_facts *f)
         return WRITE_STALLED;
     if (f->disk_full)
         return WRITE_DISK_FULL;
+    if (f->primary == PRIMARY_REFUSES_SESSIONS)
+        return WRITE_REFUSES_SESSIONS;
     if (f->read_only)
         return f->changing || f->just_changed ? WRITE_CHANGING : WRITE_READ_ONLY;
     if (f->commits_wait)
@@ -216,7 +223,8 @@ struct readiness readiness_assess(const struct readiness_facts *f)
     r.ready = r.can_write || effect == EFFECT_PAUSED ||
               (effect == EFFECT_HELD && f->unwritable_for < f->client_hold);
     r.accepts_logins = effect != EFFECT_REFUSED;
-    r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs && !f->check_fails;
+    r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs && !f->check_fails &&
+                !f->refuses_some && !f->has_rival;
     r.hint = hint_for(f, r.write);
     return r;
 }

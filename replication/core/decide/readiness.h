@@ -31,6 +31,8 @@ enum readiness_primary {
     PRIMARY_REJECTS_PROBE,
     /* It runs, but its WAL does not reach the disk (stall.h). */
     PRIMARY_STALLED,
+    /* It runs, but a fault of its own lets no new session begin (login_refusal.h). */
+    PRIMARY_REFUSES_SESSIONS,
     PRIMARY_SUSPECT,
     PRIMARY_DOWN,
     PRIMARY_NR
@@ -75,6 +77,10 @@ struct readiness_facts {
     bool read_only;
     /* Its synchronous standbys do not confirm commits (sync_standbys.h). */
     bool commits_wait;
+    /* A fault of its own refuses the new sessions of some databases. */
+    bool refuses_some;
+    /* Another node takes writes too (split_brain.h). */
+    bool has_rival;
 
     int n_nodes;
     /* Replicas that may be promoted. */
@@ -108,6 +114,7 @@ enum write_reason {
     WRITE_UNKNOWN_PRIMARY,
     WRITE_DIFFERS,
     WRITE_NO_RULES,
+    WRITE_REFUSES_SESSIONS,
     WRITE_NR
 };
 

@@ -126,6 +126,7 @@ static usec_t next_after(const struct health *h, const struct health_policy *p,
     case HEALTH_SILENT:
     case HEALTH_BROKEN:
     case HEALTH_STALLED:
+    case HEALTH_DAMAGED:
     case HEALTH_REASON_NR:
         break;
     }
@@ -147,13 +148,17 @@ bool health_probed(struct health *h, const struct health_policy *p, const struct
     const bool refused = h->reason == HEALTH_REFUSED || h->reason == HEALTH_REFUSED_ONCE;
     if (o->outcome == OBSERVE_REFUSED && !refused)
         h->refused_at = o->sent_at;
-    if (o->outcome == OBSERVE_OK) {
+    /* Any other outcome tells better what is wrong with the node. */
+    const bool damaged = h->damaged && (o->outcome == OBSERVE_OK || o->outcome == OBSERVE_AUTH ||
+                                        o->outcome == OBSERVE_QUERY);
+    if (o->outcome == OBSERVE_OK && !damaged) {
         h->misses = 0;
         h->suspect_at = h->forgiven_at = h->refused_at = 0;
     } else if (!h->suspect_at) {
         h->suspect_at = sent_at(p, o);
     }
-    bool changed = judge(h, p, o);
+    const bool changed =
+        damaged ? set(h, HEALTH_DOWN, HEALTH_DAMAGED, o->received_at) : judge(h, p, o);
     h->next_at = next_after(h, p, o);
     return changed;
 }
@@ -164,6 +169,11 @@ void health_stalled(struct health *h, const struct health *was, usec_t now)
     h->reason = HEALTH_STALLED;
     h->since = was->verdict == HEALTH_DOWN ? was->since : now;
     h->suspect_at = was->suspect_at ? was->suspect_at : now;
+}
+
+bool health_down_but_running(const struct health *h)
+{
+    return h->reason == HEALTH_STALLED || h->reason == HEALTH_DAMAGED;
 }
 
 bool health_forgive(struct health *h, usec_t now)
@@ -230,6 +240,7 @@ static const struct {
     [HEALTH_CLOSED] = {"closed", "ended the monitoring connection; probing again"},
     [HEALTH_BROKEN] = {"broken", "answers, but not as PostgreSQL should"},
     [HEALTH_STALLED] = {"stalled", "cannot commit: its WAL does not reach the disk"},
+    [HEALTH_DAMAGED] = {"damaged", "refuses new sessions: its files are missing or damaged"},
 };
 
 const char *health_reason_name(enum health_reason r)

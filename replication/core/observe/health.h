@@ -26,6 +26,7 @@ enum health_reason {
     HEALTH_CLOSED,  /* our connection ended: asking again */
     HEALTH_BROKEN,  /* answers that fail or that we do not understand */
     HEALTH_STALLED, /* a primary that runs but cannot commit (stall.h) */
+    HEALTH_DAMAGED, /* it runs, but its files let no new session begin (login_refusal.h) */
     HEALTH_REASON_NR
 };
 
@@ -50,6 +51,8 @@ struct health {
     usec_t
         forgiven_at; /* probes that began before do not count: not only this one was silent; 0 none */
     usec_t next_at; /* advice: probe at this moment; 0 means now */
+    /* Set by the owner from login_refusal.down. While it is, an answer to a probe is no health. */
+    bool damaged;
 };
 
 void health_init(struct health *h);
@@ -59,6 +62,9 @@ bool health_probed(struct health *h, const struct health_policy *p, const struct
 
 /* Overrules the verdict of the last probe: the node is down, because it cannot commit. `was` is its health before that probe. */
 void health_stalled(struct health *h, const struct health *was, usec_t now);
+
+/* Returns true if the node is down although it runs. Its messages to replicas and its answers to open sessions then prove nothing. */
+bool health_down_but_running(const struct health *h);
 
 /* It was silent together with most others, and one of them is heard again: its silence counts from now on. False: it was
  * not silent. */

@@ -92,6 +92,19 @@ const char OBSERVE_SQL[] =
     " AS backend_start, bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing"
     " FROM pg_catalog.pg_stat_get_activity(NULL)) a";
 
+/* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
+ * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
+ * told from their silence. The CASE guards a node that became a replica meanwhile. It gives NULL where logical decoding
+ * would show the message. */
+const char OBSERVE_BEAT_SQL[] = "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() AND "
+                                "pg_catalog.current_setting('wal_level') <> 'logical' THEN "
+                                "pg_catalog.pg_logical_emit_message(false, 'tanist', '') END";
+/* The heartbeat there is the abort record of an empty transaction, which no output plugin gets. BEGIN comes second, so that an
+ * error leaves no transaction open. */
+const char OBSERVE_BEAT_UNDECODED_SQL[] =
+    "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
+    "pg_catalog.txid_current() END; BEGIN; ROLLBACK";
+
 const char OBSERVE_PEERS_SQL[] =
     "SELECT application_name, host(client_addr), state, sent_lsn, flush_lsn, replay_lsn,"
     " (extract(epoch FROM replay_lag) * 1000000)::bigint"

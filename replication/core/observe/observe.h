@@ -111,6 +111,9 @@ enum { OBSERVE_COLUMNS = 46 };
 int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)
     MUST_CHECK;
 
+/* The heartbeat of a primary. If the first gives NULL, the second is run instead. */
+extern const char OBSERVE_BEAT_SQL[], OBSERVE_BEAT_UNDECODED_SQL[];
+
 /* A walsender of the primary. */
 enum observe_peer_state {
     PEER_NONE = 0,

@@ -1,0 +1,69 @@
+#include "cluster_loss.h"
+
+#include <stdio.h>
+
+#include "cluster_state.h"
+#include "replication/base/statefile.h"
+
+enum { LOSS_PATH_MAX = 1024 };
+
+static void loss_path(const struct cluster *c, char out[LOSS_PATH_MAX])
+{
+    snprintf(out, LOSS_PATH_MAX, "%s/%s.loss", c->state_dir, c->conf.name);
+}
+
+static struct lost_commits load_loss(const struct cluster *c)
+{
+    char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
+    loss_path(c, path);
+    FILE *f = c->state_dir[0] ? fopen(path, "re") : NULL;
+    if (!f)
+        return (struct lost_commits){0};
+    text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
+    fclose(f);
+    return lost_commits_decode(text);
+}
+
+/* The journal, which is written in the same directory, reports a disk that fails. */
+static void store_loss(const struct cluster *c, const struct lost_commits *loss)
+{
+    char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
+    struct err ignored = {0};
+    if (!c->state_dir[0] || c->retired)
+        return;
+    loss_path(c, path);
+    lost_commits_encode(loss, text);
+    if (statefile_replace(c->state_dir, path, slice_of(text), &ignored) != 0)
+        err_clear(&ignored);
+}
+
+/* What a quorum has not confirmed was never acknowledged, and a switchover loses no commit. */
+static bool run_lost_commits(const struct cluster *c)
+{
+    return c->run.lost_known && c->run.lost_bytes > 0 && c->failover.kind == FAILOVER_UNPLANNED &&
+           (!c->quorum_policy.k || c->failover.accept_loss);
+}
+
+void cluster_loss_update(struct cluster *c)
+{
+    struct cluster_loss *s = &c->readiness.loss;
+    if (!s->loaded)
+        s->last = load_loss(c);
+    s->loaded = true;
+    struct lost_commits newest = s->last;
+    if (c->coord && c->coord->lost.at > newest.at)
+        newest = c->coord->lost;
+    if (s->run != c->run.detected_at && run_lost_commits(c)) {
+        /* The clock of an earlier leader may have been ahead. */
+        const usec_t wall = clock_wall();
+        s->run = c->run.detected_at;
+        newest = (struct lost_commits){.at = wall > newest.at ? wall : newest.at + 1,
+                                       .from = c->run.lost_from,
+                                       .to = c->run.lost_to};
+    }
+    if (newest.at != s->last.at)
+        store_loss(c, &newest);
+    s->last = newest;
+    if (c->coord)
+        c->coord->lost = newest;
+}

@@ -1,0 +1,18 @@
+/* What status and a dry run say of a successor's configuration and of the archive. None of it
+ * keeps a node from being promoted. Manager's loop only. */
+#ifndef TANIST_CLUSTER_WARNINGS_H
+#define TANIST_CLUSTER_WARNINGS_H
+
+struct archive_backlog;
+struct cluster;
+struct strbuf;
+
+/* Appends what a replica that could be promoted has otherwise than the present or last primary.
+ * Returns the number of differences. */
+int cluster_warnings_differences(const struct cluster *c, int node, struct strbuf *out);
+/* Returns the backlog of the present or last primary (borrowed), or NULL if it is not known. */
+const struct archive_backlog *cluster_warnings_archive(const struct cluster *c);
+/* Appends the lines for the report of a failover or switchover. */
+void cluster_warnings_plan(const struct cluster *c, struct strbuf *out);
+
+#endif

@@ -1,0 +1,197 @@
+/* What status says beside the readiness: two primaries, lost commits, the last primary, the archive,
+ * and a candidate's configuration. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include "coreview.h"
+#include "replication/base/attrs.h"
+#include "replication/core/decide/last_primary.h"
+#include "replication/core/decide/lost_commits.h"
+#include "replication/core/decide/split_brain.h"
+#include "replication/core/observe/archive_backlog.h"
+#include "replication/core/observe/observe_config.h"
+
+#define SEC USEC_PER_SEC
+
+static struct view v;
+
+static void two_nodes_take_writes(void **state)
+{
+    (void)state;
+    coreview_make(&v, 3, 10 * SEC);
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+    coreview_primary(&v, 2, 2, 1000);
+    assert_int_equal(split_brain_rival(&v, 0), 2);
+    assert_int_equal(split_brain_rival(&v, -1), -1);
+
+    const struct view rivals = v;
+    v.nodes[2].obs.read_only = true;
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+    v.nodes[0].obs.read_only = true;
+    assert_int_equal(split_brain_rival(&v, 0), 2);
+    v = rivals;
+    coreview_down(&v, 2, 10 * SEC);
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+    v = rivals;
+    v.nodes[0].server = v.nodes[2].server = 7;
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+    v = rivals;
+    v.nodes[2].obs.system_identifier++;
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+    /* pg3 has not been asked since a switchover to pg1. */
+    v = rivals;
+    v.nodes[0].primary_since = v.nodes[0].obs.sent_at = 11 * SEC;
+    assert_int_equal(split_brain_rival(&v, 0), -1);
+}
+
+static void never_seen(int i)
+{
+    coreview_down(&v, i, SEC);
+    v.nodes[i].seen = false;
+    v.nodes[i].timeline = 0;
+    v.nodes[i].obs = (struct observation){0};
+}
+
+static void points_at(int i, int to)
+{
+    struct observation *o = &v.nodes[i].obs;
+    coreview_replica(&v, i, to, 1000, 1000);
+    coreview_unfollow(&v, i);
+    o->has_primary_conninfo = true;
+    o->primary_conninfo_port = v.nodes[to].port;
+    (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), v.nodes[to].host);
+    v.nodes[i].timeline = 1;
+}
+
+static void expect_last(const struct last_primary_disk *disks, int node, int doubt)
+{
+    const struct last_primary l = last_primary_find(&v, disks);
+    assert_int_equal(l.node, node);
+    assert_int_equal(l.doubt, doubt);
+    assert_int_equal(l.evidence == LAST_PRIMARY_UNKNOWN, node < 0);
+}
+
+static void replicas_name_the_last_primary(void **state)
+{
+    (void)state;
+    coreview_make(&v, 3, SEC);
+    never_seen(2);
+    points_at(0, 1);
+    points_at(1, 2);
+    expect_last(NULL, 2, -1);
+    never_seen(0);
+    expect_last(NULL, 2, 0);
+    /* Two replicas contradict each other, until one is on a newer timeline. */
+    coreview_make(&v, 4, SEC);
+    never_seen(0);
+    never_seen(3);
+    points_at(1, 0);
+    points_at(2, 3);
+    expect_last(NULL, -1, -1);
+    v.nodes[2].timeline = 2;
+    expect_last(NULL, 3, 0);
+    /* A circle has no root. */
+    coreview_make(&v, 2, SEC);
+    points_at(0, 1);
+    points_at(1, 0);
+    expect_last(NULL, -1, -1);
+}
+
+static void data_directories_name_it(void **state)
+{
+    struct last_primary_disk disks[] = {{ROLE_PRIMARY, 1}, {ROLE_PRIMARY, 2}, {ROLE_REPLICA, 2}};
+    (void)state;
+    coreview_make(&v, 3, SEC);
+    for (int i = 0; i < 3; i++)
+        never_seen(i);
+    expect_last(NULL, -1, -1);
+    expect_last(disks, 1, -1);
+    disks[2].role = ROLE_UNKNOWN;
+    expect_last(disks, 1, 2);
+    disks[0].timeline = 2;
+    expect_last(disks, -1, -1);
+    /* The primary of the replica's timeline is missing. */
+    disks[2] = (struct last_primary_disk){ROLE_REPLICA, 3};
+    expect_last(disks, -1, -1);
+}
+
+static void a_loss_is_kept_for_a_day(void **state)
+{
+    static const char *const malformed[] = {"", "1 2", "1 x 3", "1 3 3", "-1 2 3"};
+    const struct lost_commits loss = {
+        .at = INT64_MAX / 2, .from = UINT64_MAX - 9, .to = UINT64_MAX};
+    char text[LOST_COMMITS_TEXT_MAX];
+    (void)state;
+    lost_commits_encode(&loss, text);
+    const struct lost_commits back = lost_commits_decode(text);
+    assert_memory_equal(&back, &loss, sizeof(loss));
+    assert_true(lost_commits_recent(&loss, loss.at + 23 * 3600 * SEC));
+    assert_false(lost_commits_recent(&loss, loss.at + 25 * 3600 * SEC));
+    for (size_t i = 0; i < ARRAY_LEN(malformed); i++) {
+        const struct lost_commits none = lost_commits_decode(malformed[i]);
+        assert_false(lost_commits_recent(&none, SEC));
+    }
+}
+
+static void a_backlog_is_late_or_failing(void **state)
+{
+    static const struct {
+        const char *fields[ARCHIVE_BACKLOG_COLUMNS];
+        bool known, late;
+    } rows[] = {
+        {{"0", "0", NULL}, true, false},  {{"9", "2", "f"}, true, false},
+        {{"1", "0", "t"}, true, true},    {{"1", "15", NULL}, true, true},
+        {{"x", "99", "t"}, false, false}, {{NULL, NULL, NULL}, false, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct archive_backlog b = archive_backlog_parse(rows[i].fields);
+        assert_int_equal(b.known, rows[i].known);
+        assert_int_equal(archive_backlog_is_late(&b), rows[i].late);
+        assert_int_equal(archive_backlog_interval(&b) > 2 * SEC, !rows[i].known);
+    }
+}
+
+static void expect_differences(const struct observe_config *a, const struct observe_config *b,
+                               const char *expected)
+{
+    char text[256];
+    struct strbuf out;
+    strbuf_init(&out, text, sizeof(text));
+    assert_int_equal(observe_config_differences(a, b, &out) > 0, expected[0] != '\0');
+    assert_string_equal(text, expected);
+}
+
+static void only_what_is_known_differs(void **state)
+{
+    const char *fields[OBSERVE_CONFIG_COLUMNS] = {"100", [OBSERVE_CONFIG_COLUMNS - 1] = "a b\nc"};
+    struct observe_config primary = {0}, node = {0};
+    (void)state;
+    assert_false(observe_config_parse(fields, 3, &primary));
+    assert_true(observe_config_parse(fields, OBSERVE_CONFIG_COLUMNS, &primary));
+    assert_int_equal(primary.n_databases, 2);
+    assert_string_equal(primary.databases[0], "a b");
+    expect_differences(&node, &primary, "");
+    fields[0] = "50";
+    assert_true(observe_config_parse(fields, OBSERVE_CONFIG_COLUMNS, &node));
+    primary.hba[0] = '1';
+    expect_differences(&node, &primary, "max_connections (50, primary: 100)");
+    node.hba[0] = '2';
+    expect_differences(&node, &primary, "pg_hba.conf, max_connections (50, primary: 100)");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(two_nodes_take_writes),
+        cmocka_unit_test(replicas_name_the_last_primary),
+        cmocka_unit_test(data_directories_name_it),
+        cmocka_unit_test(a_loss_is_kept_for_a_day),
+        cmocka_unit_test(a_backlog_is_late_or_failing),
+        cmocka_unit_test(only_what_is_known_differs),
+    };
+    return cmocka_run_group_tests_name("warnings", tests, NULL, NULL);
+}
