@@ -157,7 +157,8 @@ my $new_rule = 'host all all 192.0.2.9/32 scram-sha-256';
 
 subtest 'an edited file counts after a reload' => sub {
     write_rules('pg1', @rules, $new_rule);
-    my $asks = q(FROM pg_stat_activity WHERE usename = 'watcher' AND query LIKE '%pg_hba_file_rules%');
+    # The probes name the function too, to compare the nodes.
+    my $asks = q(FROM pg_stat_activity WHERE usename = 'watcher' AND query LIKE '%pg_hba_file_rules%' AND query !~ 'hashtextextended|max_connections');
     my $now = $c->sql('pg1', 'SELECT now()');
     $c->poll_sql('pg1', "SELECT bool_or(pg_terminate_backend(pid)) $asks");
     $t->reload;
