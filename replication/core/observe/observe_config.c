@@ -40,19 +40,22 @@ _Static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE
 
 enum { COL_MAY_READ_HBA = OBSERVE_CONFIG_SETTINGS, COL_ARCHIVES, COL_MISSING, COL_DATABASES };
 
-/* pg_relation_size() asks the file system, not the buffers. pg_am is so small that even VACUUM FULL
- * locks it only for a moment. A name with other bytes than ASCII may be invalid in this session's
- * encoding. */
-const char OBSERVE_CONFIG_SQL[] = "SELECT " SETTINGS(
-    COLUMN) "has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute'),"
-            " current_setting('archive_mode') <> 'off' AND"
-            " has_function_privilege('pg_catalog.pg_ls_archive_statusdir()', 'execute'),"
-            " pg_relation_size('pg_catalog.pg_am') = 0 OR "
-            "pg_relation_size('pg_catalog.pg_database') = 0,"
-            " array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database"
-            " WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'"
-            " ORDER BY oid IN (SELECT datid FROM pg_catalog.pg_stat_get_activity(NULL)"
-            " WHERE datid IS NOT NULL) DESC, datistemplate, oid LIMIT 8), chr(10))";
+/* pg_relation_size() asks the file system, not the buffers. It takes a lock, and a probe that waited
+ * for one would lose its connection. A name with other bytes than ASCII may be invalid in this
+ * session's encoding. */
+/* clang-format off */
+const char OBSERVE_CONFIG_SQL[] =
+    "SELECT " SETTINGS(COLUMN)
+    "has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute'),"
+    " current_setting('archive_mode') <> 'off' AND"
+    " has_function_privilege('pg_catalog.pg_ls_archive_statusdir()', 'execute'),"
+    " CASE WHEN set_config('lock_timeout', '50ms', true) <> '' THEN"
+    " pg_relation_size('pg_catalog.pg_am') = 0 OR pg_relation_size('pg_catalog.pg_database') = 0 END,"
+    " array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database"
+    " WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'"
+    " ORDER BY oid IN (SELECT datid FROM pg_catalog.pg_stat_get_activity(NULL)"
+    " WHERE datid IS NOT NULL) DESC, datistemplate, oid LIMIT 8), chr(10))";
+/* clang-format on */
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
 
 /* The order of the rules counts, their lines do not. Each node may name the others in its rules
