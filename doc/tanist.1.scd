@@ -163,7 +163,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 # EXIT STATUS
 
 0 done; 1 usage or configuration; 2 no answer from the daemon; 3 the daemon does not run; 4 refused, with the reason (*explain-login*: the login would be);
-5 timed out; 6 (*status*) clients cannot write, or something is paused. *status* also ends with 0 while a replica is down or no failover is
+5 timed out; 6 (*status*) clients cannot write, something is paused, or two nodes take writes. *status* also ends with 0 while a replica is down or no failover is
 possible: its output says so.
 
 # FILES

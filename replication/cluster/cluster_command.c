@@ -10,6 +10,7 @@
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_warnings.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
@@ -33,6 +34,7 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_slots_plan(c, writer, best, b);
+    cluster_warnings_plan(c, b);
     for (int i = 0; i < list.n; i++)
         strbuf_addf(b, "  %d. %s  %llu bytes behind\n", i + 1, cluster_node_name(c, list.order[i]),
                     (unsigned long long)list.missing[list.order[i]]);

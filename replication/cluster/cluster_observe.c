@@ -24,9 +24,9 @@ static void log_health(const struct cluster *c, int i, const struct health *was,
                                 {"reason", health_reason_name(h->reason)},
                                 {"outcome", observe_outcome_name(r->obs.outcome)},
                                 {"sqlstate", r->obs.sqlstate[0] ? r->obs.sqlstate : NULL}};
-    const char *detail = h->reason == HEALTH_STALLED ? "check its storage"
-                         : r->obs.detail[0]          ? r->obs.detail
-                                                     : "no detail";
+    const char *detail = health_down_but_running(h) ? "check its storage"
+                         : r->obs.detail[0]         ? r->obs.detail
+                                                    : "no detail";
     if (h->verdict == HEALTH_OK && was->verdict != HEALTH_OK)
         log_event(LOG_NOTICE, "node.up", kv, 3, "%s answers as %s on timeline %u", n->name,
                   topo_role_name(n->obs.role), n->timeline);

@@ -28,6 +28,7 @@ const VERDICTS = {
   mixed: 'the nodes belong to different clusters',
   fenced: 'the only primary is an old one and may not serve',
   superseded: 'another node was promoted, so the old primary gets no writes',
+  conflict: 'the primary lacks acknowledged commits, so writes wait for your choice',
   tilt: 'the clock jumped, so tanist only observes',
 };
 

@@ -18,7 +18,7 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
 {
     /* Keepalive messages and reads need no disk. */
     if (writer < 0 || !v->nodes[writer].health.suspect_at ||
-        v->nodes[writer].health.reason == HEALTH_STALLED)
+        health_down_but_running(&v->nodes[writer].health))
         return -1;
     /* Answers from before the primary refused a connection do not count. */
     if (v->heard_at > v->nodes[writer].health.suspect_at &&
@@ -43,7 +43,7 @@ bool decide_veto_pending(const struct view *v, int writer, const struct decide_p
                          usec_t now)
 {
     const usec_t since = health_trouble(&v->nodes[writer].health);
-    if (!since || now - since >= p->veto_fresh || v->nodes[writer].health.reason == HEALTH_STALLED)
+    if (!since || now - since >= p->veto_fresh || health_down_but_running(&v->nodes[writer].health))
         return false;
     for (int i = 0; i < v->n_nodes; i++)
         if (follows(v, writer, i))
