@@ -33,7 +33,7 @@ struct action_place {
 struct action {
     enum failover_effect_kind
         kind; /* STEP_DOWN, FENCE, UNFENCE, UNFENCE_NEW, STOP_RECEIVER, DEMOTE, PROMOTE, CREATE_SLOT, REPOINT,
-                                       CHECKPOINT, SET_SYNC, WITNESS, SLOTS */
+                                       CHECKPOINT, SET_SYNC, WITNESS, SLOTS, CLEAR_TARGET */
     char cluster[TOPO_NAME_MAX];
     struct action_place node;
     struct action_place
@@ -59,6 +59,8 @@ struct action {
     /* STATEMENT: its text, and ACTION_ANSWER_MAX bytes for its first value. Both are lent until the callback. */
     const char *statement;
     char *answer;
+    /* SLOTS: bit i is set when step i has been taken, and bit slots.n for the setting. Lent until the callback. */
+    uint64_t *taken;
 };
 
 typedef void (*action_done_cb)(void *arg, const struct err *e);

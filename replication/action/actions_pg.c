@@ -152,6 +152,8 @@ static void on_step(void *arg, const struct pgresult *res, const struct err *e,
 {
     struct actions_run *r = arg;
     const bool lives = fail == PGCONN_SERVER && pgconn_usable(r->conn);
+    if (!res)
+        r->refusal = *e;
     if (!res && r->asked == STEP_LAST && !lives && fail != PGCONN_TIMEOUT)
         run_end(r);
     else if (!res && !(r->asked == STEP_OPTIONAL && lives))

@@ -8,7 +8,7 @@
 #include "hook.h"
 #include "replication/pg/pgconn.h"
 
-enum { SQL_MAX = 4096 };
+enum { SQL_MAX = 4096, ACTIONS_TARGET_PLAN_MAX = 16 };
 
 struct actions_pg {
     struct actions port; /* first */
@@ -58,7 +58,12 @@ struct actions_run {
     char sql[SQL_MAX];
     char kept[SQL_MAX / 2]; /* a primary_conninfo, from one node to the other */
     struct err err;
+    struct err refusal;    /* why the last STEP_OPTIONAL gave no result */
+    struct err slot_error; /* SLOTS: of a step that has failed */
     struct term_fork fork; /* PROMOTE: as far as it is known */
+    /* Of actions_clear_target(): how often it has asked, and what is left to do. */
+    int target_questions;
+    char target_plan[ACTIONS_TARGET_PLAN_MAX];
     enum actions_stage stage;
     int closing;
 };
@@ -72,6 +77,9 @@ enum actions_verdict actions_end_senders_step(struct actions_run *r, const struc
 enum actions_verdict actions_create_slot_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_slots_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_clear_target_step(struct actions_run *r, const struct pgresult *prev);
+/* The statements that take a recovery target out of the server's files. Call it until it returns STEP_DONE or STEP_FAIL. */
+enum actions_verdict actions_clear_target(struct actions_run *r, const struct pgresult *prev);
 
 #define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"
 /* The step before a statement that holds a primary_conninfo. */

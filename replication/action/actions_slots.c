@@ -95,24 +95,80 @@ static void add_step(struct strbuf *b, const struct slots_plan *plan, const stru
         add_advance(b, plan, s);
 }
 
-enum actions_verdict actions_slots_step(struct actions_run *r, const struct pgresult *prev)
+/* The error names one step that has failed. A slot that has just got a client (55006) is the least of reasons. */
+static void note_result(struct actions_run *r, int step, const struct pgresult *res)
+{
+    if (res) {
+        *r->what.taken |= BIT(step);
+    } else if (!r->slot_error.code || strcmp(r->slot_error.sqlstate, "55006") == 0) {
+        err_set(&r->slot_error, ERR_SERVER, "slot %s: %s", r->what.slots.steps[step].name,
+                r->refusal.text);
+        memcpy(r->slot_error.sqlstate, r->refusal.sqlstate, sizeof(r->slot_error.sqlstate));
+    }
+}
+
+/* The last entry of the files is the value that a reload would bring. Not every role may read them. */
+static const char STANDBY_SLOTS_IN_FILES[] =
+    "(SELECT setting FROM pg_catalog.pg_file_settings WHERE pg_catalog.lower(name) = "
+    "'synchronized_standby_slots' ORDER BY seqno DESC LIMIT 1)";
+
+static void add_comparison(struct strbuf *b, const struct slots_plan *plan, bool with_files)
+{
+    strbuf_addf(b,
+                "SELECT WHERE coalesce(%s, "
+                "pg_catalog.current_setting('synchronized_standby_slots')) = ",
+                with_files ? STANDBY_SLOTS_IN_FILES : "NULL");
+    strbuf_add_sql_literal(b, plan->old_standby_slots);
+}
+
+/* The operator may have changed the setting since the probe, or without a reload. Then it is only reloaded, and the next plan
+ * begins from the operator's value. `at` counts the statements from 0. */
+static enum actions_verdict set_standby_slots(struct actions_run *r, int at,
+                                              const struct pgresult *prev)
 {
     const struct slots_plan *plan = &r->what.slots;
     struct strbuf b;
-    (void)prev;
-    const int at = r->at++;
-    if (at >= plan->n + (plan->set_standby_slots ? 2 : 0))
-        return STEP_DONE;
     strbuf_init(&b, r->sql, sizeof(r->sql));
-    if (at < plan->n) {
-        strbuf_adds(&b, LOCK);
-        add_step(&b, plan, &plan->steps[at]);
-    } else if (at > plan->n) {
-        strbuf_adds(&b, "SELECT pg_catalog.pg_reload_conf()");
-    } else {
+    if (at == 1 && prev) {
+        at++;
+        r->at++;
+    }
+    if (at < 2) {
+        add_comparison(&b, plan, at == 0);
+    } else if (at == 2 && pgresult_rows(prev) == 1) {
         strbuf_adds(&b, "ALTER SYSTEM SET synchronized_standby_slots = ");
         strbuf_add_sql_literal(&b, plan->standby_slots);
+    } else if (at <= 3) {
+        *r->what.taken |= at == 3 ? BIT(plan->n) : 0;
+        r->at = plan->n + 4;
+        strbuf_adds(&b, "SELECT pg_catalog.pg_reload_conf()");
+    } else {
+        return STEP_DONE;
     }
     BUG_ON(b.truncated);
-    return STEP_SQL;
+    return at == 0 ? STEP_OPTIONAL : STEP_SQL;
+}
+
+enum actions_verdict actions_slots_step(struct actions_run *r, const struct pgresult *prev)
+{
+    const struct slots_plan *plan = &r->what.slots;
+    if (r->at > 0 && r->at <= plan->n)
+        note_result(r, r->at - 1, prev);
+    while (r->at < plan->n && !slots_step_is_safe(plan, r->at, ~*r->what.taken))
+        r->at++;
+    const int at = r->at++;
+    if (at < plan->n) {
+        struct strbuf b;
+        strbuf_init(&b, r->sql, sizeof(r->sql));
+        strbuf_adds(&b, LOCK);
+        add_step(&b, plan, &plan->steps[at]);
+        BUG_ON(b.truncated);
+        return STEP_OPTIONAL;
+    }
+    const enum actions_verdict v =
+        plan->set_standby_slots ? set_standby_slots(r, at - plan->n, prev) : STEP_DONE;
+    if (v != STEP_DONE || !r->slot_error.code)
+        return v;
+    r->err = r->slot_error;
+    return STEP_FAIL;
 }

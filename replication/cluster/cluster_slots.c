@@ -129,6 +129,8 @@ struct slots_run {
     char node[TOPO_NAME_MAX];
     usec_t started_at;
     struct slots_plan plan;
+    /* As in struct action. */
+    uint64_t taken;
 };
 
 static void log_steps(const struct slots_run *run)
@@ -144,7 +146,8 @@ static void log_steps(const struct slots_run *run)
                                     {"slot", s->name},
                                     {"action", "drop-slot"},
                                     {"took_ms", took}};
-        if (s->action == SLOTS_ADVANCE || slice_starts(slice_of(s->name), SLOTS_MARKER_PREFIX))
+        if (!(run->taken & BIT(i)) || s->action == SLOTS_ADVANCE ||
+            slice_starts(slice_of(s->name), SLOTS_MARKER_PREFIX))
             continue;
         if (s->action == SLOTS_DROP)
             log_event(LOG_NOTICE, "slot.dropped", kv, 5, "the unused slot %s on %s", s->name,
@@ -153,7 +156,7 @@ static void log_steps(const struct slots_run *run)
             log_event(LOG_INFO, "slot.created", kv, 3, "%s on %s%s", s->name, run->node,
                       s->action == SLOTS_RENEW ? ", in place of the old one" : "");
     }
-    if (run->plan.set_standby_slots)
+    if (run->taken & BIT(run->plan.n))
         log_event(LOG_INFO, "slot.standbys", LOG_KV({"cluster", c->conf.name}, {"node", run->node}),
                   2, "synchronized_standby_slots of %s is '%s'", run->node,
                   run->plan.standby_slots);
@@ -175,13 +178,12 @@ static void on_plan_done(void *arg, const struct err *e)
         struct node_slot_work *w = &c->nodes[node]->slot_work;
         w->busy = false;
         w->planned_at = w->ended_at = clock_now(c->clock);
-        if (!e->code) {
-            log_steps(run);
-        } else if (is_worth_a_warning(e) && w->ended_at >= w->log_at) {
+        log_steps(run);
+        if (e->code && is_worth_a_warning(e) && w->ended_at >= w->log_at) {
             w->log_at = w->ended_at + FAILURE_LOGGED_EVERY;
             log_event(LOG_WARNING, "slot.failed",
                       LOG_KV({"cluster", c->conf.name}, {"node", run->node}), 2,
-                      "the slots of %s were not changed: %s", run->node, e->text);
+                      "not all slots of %s were changed: %s", run->node, e->text);
         }
     }
     free(run);
@@ -194,6 +196,7 @@ static void start_plan(struct cluster *c, int node, const struct slots_plan *pla
     struct slots_run *run = calloc(1, sizeof(*run));
     BUG_ON(!run);
     a->slots = *plan;
+    a->taken = &run->taken;
     run->c = c;
     run->started_at = clock_now(c->clock);
     run->plan = *plan;

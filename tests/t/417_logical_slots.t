@@ -32,7 +32,7 @@ sub dry_run { my (@options) = @_; return ($t->cli('switchover', '--dry-run', @op
 sub waits_for
 {
     my ($node, $slots, $what) = @_;
-    my $show = sub { $c->sql($node, 'SHOW synchronized_standby_slots') };
+    my $show = sub { join ', ', sort split /, /, $c->sql($node, 'SHOW synchronized_standby_slots') };
     return eventually_ok(sub { $show->() eq $slots }, $what) || diag($show->());
 }
 
@@ -49,7 +49,7 @@ sub is_ready
 
 insert();
 arrived('the subscriber runs');
-waits_for('pg1', 'pg2, pg3', 'it waits for the replicas');
+waits_for('pg1', 'PG2, PG3', 'it waits for the replicas');
 waits_for('pg3', 'tanist_pg2', 'a replica has its setting before a promotion');
 waits_for('pg2', 'tanist_pg3', 'so has the other one, by which check --live knows of the slot');
 is_ready('pg1', 'pg3');

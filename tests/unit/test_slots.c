@@ -475,10 +475,10 @@ static void dropped_slots_are_not_waited_for(void **state)
     }
     v.nodes[2].promotable = false;
     settle(2);
-    assert_string_equal(lists[2].server.standby_slots, "mine, yours");
+    assert_string_equal(lists[2].server.standby_slots, "\"mine\", yours");
     look.policy.manage = false;
     settle(1);
-    assert_string_equal(lists[1].server.standby_slots, "mine, yours");
+    assert_string_equal(lists[1].server.standby_slots, "\"mine\", yours");
 }
 
 static void slots_of_the_operator(void **state)
@@ -585,22 +585,105 @@ static void subscribers_wait_for_candidates(void **state)
     (void)add(0, "remote", END);
     (void)str_copy(lists[0].server.standby_slots, 64, "gone,\"remote\"");
     settle_all();
-    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    assert_string_equal(names, "gone, \"remote\", tanist_pg2, tanist_pg3");
     assert_string_equal(lists[1].server.standby_slots, "tanist_pg3");
 
     slot(0, "tanist_pg3")->active = false;
     slot(0, "tanist_pg3")->used_at = look.now;
     settle(0);
-    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    assert_string_equal(names, "gone, \"remote\", tanist_pg2, tanist_pg3");
     pass(SLOTS_AWAY_FOR);
     settle(0);
-    assert_string_equal(names, "tanist_pg2, remote");
+    assert_string_equal(names, "gone, \"remote\", tanist_pg2");
     coreview_down(&v, 1, look.now);
     coreview_down(&v, 2, look.now);
     settle(0);
-    assert_string_equal(names, "tanist_pg2, tanist_pg3, remote");
+    assert_string_equal(names, "gone, \"remote\", tanist_pg2, tanist_pg3");
+    assert_int_equal(slots_advise(&look, 0, slot(0, "feed"), SLOTS_BY_THIS_LEADER).reason,
+                     SLOTS_STANDBY_ABSENT);
+    lists[0].server.standby_slots[0] = '\0';
+    settle(0);
     assert_int_equal(slots_advise(&look, 0, slot(0, "feed"), SLOTS_BY_THIS_LEADER).reason,
                      SLOTS_NO_STANDBY);
+}
+
+/* pg2 streams by the operator's slot "second". pg3 is down, and has the operator's slot "third". */
+static void only_our_names_are_changed(void **state)
+{
+    (void)state;
+    static const struct {
+        bool manage;
+        const char *was, *becomes;
+    } t[] = {
+        {true, "third", "third, SECOND"},
+        {true, "THIRD", "SECOND"},
+        {true, "second,third,gone", "second,third,gone"},
+        {true, "Third, \"second\"", "Third, \"second\""},
+        {true, "BACKUP, GONE, tanist_pg9", "BACKUP, SECOND"},
+        {true, "ANY 1 (third, backup)", "ANY 1 (third, backup)"},
+        {false, "third,gone", "third,gone"},
+        {false, "THIRD", "THIRD"},
+        {false, "third, tanist_pg9", "third"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        make(3);
+        lists[0].n = 0;
+        add(0, "second", END)->active = true;
+        (void)add(0, "third", END);
+        (void)add(0, "backup", END);
+        streams_by(1, "second");
+        streams_by(2, "third");
+        coreview_down(&v, 2, look.now);
+        look.policy.manage = t[i].manage;
+        lists[0].server.may_set_standby_slots = true;
+        (void)str_copy(lists[0].server.standby_slots, 64, t[i].was);
+        settle(0);
+        assert_string_equal(lists[0].server.standby_slots, t[i].becomes);
+    }
+}
+
+static void nothing_of_the_operator_is_dropped_when_turned_off(void **state)
+{
+    (void)state;
+    make(3);
+    add(0, "third", END)->active = true;
+    streams_by(2, "third");
+    struct observe_slot *feed = add(0, "feed", END);
+    feed->physical = false;
+    feed->failover = true;
+    settle_all();
+    *add(1, "feed", END) = *slot(0, "feed");
+    switch_to(1);
+    assert_non_null(strstr(planned(0), "-third -feed"));
+    look.policy.manage = false;
+    settle(0);
+    assert_int_equal(lists[0].n, 2);
+    assert_true(slot(0, "third") && slot(0, "feed"));
+}
+
+static void a_reserved_slot_is_not_copied(void **state)
+{
+    (void)state;
+    make(3);
+    settle_all();
+    add(0, "pg_conflict_detection", 0)->has_xmin = true;
+    assert_string_equal(planned(0), "");
+    assert_string_equal(planned(1), "");
+    assert_int_equal(slots_lacking(&look, 1), 0);
+}
+
+static void only_a_missing_marker_stops_other_steps(void **state)
+{
+    (void)state;
+    make(3);
+    (void)add(0, "backup", END);
+    (void)add(1, SLOTS_MARKER_PREFIX "00000000", 0);
+    assert_string_equal(planned(1), "+marker -marker +backup@10000 +tanist_pg2@9000 "
+                                    "+tanist_pg3@9000 +tanist_pg1@9000");
+    for (int i = 1; i < plan.n; i++) {
+        assert_int_equal(slots_step_is_safe(&plan, i, BIT(0)), i > 2);
+        assert_true(slots_step_is_safe(&plan, i, ~BIT(0)));
+    }
 }
 
 static void replicas_get_slot_and_dbname(void **state)
@@ -609,6 +692,8 @@ static void replicas_get_slot_and_dbname(void **state)
     char out[256];
     make(3);
     assert_true(slots_unattached(&look) == 0);
+    streams_by(1, "tanist_pg3");
+    assert_true(slots_unattached(&look) == 0x2);
     streams_by(1, "");
     lists[2].server.lacks_dbname = true;
     assert_true(slots_unattached(&look) == 0x6);
@@ -664,6 +749,10 @@ int main(void)
         cmocka_unit_test(turned_off),
         cmocka_unit_test(many_slots_and_nodes),
         cmocka_unit_test(subscribers_wait_for_candidates),
+        cmocka_unit_test(only_our_names_are_changed),
+        cmocka_unit_test(nothing_of_the_operator_is_dropped_when_turned_off),
+        cmocka_unit_test(a_reserved_slot_is_not_copied),
+        cmocka_unit_test(only_a_missing_marker_stops_other_steps),
         cmocka_unit_test(replicas_get_slot_and_dbname),
         cmocka_unit_test(backoff),
     };

@@ -161,8 +161,14 @@ struct slots_use slots_use(const struct slots_look *l, int on, const struct obse
     return (struct slots_use){user >= 0 ? SLOTS_OPERATOR : SLOTS_OTHER, user};
 }
 
+bool slots_is_reserved(const struct observe_slot *s)
+{
+    return strcmp(s->name, "pg_conflict_detection") == 0;
+}
+
 bool slots_is_original(const struct slots_look *l, const struct observe_slot *s)
 {
     BUG_ON(l->primary < 0);
-    return !s->temporary && !s->invalid && slots_use(l, l->primary, s).purpose == SLOTS_OTHER;
+    return !s->temporary && !s->invalid && !slots_is_reserved(s) &&
+           slots_use(l, l->primary, s).purpose == SLOTS_OTHER;
 }

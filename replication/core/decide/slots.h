@@ -23,7 +23,8 @@ enum { SLOTS_MARK_LEN = 8, SLOTS_MARKS_PER_NAME = 6 };
 void slots_name(const char *node_name, char out[TOPO_NAME_MAX]);
 
 struct slots_policy {
-    /* manage_slots. Without it, only replicas that tanist pointed at the primary have a slot of ours. */
+    /* manage_slots. Without it, only replicas that tanist pointed at the primary have a slot of ours, and no slot of the
+     * operator's is dropped. */
     bool manage;
     /* slot_keep_size; 0: no limit. */
     uint64_t keep_bytes;
@@ -81,6 +82,8 @@ struct slots_use {
 
 /* Returns what slot s of node `on` is for. */
 struct slots_use slots_use(const struct slots_look *l, int on, const struct observe_slot *s);
+/* Returns true for the slot that PostgreSQL 19 makes and drops itself. Nobody else may create one of that name. */
+bool slots_is_reserved(const struct observe_slot *s);
 /* Returns true if s, a slot of the primary, is another program's and can be continued somewhere. */
 bool slots_is_original(const struct slots_look *l, const struct observe_slot *s);
 

@@ -77,6 +77,8 @@ static struct slots_advice advise_original(const struct slots_look *l, const str
 {
     const struct observe_slot_server *server = &l->of[l->primary]->server;
     bool candidates = false;
+    if (s->failover && slots_standby_is_absent(l))
+        return (struct slots_advice){SLOTS_STANDBY_ABSENT, l->primary};
     for (int i = 0; i < l->view->n_nodes; i++) {
         if (i == l->primary || !slots_promotable(l, i))
             continue;
@@ -150,6 +152,9 @@ static const struct {
     [SLOTS_INVALIDATED] = {"invalid", "PostgreSQL has invalidated the slot: see the log of $"},
     [SLOTS_NO_STANDBY] = {"waiting", "its subscriber waits until a replica streams from $, so that "
                                      "a failover loses no row: start a replica"},
+    [SLOTS_STANDBY_ABSENT] = {"waiting",
+                              "synchronized_standby_slots of $ names a slot that is missing or "
+                              "unused: start that slot's client, or remove the name"},
     [SLOTS_NO_RIGHT] = {"not-ready", "tanist may not create slots on $: give its role REPLICATION"},
     [SLOTS_NO_ROOM] = {"not-ready", "$ has too few free slots: raise max_replication_slots"},
     [SLOTS_NOT_COPIED] = {"not-ready", "$ has no copy of the slot yet: wait a moment"},

@@ -16,6 +16,7 @@ enum slots_reason {
     SLOTS_NOT_CONFIGURED,
     SLOTS_INVALIDATED,
     SLOTS_NO_STANDBY,
+    SLOTS_STANDBY_ABSENT,
     /* A replica could not continue a slot. */
     SLOTS_NO_RIGHT,
     SLOTS_NO_ROOM,

@@ -169,7 +169,7 @@ static bool is_unwanted(const struct planning *p, const struct observe_slot *s,
     case SLOTS_OBSOLETE:
         return true;
     case SLOTS_REPLACED:
-        return replica || has_moved_on(p->l, use.node);
+        return p->l->policy.manage && (replica || has_moved_on(p->l, use.node));
     case SLOTS_COPY:
         /* An older or a cut list of the primary does not prove that the original is gone. */
         return !original_of(p, s->name) && !p->primary_list->more &&
@@ -178,7 +178,7 @@ static bool is_unwanted(const struct planning *p, const struct observe_slot *s,
         /* A failover slot cannot be created on a replica, so it is left from the node's time as the primary. If the primary
          * has that name, it stops the synchronization of all slots (synchronize_one_slot in slotsync.c). If not, it is the
          * subscriber's last way to go on. */
-        return replica && s->failover && !s->synced && !s->temporary &&
+        return p->l->policy.manage && replica && s->failover && !s->synced && !s->temporary &&
                observe_slots_find(p->primary_list, s->name);
     case SLOTS_OPERATOR:
     case SLOTS_MARKER:
@@ -301,8 +301,8 @@ static void mark_present_slots(struct planning *p)
         const struct observe_slot *s = &p->list->slots[i];
         const struct slots_use use = slots_use(p->l, p->node, s);
         const bool unmarked = use.purpose == SLOTS_OTHER || use.purpose == SLOTS_OPERATOR;
-        if (use.purpose == SLOTS_COPY || use.purpose == SLOTS_REPLACED ||
-            (primary && unmarked && s->physical && !s->temporary))
+        if (use.purpose == SLOTS_COPY || (use.purpose == SLOTS_REPLACED && p->l->policy.manage) ||
+            (primary && unmarked && s->physical && !s->temporary && !slots_is_reserved(s)))
             add_mark(p, s->name, use.node);
     }
 }
@@ -474,5 +474,26 @@ bool slots_plan(const struct slots_look *l, int node, struct slots_plan *out)
         plan_steps(l, node, out);
     out->set_standby_slots =
         !l->policy.advance_only && slots_standby_names(l, node, out->standby_slots);
+    if (out->set_standby_slots)
+        (void)str_copy(out->old_standby_slots, sizeof(out->old_standby_slots),
+                       l->of[node]->server.standby_slots);
     return out->n > 0 || out->set_standby_slots || slots_sync_is_late(l, node);
+}
+
+static bool is_marker(const struct slots_step *s)
+{
+    return slice_starts(slice_of(s->name), SLOTS_MARKER_PREFIX);
+}
+
+bool slots_step_is_safe(const struct slots_plan *plan, int step, uint64_t failed)
+{
+    BUG_ON(step < 0 || step >= plan->n);
+    const struct slots_step *s = &plan->steps[step];
+    const bool needs_marker =
+        s->action == SLOTS_CREATE ? !slice_starts(slice_of(s->name), SLOTS_PREFIX) : is_marker(s);
+    for (int i = 0; i < step && needs_marker; i++)
+        if ((failed & BIT(i)) && plan->steps[i].action == SLOTS_CREATE &&
+            is_marker(&plan->steps[i]))
+            return false;
+    return true;
 }

@@ -41,12 +41,12 @@ struct slots_plan {
     enum topo_role role;
     /* New slots begin as copies of this one. Empty: at the node's last checkpoint. */
     char source[TOPO_NAME_MAX];
-    /* To be taken in this order, up to the first that fails. The next plan has those that did not fit. */
+    /* To be taken in this order, also after one has failed (slots_step_is_safe). The next plan has those that did not fit. */
     int n;
     struct slots_step steps[SLOTS_STEPS_MAX];
-    /* synchronized_standby_slots is to be set, after the steps. */
+    /* synchronized_standby_slots is to be set, after the steps, unless it is not the old value any more. */
     bool set_standby_slots;
-    char standby_slots[OBSERVE_STANDBY_SLOTS_MAX];
+    char standby_slots[OBSERVE_STANDBY_SLOTS_MAX], old_standby_slots[OBSERVE_STANDBY_SLOTS_MAX];
 };
 
 /* Who advances the slots, as far as this member knows. */
@@ -82,5 +82,8 @@ int slots_room(const struct slots_look *l, int node);
 /* Fills all bytes of *out. Returns true if the plan shall be sent. It may be empty: its connection wakes the postmaster
  * (slots_sync_is_late). */
 bool slots_plan(const struct slots_look *l, int node, struct slots_plan *out);
+/* Returns true if the step may be taken although those in `failed` (bit i: step i) were not. Only a missing marker stops others:
+ * without it, no copy is made and no old marker is dropped. */
+bool slots_step_is_safe(const struct slots_plan *plan, int step, uint64_t failed);
 
 #endif
