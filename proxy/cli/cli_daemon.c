@@ -12,6 +12,7 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
+#include "replication/core/observe/observe_slots.h"
 #include "replication/pg/resolver.h"
 #include "replication/service/node_check.h"
 #include "replication/service/store_check.h"
@@ -209,8 +210,8 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, ssl, and whether
- * pg_authid may be read; one row. */
+/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, ssl, whether
+ * pg_authid may be read, hot_standby_feedback, and whether there is a recovery target; one row. */
 static const char live_sql[] =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
     " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
@@ -221,7 +222,8 @@ static const char live_sql[] =
     " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
     " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl'),"
     " pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'select'),"
-    " pg_catalog.current_setting('hot_standby_feedback')";
+    " pg_catalog.current_setting('hot_standby_feedback'), " OBSERVE_RECOVERY_TARGET_SQL
+    " OR pg_catalog.current_setting('recovery_target_timeline') <> 'latest'";
 
 /* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
 #define LACKS(more_)                                                                              \
@@ -325,6 +327,12 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
                 "warning: as a replica, node %s cancels long reads (40001) when vacuum removes "
                 "rows that they need: set hot_standby_feedback = on, and reload it. The cost: the "
                 "primary keeps dead rows until those reads end\n",
+                n->name);
+    if (facts && may_change(c, n) && strcmp(table_get(facts, 0, 9), "t") == 0 &&
+        strcmp(table_get(facts, 0, 0), "replica") == 0)
+        fprintf(stderr,
+                "warning: node %s has a recovery target or timeline, so it may stop replaying or "
+                "promote itself: restart it without the recovery_target settings\n",
                 n->name);
     *any_tls |= facts && strcmp(table_get(facts, 0, 6), "on") == 0;
     table_free(facts);

@@ -82,6 +82,12 @@ static enum actions_verdict restart(struct actions_run *r, const struct pgresult
 
 enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgresult *prev)
 {
+    /* With the target of an earlier restore, the restarted server would promote itself or stop replaying. */
+    if (r->at == 2) {
+        const enum actions_verdict v = actions_clear_target(r, prev);
+        if (v != STEP_DONE)
+            return v;
+    }
     switch (r->at++) {
     case 0: /* at the candidate */
         str_copy(r->sql, sizeof(r->sql), ACTIONS_READ_CONNINFO);

@@ -33,7 +33,7 @@ static void take_frontier(struct actions_run *r, const struct pgresult *res)
 
 static void take_replayed(struct actions_run *r, const struct pgresult *res)
 {
-    const char *lsn = pgresult_cols(res) == 2 ? pgresult_text(res, 0, 1) : NULL;
+    const char *lsn = pgresult_cols(res) == 3 ? pgresult_text(res, 0, 1) : NULL;
     if (!lsn || !lsn_parse(lsn, &r->fork.replayed))
         r->fork.replayed = 0;
 }
@@ -276,6 +276,19 @@ static const char WAKE_STARTUP[] =
     "FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_type = 'startup' "
     "AND wait_event = 'RecoveryRetrieveRetryInterval')";
 
+/* In recovery; the replay position; and whether replay has stopped at a recovery target. A promotion would end recovery there, and
+ * discard what the node has received beyond it. Source: RECOVERY_TARGET_ACTION_PAUSE in xlogrecovery.c. */
+static const char BEFORE_PROMOTION[] =
+    "SELECT r, CASE WHEN r THEN pg_catalog.pg_last_wal_replay_lsn() END,"
+    " CASE WHEN r THEN " OBSERVE_RECOVERY_TARGET_SQL " AND pg_catalog.pg_is_wal_replay_paused() END"
+    " FROM (SELECT pg_catalog.pg_is_in_recovery() AS r) s";
+
+static bool stands_at_target(const struct pgresult *res)
+{
+    const char *v = pgresult_cols(res) == 3 ? pgresult_text(res, 0, 2) : NULL;
+    return v && v[0] == 't';
+}
+
 /* Idempotent: a node that is a primary already needs nothing. Whether the promotion succeeds is seen by probes. */
 static enum actions_verdict step_promote(struct actions_run *r, const struct pgresult *prev)
 {
@@ -288,11 +301,15 @@ static enum actions_verdict step_promote(struct actions_run *r, const struct pgr
     }
     switch (r->at++) {
     case 0:
-        return sql(r, "SELECT r, CASE WHEN r THEN pg_catalog.pg_last_wal_replay_lsn() END "
-                      "FROM (SELECT pg_catalog.pg_is_in_recovery() AS r) s");
+        return sql(r, BEFORE_PROMOTION);
     case 1:
         if (!is_true(prev))
             return STEP_DONE;
+        if (stands_at_target(prev)) {
+            err_set(&r->err, ERR_SERVER,
+                    "its replay has stopped at a recovery target: restart it without one");
+            return STEP_FAIL;
+        }
         take_replayed(r, prev);
         r->fork.at = clock_now(r->owner->clock);
         return sql(r, "SELECT pg_catalog.pg_promote(false), "
@@ -352,6 +369,8 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return step_witness;
     case FX_SLOTS:
         return actions_slots_step;
+    case FX_CLEAR_TARGET:
+        return actions_clear_target_step;
     case FX_END_SENDERS:
         return actions_end_senders_step;
     case FX_SHUT_OUT:

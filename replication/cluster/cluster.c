@@ -23,6 +23,7 @@
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_upkeep.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -147,6 +148,7 @@ static void decide_steady(struct cluster *c)
     if (!c->maintenance)
         cluster_repair(c);
     cluster_slots_keep(c);
+    cluster_upkeep(c);
 }
 
 static void set_beats(struct cluster *c)

@@ -368,6 +368,7 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_REJOIN:
     case FX_WITNESS:
     case FX_STATEMENT:
+    case FX_CLEAR_TARGET:
     case FX_SLOTS:
     case FX_NR:
         break;

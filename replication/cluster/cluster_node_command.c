@@ -16,11 +16,13 @@ struct cluster_node_run {
     void (*closed)(void *arg);
 };
 
+/* The action "password" changes no server, so others run beside it. */
 static struct cluster_node_run *run_on(const struct cluster *c, int node)
 {
     BUG_ON(node < 0 || node >= c->view.n_nodes);
     for (int i = 0; i < TOPO_NODES_MAX; i++)
-        if (c->node_runs[i] && strcmp(c->node_runs[i]->node, c->view.nodes[node].name) == 0)
+        if (c->node_runs[i] && c->node_runs[i]->action != NODE_ACTION_PASSWORD &&
+            strcmp(c->node_runs[i]->node, c->view.nodes[node].name) == 0)
             return c->node_runs[i];
     return NULL;
 }

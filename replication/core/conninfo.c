@@ -11,6 +11,8 @@ static const char SPACES[] = " \t\n\r\f\v";
 /* One rewrite: the pair that was read last, and the result so far. */
 struct rewrite {
     const struct conninfo_place *to;
+    /* Not NULL: the result is only the last value of this keyword. */
+    const char *wanted;
     struct strbuf out;
     bool has_dbname;
     char keyword[CONNINFO_TEXT_MAX], value[CONNINFO_TEXT_MAX];
@@ -35,6 +37,13 @@ static bool is_replaced(const struct rewrite *w)
 
 static void keep_pair(struct rewrite *w)
 {
+    if (w->wanted) {
+        if (strcmp(w->keyword, w->wanted) == 0) {
+            strbuf_init(&w->out, w->out.p, w->out.cap);
+            strbuf_adds(&w->out, w->value);
+        }
+        return;
+    }
     w->has_dbname |= strcmp(w->keyword, "dbname") == 0;
     if (!is_replaced(w))
         strbuf_add_conninfo(&w->out, w->keyword, w->value);
@@ -109,7 +118,7 @@ static bool read_uri_parameters(struct rewrite *w, const char *p)
             !percent_decode(p + name + 1, n - name - 1, w->value) || strpbrk(w->keyword, "= '"))
             return false;
         /* JDBC's spelling, which libpq accepts in a URI only. */
-        if (strcmp(w->keyword, "ssl") == 0 && strcmp(w->value, "true") == 0)
+        if (!w->wanted && strcmp(w->keyword, "ssl") == 0 && strcmp(w->value, "true") == 0)
             strbuf_add_conninfo(&w->out, "sslmode", "require");
         else
             keep_pair(w);
@@ -168,4 +177,12 @@ int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out
         return err_set(e, ERR_LIMIT, "primary_conninfo is too long: PostgreSQL reads %d bytes",
                        CONNINFO_TEXT_MAX - 1);
     return 0;
+}
+
+bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO_TEXT_MAX])
+{
+    struct rewrite w = {.wanted = keyword};
+    strbuf_init(&w.out, out, CONNINFO_TEXT_MAX);
+    const char *uri = uri_body(conninfo);
+    return (uri ? read_uri(&w, uri) : read_keywords(&w, conninfo)) && w.out.n > 0;
 }

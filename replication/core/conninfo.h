@@ -5,6 +5,7 @@
 #ifndef TANIST_CORE_CONNINFO_H
 #define TANIST_CORE_CONNINFO_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,5 +27,8 @@ struct conninfo_place {
  * password. */
 int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out, size_t cap,
                      struct err *e) MUST_CHECK;
+/* Returns true if `conninfo` gives the keyword a value, which is in out then. The hosts of a URI are not found. */
+bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO_TEXT_MAX])
+    MUST_CHECK;
 
 #endif

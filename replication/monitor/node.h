@@ -12,6 +12,9 @@
 #include "replication/base/err.h"
 #include "replication/core/decide/last_primary.h"
 #include "replication/core/decide/node_repair.h"
+#include "replication/core/decide/password_copy.h"
+#include "replication/core/decide/recovery_target.h"
+#include "replication/core/decide/restartpoint.h"
 #include "replication/core/observe/health.h"
 #include "replication/core/observe/login_refusal.h"
 #include "node_address.h"
@@ -80,6 +83,9 @@ struct node {
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
     struct last_primary_disk disk;
     usec_t disk_ask_at;
+    struct recovery_target_work recovery_target;
+    struct password_copy password_copy;
+    struct restartpoint restartpoint;
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

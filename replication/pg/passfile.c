@@ -3,8 +3,12 @@
 #include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+
+#include "replication/base/str.h"
+#include "replication/core/conninfo.h"
 
 enum { PASSFILE_BYTES_MAX = 65536 };
 
@@ -80,4 +84,28 @@ const char *passfile_problem(const char *path, char *out, size_t cap)
     else
         (void)snprintf(out, cap, "%.200s: %s", path, why);
     return out;
+}
+
+/* As libpq chooses it. */
+static void find_passfile(const char *conninfo, char path[CONNINFO_TEXT_MAX])
+{
+    const char *named = getenv("PGPASSFILE"), *home = getenv("HOME");
+    if (conninfo_value(conninfo, "passfile", path))
+        return;
+    if (named && *named)
+        (void)str_copy(path, CONNINFO_TEXT_MAX, named);
+    else
+        (void)snprintf(path, CONNINFO_TEXT_MAX, "%s/.pgpass", home ? home : "");
+}
+
+uint64_t passfile_login_stamp(const char *conninfo)
+{
+    char path[CONNINFO_TEXT_MAX];
+    struct stat st;
+    find_passfile(conninfo, path);
+    if (stat(path, &st) != 0)
+        st = (struct stat){0};
+    const uint64_t parts[] = {slice_hash(slice_of(conninfo)), st.st_ino, (uint64_t)st.st_size,
+                              (uint64_t)st.st_ctim.tv_sec, (uint64_t)st.st_ctim.tv_nsec};
+    return slice_hash((struct slice){(const char *)parts, sizeof(parts)});
 }

@@ -45,14 +45,14 @@ sub release { my ($self, $action) = @_; return unlink "$self->{dir}/hold-" . ($a
 # Returns true while the action that was held last runs.
 sub held { my ($self) = @_; return kill 0, slurp_file("$self->{dir}/held") =~ /(\d+)/ }
 
-# Returns the calls since the last time, as "restart pg2, stop pg1". Those of the action status are left out.
+# Returns the calls since the last time, as "restart pg2, stop pg1". Those of the actions status and password are left out.
 sub calls
 {
     my ($self) = @_;
     my @calls = -e "$self->{dir}/calls" ? split /\n/, slurp_file("$self->{dir}/calls") : ();
     my @new = @calls[ $self->{n_calls} // 0 .. $#calls ];
     $self->{n_calls} = @calls;
-    return join ', ', grep { !/^status / } @new;
+    return join ', ', grep { !/^(?:status|password) / } @new;
 }
 
 sub row { my ($self, $t, $name) = @_; return (grep { $_->{node} eq $name } $t->console('SHOW NODES'))[0] // {} }

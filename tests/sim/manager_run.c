@@ -141,6 +141,7 @@ static void execute(struct sim *s, struct sim_daemon *d, const struct failover_e
     case FX_REJOIN:
     case FX_WITNESS:
     case FX_STATEMENT:
+    case FX_CLEAR_TARGET:
     case FX_REPORT_LOSS:
     case FX_NOTIFY:
     case FX_NR:

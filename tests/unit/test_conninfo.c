@@ -70,11 +70,24 @@ static void refusals(void **state)
     assert_int_equal(conninfo_repoint(huge, &to, out, sizeof(out), &e), ERR_LIMIT);
 }
 
+static void values(void **state)
+{
+    (void)state;
+    char out[CONNINFO_TEXT_MAX];
+    assert_true(conninfo_value("passfile=/first user=u passfile = '/a b'", "passfile", out));
+    assert_string_equal(out, "/a b");
+    assert_true(conninfo_value("postgres://u@h/d?passfile=%2Fa&ssl=true", "passfile", out));
+    assert_string_equal(out, "/a");
+    assert_false(conninfo_value("user=passfile", "passfile", out));
+    assert_false(conninfo_value("passfile='/a", "passfile", out));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rewrites),
         cmocka_unit_test(refusals),
+        cmocka_unit_test(values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

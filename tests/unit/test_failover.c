@@ -139,6 +139,7 @@ static void do_effect(const struct failover_effect *e)
     case FX_REJOIN:
     case FX_WITNESS:
     case FX_STATEMENT:
+    case FX_CLEAR_TARGET:
     case FX_SLOTS:
     case FX_UNFENCE_NEW:
     case FX_REPORT_LOSS:
@@ -947,6 +948,9 @@ static void random_events(void **state)
         }
         v.tilt = false;
         fails = mute = 0;
+        /* Behind a promotion the machine waits for the journal without a limit, so that answer is only late. */
+        if (failover_state_of(&f) == FAILOVER_ANNOUNCING && f.journaling)
+            event(FAILOVER_EV_DONE, FX_JOURNAL, -1, now_topology.epoch);
         run();
     }
 }

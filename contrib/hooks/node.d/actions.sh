@@ -63,6 +63,7 @@ action_check() {
     if [[ ${given[NEW_HOST]} ]]; then
         read_primary
         need_streaming
+        check_own_login
         [[ $(sql "SELECT has_function_privilege('pg_read_binary_file(text, bigint, bigint, boolean)', 'EXECUTE')") == t ]] ||
             say warning "pg_rewind may not read the primary's files. Grant what its manual names, or set SOURCE to a superuser"
     fi
@@ -266,11 +267,11 @@ main() {
     umask 077
     declare -F "action_${given[ACTION]}" >/dev/null || fail "$REFUSED" "there is no action ${given[ACTION]}"
     locate
-    if [[ ! ${given[ACTION]} =~ ^(check|status)$ ]]; then
+    if [[ ! ${given[ACTION]} =~ ^(check|status|password)$ ]]; then
         exec {lock}>"$work/lock"
         flock -n "$lock" || fail "$AGAIN" "another action runs on $data"
     fi
     [[ ${given[ACTION]} == stop ]] || remember_log
     "action_${given[ACTION]}"
-    [[ ${given[ACTION]} =~ ^(check|status|stop)$ ]] || archive_kept
+    [[ ${given[ACTION]} =~ ^(check|status|stop|password)$ ]] || archive_kept
 }

@@ -86,7 +86,7 @@ const char *node_report_action_name(enum node_action a)
         [NODE_ACTION_START_REPLICA] = "start", [NODE_ACTION_START_PRIMARY] = "start",
         [NODE_ACTION_STOP] = "stop",           [NODE_ACTION_RESTART] = "restart",
         [NODE_ACTION_REWIND] = "rewind",       [NODE_ACTION_CLONE] = "clone",
-        [NODE_ACTION_DISCARD] = "discard",
+        [NODE_ACTION_DISCARD] = "discard",     [NODE_ACTION_PASSWORD] = "password",
     };
     BUG_ON(a <= NODE_ACTION_NONE || a >= NODE_ACTION_NR);
     return names[a];

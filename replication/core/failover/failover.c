@@ -353,6 +353,7 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_END_SENDERS] = "end-senders",
         [FX_SHUT_OUT] = "shut-out",
         [FX_STATEMENT] = "statement",
+        [FX_CLEAR_TARGET] = "clear-target",
     };
     return (unsigned)k < FX_NR ? names[k] : "invalid";
 }

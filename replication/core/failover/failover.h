@@ -69,7 +69,8 @@ enum failover_effect_kind {
     FX_NOTIFY, /*   notify hook: the run ended (effect.result) */
     FX_END_SENDERS, /* * end the physical walsenders of node, but for the one of `to` if its slot tells it */
     FX_SHUT_OUT, /*   after a switchover: replica `to`, which is away, shall not stream from node again */
-    FX_STATEMENT, /*   one statement of the shell, outside of runs */
+    FX_STATEMENT,    /*   one statement of the shell, outside of runs */
+    FX_CLEAR_TARGET, /*   take a left-over recovery target out of the files of node, likewise */
     FX_NR
 };
 

@@ -14,7 +14,11 @@
     " (SELECT rolsuper OR rolreplication FROM pg_catalog.pg_roles WHERE rolname = current_user),"  \
     " pg_catalog.current_database(), pg_catalog.current_setting('hot_standby_feedback')::boolean," \
     " " newer_columns                                                                              \
-    ", s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication)"              \
+    ", s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication),"             \
+    " " OBSERVE_RECOVERY_TARGET_SQL                                                                \
+    ", pg_catalog.current_setting('recovery_target_timeline') <> 'latest',"                        \
+    " CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'usage')"                           \
+    " THEN pg_catalog.current_setting('primary_conninfo') ~ '[.]tanist/(.*/)?pgpass' END"          \
     " FROM pg_catalog.pg_control_checkpoint() c"                                                   \
     " LEFT JOIN pg_catalog.pg_replication_slots s ON true ORDER BY s.slot_name"
 
@@ -52,6 +56,9 @@ enum column {
     COL_LACKS_DBNAME,
     COL_STANDBY_SLOTS,
     COL_STREAMED,
+    COL_RECOVERY_TARGET,
+    COL_FIXED_TIMELINE,
+    COL_COPIED_PASSWORD,
     COL_NR
 };
 _Static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL");
@@ -91,7 +98,10 @@ static bool parse_server(const char *const *f, struct observe_slot_server *out)
                                     .may_manage = is_true(f[COL_MAY_MANAGE]),
                                     .syncs = is_true(f[COL_SYNCS]),
                                     .feedback = is_true(f[COL_FEEDBACK]),
-                                    .lacks_dbname = is_true(f[COL_LACKS_DBNAME])};
+                                    .lacks_dbname = is_true(f[COL_LACKS_DBNAME]),
+                                    .recovery_target = is_true(f[COL_RECOVERY_TARGET]),
+                                    .fixed_timeline = is_true(f[COL_FIXED_TIMELINE]),
+                                    .copied_password = is_true(f[COL_COPIED_PASSWORD])};
     if (!parse_lsn(f[COL_CHECKPOINT], &s.checkpoint_lsn) || !parse_lsn(f[COL_REDO], &s.redo_lsn) ||
         !parse_number(f[COL_SEGMENT_SIZE], &s.segment_size) || s.segment_size == 0 ||
         !parse_number(f[COL_MAX_SLOTS], &max_slots))

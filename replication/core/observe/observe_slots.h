@@ -1,4 +1,4 @@
-/* The replication slots of one node, as a probe reads them. Pure. */
+/* The replication slots of one node, and settings of its replication that seldom change, as a probe reads them. Pure. */
 #ifndef TANIST_CORE_OBSERVE_SLOTS_H
 #define TANIST_CORE_OBSERVE_SLOTS_H
 
@@ -9,11 +9,19 @@
 
 enum {
     OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX,
-    OBSERVE_SLOTS_COLUMNS = 21,
+    OBSERVE_SLOTS_COLUMNS = 24,
     OBSERVE_STANDBY_SLOTS_MAX = 1024,
     /* The first version whose replicas synchronize logical slots. */
     OBSERVE_SLOT_SYNC_VERSION = 170000
 };
+
+/* An expression that is true if the running server has a point at which its recovery ends. */
+#define OBSERVE_RECOVERY_TARGET_SQL                          \
+    "(pg_catalog.current_setting('recovery_target')"         \
+    " || pg_catalog.current_setting('recovery_target_lsn')"  \
+    " || pg_catalog.current_setting('recovery_target_name')" \
+    " || pg_catalog.current_setting('recovery_target_time')" \
+    " || pg_catalog.current_setting('recovery_target_xid') <> '')"
 
 struct observe_slot {
     char name[TOPO_NAME_MAX];
@@ -43,6 +51,10 @@ struct observe_slot_server {
     bool syncs, feedback;
     /* The node synchronizes slots, and its primary_conninfo names no database. */
     bool lacks_dbname;
+    /* OBSERVE_RECOVERY_TARGET_SQL; recovery_target_timeline is not "latest". */
+    bool recovery_target, fixed_timeline;
+    /* primary_conninfo names the file in which the shipped node_command keeps the monitor's password. */
+    bool copied_password;
     /* The node has synchronized_standby_slots, and the monitoring role may change it. */
     bool may_set_standby_slots;
     char standby_slots[OBSERVE_STANDBY_SLOTS_MAX];

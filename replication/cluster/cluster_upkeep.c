@@ -1,0 +1,191 @@
+#include "cluster_upkeep.h"
+
+#include <stdlib.h>
+
+#include "cluster_node_command.h"
+#include "cluster_slots.h"
+#include "cluster_sql.h"
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/pg/passfile.h"
+
+static const usec_t CLEAR_TIMEOUT = 10 * USEC_PER_SEC;
+static const usec_t RESTART_TIMEOUT = 300 * USEC_PER_SEC;
+static const usec_t RESTARTPOINT_TIMEOUT = 30 * USEC_PER_SEC;
+static const usec_t PASSWORD_TIMEOUT = 30 * USEC_PER_SEC;
+
+/* ---- recovery targets ---- */
+
+/* It has the node's name, because a reload may move or remove the node. */
+struct clearing {
+    struct cluster *c;
+    char node[TOPO_NAME_MAX];
+};
+
+static void end_target_step(struct cluster *c, int node, const struct err *e)
+{
+    struct recovery_target_work *w = &c->nodes[node]->recovery_target;
+    const char *name = cluster_node_name(c, node);
+    const struct log_kv kv[] = {{"cluster", c->conf.name}, {"node", name}};
+    if (e->code && w->step == RECOVERY_TARGET_RESTART)
+        log_event(LOG_WARNING, "recovery_target.failed", kv, 2,
+                  "%s cannot follow the primary with its recovery_target_timeline: restart it (%s)",
+                  name, e->text);
+    else if (e->code)
+        log_event(LOG_WARNING, "recovery_target.failed", kv, 2,
+                  "%s has a recovery target: remove the recovery_target settings there (%s)", name,
+                  e->text);
+    else if (w->step == RECOVERY_TARGET_CLEAR)
+        log_event(LOG_NOTICE, "recovery_target.cleared", kv, 2,
+                  "the recovery target was taken out of the settings of %s, for its next start",
+                  name);
+    recovery_target_ended(w, !e->code, clock_now(c->clock));
+}
+
+static void on_cleared(void *arg, const struct err *e)
+{
+    struct clearing *run = arg;
+    const int node = run->c->closing ? -1 : view_find(&run->c->view, run->node);
+    if (node >= 0)
+        end_target_step(run->c, node, e);
+    free(run);
+}
+
+static void clear_target(struct cluster *c, int node)
+{
+    struct err e = {0};
+    struct action *a = cluster_new_action(c, FX_CLEAR_TARGET, node, CLEAR_TIMEOUT);
+    struct clearing *run = malloc(sizeof(*run));
+    BUG_ON(!run);
+    run->c = c;
+    str_copy(run->node, sizeof(run->node), cluster_node_name(c, node));
+    if (cluster_start_action(c, a, on_cleared, run, &e) != 0)
+        on_cleared(run, &e);
+}
+
+static void on_restarted(struct cluster *c, int node, const struct node_report *r,
+                         const struct err *e)
+{
+    (void)r;
+    if (node >= 0)
+        end_target_step(c, node, e);
+}
+
+static void restart_replica(struct cluster *c, int node)
+{
+    struct err e = {0};
+    const char *name = cluster_node_name(c, node);
+    const struct cluster_node_request r = {.action = NODE_ACTION_RESTART,
+                                           .node = node,
+                                           .primary = -1,
+                                           .timeout = RESTART_TIMEOUT,
+                                           .done = on_restarted};
+    if (cluster_node_command(c, &r, &e) != 0)
+        end_target_step(c, node, &e);
+    else
+        log_event(LOG_NOTICE, "recovery_target.restart",
+                  LOG_KV({"cluster", c->conf.name}, {"node", name}), 2,
+                  "restarting %s, whose recovery_target_timeline keeps it on the old timeline",
+                  name);
+}
+
+static void keep_recovery_target(struct cluster *c, const struct slots_look *l, int node)
+{
+    if (c->maintenance || c->planned.state != PLANNED_NONE || c->roll ||
+        c->preparing.command.active || cluster_node_command_running(c, node) != NODE_ACTION_NONE)
+        return;
+    switch (recovery_target_next(&c->nodes[node]->recovery_target, l, node)) {
+    case RECOVERY_TARGET_CLEAR:
+        clear_target(c, node);
+        break;
+    case RECOVERY_TARGET_RESTART:
+        restart_replica(c, node);
+        break;
+    case RECOVERY_TARGET_NOTHING:
+        break;
+    }
+}
+
+/* ---- copies of the password ---- */
+
+static void end_password(struct cluster *c, int node, enum node_result result, const char *error)
+{
+    struct password_copy *p = &c->nodes[node]->password_copy;
+    const char *name = cluster_node_name(c, node);
+    const bool done = result == NODE_RESULT_DONE;
+    const struct log_kv kv[] = {{"cluster", c->conf.name}, {"node", name}};
+    if (done)
+        log_event(LOG_INFO, "password.checked", kv, 2, "%s has no old copy of tanist's password",
+                  name);
+    else
+        log_event(p->failures ? LOG_DEBUG : LOG_WARNING, "password.failed", kv, 2,
+                  "%s may stream with an old password: %s", name, error);
+    password_copy_ended(p, result, clock_now(c->clock));
+}
+
+static void on_password(struct cluster *c, int node, const struct node_report *r,
+                        const struct err *e)
+{
+    if (node >= 0)
+        end_password(c, node, r->result, e->text);
+}
+
+static void keep_password(struct cluster *c, const struct slots_look *l, int node)
+{
+    struct err e = {0};
+    const struct cluster_node_request r = {.action = NODE_ACTION_PASSWORD,
+                                           .node = node,
+                                           .primary = l->primary,
+                                           .timeout = PASSWORD_TIMEOUT,
+                                           .done = on_password};
+    if (!c->failover_conf.node_command[0] || !password_copy_concerns(l, node) ||
+        cluster_node_command_running(c, node) != NODE_ACTION_NONE ||
+        !password_copy_next(&c->nodes[node]->password_copy, l, node,
+                            passfile_login_stamp(c->conf.monitor)))
+        return;
+    if (cluster_node_command(c, &r, &e) != 0)
+        end_password(c, node, NODE_RESULT_FAILED, e.text);
+}
+
+/* ---- restartpoints ---- */
+
+/* The next probe shows whether it was made. The server goes on with it after a timeout. */
+static void on_restartpoint(struct cluster *c, const struct cluster_sql *q, const struct err *e)
+{
+    (void)c;
+    (void)q;
+    (void)e;
+}
+
+static void keep_restartpoint(struct cluster *c, const struct slots_look *l, int node)
+{
+    if (!restartpoint_due(&c->nodes[node]->restartpoint, l, node))
+        return;
+    log_event(LOG_INFO, "history.restartpoint",
+              LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, node)}), 2,
+              "%s makes a restartpoint, because the old primary may have overwritten its WAL",
+              cluster_node_name(c, node));
+    cluster_sql(c, &(struct cluster_sql){.kind = FX_STATEMENT,
+                                         .node = node,
+                                         .statement = "CHECKPOINT; SELECT 1",
+                                         .timeout = RESTARTPOINT_TIMEOUT,
+                                         .done = on_restartpoint});
+}
+
+void cluster_upkeep(struct cluster *c)
+{
+    struct slots_look l;
+    if (c->decide_policy.mode == FAILOVER_FOLLOW || cluster_authority(c) != AUTHORITY_HELD ||
+        c->view.tilt)
+        return;
+    cluster_slots_look(c, &l);
+    if (l.primary < 0 || l.primary != c->decision.kept ||
+        c->view.nodes[l.primary].health.verdict != HEALTH_OK)
+        return;
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        keep_recovery_target(c, &l, i);
+        keep_password(c, &l, i);
+        keep_restartpoint(c, &l, i);
+    }
+}
