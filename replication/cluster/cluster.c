@@ -102,6 +102,14 @@ static bool is_left_fenced(const struct cluster *c, const struct decision *d)
            c->view.nodes[d->writer].obs.read_only;
 }
 
+/* The shared state changes its timeline only together with its writer, so a restored primary comes by way of none. */
+static bool is_unrecorded(const struct cluster *c, const struct decision *d)
+{
+    const struct view_node *n = d->writer >= 0 ? &c->view.nodes[d->writer] : NULL;
+    return c->coord && n && !c->view.follows && n->timeline != c->memory.timeline &&
+           strcmp(n->name, c->coord->state.writer) == 0;
+}
+
 static void decide_steady(struct cluster *c)
 {
     struct decision *d = &c->decision;
@@ -139,7 +147,7 @@ static void decide_steady(struct cluster *c)
     if (!abandon(c, d))
         return;
     cluster_history_announce(c, &policy, d->writer);
-    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c);
+    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c) || is_unrecorded(c, d);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return;

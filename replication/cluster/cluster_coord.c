@@ -9,6 +9,7 @@
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_failsafe.h"
+#include "cluster_history.h"
 #include "cluster_observe.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
@@ -82,6 +83,9 @@ static void take_state(struct cluster *c)
         take_record(c, decides ? FROM_US : FROM_DECIDER);
     if (anew && k->state.writer[0] && !decides)
         take_fork(c);
+    /* A member that has only just learned who the primary is must check it before it sends writes there. */
+    if (!decides && k->state.writer[0] && !c->view.acknowledged.timeline)
+        cluster_history_watch(c);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
     /* Any journal may have to found the store anew. Held clients do not wait for that. A new reign must be on disk before a
      * promotion, or a restart in failsafe mode would confirm the old one. */

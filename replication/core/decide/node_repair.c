@@ -17,8 +17,8 @@ static const usec_t PAUSE = USEC_PER_SEC, COPY_PAUSE = 5 * USEC_PER_SEC;
 enum { DOUBLINGS = 3, COPY_DOUBLINGS = 7, COUNT_MAX = 1 << 30 };
 
 static const char NO_EFFECT[] = "the last try succeeded without effect: see PostgreSQL's log";
-static const char DIVERGED[] =
-    "its WAL differs from the primary's within one timeline, so it cannot be rewound";
+static const char DIVERGED[] = "its WAL differs from the primary's within one timeline, so it "
+                               "cannot be rewound; it may have commits that the primary lacks";
 
 static const struct {
     const char *name, *text;
@@ -179,10 +179,9 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
     if (r->state == NODE_REPAIR_NEEDS_REBUILD) {
-        /* A primary that was set back may have acknowledged commits before a member found it out. */
-        const bool wrote =
-            s->n->history == HISTORY_DIVERGED && (!s->n->seen || s->n->obs.role == ROLE_PRIMARY);
-        const bool protected = wrote || (s->n->history == HISTORY_UNVERIFIED && s->n->seen);
+        /* Either side of a snapshot may have the last copy of acknowledged commits. */
+        const bool protected = s->n->history == HISTORY_DIVERGED ||
+                               (s->n->history == HISTORY_UNVERIFIED && s->n->seen);
         if (s->f->automatic_rebuild && !hands_off && !protected && s->primary >= 0 &&
             s->f->now >= r->copy_not_before)
             ask_for_copy(r);

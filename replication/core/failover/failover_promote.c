@@ -365,6 +365,9 @@ bool failover_promote_announcing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const struct view_node *n = failover_run_node(c, f->candidate);
+    /* The loss is reported first, because this leader may not live to announce the node. */
+    if (f->phase == 0)
+        report_loss(c);
     /* There is no way back behind a promotion: the journal is tried until it can be written. */
     if (f->phase == 0 ||
         (f->phase == 1 && f->journal_failed && c->in->now - f->asked_at >= JOURNAL_RETRY)) {
@@ -393,7 +396,6 @@ bool failover_promote_announcing(const struct failover_ctx *c)
     if (n->obs.read_only)
         failover_run_emit(c, FX_UNFENCE_NEW, f->candidate);
     failover_promote_announce(c, f->candidate);
-    report_loss(c);
     failover_run_emit(c, FX_CHECKPOINT, f->candidate);
     if (f->stop == STOP_CLEAN)
         failover_run_emit(c, FX_START, f->old_writer)->to = f->candidate;
