@@ -50,10 +50,16 @@ $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=graph_add_row,--wrap=last_writ
 $(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
 	$(link-test)
 
-# These run the daemon between fake clients and nodes (tests/fuzz/script.h). The linker replaces each function that WRAP() names.
+# The linker replaces each function that WRAP() names in the files $(1).
+wraps = $(shell sed -n 's/^WRAP(\([a-z0-9_]*\)).*/-Wl,--wrap=\1/p' $(1))
+
+# The simulator runs replication/cluster on models of all that lies below it (tests/sim/daemon.h).
+$(B)/sim: private TEST_LIBS += $(call wraps,$(wildcard tests/sim/*.c))
+
+# These run the daemon between fake clients and nodes (tests/fuzz/script.h).
 FUZZ_DAEMON_SRC := $(filter-out $(FUZZ_SRC),$(wildcard tests/fuzz/*.c))
 FUZZ_DAEMON_BIN := $(B)/fuzz/fuzz_session $(B)/fuzz/fuzz_takeover
-$(FUZZ_DAEMON_BIN): private TEST_LIBS += $(shell sed -n 's/^WRAP(\([a-z0-9_]*\)).*/-Wl,--wrap=\1/p' $(FUZZ_DAEMON_SRC))
+$(FUZZ_DAEMON_BIN): private TEST_LIBS += $(call wraps,$(FUZZ_DAEMON_SRC))
 $(FUZZ_DAEMON_BIN): $(call obj,$(FUZZ_DAEMON_SRC))
 
 $(foreach p,$(PROGRAMS),$(eval $(B)/$(p): $(call obj,$(wildcard tests/$(p)/*.c))))

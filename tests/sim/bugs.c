@@ -1,10 +1,12 @@
 /* Planted bugs: each must be found (sim --tap). */
-#include "manager.h"
+#include "replication/cluster/cluster_action.h"
+#include "replication/cluster/cluster_slots.h"
+#include "sim.h"
 
-static void mislead_positions(struct sim *s, struct sim_daemon *d, bool on)
+static void mislead_positions(const struct sim *s, struct cluster *c, bool on)
 {
-    struct view *v = &d->m.view;
-    enum failover_state st = failover_state_of(&d->m.run);
+    struct view *v = &c->view;
+    enum failover_state st = failover_state_of(&c->failover);
     if (s->bug == SIM_BUG_LEAST_ADVANCED &&
         (st == FAILOVER_CHOOSING || st == FAILOVER_REVOKING || !on))
         for (int i = 0; i < s->n_nodes; i++) {
@@ -15,16 +17,16 @@ static void mislead_positions(struct sim *s, struct sim_daemon *d, bool on)
             o->receive_lsn = on ? (UINT64_C(1) << 40) - p : (UINT64_C(1) << 40) - o->receive_lsn;
         }
     if (s->bug == SIM_BUG_SHORT_SWITCHOVER && on && st == FAILOVER_CATCHUP &&
-        d->m.run.old_writer >= 0)
-        v->nodes[d->m.run.old_writer].obs.flush_lsn = 1;
-    if (s->bug == SIM_BUG_EARLY_PROMOTE && d->m.run.stop == STOP_CLEAN)
-        d->m.run.stop_lsn = 1;
+        c->failover.old_writer >= 0)
+        v->nodes[c->failover.old_writer].obs.flush_lsn = 1;
+    if (s->bug == SIM_BUG_EARLY_PROMOTE && c->failover.stop == STOP_CLEAN)
+        c->failover.stop_lsn = 1;
 }
 
 /* Bugs of quorum mode. */
-static void mislead_quorum(struct sim *s, struct sim_daemon *d, bool on)
+static void mislead_quorum(const struct sim *s, struct cluster *c, bool on)
 {
-    struct failover *f = &d->m.run;
+    struct failover *f = &c->failover;
     struct quorum_record *r = &f->memory.quorum;
     const enum failover_state st = failover_state_of(f);
     for (int i = 0; s->bug == SIM_BUG_REVOKE_LESS && st != FAILOVER_REPOINTING && i < r->n; i++)
@@ -36,42 +38,61 @@ static void mislead_quorum(struct sim *s, struct sim_daemon *d, bool on)
     }
 }
 
-static void mislead_preference(struct sim *s, struct sim_daemon *d, bool on)
+static void mislead_preference(const struct sim *s, struct cluster *c, bool on)
 {
-    struct failover *f = &d->m.run;
+    struct failover *f = &c->failover;
     if (s->bug == SIM_BUG_NO_FETCH && on)
         f->source = -1;
     for (int i = 0; s->bug == SIM_BUG_NO_PRIORITY && i < s->n_nodes; i++)
-        d->m.view.nodes[i].priority = on ? 0 : s->names.nodes[i].priority;
+        c->view.nodes[i].priority = on ? 0 : s->names.nodes[i].priority;
 }
 
-bool sim_bugs_yield(struct sim *s, struct sim_daemon *d, struct quorum_step *step)
+void sim_bugs_quorum_step(struct sim *s, struct cluster *c, struct quorum_step *step)
 {
     struct quorum_record *r = &step->record;
-    if (s->bug == SIM_BUG_EARLY_PROTECTED && quorum_yielded(r) && r->n > 1) {
+    const bool forgets =
+        s->bug == SIM_BUG_FORGET_OLD || (s->bug == SIM_BUG_EARLY_PROTECTED && quorum_yielded(r));
+    if (forgets && r->n > 1) {
         r->c[0] = r->c[r->n - 1];
         r->n = 1;
     }
     /* The order goes first, and the record follows at one of the next looks. */
     if (s->bug != SIM_BUG_EARLY_YIELD || step->reason != QUORUM_YIELDED || sim_chance(s, 30))
-        return false;
-    const struct quorum_record was = sim_memory(s, d)->quorum;
-    const struct failover_effect fx = {.kind = FX_SET_SYNC,
-                                       .node = d->m.kept,
-                                       .to = -1,
-                                       .deadline = sim_manager_now(s, d) + SIM_SEC};
-    sim_memory(s, d)->quorum = *r;
-    sim_action_send(s, d, &fx, false);
-    sim_memory(s, d)->quorum = was;
-    return true;
+        return;
+    const struct quorum_record was = c->memory.quorum;
+    c->memory.quorum = *r;
+    (void)cluster_action(c, FX_SET_SYNC, c->decision.kept, -1, SIM_SEC, true);
+    c->memory.quorum = was;
+    step->what = QUORUM_NOTHING;
 }
 
-/* A probe's answer that is not taken as it is. */
-void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struct observation *o)
+void sim_bugs_policies(const struct sim *s, struct cluster *c)
 {
-    const enum failover_state st = failover_state_of(&d->m.run);
-    const struct view_node *n = &d->m.view.nodes[i];
+    if (s->bug == SIM_BUG_IGNORE_VETO)
+        c->decide_policy.veto_fresh = -1;
+    if (s->bug == SIM_BUG_NO_SETTLE)
+        c->quorum_policy.settle = c->decide_policy.quorum.settle =
+            c->failover_policy.quorum.settle = 0;
+    if (s->bug == SIM_BUG_SAME_ZONE_PLAN)
+        c->failover_policy.quorum.other_zone = false;
+}
+
+bool sim_bugs_journal_lies(const struct sim *s, const struct sim_daemon *d,
+                           const struct decide_memory *m)
+{
+    if (failover_running(&d->cluster->failover))
+        return s->bug == SIM_BUG_JOURNAL_LIES;
+    return s->bug == SIM_BUG_NO_INTENT && m->quorum.n > 1 && m->epoch == d->disk.written.epoch;
+}
+
+void sim_bugs_seen(const struct sim *s, const struct cluster *c, int i, struct observation *o)
+{
+    const enum failover_state st = failover_state_of(&c->failover);
+    const struct view_node *n = &c->view.nodes[i];
     const bool early = st == FAILOVER_STEADY && s->now / SIM_SEC % 2 == 0;
+    /* A question may wait in a server that stands still; its answer tells of the moment it comes. */
+    if (s->bug == SIM_BUG_NO_SETTLE)
+        o->received_at = o->sent_at;
     if (s->bug == SIM_BUG_IGNORE_LIMITS)
         o->limits[0] = 0;
     if (s->bug == SIM_BUG_IGNORE_STALL)
@@ -82,12 +103,104 @@ void sim_bugs_seen(const struct sim *s, const struct sim_daemon *d, int i, struc
     o->replay_lsn = n->obs.replay_lsn;
 }
 
-/* Around a step of a run: what it shall see wrongly, and back. */
-void sim_bugs_mislead(struct sim *s, struct sim_daemon *d, bool on)
+void sim_bugs_mislead(const struct sim *s, struct cluster *c, bool on)
 {
-    mislead_positions(s, d, on);
-    mislead_quorum(s, d, on);
-    mislead_preference(s, d, on);
+    mislead_positions(s, c, on);
+    mislead_quorum(s, c, on);
+    mislead_preference(s, c, on);
+}
+
+WRAP(publish_all_drained);
+bool __wrap_publish_all_drained(const struct publish *p, int cluster, uint64_t epoch)
+{
+    return (sim_world->bug == SIM_BUG_NO_BARRIER && sim_current()->cluster->drain_epoch) ||
+           __real_publish_all_drained(p, cluster, epoch);
+}
+
+WRAP(decide_topology);
+bool __wrap_decide_topology(const struct view *v, const struct decide_memory *m,
+                            const struct topology *prev, const struct decide_publish *what,
+                            struct topology *out)
+{
+    const bool moved = __real_decide_topology(v, m, prev, what, out);
+    if (sim_world->bug == SIM_BUG_EPOCH_KEPT && what->writer >= 0 &&
+        failover_running(&sim_current()->cluster->failover))
+        out->epoch = prev->epoch;
+    return moved;
+}
+
+WRAP(prepare_step);
+enum prepare_verdict __wrap_prepare_step(struct prepare *p, const struct view *v, int writer,
+                                         const struct candidate_list *list, usec_t now)
+{
+    return sim_world->bug == SIM_BUG_NO_PREPARE ? PREPARE_READY
+                                                : __real_prepare_step(p, v, writer, list, now);
+}
+
+WRAP(node_repair_starts_primary);
+bool __wrap_node_repair_starts_primary(const struct node_repair *r, usec_t now)
+{
+    return sim_world->bug != SIM_BUG_START_RACES && __real_node_repair_starts_primary(r, now);
+}
+
+WRAP(node_repair_next);
+struct node_repair_step __wrap_node_repair_next(struct node_repair *r,
+                                                const struct node_repair_facts *f, int node)
+{
+    static struct decide_memory misled;
+    struct node_repair_facts facts = *f;
+    if (sim_world->bug == SIM_BUG_START_REPLACED && node == view_find(f->view, f->memory->writer)) {
+        misled = *f->memory;
+        misled.target[0] = '\0';
+        facts.memory = &misled;
+    }
+    return __real_node_repair_next(r, &facts, node);
+}
+
+/* A member that does not lead calls this, and nothing else, after its decision. */
+WRAP(cluster_slots_keep);
+void __wrap_cluster_slots_keep(struct cluster *c)
+{
+    if (sim_world->bug == SIM_BUG_BUSY_FOLLOWER && c->decision.verdict == DECIDE_NO_AUTHORITY) {
+        c->decision.kept = c->topo.writer;
+        cluster_repair(c);
+    }
+    __real_cluster_slots_keep(c);
+}
+
+/* Any change of the product gives a seed another run, so no bug may depend on a rare one. */
+unsigned sim_bug_needs(enum sim_bug b)
+{
+    enum { LEASES = NEEDS_MEMBERS | NEEDS_ASYNC };
+    static const unsigned needs[SIM_BUG_NR] = {
+        [SIM_BUG_EARLY_DRAIN] = NEEDS_ASYNC | NEEDS_ALONE | NEEDS_NO_STOP,
+        [SIM_BUG_SHORT_SWITCHOVER] = NEEDS_ASYNC | NEEDS_ALONE | NEEDS_NO_STOP,
+        [SIM_BUG_NO_SETTLE] = NEEDS_QUORUM | NEEDS_ALONE,
+        [SIM_BUG_STALE_POSITIONS] = NEEDS_ALONE,
+        [SIM_BUG_COUNT_ALL] = NEEDS_QUORUM | NEEDS_ALONE,
+        [SIM_BUG_STALE_WATCH] = NEEDS_QUORUM | NEEDS_ALONE,
+        [SIM_BUG_NO_INTENT] = NEEDS_QUORUM | NEEDS_ALONE,
+        [SIM_BUG_LATE_FRONTIER] = NEEDS_ASYNC | NEEDS_ALONE,
+        [SIM_BUG_HASTY_ANSWER] = NEEDS_ASYNC | NEEDS_ALONE,
+        [SIM_BUG_NO_SECOND_CHANCE] = NEEDS_ALONE,
+        [SIM_BUG_IGNORE_LIMITS] = NEEDS_ALONE | NEEDS_NO_STOP,
+        [SIM_BUG_IGNORE_PROMOTION] = NEEDS_ASYNC | NEEDS_FOLLOW | NEEDS_ALONE,
+        [SIM_BUG_CLONE_RUNNING] = NEEDS_QUORUM | NEEDS_ALONE,
+        [SIM_BUG_LATE_WRITE_LEASE] = LEASES,
+        [SIM_BUG_BELL_WRITE_LEASE] = LEASES,
+        [SIM_BUG_EARLY_LIST] = LEASES,
+        [SIM_BUG_GONE_IS_DRAINED] = LEASES,
+        [SIM_BUG_TIMEOUT_IS_NO] = NEEDS_MEMBERS,
+        [SIM_BUG_NO_SECOND_LOOK] = LEASES,
+        [SIM_BUG_BROKEN_PROMISE] = LEASES,
+        [SIM_BUG_NEWCOMER_LEADS] = LEASES,
+        [SIM_BUG_REVOKED_CONFIRMS] = LEASES,
+        [SIM_BUG_STALE_POST] = LEASES,
+        [SIM_BUG_MAJORITY_CONFIRMS] = LEASES,
+        [SIM_BUG_OWN_LEASE] = LEASES,
+        [SIM_BUG_TRUSTS_BACKUP] = NEEDS_MEMBERS,
+    };
+    return needs[b];
 }
 
 const char *sim_bug_name(enum sim_bug b)

@@ -1,46 +1,43 @@
 /* Planted bugs of several daemons: what a careless member status would do with the store. */
 #include <string.h>
 
-#include "manager.h"
+#include "replication/cluster/cluster_failover.h"
+#include "sim.h"
 
-/* A question on its way to the store. */
-void sim_bugs_ask(struct sim *s, struct sim_daemon *d, struct register_txn *t)
+WRAP(coord_next);
+bool __wrap_coord_next(struct coord *c, usec_t now, uint64_t random, struct register_txn *t)
 {
-    struct sim_member_shell *a = &d->m.member_status;
-    if (s->bug == SIM_BUG_BLIND_LEADER_LEASE && a->k.asked == COORD_TAKE)
+    const enum sim_bug bug = sim_world->bug;
+    if (!__real_coord_next(c, now, random, t))
+        return false;
+    if (bug == SIM_BUG_BLIND_LEADER_LEASE && c->asked == COORD_TAKE)
         t->n_compares = 0;
-    if (s->bug == SIM_BUG_TIMEOUT_IS_NO && a->k.asked == COORD_RECORD && a->blind)
+    if (bug == SIM_BUG_TIMEOUT_IS_NO && c->asked == COORD_RECORD &&
+        sim_current()->process.notes.blind)
         t->n_compares = 0;
+    return true;
 }
 
 /* The answer shows a state that no bell has told of. */
-static void be_deaf(struct sim_member_shell *a, struct register_answer *r)
+static void be_deaf(struct sim_notes *a, const struct coord *k, struct register_answer *r)
 {
     for (int i = 0; i < r->n_rows; i++) {
         if (strcmp(r->rows[i].key, "state") != 0)
             continue;
-        if (a->told || !a->state.key || a->k.leader_until)
+        if (a->told || !a->state.key || k->leader_until)
             a->state = r->rows[i];
         r->rows[i] = a->state;
         a->told = false;
     }
 }
 
-void sim_bugs_answer(struct sim *s, struct sim_daemon *d, struct register_answer *r)
+/* What was concluded from an answer. */
+static void spoil_learned(const struct sim *s, struct sim_daemon *d, enum coord_ask asked,
+                          bool done)
 {
-    struct sim_member_shell *a = &d->m.member_status;
-    if (a->k.asked == COORD_RECORD)
-        a->blind = r->outcome == REGISTER_UNKNOWN;
-    if (s->bug == SIM_BUG_DEAF_WATCH)
-        be_deaf(a, r);
-}
-
-/* What was concluded from it. */
-void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum coord_ask asked, bool done)
-{
-    struct coord *k = &d->m.member_status.k;
+    struct coord *k = d->cluster->coord;
     if (s->bug == SIM_BUG_LATE_WRITE_LEASE && asked == COORD_RENEW && done)
-        k->write_lease_until = sim_manager_now(s, d) + k->policy.patience;
+        k->write_lease_until = sim_daemon_now(s, d) + k->policy.patience;
     if (s->bug == SIM_BUG_UNEQUAL_LEADER)
         k->agreement.differs = false;
     if (s->bug == SIM_BUG_OWN_LEASE)
@@ -56,15 +53,51 @@ void sim_bugs_learned(struct sim *s, struct sim_daemon *d, enum coord_ask asked,
         k->n_members = n;
 }
 
-void sim_bugs_promised(struct sim *s, struct sim_daemon *d)
+/* Who is there when a writer is assigned is who must let go of it. */
+static void list_members(struct sim_notes *a, const struct coord *k)
 {
-    if (s->bug == SIM_BUG_BROKEN_PROMISE)
-        d->m.member_status.k.failsafe.promised_at = 0;
+    if (a->listed_reign == k->state.reign || !k->state.writer[0])
+        return;
+    a->listed_reign = k->state.reign;
+    a->n_listed = k->n_members;
+    for (int i = 0; i < a->n_listed; i++)
+        a->listed[i] = k->members[i].boot;
 }
 
-void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d)
+WRAP(coord_learn);
+void __wrap_coord_learn(struct coord *c, const struct register_answer *a, usec_t now)
 {
-    struct failsafe *f = &d->m.member_status.k.failsafe;
+    static struct register_answer deaf;
+    struct sim_daemon *d = sim_current();
+    const enum coord_ask asked = c->asked;
+    if (asked == COORD_RECORD)
+        d->process.notes.blind = a->outcome == REGISTER_UNKNOWN;
+    if (sim_world->bug == SIM_BUG_DEAF_WATCH) {
+        deaf = *a;
+        be_deaf(&d->process.notes, c, &deaf);
+        a = &deaf;
+    }
+    __real_coord_learn(c, a, now);
+    spoil_learned(sim_world, d, asked, a->outcome == REGISTER_DONE);
+    list_members(&d->process.notes, c);
+}
+
+WRAP(failsafe_message);
+bool __wrap_failsafe_message(struct coord *c, usec_t now, char out[FAILSAFE_MESSAGE_MAX])
+{
+    const bool due = __real_failsafe_message(c, now, out);
+    if (due && sim_world->bug == SIM_BUG_BROKEN_PROMISE)
+        c->failsafe.promised_at = 0;
+    return due;
+}
+
+WRAP(failsafe_learn);
+void __wrap_failsafe_learn(struct coord *c, const struct failsafe_answer *a,
+                           const struct decide_memory *m, usec_t now)
+{
+    const struct sim *s = sim_world;
+    struct failsafe *f = &c->failsafe;
+    __real_failsafe_learn(c, a, m, now);
     int confirming = 1;
     for (int i = 0; i < f->n_sessions; i++)
         confirming += f->sessions[i].confirms;
@@ -75,24 +108,15 @@ void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d)
         f->confirmed_at = 0;
 }
 
-void sim_bugs_bell(struct sim *s, struct sim_daemon *d, bool of_state)
+void sim_bugs_watch(const struct sim *s, struct sim_daemon *d, bool of_state)
 {
-    struct coord *k = &d->m.member_status.k;
-    d->m.member_status.told = d->m.member_status.told || of_state;
+    struct coord *k = d->cluster->coord;
+    d->process.notes.told = d->process.notes.told || of_state;
     if (s->bug == SIM_BUG_BELL_WRITE_LEASE && k->write_lease_until)
-        k->write_lease_until = sim_manager_now(s, d) + k->policy.patience;
+        k->write_lease_until = sim_daemon_now(s, d) + k->policy.patience;
 }
 
-/* Who is there when a writer is assigned is who must let go of it. */
-void sim_bugs_list(struct sim_daemon *d)
-{
-    struct sim_member_shell *a = &d->m.member_status;
-    a->n_listed = a->k.n_members;
-    for (int i = 0; i < a->n_listed; i++)
-        a->listed[i] = a->k.members[i].boot;
-}
-
-static bool is_listed(const struct sim_member_shell *a, uint64_t boot)
+static bool is_listed(const struct sim_notes *a, uint64_t boot)
 {
     for (int i = 0; i < a->n_listed; i++)
         if (a->listed[i] == boot)
@@ -100,15 +124,24 @@ static bool is_listed(const struct sim_member_shell *a, uint64_t boot)
     return false;
 }
 
-bool sim_bugs_barrier(const struct sim *s, const struct sim_daemon *d)
+WRAP(coord_barrier);
+bool __wrap_coord_barrier(const struct coord *c, uint64_t reign, usec_t now, const char **who)
 {
     static struct coord trial;
-    const struct sim_member_shell *a = &d->m.member_status;
     int n = 0;
-    trial = a->k;
+    if (sim_world->bug != SIM_BUG_EARLY_LIST)
+        return __real_coord_barrier(c, reign, now, who);
+    trial = *c;
     for (int i = 0; i < trial.n_members; i++)
-        if (is_listed(a, trial.members[i].boot))
+        if (is_listed(&sim_current()->process.notes, trial.members[i].boot))
             trial.members[n++] = trial.members[i];
     trial.n_members = n;
-    return coord_barrier(&trial, trial.state.reign, sim_manager_now(s, d), NULL);
+    return __real_coord_barrier(&trial, reign, now, who);
+}
+
+WRAP(cluster_run_drop);
+void __wrap_cluster_run_drop(struct cluster *c)
+{
+    if (sim_world->bug != SIM_BUG_OLD_LEADER_LEASE || cluster_term(c))
+        __real_cluster_run_drop(c);
 }

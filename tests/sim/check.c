@@ -96,7 +96,7 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
             sim_check_fail(s, "quorum mode loses no acknowledged write",
                            "branch %u lsn %llu is not on node %d", c->acked_branch,
                            (unsigned long long)c->acked_lsn, writer);
-        if (c->pure_switchover && failover_running(&d->m.run))
+        if (c->pure_switchover && failover_running(&d->cluster->failover))
             sim_check_fail(s, "a switchover loses no acknowledged write",
                            "branch %u lsn %llu is not on node %d", c->acked_branch,
                            (unsigned long long)c->acked_lsn, writer);
@@ -115,7 +115,7 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
 static bool seen_as_is(const struct sim *s, const struct sim_daemon *d, int i)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct observation *o = &d->m.view.nodes[i].obs;
+    const struct observation *o = &d->cluster->view.nodes[i].obs;
     return n->recovery == (o->role == ROLE_REPLICA) && n->timeline == o->timeline &&
            o->postmaster_start == (int64_t)n->incarnation;
 }
@@ -129,10 +129,10 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
     if (t->epoch < c->epoch || t->version <= c->version)
         sim_check_fail(s, "epoch and version never go back", "epoch %llu after %llu",
                        (unsigned long long)t->epoch, (unsigned long long)c->epoch);
-    if (t->epoch > d->durable.epoch)
+    if (t->epoch > d->disk.written.epoch)
         sim_check_fail(s, "an epoch is journaled before it is published",
                        "epoch %llu, journal %llu", (unsigned long long)t->epoch,
-                       (unsigned long long)d->durable.epoch);
+                       (unsigned long long)d->disk.written.epoch);
     c->epoch = t->epoch;
     c->version = t->version;
     if (t->epoch < SIM_EPOCHS_MAX) {
@@ -159,24 +159,24 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
 /* I2: in truth, not only as far as the manager was told. */
 static void check_revoked(struct sim *s, struct sim_daemon *d)
 {
-    const struct quorum_record *r = &d->m.run.memory.quorum;
+    const struct quorum_record *r = &d->cluster->failover.memory.quorum;
     uint64_t revoked = 0;
     for (int i = 0; i < s->n_nodes; i++) {
         const struct sim_node *n = &s->nodes[i];
-        const bool fetches =
-            d->m.run.fetch != FETCH_NOT_TRIED && n->upstream != d->m.run.old_writer;
+        const bool fetches = d->cluster->failover.fetch != FETCH_NOT_TRIED &&
+                             n->upstream != d->cluster->failover.old_writer;
         /* Who was promoted already, and is not known to be, confirms nothing to the old writer either. */
         if (fetches || (!n->streaming && (n->upstream < 0 || !n->recovery)))
             revoked |= BIT(i);
     }
-    if (!quorum_revoked(r, &d->m.view, revoked))
+    if (!quorum_revoked(r, &d->cluster->view, revoked))
         sim_check_fail(s, "I2: a quorum is revoked before a node is promoted", "revoked %llx",
                        (unsigned long long)revoked);
 }
 
 static void check_promote(struct sim *s, struct sim_daemon *d, int node)
 {
-    const struct failover *f = &d->m.run;
+    const struct failover *f = &d->cluster->failover;
     for (int w = 0; w < SIM_WORKERS; w++)
         if (d->workers[w].drained < f->hold_epoch || d->workers[w].writer >= 0)
             sim_check_fail(s, "promote only after the barrier", "worker %d drained %llu of %llu", w,
@@ -184,7 +184,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
                            (unsigned long long)f->hold_epoch);
     const struct decide_memory *m = sim_record(s);
     if (m->step != FAILOVER_PROMOTING || strcmp(m->target, s->names.nodes[node].name) != 0 ||
-        d->durable.epoch < f->hold_epoch)
+        d->disk.written.epoch < f->hold_epoch)
         sim_check_fail(s, "promote only after the journal", "journal has step %d target %s",
                        m->step, m->target);
     sim_check_others(s, d);
@@ -205,7 +205,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
 
 void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx)
 {
-    if (d->m.view.tilt)
+    if (d->cluster->view.tilt)
         sim_check_fail(s, "no effect in TILT", "%s", failover_effect_name(fx->kind));
     /* Paused with its clock it does not know that another one decides; the store and the nodes refuse it. */
     if (s->clock_stood && sim_decider(s) != d)
@@ -218,12 +218,12 @@ void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover
 static bool hears(const struct sim *s, const struct sim_daemon *d, int i, int writer)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct view_node *v = &d->m.view.nodes[i];
+    const struct view_node *v = &d->cluster->view.nodes[i];
     return n->up && !n->frozen && n->recovery && n->upstream == writer && n->streaming &&
            n->timeline == v->timeline && s->now - n->streaming_since > 3 * SIM_SEC &&
            s->now - n->heard_at < 100 * SIM_MS && v->health.verdict == HEALTH_OK && v->seen &&
-           v->obs.received_at > d->m.view.nodes[writer].health.suspect_at + 50 * SIM_MS &&
-           sim_manager_now(s, d) - v->obs.received_at < 600 * SIM_MS;
+           v->obs.received_at > d->cluster->view.nodes[writer].health.suspect_at + 50 * SIM_MS &&
+           sim_daemon_now(s, d) - v->obs.received_at < 600 * SIM_MS;
 }
 
 /* Two probes that begin after the first of the others answered take longer than that. */
@@ -247,9 +247,9 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
         return; /* paused with its clock, it acts on what it saw before; the next probe ends such a run */
     if (kind != FAILOVER_UNPLANNED || writer < 0 || !s->nodes[writer].up ||
         s->nodes[writer].recovery || s->nodes[writer].frozen ||
-        d->m.view.nodes[writer].health.reason == HEALTH_STALLED)
+        d->cluster->view.nodes[writer].health.reason == HEALTH_STALLED)
         return;
-    if (d->m.topology.version == 0 || d->m.view.nodes[writer].timeline != s->nodes[writer].timeline)
+    if (d->cluster->view.nodes[writer].timeline != s->nodes[writer].timeline)
         return;
     for (int i = 0; i < s->n_nodes; i++)
         if (i != writer && hears(s, d, i, writer))
@@ -285,8 +285,8 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
 
 void sim_check_always(struct sim *s, struct sim_daemon *d)
 {
-    const struct failover *f = &d->m.run;
-    if (!d->m.alive)
+    const struct failover *f = &d->cluster->failover;
+    if (!d->alive)
         return;
     if (failover_state_of(f) != d->state || f->since != d->since) {
         d->entered = s->now;
@@ -342,9 +342,9 @@ static bool strays(const struct sim *s, int i, int w)
 
 bool sim_check_calm(struct sim *s)
 {
-    const struct sim_manager *m = &sim_decider(s)->m;
-    const int w = m->topology.writer;
-    if (w < 0 || !m->alive || failover_running(&m->run) ||
+    const struct cluster *c = sim_decider(s)->cluster;
+    const int w = c->topo.writer;
+    if (w < 0 || !sim_decider(s)->alive || failover_running(&c->failover) ||
         s->now - s->check.acked_at > 3 * SIM_SEC || !sim_check_all_serve(s, w))
         return false;
     for (int i = 0; i < s->n_nodes; i++)
@@ -355,8 +355,8 @@ bool sim_check_calm(struct sim *s)
 
 void sim_check_end(struct sim *s)
 {
-    const struct sim_manager *m = &sim_decider(s)->m;
-    const int w = m->topology.writer;
+    const struct cluster *c = sim_decider(s)->cluster;
+    const int w = c->topo.writer;
     if (sim_node_repair_missing(s) >= 0)
         sim_check_fail(s, "in the end node_command has brought every node back", "node %d",
                        sim_node_repair_missing(s));
@@ -364,14 +364,14 @@ void sim_check_end(struct sim *s)
         return;
     if (w < 0) {
         sim_check_fail(s, "in the end there is a writer", "state %s, verdict %s",
-                       failover_state_name(failover_state_of(&m->run)),
-                       decide_verdict_name(m->verdict));
+                       failover_state_name(failover_state_of(&c->failover)),
+                       decide_verdict_name(c->decision.verdict));
         return;
     }
     sim_tx_check(s, w);
-    if (failover_running(&m->run))
+    if (failover_running(&c->failover))
         sim_check_fail(s, "in the end no run goes on", "state %s",
-                       failover_state_name(failover_state_of(&m->run)));
+                       failover_state_name(failover_state_of(&c->failover)));
     if (s->now - s->check.acked_at > 3 * SIM_SEC)
         sim_check_fail(s, "in the end writes succeed", "last one %lld ms ago",
                        (long long)((s->now - s->check.acked_at) / SIM_MS));

@@ -30,7 +30,7 @@ void sim_check_state(struct sim *s)
 
 static bool may_write(const struct sim *s, const struct sim_daemon *d)
 {
-    if (!d->m.alive || !sim_proxy_has_write_lease(s, d))
+    if (!d->alive || !sim_proxy_has_write_lease(s, d))
         return false;
     for (int w = 0; w < SIM_WORKERS; w++)
         if (d->workers[w].writer >= 0)
@@ -43,16 +43,17 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
     if (!s->store.on)
         return;
     const struct coord_state *now = &s->store.state;
-    if (now->writer[0] || now->term != d->m.member_status.k.term)
+    if (now->writer[0] || now->term != d->cluster->coord->term)
         sim_check_fail(s, "I5: no step without its record", "the state has term %llu writer %s",
                        (unsigned long long)now->term, now->writer);
     for (int i = 0; !s->quorum.k && i < s->n_daemons; i++)
         if (may_write(s, &s->daemons[i]))
-            sim_check_fail(s, "I2: nobody may write when a node is promoted",
-                           "t%d has a write lease for %lld ms", i,
-                           (long long)((s->daemons[i].m.member_status.write_lease -
-                                        sim_manager_now(s, &s->daemons[i])) /
-                                       SIM_MS));
+            sim_check_fail(
+                s, "I2: nobody may write when a node is promoted",
+                "t%d has a write lease for %lld ms", i,
+                (long long)((publish_write_lease_until(s->daemons[i].cluster->publish, 0) -
+                             sim_daemon_now(s, &s->daemons[i])) /
+                            SIM_MS));
 }
 
 void sim_check_step(struct sim *s, const struct failover_effect *fx)
@@ -67,17 +68,28 @@ void sim_check_step(struct sim *s, const struct failover_effect *fx)
                        failover_effect_name(fx->kind), step);
 }
 
-void sim_check_order(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx)
+/* Without a leader any member may advance slots, which takes no lock. */
+static bool only_advances(const struct action *what)
 {
-    if (sim_member_authority(s, d) != AUTHORITY_HELD)
+    bool only = what->kind == FX_SLOTS && !what->term && !what->slots.set_standby_slots;
+    for (int i = 0; i < what->slots.n; i++)
+        only = only && what->slots.steps[i].action == SLOTS_ADVANCE;
+    return only;
+}
+
+void sim_check_order(struct sim *s, struct sim_daemon *d, const struct action *what,
+                     const struct failover_effect *fx)
+{
+    if (!sim_daemon_leads(d) && !only_advances(what))
         sim_check_fail(s, "I1: only the decider changes nodes", "t%d: %s of node %d", d->index,
                        failover_effect_name(fx->kind), fx->node);
+    sim_found_check_order(s, fx);
 }
 
 static void check_run_ends(struct sim *s, struct sim_daemon *d)
 {
-    const bool lost = d->m.alive && !d->stopped && failover_running(&d->m.run) &&
-                      sim_member_authority(s, d) != AUTHORITY_HELD;
+    const bool lost =
+        d->alive && !d->stopped && failover_running(&d->cluster->failover) && !sim_daemon_leads(d);
     if (lost && d->lost_at && s->now - d->lost_at > 100 * SIM_MS)
         sim_check_fail(s, "I1: a run ends with the leader lease", "t%d goes on", d->index);
     if (!lost || !d->lost_at)
@@ -92,15 +104,15 @@ void sim_check_leaders(struct sim *s)
         sim_files_check_leader(s, &s->daemons[i]);
     }
     for (int i = 0; i < s->n_daemons; i++)
-        held += s->daemons[i].m.alive && !s->daemons[i].stopped && !s->clock_stood &&
-                sim_member_authority(s, &s->daemons[i]) == AUTHORITY_HELD;
+        held += s->daemons[i].alive && !s->daemons[i].stopped && !s->clock_stood &&
+                sim_daemon_leads(&s->daemons[i]);
     if (s->store.on && held > 1)
         sim_check_fail(s, "I1: one daemon decides", "%d do", held);
 }
 
 static bool serves(const struct sim *s, const struct sim_daemon *d, int writer)
 {
-    return d->m.alive && d->m.topology.writer == writer && s->now - d->seen.acked_at < 3 * SIM_SEC;
+    return d->alive && d->cluster->topo.writer == writer && s->now - d->seen.acked_at < 3 * SIM_SEC;
 }
 
 /* I6. Who has served once knows the writer, and it lives. In the first second workers hear of it one after the other. */
@@ -109,7 +121,7 @@ void sim_check_refused(struct sim *s, struct sim_daemon *d)
     sim_failsafe_check_refused(s, d);
     if (s->store_only && s->quorum.k && d->seen.acked_at && s->now > SIM_SEC)
         sim_check_fail(s, "I6: in quorum mode a lost store refuses no write",
-                       "t%d has writer %d, the store has %d", d->index, d->m.topology.writer,
+                       "t%d has writer %d, the store has %d", d->index, d->cluster->topo.writer,
                        s->check.reign.writer);
 }
 
@@ -129,19 +141,19 @@ bool sim_check_all_serve(struct sim *s, int writer)
     for (int i = 0; s->store.on && i < s->n_daemons; i++)
         if (!serves(s, &s->daemons[i], writer))
             return false;
-    return !s->store.on || sim_member_authority(s, sim_decider(s)) == AUTHORITY_HELD;
+    return !s->store.on || sim_daemon_leads(sim_decider(s));
 }
 
 void sim_check_coord_end(struct sim *s, int writer)
 {
     if (!s->store.on)
         return;
-    if (sim_member_authority(s, sim_decider(s)) != AUTHORITY_HELD)
+    if (!sim_daemon_leads(sim_decider(s)))
         sim_check_fail(s, "I7: in the end somebody decides", "t%d did last", s->decider);
     for (int i = 0; i < s->n_daemons; i++)
         if (!serves(s, &s->daemons[i], writer))
             sim_check_fail(s, "I7: in the end every daemon serves",
                            "t%d has writer %d, last write %lld ms ago", i,
-                           s->daemons[i].m.topology.writer,
+                           s->daemons[i].cluster->topo.writer,
                            (long long)((s->now - s->daemons[i].seen.acked_at) / SIM_MS));
 }

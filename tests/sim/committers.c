@@ -40,7 +40,7 @@ void sim_tx_end(struct sim *s, int i)
     const struct sim_node *n = &s->nodes[i];
     bool seen = true;
     for (int d = 0; d < s->n_daemons; d++) {
-        const struct observation *o = &s->daemons[d].m.view.nodes[i].obs;
+        const struct observation *o = &s->daemons[d].cluster->view.nodes[i].obs;
         seen = seen && o->role == ROLE_PRIMARY && o->postmaster_start == (int64_t)n->incarnation;
     }
     if (seen || s->now - n->life_at > VIEW_GAP)
@@ -260,7 +260,7 @@ static void tell(struct sim *s, struct sim_committer *k, enum doubt_verdict v)
 
 static void lose(struct sim *s, struct sim_daemon *d, struct sim_committer *k)
 {
-    const usec_t now = sim_manager_now(s, d);
+    const usec_t now = sim_daemon_now(s, d);
     s->check.doubts++;
     k->tx = k->conn;
     k->conn = 0;
@@ -275,7 +275,7 @@ static void lose(struct sim *s, struct sim_daemon *d, struct sim_committer *k)
 static void question(struct sim *s, struct sim_daemon *d, int w, int c)
 {
     struct sim_committer *k = &d->workers[w].committers[c];
-    const struct topology *t = &d->workers[w].topo;
+    const struct topology *t = &d->workers[w].snapshot->topo;
     usec_t delay;
     if (k->ask && s->now - k->asked_at < BROKEN_AFTER)
         return;
@@ -299,17 +299,16 @@ static void question(struct sim *s, struct sim_daemon *d, int w, int c)
 static void doubt_step(struct sim *s, struct sim_daemon *d, int w, int c)
 {
     struct sim_committer *k = &d->workers[w].committers[c];
-    struct topology *t = &d->workers[w].topo;
+    struct topology *t = &d->workers[w].snapshot->topo;
     const uint8_t terms = t->n_terms;
-    if (!sim_proxy_has_write_lease(s, d) && sim_manager_now(s, d) < k->until)
+    if (!sim_proxy_has_write_lease(s, d) && sim_daemon_now(s, d) < k->until)
         return; /* who answers may not be the writer any more */
     if (s->bug == SIM_BUG_NO_TERMS && terms) {
         t->n_terms = 1;
         t->terms[0].by = 0;
     }
-    const enum doubt_verdict v = sim_manager_now(s, d) >= k->until
-                                     ? DOUBT_IS_UNKNOWN
-                                     : doubt_judge(&k->fact, t->version ? t : NULL);
+    const enum doubt_verdict v =
+        sim_daemon_now(s, d) >= k->until ? DOUBT_IS_UNKNOWN : doubt_judge(&k->fact, t);
     t->n_terms = terms;
     if (v == DOUBT_ASK)
         question(s, d, w, c);
@@ -334,7 +333,7 @@ static void tx_next(struct sim *s, struct sim_daemon *d, int w, int c)
     struct sim_committer *k = &x->committers[c];
     usec_t delay;
     later(s, d, w, c);
-    if (!d->m.alive)
+    if (!d->alive)
         return;
     if (k->conn && is_broken(s, d, w, k))
         lose(s, d, k);
@@ -348,7 +347,7 @@ static void tx_next(struct sim *s, struct sim_daemon *d, int w, int c)
                                 .inc = s->nodes[x->writer].incarnation,
                                 .node = x->writer,
                                 .sent_at = s->now,
-                                .learned = sim_manager_now(s, d)};
+                                .learned = sim_daemon_now(s, d)};
     if (sim_send(s, sim_worker_end(d->index, w), k->node, &delay))
         sim_push(s, delay,
                  (struct sim_event){.daemon = d->index,
@@ -366,7 +365,7 @@ static void on_answer(struct sim *s, struct sim_daemon *d, const struct sim_even
         return;
     k->ask = 0;
     k->fact.status = ev->status;
-    k->fact.answered_at = s->bug == SIM_BUG_HASTY_ANSWER ? 0 : sim_manager_now(s, d);
+    k->fact.answered_at = s->bug == SIM_BUG_HASTY_ANSWER ? 0 : sim_daemon_now(s, d);
     doubt_step(s, d, ev->a, ev->b);
 }
 

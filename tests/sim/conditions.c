@@ -1,6 +1,6 @@
 /* What clusters do that no crash or lost message explains: replay that lags or pauses, a primary with higher limits than its
  * replicas, a disk that hangs, and another manager. The models, and the rules that concern them. */
-#include "manager.h"
+#include "sim.h"
 
 /* ---- replay ---- */
 
@@ -63,30 +63,28 @@ void sim_cond_level_limits(struct sim *s)
 
 void sim_cond_check_chosen(struct sim *s, const struct sim_daemon *d)
 {
-    const struct failover *f = &d->m.run;
+    const struct failover *f = &d->cluster->failover;
     const struct sim_node *n = &s->nodes[f->candidate];
-    const struct view_node *seen = &d->m.view.nodes[f->candidate];
+    const struct view_node *seen = &d->cluster->view.nodes[f->candidate];
     const bool known = seen->obs.postmaster_start == (int64_t)n->incarnation &&
-                       d->m.limit_seen[f->old_writer] > n->limit &&
-                       d->m.view.nodes[f->old_writer].obs.role == ROLE_PRIMARY;
+                       d->process.notes.limit_seen[f->old_writer] > n->limit &&
+                       d->cluster->view.nodes[f->old_writer].obs.role == ROLE_PRIMARY;
     if (known && n->limit_in_wal > n->limit)
         sim_check_fail(s, "a replica that a promotion would end is not chosen", "node %d",
                        f->candidate);
-    if (f->kind == FAILOVER_SWITCHOVER && n->paused_at && n->paused_at < d->m.asked_at &&
-        n->replay < d->m.asked_lsn)
+    if (f->kind == FAILOVER_SWITCHOVER && n->paused_at &&
+        n->paused_at < d->process.notes.asked_at && n->replay < d->process.notes.asked_lsn)
         sim_check_fail(s, "a switchover holds no writer for replay that is known to stand still",
                        "node %d", f->candidate);
 }
 
 /* ---- a disk that hangs ---- */
 
-void sim_cond_beat(struct sim *s, const struct sim_daemon *d, int i, struct observation *o)
+void sim_cond_beat(struct sim *s, int i, bool beat, struct observation *o)
 {
     struct sim_node *n = &s->nodes[i];
-    if (o->outcome != OBSERVE_OK || n->recovery)
+    if (n->recovery)
         return;
-    const bool beat = i == d->m.topology.writer && s->decide.mode != FAILOVER_FOLLOW &&
-                      sim_member_authority(s, d) == AUTHORITY_HELD;
     o->flush_due = beat || n->disk_hangs;
     if (beat && !n->disk_hangs)
         n->flush += 10;
@@ -95,14 +93,15 @@ void sim_cond_beat(struct sim *s, const struct sim_daemon *d, int i, struct obse
 void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answered)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct health *h = &d->m.view.nodes[i].health;
-    struct sim_stall *seen = &d->m.stalls[i];
+    const struct health *h = &d->cluster->view.nodes[i].health;
+    struct sim_stall *seen = &d->process.notes.stalls[i];
     if (!answered || !n->disk_hangs || n->disk_hung > seen->since || n->recovery ||
         s->now - seen->at > SIM_SEC || seen->inc != n->incarnation)
         seen->since = s->now;
     seen->at = s->now;
     seen->inc = n->incarnation;
-    if (s->now - seen->since > s->health.stall_timeout + 3 * SIM_SEC && h->verdict != HEALTH_DOWN)
+    if (s->now - seen->since > d->cluster->health_policy.stall_timeout + 3 * SIM_SEC &&
+        h->verdict != HEALTH_DOWN)
         sim_check_fail(s, "a primary that cannot commit has failed", "node %d", i);
     if (h->reason == HEALTH_STALLED && !n->disk_hung)
         sim_check_fail(s, "a primary that commits has not stalled", "node %d", i);
@@ -121,14 +120,13 @@ static bool descends(const struct sim_node *n, uint32_t branch)
 void sim_cond_check_decision(struct sim *s, const struct sim_daemon *d,
                              const struct decision *found)
 {
-    if (s->decide.mode != FAILOVER_FOLLOW || found->writer < 0 ||
-        found->verdict == DECIDE_NO_AUTHORITY)
+    if (s->mode != FAILOVER_FOLLOW || found->writer < 0 || found->verdict == DECIDE_NO_AUTHORITY)
         return;
     const struct sim_node *w = &s->nodes[found->writer];
     for (int i = 0; i < s->n_nodes; i++) {
-        const struct view_node *seen = &d->m.view.nodes[i];
+        const struct view_node *seen = &d->cluster->view.nodes[i];
         if (seen->obs.role == ROLE_PRIMARY && seen->timeline == s->nodes[i].timeline &&
-            d->m.view.nodes[found->writer].timeline == w->timeline &&
+            d->cluster->view.nodes[found->writer].timeline == w->timeline &&
             descends(&s->nodes[i], w->branch))
             sim_check_fail(s, "follow mode: a replaced primary takes no writes",
                            "node %d was seen promoted, node %d is the writer", i, found->writer);

@@ -7,10 +7,13 @@
 
 enum sim_event_kind {
     SIM_EV_NONE = 0,
-    SIM_EV_TICK,       /* manager */
-    SIM_EV_PROBE_AT,   /* a probe reaches a node: a = node, id */
+    SIM_EV_TIMER,      /* a = place of the timer, id */
+    SIM_EV_WAKE,       /* a worker's message reaches the manager */
+    SIM_EV_RESOLVED,   /* the lookup of a name ends */
+    SIM_EV_PROBE_AT,   /* a probe or a sample reaches its node: a = place of the probe, id */
     SIM_EV_PROBE_BACK, /* its answer reaches the manager */
     SIM_EV_PROBE_LATE, /* its deadline */
+    SIM_EV_PROBE_LOST, /* a = node: the manager hears that its connections have ended */
     SIM_EV_ACTION_AT,  /* an action reaches a node: a = slot of the action, id */
     SIM_EV_ACTION_BACK,
     SIM_EV_ACTION_LATE,
@@ -39,8 +42,9 @@ enum sim_event_kind {
     SIM_EV_STORE_AT,   /* a transaction reaches the store: a = request, id */
     SIM_EV_STORE_BACK, /* its answer reaches the daemon */
     SIM_EV_STORE_LATE, /* nobody waits for it any more */
-    SIM_EV_POST_AT,    /* a post of failsafe mode reaches its node: id */
+    SIM_EV_POST_AT,    /* a connect or a query of failsafe mode reaches its node: id */
     SIM_EV_POST_BACK,
+    SIM_EV_POST_LATE,
     SIM_EV_TROUBLE, /* a fault of several daemons begins or ends */
     SIM_EV_BELL,    /* something changed in the store */
     SIM_EV_RESTORE, /* the next step of restore.c */

@@ -1,12 +1,12 @@
-/* Failsafe mode: the daemons' sessions on the primary, their files, and outages of the store that aim at it. Follows
- * replication/cluster/cluster_failsafe.c. A session that its daemon has left stays on the node, as after the loss of a host. */
+/* Failsafe mode: the daemons' sessions on the primary, behind pg/pgconn.h, and outages of the store that aim at it. A session that
+ * its daemon has left stays on the node, as after the loss of a host. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "manager.h"
+#include "sim.h"
 
-#define TIMEOUT (2 * SIM_SEC)
 /* From the loss of the store, or a change of the roster, until every daemon has its lease. */
 #define SETTLE (3 * SIM_SEC)
 
@@ -21,8 +21,7 @@ void sim_failsafe_init(struct sim *s)
     const uint32_t drawn = hides ? 0 : prng_below(&prng, 100);
     const uint32_t kind = s->bug == SIM_BUG_REVOKED_CONFIRMS ? 99 : drawn;
     for (int i = 0; i < s->n_daemons; i++)
-        s->store.failsafe[i].on =
-            kind >= 25 && (kind >= 30 || i > 0) && s->decide.mode != FAILOVER_FOLLOW;
+        s->store.failsafe[i].on = kind >= 25 && (kind >= 30 || i > 0) && s->mode != FAILOVER_FOLLOW;
     s->store.outage = kind < 45 ? OUTAGE_NONE : (enum sim_outage)(1 + prng_below(&prng, 3));
     s->store.outage_at = (3000 + (usec_t)prng_below(&prng, 9000)) * SIM_MS;
     s->store.spared = (int)prng_below(&prng, (uint32_t)s->n_daemons);
@@ -35,9 +34,7 @@ void sim_failsafe_init(struct sim *s)
 void sim_failsafe_replace(struct sim *s, struct sim_daemon *d)
 {
     sim_faults_crash(s, d);
-    s->store.failsafe[d->index].file = (struct failsafe_record){0};
-    d->durable = (struct decide_memory){0};
-    d->durable_mark = (struct coord_mark){0};
+    memset(&d->disk, 0, sizeof(d->disk));
     memset(&d->seen, 0, sizeof(d->seen));
 }
 
@@ -55,68 +52,115 @@ static bool needs_operator(const struct sim *s)
     return false;
 }
 
-void sim_failsafe_save(struct sim *s, struct sim_daemon *d)
-{
-    struct coord *k = &d->m.member_status.k;
-    if (!k->failsafe.unsaved)
-        return;
-    s->store.failsafe[d->index].file = k->failsafe.record;
-    failsafe_saved(k);
-}
-
-void sim_failsafe_start(struct sim *s, struct sim_daemon *d)
-{
-    struct sim_failsafe *f = &s->store.failsafe[d->index];
-    struct coord *k = &d->m.member_status.k;
-    f->session = 0;
-    k->policy.failsafe = f->on;
-    if (!f->file.id)
-        f->file.id = d->m.boot;
-    failsafe_recall(k, &f->file, true, sim_manager_now(s, d));
-}
-
 void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
 {
-    struct sim_failsafe *f = &s->store.failsafe[d->index];
-    struct coord *k = &d->m.member_status.k;
-    const usec_t now = sim_manager_now(s, d);
-    const int node = failsafe_node(k, &d->m.view, &d->m.memory, now);
-    const enum failsafe_state state = failsafe_state_of(k, now);
-    usec_t delay;
-    sim_failsafe_save(s, d);
+    struct coord *k = d->cluster->coord;
+    if (!d->alive || d->stopped)
+        return;
+    const enum failsafe_state state = failsafe_state_of(k, sim_daemon_now(s, d));
     if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || coord_difference(k) || k->risk ||
-        d->m.topology.writer < 0)
+        d->cluster->topo.writer < 0)
         s->store.unready_at = s->now;
     if (state == FAILSAFE_EXCLUDED && needs_operator(s))
         k->failsafe.released = k->failsafe.roster.mark;
-    if (node != f->node || (f->request && now - k->failsafe.message_at > TIMEOUT))
-        f->session = 0;
-    if (!f->session) {
-        f->request = 0;
-        f->node = node;
-        f->session = node < 0 ? 0 : sim_id(s);
-    }
-    if (node < 0 || f->request)
-        return;
-    if (failsafe_message(k, now, f->message)) {
-        f->mark = k->failsafe.record.roster.mark;
-        sim_bugs_promised(s, d);
-    } else if (failsafe_revoke(k, now)) {
-        f->mark = k->failsafe.revoking.mark;
-        f->message[0] = '\0';
-    } else {
-        return;
-    }
-    f->request = sim_id(s);
-    if (sim_send(s, sim_manager_end(d->index), node, &delay))
-        sim_push(s, delay,
-                 (struct sim_event){.kind = SIM_EV_POST_AT, .daemon = d->index, .id = f->request});
 }
+
+/* ---- the session, of which a daemon has one ---- */
+
+static struct sim_failsafe *session_of(const struct pgconn *c)
+{
+    struct sim_failsafe *f = &sim_world->store.failsafe[sim_world->who];
+    BUG_ON(c != &f->conn);
+    return f;
+}
+
+static void send_request(struct sim_failsafe *f, usec_t timeout)
+{
+    struct sim *s = sim_world;
+    struct sim_event ev = {.kind = SIM_EV_POST_LATE, .daemon = s->who, .id = sim_id(s)};
+    usec_t delay;
+    f->request = ev.id;
+    sim_push(s, timeout, ev);
+    ev.kind = SIM_EV_POST_AT;
+    if (sim_send(s, sim_manager_end(s->who), f->conn.node, &delay))
+        sim_push(s, delay, ev);
+}
+
+WRAP(pgconn_new);
+struct pgconn *__wrap_pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, void *arg)
+{
+    struct sim_failsafe *f = &sim_world->store.failsafe[sim_world->who];
+    (void)loop;
+    (void)on_lost;
+    (void)arg;
+    f->session = sim_id(sim_world);
+    f->conn = (struct pgconn){0};
+    return &f->conn;
+}
+
+WRAP(pgconn_connect);
+void __wrap_pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t timeout,
+                           pgconn_connect_cb cb, void *arg)
+{
+    struct sim_failsafe *f = session_of(c);
+    c->node = t->port - SIM_PORT;
+    c->peer.server = t->server;
+    f->on_connected = cb;
+    f->arg = arg;
+    send_request(f, timeout);
+}
+
+WRAP(pgconn_query);
+void __wrap_pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb,
+                         void *arg)
+{
+    struct sim_failsafe *f = session_of(c);
+    BUG_ON(q->n_params != 2);
+    f->mark = strtoull(q->params[0], NULL, 10);
+    (void)str_copy(f->message, sizeof(f->message), strstr(q->sql, "lo_create") ? "" : q->params[1]);
+    f->on_answer = cb;
+    f->arg = arg;
+    send_request(f, q->timeout);
+}
+
+WRAP(pgconn_usable);
+bool __wrap_pgconn_usable(const struct pgconn *c)
+{
+    return c->connected && !session_of(c)->request;
+}
+
+WRAP(pgconn_peer);
+const struct pgconn_peer *__wrap_pgconn_peer(const struct pgconn *c)
+{
+    return &c->peer;
+}
+
+WRAP(pgconn_close);
+void __wrap_pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg)
+{
+    (void)arg;
+    BUG_ON(done);
+    session_of(c)->request = 0;
+}
+
+WRAP(pgresult_rows);
+int __wrap_pgresult_rows(const struct pgresult *r)
+{
+    return r->n_rows;
+}
+
+WRAP(pgresult_text);
+const char *__wrap_pgresult_text(const struct pgresult *r, int row, int col)
+{
+    return r->texts[row][col][0] ? r->texts[row][col] : NULL;
+}
+
+/* ---- at the node ---- */
 
 static bool is_revoked(const struct sim_store *t, const struct sim_failsafe *f)
 {
     for (int i = 0; i < t->n_revoked; i++)
-        if (t->revoked[i].node == f->node && t->revoked[i].mark == f->mark)
+        if (t->revoked[i].node == f->conn.node && t->revoked[i].mark == f->mark)
             return true;
     return false;
 }
@@ -130,71 +174,91 @@ static bool revoke_roster(struct sim *s, int daemon)
         return true;
     for (int i = 0; i < s->n_daemons; i++) {
         const struct sim_message *p = &t->failsafe[i].shown;
-        if (p->pid && p->node == f->node && p->inc == s->nodes[f->node].incarnation &&
-            s->now - p->at < coord_patience(&s->daemons[daemon].m.member_status.k))
+        if (p->pid && p->node == f->conn.node && p->inc == s->nodes[f->conn.node].incarnation &&
+            s->now - p->at < coord_patience(s->daemons[daemon].cluster->coord))
             return false;
     }
     BUG_ON(t->n_revoked == SIM_REVOKED_MAX);
-    sim_trace(s, "t%d revokes the roster on node %d", daemon, f->node);
-    t->revoked[t->n_revoked].node = f->node;
+    sim_trace(s, "t%d revokes the roster on node %d", daemon, f->conn.node);
+    t->revoked[t->n_revoked].node = f->conn.node;
     t->revoked[t->n_revoked++].mark = f->mark;
     return true;
 }
 
-/* Returns false if the roster is revoked. */
-static bool exchange_messages(struct sim *s, int daemon)
+/* The answer has no row if the roster is revoked, and one without a session if no other is there. */
+static void exchange_messages(struct sim *s, int daemon)
 {
     struct sim_failsafe *f = &s->store.failsafe[daemon];
-    const struct sim_node *n = &s->nodes[f->node];
+    const struct sim_node *n = &s->nodes[f->conn.node];
+    int rows = 0;
     if (is_revoked(&s->store, f) && s->bug != SIM_BUG_REVOKED_CONFIRMS)
-        return false;
+        return;
     f->shown = (struct sim_message){
-        .node = f->node, .inc = n->incarnation, .pid = (int)f->session, .at = s->now};
+        .node = f->conn.node, .inc = n->incarnation, .pid = (int)f->session, .at = s->now};
     (void)str_copy(f->shown.text, sizeof(f->shown.text), f->message);
-    f->answer.lsn = n->flush;
-    f->answer.n_rows = 0;
     for (int i = 0; i < s->n_daemons; i++) {
         const struct sim_message *p = &s->store.failsafe[i].shown;
-        if (i == daemon || !p->pid || p->node != f->node || p->inc != n->incarnation)
+        if (i == daemon || !p->pid || p->node != f->conn.node || p->inc != n->incarnation)
             continue;
-        f->answer.rows[f->answer.n_rows].pid = p->pid;
-        (void)str_copy(f->answer.rows[f->answer.n_rows++].message, FAILSAFE_MESSAGE_MAX, p->text);
+        (void)snprintf(f->answer.texts[rows][1], FAILSAFE_MESSAGE_MAX, "%d", p->pid);
+        (void)str_copy(f->answer.texts[rows++][2], FAILSAFE_MESSAGE_MAX, p->text);
     }
-    return true;
+    f->answer.n_rows = rows ? rows : 1;
+    for (int i = 0; i < f->answer.n_rows; i++)
+        (void)lsn_text(n->flush, f->answer.texts[i][0]);
+}
+
+static void run_query(struct sim *s, int daemon)
+{
+    struct sim_failsafe *f = &s->store.failsafe[daemon];
+    f->answer = (struct pgresult){0};
+    if (f->message[0]) {
+        exchange_messages(s, daemon);
+        return;
+    }
+    f->answer.n_rows = 1;
+    if (revoke_roster(s, daemon))
+        (void)snprintf(f->answer.texts[0][0], FAILSAFE_MESSAGE_MAX, "%llu",
+                       (unsigned long long)f->mark);
 }
 
 static void request_arrives(struct sim *s, const struct sim_event *ev)
 {
-    const struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
-    const struct sim_node *n = &s->nodes[f->node];
+    const struct pgconn *c = &s->store.failsafe[ev->daemon].conn;
+    const struct sim_node *n = &s->nodes[c->node];
     struct sim_event back = *ev;
     usec_t delay;
-    if (!n->up || n->frozen || n->dead_host || n->recovery)
+    if (n->frozen || n->dead_host)
         return;
-    back.a = f->message[0] ? exchange_messages(s, ev->daemon) : revoke_roster(s, ev->daemon);
     back.kind = SIM_EV_POST_BACK;
-    if (sim_send(s, f->node, sim_manager_end(ev->daemon), &delay))
+    back.a = n->up && !n->starting && !n->recovery && c->peer.server == (int64_t)n->incarnation;
+    if (back.a && c->connected)
+        run_query(s, ev->daemon);
+    if (sim_send(s, c->node, sim_manager_end(ev->daemon), &delay))
         sim_push(s, delay, back);
 }
 
-void sim_failsafe_event(struct sim *s, const struct sim_event *ev)
+/* ev->a says that the request has succeeded. */
+void sim_failsafe_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev)
 {
-    struct sim_daemon *d = &s->daemons[ev->daemon];
-    struct sim_failsafe *f = &s->store.failsafe[ev->daemon];
-    if (!f->session || f->request != ev->id)
+    struct sim_failsafe *f = &s->store.failsafe[d->index];
+    struct err e = {0};
+    if (!d->alive || f->request != ev->id)
         return;
     if (ev->kind == SIM_EV_POST_AT) {
         request_arrives(s, ev);
-    } else if (d->m.alive) {
-        f->request = 0;
-        if (ev->a && f->message[0]) {
-            failsafe_learn(&d->m.member_status.k, &f->answer, &d->m.memory, sim_manager_now(s, d));
-            sim_bugs_confirmed(s, d);
-        } else if (ev->a) {
-            failsafe_revoked(&d->m.member_status.k);
-        }
-        sim_member_tick(s, d);
+        return;
     }
+    const bool queried = f->conn.connected;
+    const enum pgconn_fail fail = ev->a ? PGCONN_OK : PGCONN_CLOSED;
+    f->request = 0;
+    f->conn.connected = ev->a;
+    if (fail)
+        err_set(&e, ERR_EOF, "the connection has failed");
+    if (queried)
+        f->on_answer(f->arg, fail ? NULL : &f->answer, &e, fail);
+    else
+        f->on_connected(f->arg, &e, fail);
 }
 
 /* I9. With nothing else wrong, all daemons reach the primary. */

@@ -46,8 +46,7 @@ static usec_t next_fault(struct sim *s)
 
 /* These planted bugs show only in a rare coincidence, so their runs have just the faults that make it. */
 static const uint32_t faults_of_bug[SIM_BUG_NR] = {
-    [SIM_BUG_SHORT_SWITCHOVER] =
-        1u << FAULT_SWITCHOVER | 1u << FAULT_SLOW_WAL | 1u << FAULT_CUT_REPLICA,
+    [SIM_BUG_SHORT_SWITCHOVER] = 1u << FAULT_SWITCHOVER | 1u << FAULT_SLOW_WAL | 1u << FAULT_AIM,
     [SIM_BUG_NO_SETTLE] = 1u << FAULT_AIM | 1u << FAULT_DRAIN,
     [SIM_BUG_NO_PREPARE] = 1u << FAULT_SWITCHOVER | 1u << FAULT_PAUSE_REPLAY,
     [SIM_BUG_IGNORE_STALL] = 1u << FAULT_DISK,
@@ -66,7 +65,7 @@ void sim_faults_init(struct sim *s)
         s->fault_kinds &= ~(1u << FAULT_HAND_PROMOTE);
     if (s->roll_limit) /* the roll changes the limits */
         s->fault_kinds &= ~(1u << FAULT_LIMIT);
-    if (s->decide.mode == FAILOVER_FOLLOW) /* that is the other manager */
+    if (s->mode == FAILOVER_FOLLOW) /* that is the other manager */
         s->fault_kinds |= 1u << FAULT_HAND_PROMOTE;
     /* What counts is in the store: a local journal that fails is gone without. Time does not jump: whoever misses some of it
      * stood still (faults_coord.c). */
@@ -132,7 +131,8 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
         s->stale_max = on ? (usec_t)how * 250 * SIM_MS : 0;
         break;
     case FAULT_DRAIN:
-        sim_decider(s)->m.view.nodes[node].drained = on;
+        s->operator.drained = on ? s->operator.drained | BIT(node)
+                                 : s->operator.drained & ~BIT(node);
         break;
     case FAULT_SLOW_WORKER:
         s->daemons[what->daemon].workers[node % SIM_WORKERS].slow = on ? (usec_t)how * SIM_SEC : 0;
@@ -173,9 +173,9 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
 
 void sim_faults_crash(struct sim *s, struct sim_daemon *d)
 {
-    if (!d->m.alive)
+    if (!d->alive)
         return;
-    sim_manager_crash(s, d);
+    sim_daemon_crash(s, d);
     sim_push(s, (100 + (usec_t)sim_below(s, 3000)) * SIM_MS,
              (struct sim_event){.kind = SIM_EV_RESTART, .daemon = d->index});
 }
@@ -288,7 +288,7 @@ void sim_faults_fetch(struct sim *s, int candidate, int source)
 /* Replicas fall behind the writer just before the operator wants another one: what the last look told of them is not so. */
 void sim_faults_operator(struct sim *s)
 {
-    sim_decider(s)->m.switchover_wanted = true;
+    s->operator.switchover = true;
     if (s->check.newest_writer >= 0 && aims(s, 50))
         part_from(s, s->check.newest_writer, 70);
 }
@@ -317,7 +317,7 @@ static void rebuild(struct sim *s, int node)
 {
     const struct decide_memory *m = sim_record(s);
     const int writer = view_find(&s->names, m->writer);
-    if (writer < 0 || node == writer || failover_running(&sim_decider(s)->m.run) ||
+    if (writer < 0 || node == writer || failover_running(&sim_decider(s)->cluster->failover) ||
         !s->nodes[writer].up || s->nodes[writer].frozen || s->nodes[writer].recovery ||
         !strcmp(m->target, s->names.nodes[node].name) ||
         sim_pg_has(&s->nodes[writer], s->nodes[node].branch, s->nodes[node].flush))
@@ -327,11 +327,11 @@ static void rebuild(struct sim *s, int node)
 
 static bool all_well(struct sim *s)
 {
-    const struct sim_manager *m = &sim_decider(s)->m;
+    const struct cluster *c = sim_decider(s)->cluster;
     for (int i = 0; i < s->n_nodes; i++)
-        if (m->view.nodes[i].health.verdict != HEALTH_OK || !s->nodes[i].up)
+        if (c->view.nodes[i].health.verdict != HEALTH_OK || !s->nodes[i].up)
             return false;
-    return m->alive && !failover_running(&m->run);
+    return sim_decider(s)->alive && !failover_running(&c->failover);
 }
 
 static void stand_still(struct sim *s)
@@ -425,14 +425,14 @@ static void aimed(struct sim *s, const struct sim_event *ev)
  * them keeps one. */
 static void choose_by_hand(struct sim *s)
 {
-    const struct sim_manager *m = &sim_decider(s)->m;
+    const struct cluster *c = sim_decider(s)->cluster;
     int kept = -1;
     for (int i = 0; i < s->n_nodes; i++)
         if (s->nodes[i].up && !s->nodes[i].recovery &&
             (kept < 0 || s->nodes[i].flush > s->nodes[kept].flush))
             kept = i;
     const bool several = (s->by_hand & (s->by_hand - 1)) != 0;
-    if (!several || kept < 0 || m->topology.writer >= 0 || m->verdict != DECIDE_MANY)
+    if (!several || kept < 0 || c->topo.writer >= 0 || c->decision.verdict != DECIDE_MANY)
         return;
     for (int i = 0; i < s->n_nodes; i++)
         if (!sim_pg_has(&s->nodes[kept], s->nodes[i].branch, s->nodes[i].flush))
@@ -455,12 +455,10 @@ static void heal(struct sim *s)
         sim_pg_freeze(s, i, false);
         sim_node_repair_boot(s, i);
     }
-    for (int d = 0; d < s->n_daemons; d++) {
-        for (int i = 0; i < s->n_nodes; i++)
-            s->daemons[d].m.view.nodes[i].drained = false;
+    s->operator.drained = 0;
+    for (int d = 0; d < s->n_daemons; d++)
         for (int w = 0; w < SIM_WORKERS; w++)
             s->daemons[d].workers[w].slow = 0;
-    }
     sim_trouble_heal(s);
     sim_trace(s, "healed");
     sim_push(s, BY_HAND_AFTER, (struct sim_event){.kind = SIM_EV_HEAL});
@@ -486,7 +484,9 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev)
         }
         break;
     case SIM_EV_HEAL:
-        if (s->healed && s->decide.mode == FAILOVER_FOLLOW)
+        if (s->healed)
+            sim_node_repair_by_hand(s);
+        if (s->healed && s->mode == FAILOVER_FOLLOW)
             sim_cond_manage(s);
         else if (s->healed)
             choose_by_hand(s);
@@ -498,8 +498,8 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev)
             sim_push(s, 200 * SIM_MS, *ev);
             break;
         }
-        sim_trace(s, "the daemon starts");
-        sim_manager_start(s, &s->daemons[ev->daemon]);
+        sim_trace(s, "t%d starts", ev->daemon);
+        sim_daemon_start(s, &s->daemons[ev->daemon]);
         break;
     default:
         BUG("not a fault's event");

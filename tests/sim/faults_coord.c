@@ -65,9 +65,9 @@ static void stand_still(struct sim *s, struct sim_daemon *d, bool on, bool clock
         return;
     d->stopped = on;
     if (on)
-        d->stopped_at = s->now;
+        d->stopped_at = sim_daemon_now(s, d);
     if (!on && clock_too) {
-        d->clock_offset -= s->now - d->stopped_at;
+        d->clock_offset -= sim_daemon_now(s, d) - d->stopped_at;
         s->clock_stood = true;
     }
 }
@@ -117,7 +117,7 @@ static void apply(struct sim *s, int trouble, int daemon, int how, bool on)
         break;
     case TROUBLE_SWITCHOVER:
         if (on && !s->store_only)
-            sim_decider(s)->m.switchover_wanted = true;
+            s->operator.switchover = true;
         break;
     default:
         BUG("no trouble");

@@ -1,14 +1,11 @@
 /* Daemons whose files differ: a mistake in one file, or a change that reaches the files one by one. All other faults go on meanwhile.
- *
- * Only the coordination sees the file. What a leader with a wrong file would do to the nodes is not modelled: I8 says that there is none. */
+ */
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "manager.h"
-
-#define PATIENCE (5 * SIM_SEC)
-
-enum { FILE_TEXT_MAX = 1024 };
+#include "replication/base/str.h"
+#include "sim.h"
 
 /* By a generator of its own, so that the other faults of a seed stay the same. */
 void sim_files_init(struct sim *s)
@@ -30,37 +27,6 @@ bool sim_files_mistaken(const struct sim *s)
     return s->store.files.edit == FILE_OTHER_MODE || s->store.files.edit == FILE_OTHER_PATIENCE;
 }
 
-static struct coord_lease_rules lease_of(const struct sim *s, enum sim_file file)
-{
-    return (struct coord_lease_rules){.quorum_mode = (s->quorum.k > 0) != (file == FILE_OTHER_MODE),
-                                      .patience =
-                                          file == FILE_OTHER_PATIENCE ? 4 * PATIENCE : PATIENCE};
-}
-
-static const char *text_of(const struct sim *s, enum sim_file file, char text[FILE_TEXT_MAX])
-{
-    struct strbuf b;
-    strbuf_init(&b, text, FILE_TEXT_MAX);
-    coord_settings_add_lease(&b, lease_of(s, file));
-    strbuf_addf(&b, "failover.fence_command %s\n", file == FILE_CHANGED ? "set" : "empty");
-    for (int i = 0; i < s->names.n_nodes; i++)
-        coord_settings_add_node(&b, s->names.nodes[i].name, "promotable=on",
-                                s->names.nodes[i].name);
-    BUG_ON(b.truncated);
-    return text;
-}
-
-void sim_files_load(struct sim *s, struct sim_daemon *d)
-{
-    char text[FILE_TEXT_MAX];
-    const enum sim_file file = s->store.files.of[d->index];
-    const struct coord_lease_rules lease = lease_of(s, file);
-    struct coord *k = &d->m.member_status.k;
-    k->policy.counted = lease.quorum_mode;
-    k->policy.patience = lease.patience;
-    coord_set_settings(k, text_of(s, file, text));
-}
-
 void sim_files_correct(struct sim *s)
 {
     struct sim_files *f = &s->store.files;
@@ -75,7 +41,7 @@ void sim_files_correct(struct sim *s)
  * settings and t0. */
 static bool may_edit(const struct sim *s, const struct sim_daemon *d)
 {
-    const struct coord *k = &d->m.member_status.k;
+    const struct coord *k = d->cluster->coord;
     bool knows_t0 = false;
     for (int i = 0; i < k->n_members; i++)
         knows_t0 = knows_t0 || strcmp(k->members[i].name, "t0") == 0;
@@ -94,23 +60,30 @@ void sim_files_tick(struct sim *s, struct sim_daemon *d)
         file = f->edit == FILE_CHANGED ? FILE_CHANGED : FILE_COMMON;
     else if (edit_at && s->now >= edit_at && may_edit(s, d))
         file = f->edit;
-    if (file == f->of[d->index])
+    if (file == f->of[d->index] || !d->alive || d->stopped ||
+        failover_running(&d->cluster->failover))
         return;
     sim_trace(s, "t%d reloads file %d", d->index, (int)file);
     f->of[d->index] = file;
-    sim_files_load(s, d);
+    sim_daemon_reload(s, d);
+}
+
+static bool is_of_file(const struct sim *s, const char *text, enum sim_file file)
+{
+    char *shared = cluster_shared_settings(sim_settings(s, file, 0), s->names.cluster);
+    const bool same = strcmp(text, shared) == 0;
+    free(shared);
+    return same;
 }
 
 void sim_files_check_recorded(struct sim *s, const char *text)
 {
-    char common[FILE_TEXT_MAX], changed[FILE_TEXT_MAX];
-    static char plain[FILE_TEXT_MAX];
+    static char plain[COORD_SETTINGS_MAX];
     BUG_ON(!str_copy(plain, sizeof(plain), text));
     (void)coord_settings_cut_guard(plain);
     s->store.files.recorded = text = plain;
     sim_trace(s, "settings are recorded");
-    if (strcmp(text, text_of(s, FILE_COMMON, common)) != 0 &&
-        strcmp(text, text_of(s, FILE_CHANGED, changed)) != 0)
+    if (!is_of_file(s, text, FILE_COMMON) && !is_of_file(s, text, FILE_CHANGED))
         sim_check_fail(s, "I8: a mistake in one file is never recorded", "file %d is",
                        (int)s->store.files.edit);
 }
@@ -118,10 +91,9 @@ void sim_files_check_recorded(struct sim *s, const char *text)
 void sim_files_check_leader(struct sim *s, const struct sim_daemon *d)
 {
     const struct sim_files *f = &s->store.files;
-    if (!f->edit || !d->m.alive || d->stopped || s->clock_stood ||
-        sim_member_authority(s, d) != AUTHORITY_HELD)
+    if (!f->edit || !d->alive || d->stopped || s->clock_stood || !sim_daemon_leads(d))
         return;
-    if (!f->recorded || strcmp(d->m.member_status.k.agreement.own, f->recorded) != 0)
+    if (!f->recorded || strcmp(d->cluster->coord->agreement.own, f->recorded) != 0)
         sim_check_fail(s, "I8: only a daemon with the recorded settings decides", "t%d has file %d",
                        d->index, (int)f->of[d->index]);
 }

@@ -1,7 +1,7 @@
 /* A node that was found by a name (discover = on): somebody else points it at the primary, and tanist only reads from it. */
 #include <string.h>
 
-#include "replication/base/str.h"
+#include "replication/core/decide/discovery.h"
 #include "sim.h"
 
 /* By a generator of its own, so that the other seeds keep their runs. The quorum must be possible without the node. */
@@ -16,7 +16,8 @@ void sim_found_init(struct sim *s)
     struct view_node *n = &s->names.nodes[s->found];
     n->found = s->bug != SIM_BUG_TRUSTS_FOUND;
     n->promotable = !n->found;
-    (void)str_copy(n->addr, sizeof(n->addr), n->host);
+    if (n->found)
+        discovery_name(SIM_FOUND_SECTION, SIM_FOUND_ADDRESS, n->name);
 }
 
 void sim_found_follow(struct sim *s)
@@ -42,7 +43,7 @@ void sim_found_check_state(struct sim *s)
     const struct quorum_record *records[] = {&m->quorum, &m->plan};
     if (s->found < 0)
         return;
-    if (s->check.newest_writer == s->found && s->decide.mode != FAILOVER_FOLLOW)
+    if (s->check.newest_writer == s->found && s->mode != FAILOVER_FOLLOW)
         sim_check_fail(s, "a found node gets writes only in follow mode", "node %d", s->found);
     for (size_t r = 0; r < ARRAY_LEN(records); r++)
         for (int i = 0; i < records[r]->n; i++)

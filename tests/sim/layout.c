@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/core/decide/zones.h"
-#include "manager.h"
+#include "replication/cluster/cluster_quorum.h"
+#include "sim.h"
 
 /* Detection, a failover with a fetch that fails, and a yield fit into this. */
 #define RECOVER_WITHIN (14 * SIM_SEC)
@@ -50,8 +50,6 @@ void sim_layout_init(struct sim *s)
         s->names.nodes[i].priority = (int)prng_below(&s->layout.prng, 3);
     if ((priorities || s->quorum.yield_after) && !s->layout.zones_only)
         s->layout.behind_at = 5 * SIM_SEC;
-    s->decide.quorum = s->failover.quorum = s->quorum;
-    s->failover.quorum.other_zone = s->quorum.other_zone && b != SIM_BUG_SAME_ZONE_PLAN;
 }
 
 /* ---- the loss of a zone ---- */
@@ -59,23 +57,10 @@ void sim_layout_init(struct sim *s)
 /* What the leader's status says. */
 static struct zones_loss judge_zones(struct sim *s)
 {
-    static struct candidate_list list;
-    struct sim_daemon *d = sim_decider(s);
-    const struct view *v = &d->m.view;
-    const struct decide_memory *m = sim_memory(s, d);
-    const int primary = d->m.topology.writer;
-    if (!d->m.alive || !d->m.topology.version || primary < 0 || failover_running(&d->m.run))
+    const struct sim_daemon *d = sim_decider(s);
+    if (!d->alive || d->cluster->topo.writer < 0 || failover_running(&d->cluster->failover))
         return (struct zones_loss){0};
-    const struct candidate_rules rules = {
-        .timeline = m->timeline, .writer = primary, .named = -1, .max_lag = UINT64_MAX};
-    const struct quorum_look l = {.view = v, .writer = primary, .policy = &s->quorum};
-    (void)candidate_rank(v, &rules, &list);
-    return zones_judge(&(struct zones_facts){.view = v,
-                                             .primary = primary,
-                                             .policy = &s->quorum,
-                                             .record = &m->quorum,
-                                             .safe = quorum_safe(&m->quorum, &d->m.watch, &l),
-                                             .candidates = &list});
+    return cluster_quorum_zones(d->cluster);
 }
 
 /* An old primary that stays out answers, but confirms nothing. */
@@ -186,7 +171,7 @@ void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int n
 
 void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
 {
-    const struct failover *f = &d->m.run;
+    const struct failover *f = &d->cluster->failover;
     if (f->source >= 0) {
         s->layout.fetches++;
         sim_faults_fetch(s, f->candidate, f->source);
@@ -194,10 +179,10 @@ void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
     if (f->fetch != FETCH_NOT_TRIED && f->source < 0)
         return;
     for (int i = 0; i < s->n_nodes; i++) {
-        const struct view_node *n = &d->m.view.nodes[i];
+        const struct view_node *n = &d->cluster->view.nodes[i];
         const bool prompt = n->obs.replay_lsn >= n->obs.receive_lsn && !n->obs.replay_paused;
         if (f->candidates.reason[i] == CANDIDATE_OK && prompt &&
-            n->slots_lacking <= d->m.view.nodes[f->candidate].slots_lacking &&
+            n->slots_lacking <= d->cluster->view.nodes[f->candidate].slots_lacking &&
             s->names.nodes[i].priority > s->names.nodes[f->candidate].priority)
             sim_check_fail(s, "priority decides who is promoted", "node %d before node %d",
                            f->candidate, i);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/base/log.h"
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "sim.h"
 
@@ -167,43 +167,16 @@ static bool same_hash(uint64_t seed)
 
 static bool bug_is_found(enum sim_bug bug)
 {
-    /* The seed that is tried first, for bugs that few seeds show. A stale entry only costs time: the output names the new seed. */
-    static const uint64_t known_seed[SIM_BUG_NR] = {
-        [SIM_BUG_SHORT_SWITCHOVER] = 211, [SIM_BUG_NO_SETTLE] = 87,
-        [SIM_BUG_STALE_POSITIONS] = 64,   [SIM_BUG_COUNT_ALL] = 55,
-        [SIM_BUG_STALE_WATCH] = 161,      [SIM_BUG_LATE_FRONTIER] = 118,
-        [SIM_BUG_HASTY_ANSWER] = 187,     [SIM_BUG_NO_SECOND_CHANCE] = 128,
-        [SIM_BUG_IGNORE_PROMOTION] = 57,  [SIM_BUG_LATE_WRITE_LEASE] = 83,
-        [SIM_BUG_GONE_IS_DRAINED] = 101,  [SIM_BUG_TIMEOUT_IS_NO] = 208,
-        [SIM_BUG_NO_SECOND_LOOK] = 119,   [SIM_BUG_BROKEN_PROMISE] = 130,
-        [SIM_BUG_REVOKED_CONFIRMS] = 61,  [SIM_BUG_STALE_POST] = 178,
-        [SIM_BUG_OWN_LEASE] = 624,        [SIM_BUG_TRUSTS_BACKUP] = 53,
-    };
     struct sums t = {0};
     struct options o = {.from = 1, .to = BUG_SEEDS_MAX, .run.bug = bug};
-    if (known_seed[bug] && !run_one(&o, known_seed[bug]))
-        return true;
     return !run_seeds(&o, &t);
-}
-
-/* Rare ones that once broke a rule. They tell the same story only as long as the model draws the same numbers. */
-static bool known_seeds_hold(void)
-{
-    static const uint64_t seeds[] = {
-        44007, /* a failover begins while another writer is on its way to the store */
-        63213, /* the leader lease is taken again before its loss was seen */
-    };
-    for (size_t i = 0; i < ARRAY_LEN(seeds); i++)
-        if (!run_one(&(struct options){0}, seeds[i]))
-            return false;
-    return true;
 }
 
 static int tap(const struct options *o)
 {
     struct sums t = {0};
     int n = 0;
-    bool good = run_seeds(o, &t) && known_seeds_hold();
+    bool good = run_seeds(o, &t);
     printf("%sok %d - seeds %llu..%llu\n", good ? "" : "not ", ++n, (unsigned long long)o->from,
            (unsigned long long)o->to);
     if (!good)
@@ -228,13 +201,20 @@ static int tap(const struct options *o)
     return good ? 0 : 1;
 }
 
+static void on_bug(const char *file, int line, const char *what)
+{
+    sim_check_fail(&sim, "no assertion fails", "%s:%d: %s", file, line, what);
+    print_broken(&sim, "# ");
+    (void)fflush(stdout);
+}
+
 int main(int argc, char **argv)
 {
     struct options o = {.from = 1, .to = 300};
     struct sums t = {0};
     if (!parse(argc, argv, &o))
         return usage();
-    log_set_level(LOG_FATAL);
+    bug_set_hook(on_bug);
     if (o.tap)
         return tap(&o);
     bool good = run_seeds(&o, &t);

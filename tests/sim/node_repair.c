@@ -1,8 +1,10 @@
-/* Seeds in which node_command brings the nodes back, and a fault's end only starts the machine: the shell as in
- * cluster_node_repair.c, a model of the program, and the rules that concern them. */
+/* node_command: a model of the program behind action/node_command.h, and the rules that concern it.
+ * In some seeds a fault's end only starts the machine, and the program has to bring the node back. */
 #include <string.h>
 
-#include "manager.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "sim.h"
 
 static uint32_t below(struct sim *s, uint32_t n)
 {
@@ -20,15 +22,18 @@ void sim_node_repair_init(struct sim *s)
     prng_init(&s->repair.prng, s->seed ^ UINT64_C(0x726570616972));
     const bool wanted = below(s, 100) < 25 || s->bug == SIM_BUG_START_RACES ||
                         s->bug == SIM_BUG_START_REPLACED || s->bug == SIM_BUG_CLONE_RUNNING;
-    s->repair.on = wanted && s->decide.mode != FAILOVER_FOLLOW && !s->layout.zones_only &&
-                   !s->roll_limit && s->found < 0;
+    s->repair.alone = wanted && !(sim_bug_needs(s->bug) & NEEDS_NO_STOP) &&
+                      s->mode != FAILOVER_FOLLOW && !s->layout.zones_only && !s->roll_limit &&
+                      s->found < 0;
+    s->repair.on =
+        s->repair.alone || (s->step_down == STEP_DOWN_STOP && s->mode != FAILOVER_FOLLOW);
     s->repair.strike_at = (4 + (usec_t)below(s, 20)) * SIM_SEC;
 }
 
 void sim_node_repair_boot(struct sim *s, int i)
 {
     s->nodes[i].dead_host = false;
-    if (!s->repair.on || ((s->by_hand >> i) & 1) || goes_wrong(s, 30))
+    if (!s->repair.alone || ((s->by_hand >> i) & 1) || goes_wrong(s, 30))
         sim_pg_start(s, i);
 }
 
@@ -40,10 +45,10 @@ static bool works(const struct sim_node *n)
 }
 
 /* A command that outlives its leader comes too late for these rules. Only its own guards and the fence remain. */
-static bool is_current(const struct sim *s, const struct sim_daemon *d, const struct sim_job *j)
+static bool is_current(const struct sim *s, const struct sim_daemon *d,
+                       const struct node_command *j)
 {
-    return d->m.boot == j->boot && !d->stopped && !s->clock_stood &&
-           sim_member_authority(s, d) == AUTHORITY_HELD;
+    return d->boot == j->boot && !d->stopped && !s->clock_stood && sim_daemon_leads(d);
 }
 
 static void make_standby(struct sim *s, int i)
@@ -63,15 +68,15 @@ static void make_standby(struct sim *s, int i)
 static enum node_result start_primary(struct sim *s, struct sim_daemon *d, int i)
 {
     struct sim_node *n = &s->nodes[i];
-    const struct sim_job *j = &s->repair.jobs[d->index][i];
-    if (n->timeline != j->step.timeline || (n->recovery && !n->stopped))
+    const struct node_command *j = &s->repair.jobs[d->index][i];
+    if (n->timeline != j->timeline || (n->recovery && !n->stopped))
         return NODE_RESULT_REFUSED;
     if (n->up)
         return NODE_RESULT_DONE;
     const struct decide_memory *m = sim_record(s);
     const char *entitled = m->target[0] ? m->target : m->writer;
     if (is_current(s, d, j) &&
-        (failover_running(&d->m.run) || strcmp(entitled, s->names.nodes[i].name) != 0))
+        (failover_running(&d->cluster->failover) || strcmp(entitled, s->names.nodes[i].name) != 0))
         sim_check_fail(s, "node_command starts no second primary", "node %d beside %s", i,
                        entitled);
     n->recovery = false;
@@ -116,35 +121,63 @@ static enum node_result rewind_node(struct sim *s, int i, int primary)
 }
 
 /* The copy has the primary's WAL up to its own end, which is some time before it takes the place of the old data. */
-static enum node_result clone_node(struct sim *s, int i, const struct sim_job *j)
+static enum node_result clone_node(struct sim *s, int i, const struct node_command *j)
 {
     struct sim_node *n = &s->nodes[i];
-    if (s->nodes[j->step.primary].branch != j->branch)
+    if (s->nodes[j->primary].branch != j->branch)
         return NODE_RESULT_FAILED;
     check_replaceable(s, i);
     if (n->app && n->branch == j->branch && n->flush > j->lsn && !j->overtaken)
         sim_check_fail(s, "a new copy has all that the node has confirmed", "node %d", i);
     if (j->overtaken)
         return NODE_RESULT_FAILED;
-    sim_pg_rebuild(s, i, j->step.primary);
+    sim_pg_rebuild(s, i, j->primary);
     n->flush = n->replay = j->lsn;
+    return NODE_RESULT_DONE;
+}
+
+static enum node_result restart_node(struct sim *s, const struct sim_daemon *d, int i)
+{
+    if (!s->nodes[i].up)
+        return NODE_RESULT_REFUSED;
+    sim_pg_crash(s, i);
+    sim_roll_take_limit(s, d, i);
+    sim_pg_start(s, i);
+    return NODE_RESULT_DONE;
+}
+
+static enum node_result act_in_switchover(struct sim *s, struct sim_daemon *d, int i)
+{
+    struct node_command *j = &s->repair.jobs[d->index][i];
+    if (j->action != NODE_ACTION_STOP)
+        return sim_stop_undo(s, i, j->primary) ? NODE_RESULT_DONE : NODE_RESULT_FAILED;
+    j->checkpoint = sim_stop_primary(s, i);
+    if (!j->checkpoint)
+        return NODE_RESULT_FAILED;
+    sim_roll_take_limit(s, d, i);
     return NODE_RESULT_DONE;
 }
 
 static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
 {
-    const struct sim_job *j = &s->repair.jobs[d->index][i];
+    const struct node_command *j = &s->repair.jobs[d->index][i];
     const struct sim_node *n = &s->nodes[i];
-    const int end = sim_manager_end(d->index), primary = j->step.primary;
+    const int end = sim_manager_end(d->index), primary = j->primary;
     if (n->dead_host || n->frozen || s->cut[end][i] || s->cut[i][end] || goes_wrong(s, 5))
         return NODE_RESULT_AGAIN;
-    if (n->timeline > j->step.timeline)
+    if (j->action == NODE_ACTION_STATUS)
+        return NODE_RESULT_DONE;
+    if (n->timeline > j->timeline)
         return NODE_RESULT_REFUSED;
-    if (j->step.action == NODE_ACTION_START_PRIMARY)
+    if (j->of_run)
+        return act_in_switchover(s, d, i);
+    if (j->action == NODE_ACTION_RESTART)
+        return restart_node(s, d, i);
+    if (j->action == NODE_ACTION_START_PRIMARY)
         return start_primary(s, d, i);
-    if (j->step.action == NODE_ACTION_START_REPLICA)
+    if (j->action == NODE_ACTION_START_REPLICA)
         return start_replica(s, i);
-    if (j->step.action == NODE_ACTION_STOP) {
+    if (j->action == NODE_ACTION_STOP) {
         if (s->bug != SIM_BUG_CLONE_RUNNING)
             make_standby(s, i);
         return NODE_RESULT_DONE;
@@ -154,108 +187,126 @@ static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
         return NODE_RESULT_AGAIN;
     if (n->timeline > p->timeline)
         return NODE_RESULT_REFUSED;
-    if (j->step.action == NODE_ACTION_DISCARD)
+    if (j->action == NODE_ACTION_DISCARD)
         return n->streaming ? NODE_RESULT_DONE : NODE_RESULT_AGAIN;
-    return j->step.action == NODE_ACTION_CLONE ? clone_node(s, i, j) : rewind_node(s, i, primary);
+    return j->action == NODE_ACTION_CLONE ? clone_node(s, i, j) : rewind_node(s, i, primary);
 }
 
-/* ---- the shell ---- */
+/* ---- its calls ---- */
 
-static struct node_repair_facts facts_of(struct sim *s, struct sim_daemon *d, int node)
+static usec_t duration_of(struct sim *s, const struct node_command *j)
 {
-    static struct decide_memory misled;
-    const struct sim_manager *m = &d->m;
-    const bool waits = failover_state_of(&m->run) == FAILOVER_WAITING;
-    const bool works_now = failover_running(&m->run) || m->prepare.deadline;
-    struct node_repair_facts f = {.view = &m->view,
-                                  .memory = sim_memory(s, d),
-                                  .decision = &m->decision,
-                                  .quorum = s->quorum,
-                                  .run = waits       ? NODE_REPAIR_RUN_WAITS
-                                         : works_now ? NODE_REPAIR_RUN_WORKS
-                                                     : NODE_REPAIR_NO_RUN,
-                                  .automatic_rebuild = true,
-                                  .now = sim_manager_now(s, d)};
-    if (s->bug == SIM_BUG_START_REPLACED && node == view_find(&s->names, f.memory->writer)) {
-        misled = *f.memory;
-        misled.target[0] = '\0';
-        f.memory = &misled;
+    if (j->of_run || j->action == NODE_ACTION_STATUS || j->action == NODE_ACTION_RESTART)
+        return (usec_t)below(s, 100) * SIM_MS;
+    const bool slow = below(s, j->action == NODE_ACTION_START_PRIMARY ? 2 : 4) == 0;
+    return (20 + (usec_t)below(s, slow ? 5000 : 500)) * SIM_MS;
+}
+
+WRAP(node_command_start);
+struct node_command *__wrap_node_command_start(uv_loop_t *loop,
+                                               const struct node_command_spec *spec,
+                                               node_command_cb cb, void *arg, struct err *e)
+{
+    struct sim *s = sim_world;
+    struct sim_daemon *d = sim_current();
+    const struct cluster *c = d->cluster;
+    const int i = (int)spec->node.port - SIM_PORT;
+    struct node_command *j = &s->repair.jobs[d->index][i];
+    (void)loop;
+    (void)e;
+    *j = (struct node_command){
+        .action = spec->action,
+        .primary = spec->primary.name ? (int)spec->primary.port - SIM_PORT : -1,
+        .timeline = spec->timeline,
+        .of_run = c->failover.stop != STOP_NONE && c->failover.old_writer == i &&
+                  !node_repair_running(&c->nodes[i]->repair) &&
+                  spec->action != NODE_ACTION_STATUS && spec->action != NODE_ACTION_RESTART,
+        .boot = d->boot,
+        .done = cb,
+        .arg = arg,
+        .deadline = s->now + spec->timeout,
+        .was_up = s->nodes[i].up};
+    j->at = s->now + duration_of(s, j);
+    if (j->primary >= 0) {
+        j->branch = s->nodes[j->primary].branch;
+        j->lsn = s->nodes[j->primary].flush;
     }
-    return f;
+    sim_trace(s, "node_command %s%s on %d", node_report_action_name(j->action),
+              j->action == NODE_ACTION_START_PRIMARY ? " primary" : "", i);
+    sim_found_check_order(s, &(struct failover_effect){.node = i, .to = j->primary});
+    if (j->action == NODE_ACTION_RESTART)
+        sim_roll_check_restart(s, d, i);
+    return j;
 }
 
-static void begin(struct sim *s, struct sim_daemon *d, int i, const struct node_repair_step *step)
+/* The program says nothing before its end. */
+WRAP(node_command_report);
+const struct node_report *__wrap_node_command_report(const struct node_command *n)
 {
-    struct sim_job *j = &s->repair.jobs[d->index][i];
-    const bool slow = below(s, step->action == NODE_ACTION_START_PRIMARY ? 2 : 4) == 0;
-    const usec_t takes = (20 + (usec_t)below(s, slow ? 5000 : 500)) * SIM_MS;
-    *j = (struct sim_job){.step = *step, .boot = d->m.boot, .at = s->now + takes};
-    if (step->primary >= 0) {
-        j->branch = s->nodes[step->primary].branch;
-        j->lsn = s->nodes[step->primary].flush;
-    }
-    j->was_up = s->nodes[i].up;
-    sim_trace(s, "node_command %s%s on %d", node_report_action_name(step->action),
-              step->action == NODE_ACTION_START_PRIMARY ? " primary" : "", i);
+    static const struct node_report nothing;
+    (void)n;
+    return &nothing;
 }
 
-void sim_node_repair_decide(struct sim *s, struct sim_daemon *d)
+static void tell_result(const struct node_command *j, const struct sim_node *n)
 {
-    if (!s->repair.on)
-        return;
-    const bool leads = sim_member_authority(s, d) == AUTHORITY_HELD;
-    for (int i = 0; i < s->n_nodes; i++) {
-        const struct node_repair_facts f = facts_of(s, d, i);
-        struct node_repair *r = &d->m.repairs[i];
-        struct node_repair_step step = {.cancel = "another member leads"};
-        if (leads)
-            step = node_repair_next(r, &f, i);
-        if (step.cancel && node_repair_running(r) && s->bug != SIM_BUG_START_RACES) {
-            s->repair.jobs[d->index][i].step.action = NODE_ACTION_NONE;
-            node_repair_ended(r, NODE_RESULT_FAILED, step.cancel, f.now);
-        }
-        if (!leads && !node_repair_running(r))
-            *r = (struct node_repair){0};
-        if (step.action != NODE_ACTION_NONE)
-            begin(s, d, i, &step);
-    }
+    static struct node_report report;
+    struct err e = {0};
+    report.result = j->result;
+    report.checkpoint = j->checkpoint;
+    (void)str_copy(report.state, sizeof(report.state), n->up ? "running" : "stopped");
+    (void)str_copy(report.role, sizeof(report.role), n->recovery ? "replica" : "primary");
+    if (j->result != NODE_RESULT_DONE)
+        err_set(&e, ERR_REFUSED, "result %d", (int)j->result);
+    j->done(j->arg, &report, &e);
 }
 
-bool sim_node_repair_holds(const struct sim *s, const struct sim_daemon *d)
+static void forget_call(void *arg)
 {
-    for (int i = 0; s->repair.on && s->bug != SIM_BUG_START_RACES && i < s->n_nodes; i++)
-        if (node_repair_starts_primary(&d->m.repairs[i], sim_manager_now(s, d)))
-            return true;
-    return false;
+    struct node_command j = *(const struct node_command *)arg;
+    j.result = NODE_RESULT_FAILED;
+    tell_result(&j, &(struct sim_node){0});
+}
+
+/* The program of a daemon that has crashed goes on. */
+WRAP(node_command_cancel);
+void __wrap_node_command_cancel(struct node_command *n, const char *why)
+{
+    (void)why;
+    if (!sim_current()->alive)
+        sim_loop_close_later(sim_current(), forget_call, n);
+    else if (!n->result && sim_world->bug != SIM_BUG_START_RACES)
+        n->result = NODE_RESULT_FAILED;
 }
 
 static void advance(struct sim *s, struct sim_daemon *d, int i)
 {
-    struct sim_job *j = &s->repair.jobs[d->index][i];
-    if (j->step.action == NODE_ACTION_NONE)
+    struct node_command *j = &s->repair.jobs[d->index][i];
+    if (j->action == NODE_ACTION_NONE)
         return;
+    s->who = d->index;
     /* The program's lock and the stopped service keep others from starting a node during its copy. */
     j->overtaken |= s->nodes[i].up && !(j->was_up && s->bug == SIM_BUG_CLONE_RUNNING);
     if (!j->result && s->now >= j->at) {
-        j->result = act(s, d, i);
+        j->result = j->at > j->deadline ? NODE_RESULT_FAILED : act(s, d, i);
         sim_trace(s, "node_command on %d ends with %d", i, (int)j->result);
     }
-    if (!j->result || (d->stopped && d->m.boot == j->boot))
+    if (!j->result || (d->stopped && d->boot == j->boot))
         return;
-    j->step.action = NODE_ACTION_NONE;
-    if (d->m.boot == j->boot)
-        node_repair_ended(&d->m.repairs[i], j->result, j->result == NODE_RESULT_DONE ? "" : "no",
-                          sim_manager_now(s, d));
+    const struct node_command ended = *j;
+    j->action = NODE_ACTION_NONE;
+    if (d->boot == ended.boot)
+        tell_result(&ended, &s->nodes[i]);
 }
+
+/* ---- faults ---- */
 
 static void ask_for_rebuild(struct sim *s)
 {
-    struct sim_daemon *d = sim_decider(s);
-    struct err e = {0};
+    struct sim_daemon *d = sim_operator_leader(s);
     const int i = (int)below(s, (uint32_t)s->n_nodes);
-    const struct node_repair_facts f = facts_of(s, d, i);
-    if (d->m.alive && !d->stopped && node_repair_rebuild(&d->m.repairs[i], &f, i, &e) == 0)
-        sim_trace(s, "node %d is to be rebuilt", i);
+    if (d)
+        sim_operator_command(s, d, MANAGER_REBUILD, i);
 }
 
 /* The machines return one by one. The daemon may be on one of them. */
@@ -274,7 +325,8 @@ static void lose_power(struct sim *s)
 /* From time to time, and more often during a promotion. */
 static void strike(struct sim *s)
 {
-    const bool promotes = failover_state_of(&sim_decider(s)->m.run) == FAILOVER_PROMOTING;
+    const bool promotes =
+        failover_state_of(&sim_decider(s)->cluster->failover) == FAILOVER_PROMOTING;
     if (s->now < s->repair.strike_at && !(promotes && below(s, 100) < 2))
         return;
     s->repair.strike_at = s->now + (5 + (usec_t)below(s, 20)) * SIM_SEC;
@@ -288,7 +340,7 @@ void sim_node_repair_tick(struct sim *s)
 {
     if (!s->repair.on)
         return;
-    if (!s->healed && !s->store_only)
+    if (s->repair.alone && !s->healed && !s->store_only)
         strike(s);
     for (int i = 0; i < s->n_nodes; i++) {
         if (s->repair.boot_at[i] && s->now >= s->repair.boot_at[i]) {
@@ -308,9 +360,17 @@ int sim_node_repair_missing(struct sim *s)
     const int w = view_find(&s->names, sim_record(s)->writer);
     for (int i = 0; s->repair.on && w >= 0 && i < s->n_nodes; i++) {
         const struct sim_node *n = &s->nodes[i];
-        if (i != w && works(&s->nodes[w]) && !s->nodes[w].recovery &&
+        if (i != w && i != s->found && works(&s->nodes[w]) && !s->nodes[w].recovery &&
             n->timeline <= s->nodes[w].timeline && !(works(n) && n->recovery && n->streaming))
             return i;
     }
     return -1;
+}
+
+void sim_node_repair_by_hand(struct sim *s)
+{
+    const int w = view_find(&s->names, sim_record(s)->writer);
+    for (int i = 0; w >= 0 && !sim_record(s)->target[0] && i < s->n_nodes; i++)
+        if (s->nodes[i].timeline > s->nodes[w].timeline)
+            sim_pg_start(s, w);
 }

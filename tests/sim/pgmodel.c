@@ -1,4 +1,5 @@
 /* PostgreSQL as seen from outside: role, branch of history, WAL positions, streaming, promotion, crash, freeze. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -17,7 +18,7 @@ void sim_pg_init(struct sim *s)
         char name[4] = {'n', (char)('0' + i), 0, 0};
         int k = view_add_node(&s->names, name);
         (void)str_copy(s->names.nodes[k].host, sizeof(s->names.nodes[k].host), "node");
-        s->names.nodes[k].port = (uint16_t)(1000 + i);
+        s->names.nodes[k].port = (uint16_t)(SIM_PORT + i);
     }
     for (int i = 0; i < s->n_nodes; i++)
         s->nodes[i] = (struct sim_node){
@@ -52,6 +53,8 @@ void sim_pg_crash(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     if (n->up && !n->starting && !n->recovery)
         sim_tx_end(s, i);
+    if (n->up)
+        sim_probe_server_ended(s, i);
     n->up = n->frozen = n->starting = n->promoting = n->streaming = n->stopping = false;
     n->incarnation = sim_id(s);
     n->receive = n->confirmed = 0;
@@ -179,7 +182,7 @@ static void promoted(struct sim *s, struct sim_node *n)
     n->timeline++;
     n->branch = ++s->branches;
     n->flush += 50;
-    n->recovery = n->promoting = n->streaming = n->leaving = false;
+    n->recovery = n->promoting = n->streaming = n->leaving = n->detached = false;
     n->paused_at = 0;
     n->upstream = -1;
     sim_tx_life(s, (int)(n - s->nodes), false);
@@ -215,12 +218,14 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
     o->receive_lsn = n->receive;
     o->replay_lsn = n->replay;
     o->replay_paused = sim_cond_paused(n);
-    o->has_primary_conninfo = n->upstream >= 0;
+    o->has_primary_conninfo = n->upstream >= 0 || n->detached;
+    if (n->upstream < 0 && n->detached)
+        (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), ACTIONS_NOWHERE);
     if (n->use_slot)
         slots_name(s->names.nodes[n - s->nodes].name, o->primary_slot);
     if (n->upstream >= 0) {
         (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), "node");
-        o->primary_conninfo_port = (uint16_t)(1000 + n->upstream);
+        o->primary_conninfo_port = (uint16_t)(SIM_PORT + n->upstream);
     }
     o->receiver = o->streaming = o->timeline_received = n->streaming;
     if (!n->streaming)
@@ -228,7 +233,7 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
     if (n->use_slot)
         slots_name(s->names.nodes[n - s->nodes].name, o->receiver_slot);
     (void)str_copy(o->sender_host, sizeof(o->sender_host), "node");
-    o->sender_port = (uint16_t)(1000 + n->upstream);
+    o->sender_port = (uint16_t)(SIM_PORT + n->upstream);
     o->message_age_known = true;
     o->message_age = s->now - n->heard_at;
 }
@@ -306,6 +311,7 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
     } else if (fx->kind == FX_STOP_RECEIVER) {
         if (s->bug != SIM_BUG_REVOKE_LIES)
             n->upstream = -1;
+        n->detached = true;
         n->streaming = false;
         n->confirmed = 0;
     } else if (fx->kind == FX_END_SENDERS) {
@@ -340,14 +346,26 @@ bool sim_pg_write(struct sim *s, int i, bool bypass, lsn_t *lsn)
     return true;
 }
 
-void sim_pg_set_sync(struct sim *s, int i, uint64_t secret, const struct quorum_config *c)
+uint64_t sim_pg_secret_of(const char *text)
+{
+    static const char prefix[] = "tanist_";
+    const char *name = strstr(text, prefix);
+    return name ? strtoull(name + strlen(prefix), NULL, 16) : 0;
+}
+
+void sim_pg_set_sync(struct sim *s, int i, const char *names)
 {
     struct sim_node *n = &s->nodes[i];
-    struct sim_sync next = {.k = c->k, .secret = secret};
-    next.members = quorum_members(c, &s->names);
-    quorum_text(secret, c, next.text);
-    if (!strcmp(next.text, n->sync.text))
+    struct sim_sync next = {.secret = sim_pg_secret_of(names)};
+    char name[QUORUM_NAME_MAX];
+    if (!strcmp(names, n->sync.text))
         return;
+    BUG_ON(!str_copy(next.text, sizeof(next.text), names));
+    next.k = names[0] ? (int)strtol(names + strlen("ANY "), NULL, 10) : 0;
+    for (int j = 0; j < s->n_nodes; j++) {
+        quorum_name(next.secret, s->names.nodes[j].name, name);
+        next.members |= strstr(names, name) ? BIT(j) : 0;
+    }
     n->was_sync = n->sync;
     n->sync = next;
     /* Walsenders take a new setting soon; the checkpointer, without which nobody waits at all, perhaps late. */
@@ -384,7 +402,6 @@ lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i)
 
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
 {
-    char name[4] = "n";
     out->n = 0;
     out->more = false;
     for (int j = 0; j < s->n_nodes; j++) {
@@ -393,7 +410,7 @@ void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
             continue;
         struct observe_peer *p = &out->peers[out->n++];
         *p = (struct observe_peer){.state = PEER_STREAMING, .flush_lsn = r->confirmed};
-        name[1] = (char)('0' + j);
+        const char *name = s->names.nodes[j].name;
         if (r->app)
             quorum_name(r->app, name, p->application_name);
         else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/cluster/cluster_observe.h"
 #include "sim.h"
 
 #define WRITE_TIMEOUT (2 * SIM_SEC)
@@ -10,7 +11,7 @@
 /* May clients write, and hear of commits? The worker looks at the clock itself. */
 bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d)
 {
-    return sim_manager_now(s, d) < d->m.member_status.write_lease;
+    return sim_daemon_now(s, d) < publish_write_lease_until(d->cluster->publish, 0);
 }
 
 static void next_write(struct sim *s, struct sim_daemon *d, int w, int c)
@@ -22,7 +23,7 @@ static void next_write(struct sim *s, struct sim_daemon *d, int w, int c)
 void sim_proxy_start(struct sim *s, struct sim_daemon *d)
 {
     for (int w = 0; w < SIM_WORKERS; w++) {
-        d->workers[w] = (struct sim_worker){.writer = TOPO_NO_WRITER, .holding = true};
+        d->workers[w] = (struct sim_worker){.writer = TOPO_NO_WRITER};
         for (int c = 0; c < SIM_CLIENTS; c++)
             next_write(s, d, w, c);
     }
@@ -31,27 +32,27 @@ void sim_proxy_start(struct sim *s, struct sim_daemon *d)
 
 void sim_proxy_crash(struct sim_daemon *d)
 {
-    for (int w = 0; w < SIM_WORKERS; w++)
-        d->workers[w] = (struct sim_worker){.writer = TOPO_NO_WRITER, .holding = true};
+    for (int w = 0; w < SIM_WORKERS; w++) {
+        topo_snapshot_unref(d->workers[w].snapshot);
+        topo_snapshot_unref(d->workers[w].mail);
+        d->workers[w] = (struct sim_worker){.writer = TOPO_NO_WRITER};
+    }
 }
 
-void sim_proxy_mail(struct sim *s, struct sim_daemon *d, const struct topology *t, usec_t grace)
+struct topo_snapshot *sim_proxy_mail(struct sim *s, struct sim_daemon *d, int w,
+                                     struct topo_snapshot *snapshot)
 {
-    for (int w = 0; w < SIM_WORKERS; w++) {
-        struct sim_worker *k = &d->workers[w];
-        bool wake = !k->mail;
-        k->mail = true;
-        k->box.epoch = t->epoch;
-        k->box.version = t->version;
-        k->box.reign = d->m.member_status.k.state.reign;
-        k->box.writer = t->writer;
-        k->box.holding = t->holding;
-        k->box.grace = grace;
-        topology_copy(&k->mail_topo, t);
-        if (wake)
-            sim_push(s, k->slow + (usec_t)sim_below(s, 3000),
-                     (struct sim_event){.daemon = d->index, .kind = SIM_EV_ADOPT, .a = w});
-    }
+    const struct cluster *c = d->cluster;
+    struct sim_worker *k = &d->workers[w];
+    struct topo_snapshot *unread = k->mail;
+    const bool switches = failover_running(&c->failover) && c->failover.kind == FAILOVER_SWITCHOVER;
+    k->mail = snapshot;
+    k->mail_reign = c->coord ? c->coord->state.reign : 0;
+    k->mail_grace = switches ? c->failover_conf.drain_timeout : 0;
+    if (!unread)
+        sim_push(s, k->slow + (usec_t)sim_below(s, 3000),
+                 (struct sim_event){.daemon = d->index, .kind = SIM_EV_ADOPT, .a = w});
+    return unread;
 }
 
 static bool in_flight(const struct sim_worker *k)
@@ -62,11 +63,12 @@ static bool in_flight(const struct sim_worker *k)
     return false;
 }
 
-static void drained(struct sim *s, struct sim_daemon *d, struct sim_worker *k)
+static void drained(struct sim_daemon *d, struct sim_worker *k)
 {
     k->draining = false;
+    if (k->drained != k->epoch)
+        publish_ack_drained(d->cluster->publish, (int)(k - d->workers), 0, k->epoch);
     k->drained = k->epoch;
-    sim_manager_drained(s, d);
 }
 
 static void close_all(struct sim_worker *k)
@@ -81,29 +83,32 @@ static void adopt(struct sim *s, struct sim_daemon *d, int w)
     struct sim_worker *k = &d->workers[w];
     if (!k->mail)
         return;
-    k->mail = false;
-    if (k->box.epoch < k->epoch || k->box.version <= k->version)
+    const struct topology *t = &k->mail->topo;
+    if (t->epoch < k->epoch || t->version <= k->version)
         sim_check_fail(s, "epoch and version never go back", "worker %d: %llu after %llu", w,
-                       (unsigned long long)k->box.epoch, (unsigned long long)k->epoch);
-    bool moved = k->box.writer != k->writer;
-    k->epoch = k->adopted = k->box.epoch;
-    k->version = k->box.version;
-    k->reign = k->box.reign;
-    k->writer = k->box.writer;
-    k->holding = k->box.holding;
-    topology_copy(&k->topo, &k->mail_topo);
-    if (moved && in_flight(k) && k->box.grace > 0) {
+                       (unsigned long long)t->epoch, (unsigned long long)k->epoch);
+    const bool moved = t->writer != k->writer;
+    if (t->epoch != k->epoch)
+        publish_ack_adopted(d->cluster->publish, w, 0, t->epoch);
+    k->epoch = t->epoch;
+    k->version = t->version;
+    k->reign = k->mail_reign;
+    k->writer = t->writer;
+    topo_snapshot_unref(k->snapshot);
+    k->snapshot = k->mail;
+    k->mail = NULL;
+    if (moved && in_flight(k) && k->mail_grace > 0) {
         k->draining = true;
         sim_push(
-            s, k->box.grace,
+            s, k->mail_grace,
             (struct sim_event){.daemon = d->index, .kind = SIM_EV_GRACE, .a = w, .id = k->epoch});
         return;
     }
-    if (k->draining && in_flight(k) && k->box.grace > 0)
+    if (k->draining && in_flight(k) && k->mail_grace > 0)
         return;
     if (s->bug != SIM_BUG_EARLY_DRAIN)
         close_all(k);
-    drained(s, d, k);
+    drained(d, k);
 }
 
 static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
@@ -114,8 +119,7 @@ static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
     const usec_t patience = s->store.on ? 5 * WRITE_TIMEOUT : WRITE_TIMEOUT;
     if (k->clients[c].conn && s->now - k->clients[c].sent_at > patience)
         k->clients[c].conn = 0;
-    if (k->clients[c].conn == 0 && k->writer >= 0 && d->m.alive &&
-        sim_proxy_has_write_lease(s, d)) {
+    if (k->clients[c].conn == 0 && k->writer >= 0 && d->alive && sim_proxy_has_write_lease(s, d)) {
         uint64_t conn = sim_id(s);
         k->clients[c].conn = conn;
         k->clients[c].sent_at = s->now;
@@ -130,7 +134,7 @@ static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
                                         .b = c,
                                         .c = k->writer,
                                         .id = conn});
-    } else if (k->clients[c].conn == 0 && d->m.alive)
+    } else if (k->clients[c].conn == 0 && d->alive)
         sim_check_refused(s, d);
     next_write(s, d, w, c);
 }
@@ -227,9 +231,12 @@ static void write_back(struct sim *s, struct sim_daemon *d, const struct sim_eve
     if (k->clients[ev->b].conn != ev->id)
         return; /* closed meanwhile: nobody is told anything */
     k->clients[ev->b].conn = 0;
-    /* A refused connection would veto for ever where nobody else starts the node. */
-    if (ev->c == k->writer && (s->nodes[ev->c].up || !s->repair.on))
-        d->m.heard_at = d->m.view.heard_at = sim_manager_now(s, d);
+    /* A broken connection takes the sign of life back, and has the node probed. */
+    const bool broken = !ev->lsn && (!s->nodes[ev->c].up || s->nodes[ev->c].starting);
+    if (ev->c == k->writer)
+        publish_heard(d->cluster->publish, ev->a, 0, broken ? 0 : sim_daemon_now(s, d));
+    if (broken)
+        cluster_hint(d->cluster, BIT(ev->c));
     if (ev->lsn && (sim_proxy_has_write_lease(s, d) ||
                     s->bug == SIM_BUG_NO_SECOND_LOOK)) /* else nobody says that it is done */
         sim_check_ack(s, d,
@@ -240,7 +247,7 @@ static void write_back(struct sim *s, struct sim_daemon *d, const struct sim_eve
                                         .branch = ev->branch,
                                         .lsn = ev->lsn});
     if (k->draining && !in_flight(k))
-        drained(s, d, k);
+        drained(d, k);
 }
 
 void sim_proxy_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev)
@@ -253,7 +260,7 @@ void sim_proxy_event(struct sim *s, struct sim_daemon *d, const struct sim_event
     case SIM_EV_GRACE:
         if (k->draining && k->epoch >= ev->id) {
             close_all(k);
-            drained(s, d, k);
+            drained(d, k);
         }
         break;
     case SIM_EV_CLIENT:

@@ -24,7 +24,7 @@ static int founder(const struct sim *s)
 {
     int found = -1;
     for (int i = 0; i < s->n_daemons; i++) {
-        const struct coord_mark has = s->daemons[i].durable_mark;
+        const struct coord_mark has = s->daemons[i].disk.mark;
         if (!coord_mark_before(s->store.backup_mark, has))
             return -1;
         if (!coord_mark_before(has, s->store.mark))

@@ -16,6 +16,11 @@ static void configure_daemons(struct sim *s, int wanted)
     struct prng prng;
     prng_init(&prng, s->seed ^ UINT64_C(0x7a6e6973745f6e73));
     const int n = sizes[prng_below(&prng, ARRAY_LEN(sizes))];
+    const unsigned needs = sim_bug_needs(s->bug);
+    if (!wanted && (needs & NEEDS_MEMBERS))
+        wanted = n > 1 ? n : 2;
+    if (!wanted && (needs & NEEDS_ALONE))
+        wanted = 1;
     s->n_daemons = wanted ? wanted : n;
     s->store.on = s->n_daemons > 1 || (!wanted && prng_below(&prng, 10) == 0);
 }
@@ -23,27 +28,16 @@ static void configure_daemons(struct sim *s, int wanted)
 static void configure(struct sim *s)
 {
     static const int sizes[] = {3, 3, 3, 2, 4, 5, 1, 3, 6, 7};
+    const unsigned needs = sim_bug_needs(s->bug);
     s->n_nodes = sizes[sim_below(s, 10)];
     quorum_policy_default(&s->quorum);
-    if (s->n_nodes > 1 && sim_chance(s, 50))
+    if (s->n_nodes > 1 && (sim_chance(s, 50) || (needs & NEEDS_QUORUM)) && !(needs & NEEDS_ASYNC))
         s->quorum.k = 1 + (int)sim_below(s, (uint32_t)(s->n_nodes > 4 ? 3 : s->n_nodes - 1));
-    if (s->bug == SIM_BUG_NO_SETTLE)
-        s->quorum.settle = 0;
     s->delay_max = 300 + (usec_t)sim_below(s, sim_chance(s, 20) ? 30000 : 3000);
-    health_policy_default(&s->health);
-    lag_policy_default(&s->lag);
-    decide_policy_default(&s->decide);
-    failover_policy_default(&s->failover);
-    s->decide.mode = !s->quorum.k && sim_chance(s, 12) ? FAILOVER_FOLLOW : FAILOVER_AUTOMATIC;
-    s->health.stall_timeout = 3 * SIM_SEC;
-    s->decide.quorum = s->failover.quorum = s->quorum;
-    s->failover.wait_timeout = 10 * SIM_SEC;
-    s->failover.promote_timeout = 8 * SIM_SEC;
-    if (s->store.on &&
-        !s->quorum.k) /* who is silent is waited for until its write lease has run out */
-        s->failover.hold_timeout = 7 * SIM_SEC;
-    if (sim_chance(s, 40))
-        s->failover.step_down = s->seed % 2 ? STEP_DOWN_SQL : STEP_DOWN_STOP;
+    s->mode = !s->quorum.k && (sim_chance(s, 12) || (needs & NEEDS_FOLLOW)) ? FAILOVER_FOLLOW
+                                                                            : FAILOVER_AUTOMATIC;
+    if (sim_chance(s, 40) && !(needs & NEEDS_NO_STOP))
+        s->step_down = s->seed % 2 ? STEP_DOWN_SQL : STEP_DOWN_STOP;
     s->write_every = (sim_chance(s, 50) ? 40 : 300) * SIM_MS;
     if (s->store.on) /* as many clients, but they come by several ways */
         s->write_every *= s->n_daemons;
@@ -57,14 +51,32 @@ static void configure(struct sim *s)
 static bool is_inside(enum sim_event_kind kind)
 {
     static const bool inside[SIM_EV_NR] = {
-        [SIM_EV_TICK] = true,        [SIM_EV_PROBE_BACK] = true,  [SIM_EV_PROBE_LATE] = true,
-        [SIM_EV_ACTION_BACK] = true, [SIM_EV_ACTION_LATE] = true, [SIM_EV_CLIENT] = true,
-        [SIM_EV_WRITE_BACK] = true,  [SIM_EV_TX_NEXT] = true,     [SIM_EV_TX_XID] = true,
-        [SIM_EV_TX_BACK] = true,     [SIM_EV_ASK_BACK] = true,    [SIM_EV_ADOPT] = true,
-        [SIM_EV_GRACE] = true,       [SIM_EV_STORE_BACK] = true,  [SIM_EV_STORE_LATE] = true,
-        [SIM_EV_BELL] = true,        [SIM_EV_POST_BACK] = true,
+        [SIM_EV_TIMER] = true,      [SIM_EV_WAKE] = true,        [SIM_EV_RESOLVED] = true,
+        [SIM_EV_PROBE_LOST] = true, [SIM_EV_POST_LATE] = true,   [SIM_EV_PROBE_BACK] = true,
+        [SIM_EV_PROBE_LATE] = true, [SIM_EV_ACTION_BACK] = true, [SIM_EV_ACTION_LATE] = true,
+        [SIM_EV_CLIENT] = true,     [SIM_EV_WRITE_BACK] = true,  [SIM_EV_TX_NEXT] = true,
+        [SIM_EV_TX_XID] = true,     [SIM_EV_TX_BACK] = true,     [SIM_EV_ASK_BACK] = true,
+        [SIM_EV_ADOPT] = true,      [SIM_EV_GRACE] = true,       [SIM_EV_STORE_BACK] = true,
+        [SIM_EV_STORE_LATE] = true, [SIM_EV_BELL] = true,        [SIM_EV_POST_BACK] = true,
     };
     return inside[kind];
+}
+
+static void step_models(struct sim *s)
+{
+    sim_found_follow(s);
+    sim_found_check_state(s);
+    sim_node_repair_tick(s);
+    sim_pg_stream(s);
+    sim_slots_step(s);
+    sim_shares_step(s);
+    sim_proxy_synced(s);
+    sim_layout_tick(s);
+    sim_operator_tick(s);
+    for (int i = 0; s->store.on && i < s->n_daemons; i++) {
+        sim_files_tick(s, &s->daemons[i]);
+        sim_failsafe_tick(s, &s->daemons[i]);
+    }
 }
 
 static void dispatch(struct sim *s, const struct sim_event *ev)
@@ -76,14 +88,21 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     }
     s->who = ev->daemon;
     switch (ev->kind) {
-    case SIM_EV_TICK:
+    case SIM_EV_TIMER:
+    case SIM_EV_WAKE:
+        sim_loop_event(s, d, ev);
+        break;
+    case SIM_EV_RESOLVED:
     case SIM_EV_PROBE_AT:
     case SIM_EV_PROBE_BACK:
     case SIM_EV_PROBE_LATE:
+    case SIM_EV_PROBE_LOST:
+        sim_probe_event(s, d, ev);
+        break;
     case SIM_EV_ACTION_AT:
     case SIM_EV_ACTION_BACK:
     case SIM_EV_ACTION_LATE:
-        sim_manager_event(s, d, ev);
+        sim_actions_event(s, d, ev);
         break;
     case SIM_EV_PROMOTED:
     case SIM_EV_UP:
@@ -93,14 +112,7 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
         sim_stop_event(s, ev);
         break;
     case SIM_EV_STREAM:
-        sim_found_follow(s);
-        sim_found_check_state(s);
-        sim_node_repair_tick(s);
-        sim_pg_stream(s);
-        sim_slots_step(s);
-        sim_shares_step(s);
-        sim_proxy_synced(s);
-        sim_layout_tick(s);
+        step_models(s);
         sim_push(s, STREAM_EVERY, *ev);
         break;
     case SIM_EV_CLIENT:
@@ -123,10 +135,13 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STORE_AT:
     case SIM_EV_STORE_BACK:
     case SIM_EV_STORE_LATE:
-    case SIM_EV_POST_AT:
-    case SIM_EV_POST_BACK:
     case SIM_EV_BELL:
         sim_store_event(s, ev);
+        break;
+    case SIM_EV_POST_AT:
+    case SIM_EV_POST_BACK:
+    case SIM_EV_POST_LATE:
+        sim_failsafe_event(s, d, ev);
         break;
     case SIM_EV_RESTORE:
         sim_restore_event(s);
@@ -164,7 +179,7 @@ static bool over(struct sim *s)
 /* For people: where everybody was when it ended. */
 static void dump(struct sim *s)
 {
-    const struct quorum_record *r = &sim_decider(s)->m.run.memory.quorum;
+    const struct quorum_record *r = &sim_decider(s)->cluster->failover.memory.quorum;
     for (int i = 0; s->trace && i < s->n_nodes; i++) {
         const struct sim_node *n = &s->nodes[i];
         sim_trace(
@@ -180,6 +195,20 @@ static void dump(struct sim *s)
         sim_trace(s, "record %d: any %d of %d", i, r->c[i].k, r->c[i].n);
 }
 
+/* Most events are these. They change no leader and no failover. */
+static bool is_of_client(enum sim_event_kind kind)
+{
+    return kind >= SIM_EV_CLIENT && kind <= SIM_EV_GRACE;
+}
+
+static void check_daemons(struct sim *s, struct sim_daemon *active)
+{
+    sim_daemon_look(s, active);
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_check_always(s, &s->daemons[i]);
+    sim_check_leaders(s);
+}
+
 static void start(struct sim *s, int i)
 {
     struct sim_daemon *d = &s->daemons[i];
@@ -187,14 +216,15 @@ static void start(struct sim *s, int i)
     /* A manager's clock does not begin at zero: that would hide "never" taken for a moment. */
     d->clock_offset = 1000 * SIM_SEC;
     d->rate = s->store.on ? (int)sim_below(s, 11) - 5 : 0;
-    sim_manager_start(s, d);
     sim_proxy_start(s, d);
+    sim_daemon_start(s, d);
 }
 
 bool sim_run(struct sim *s, const struct sim_options *o)
 {
     struct sim_event ev;
     memset(s, 0, sizeof(*s));
+    sim_world = s;
     s->seed = o->seed;
     s->bug = o->bug;
     s->trace = o->trace;
@@ -230,13 +260,14 @@ bool sim_run(struct sim *s, const struct sim_options *o)
         if (ev.kind == SIM_EV_STREAM)
             sim_check_healed(s);
         dispatch(s, &ev);
-        for (int i = 0; i < s->n_daemons; i++)
-            sim_check_always(s, &s->daemons[i]);
-        sim_check_leaders(s);
+        if (!is_of_client(ev.kind))
+            check_daemons(s, &s->daemons[ev.daemon]);
     }
     if (!s->check.broken)
         sim_check_end(s);
     if (s->check.broken)
         dump(s);
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_daemon_free(s, &s->daemons[i]);
     return s->check.broken == NULL;
 }

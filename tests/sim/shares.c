@@ -85,9 +85,9 @@ static void step_daemon(struct sim *s, const struct sim_daemon *d)
     struct sim_sharer *k = &m->of[d->index];
     const struct sim_node *n = &s->nodes[NODE];
     const int end = sim_manager_end(d->index);
-    if (k->boot != d->m.boot) {
-        *k = (struct sim_sharer){
-            .boot = d->m.boot, .share = node_share_begin(0), .wanted = k->wanted};
+    if (k->boot != d->boot) {
+        *k =
+            (struct sim_sharer){.boot = d->boot, .share = node_share_begin(0), .wanted = k->wanted};
         m->changed_at = s->now;
     }
     if (!k->boot)

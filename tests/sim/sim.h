@@ -1,7 +1,8 @@
 /* The failover simulator: one deterministic run of a whole cluster in virtual time.
  *
- * Real: all of replication/core. Modelled: PostgreSQL nodes, network, workers with clients, the manager's shell, the
- * journal, time. One seed gives one run: no wall clock, one generator, events ordered by (time, sequence). */
+ * Real: replication/cluster with its journal, the nodes' monitors, the delivery of snapshots, and all of replication/core.
+ * Modelled: PostgreSQL nodes, node_command, etcd, network, disks, workers with clients, time.
+ * One seed gives one run: no wall clock, one generator, events ordered by (time, sequence). */
 #ifndef TANIST_SIM_H
 #define TANIST_SIM_H
 
@@ -11,23 +12,23 @@
 
 #include "replication/base/prng.h"
 #include "proxy/core/commit/doubt.h"
-#include "replication/core/failover/failover.h"
-#include "replication/core/decide/node_repair.h"
-#include "replication/core/decide/prepare.h"
-#include "replication/core/decide/roll.h"
-#include "replication/core/decide/slots.h"
-#include "replication/core/observe/term.h"
+#include "replication/action/node_command.h"
+#include "daemon.h"
 #include "event.h"
 #include "shares.h"
 #include "slotmodel.h"
 #include "store.h"
 
-#define SIM_MS  USEC_PER_MS
-#define SIM_SEC USEC_PER_SEC
+#define SIM_MS        USEC_PER_MS
+#define SIM_SEC       USEC_PER_SEC
+
+#define SIM_STATE_DIR "/simulated"
+/* The section with discover = on, and the address that its name has. */
+#define SIM_FOUND_SECTION "pool"
+#define SIM_FOUND_ADDRESS "10.0.0.2"
 
 enum {
-    SIM_NODES_MAX = 7,
-    SIM_WORKERS = 2,
+
     SIM_CLIENTS = 3, /* of each worker */
     SIM_COMMITTERS = 2,
     SIM_COMMITS_MAX = 1 << 16,
@@ -38,7 +39,7 @@ enum {
     SIM_EPOCHS_MAX = 4096,
     SIM_BRANCHES_MAX = 512,
     SIM_WAITERS_MAX = 256,
-    SIM_ACTIONS_MAX = 256,
+
     /* End points of the network: nodes, then the manager and the workers of each daemon. */
     SIM_DAEMON_ENDS = 1 + SIM_WORKERS,
     SIM_STORE_END = SIM_NODES_MAX + SIM_DAEMONS_MAX * SIM_DAEMON_ENDS,
@@ -95,6 +96,8 @@ struct sim_node {
     uint32_t limit, limit_in_wal;
     /* Its receiver was told to stop, and still runs. */
     bool leaving;
+    /* Without an upstream, its primary_conninfo names ACTIONS_NOWHERE. */
+    bool detached;
     /* A switchover's stop is under way; it has ended, and the node has not started since. */
     bool stopping, stopped;
     /* Now, and when that began last; 0: never in this run. */
@@ -171,93 +174,6 @@ enum sim_bug {
     SIM_BUG_NR
 };
 
-struct sim_probe {
-    uint64_t id; /* 0: none in flight */
-    usec_t sent_at;
-    struct observation answer; /* made at the node */
-    struct observe_peers peers;
-    struct observe_slots slots;
-};
-
-struct sim_action {
-    uint64_t id; /* 0: free */
-    struct failover_effect fx;
-    bool of_run; /* false: the manager's own re-pointing of strays */
-    bool ok;     /* made at the node */
-    usec_t sent_at;
-    uint64_t run;  /* the run that asked: a late answer to an older one does not count */
-    uint64_t term; /* of the decider that sent it */
-    uint64_t secret;
-    struct quorum_config names; /* SET_SYNC */
-    struct term_fork fork;      /* PROMOTE */
-};
-
-/* Its place among several (member.c). */
-struct sim_member_shell {
-    struct coord k;
-    uint64_t request;           /* under way in the store */
-    int64_t revision;           /* of the state that was taken last, */
-    uint64_t reign;             /* its reign */
-    uint64_t epoch;             /* and the epoch of its first snapshot */
-    uint64_t term;              /* in which it decided when it looked last; 0: it did not */
-    char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
-    uint64_t epoch_min;         /* for it */
-    usec_t write_lease;         /* the workers look at it */
-    /* For planted bugs. */
-    bool blind, told;
-    int n_listed;
-    uint64_t listed[COORD_MEMBERS_MAX];
-    struct register_row state; /* as it was when a bell told of it */
-};
-
-/* Answers of a node in a row while its disk hangs. */
-struct sim_stall {
-    usec_t since, at;
-    uint64_t inc;
-};
-
-struct sim_manager {
-    struct sim_member_shell member_status;
-    uint64_t awaited; /* the action that writes a step of the run, until it is recorded; 0 none */
-    usec_t heard_at;  /* our clients heard the writer */
-    bool alive;
-    uint64_t boot;
-    struct view view;
-    struct failover run;
-    struct decide_memory memory; /* journaled last; only with a store (sim_memory) */
-    struct topology topology, scratch;
-    struct tilt tilt;
-    struct sim_probe probes[SIM_NODES_MAX];
-    struct sim_action actions[SIM_ACTIONS_MAX];
-    int n_actions; /* those behind were never used */
-    usec_t stray_at[SIM_NODES_MAX], unfence_at;
-    struct observe_slots slots[SIM_NODES_MAX];
-    struct sim_slot_work slot_work[SIM_NODES_MAX];
-    struct term_fork fork;
-    uint64_t drain_epoch; /* awaited; 0 none */
-    usec_t drain_deadline, drain_grace;
-    usec_t published_at;
-    bool switchover_wanted;
-    /* The wait before it, when it began, and the primary's position then. */
-    struct prepare prepare;
-    usec_t asked_at;
-    lsn_t asked_lsn;
-    struct roll roll;
-    uint32_t limit_seen[SIM_NODES_MAX];
-    struct sim_stall stalls[SIM_NODES_MAX];
-    struct quorum_watch watch;
-    bool taken; /* the cohort's next record is on its way to the store */
-    usec_t apply_at;
-    uint64_t unnamed;
-    bool confirming;
-    usec_t confirm_at;
-    int kept;
-    enum decide_verdict verdict;
-    struct decision decision; /* the last one, for these */
-    struct node_repair repairs[SIM_NODES_MAX];
-    int depth;
-};
-
 /* A client that commits with its transaction id known, and what it is told if the answer is lost. */
 struct sim_committer {
     uint64_t conn, inc; /* 0: idle; of the server when it was asked */
@@ -290,20 +206,16 @@ struct sim_told {
 };
 
 struct sim_worker {
-    uint64_t epoch, version, adopted, drained, reign;
+    uint64_t epoch, version, drained, reign;
     int writer;
-    bool holding;
-    bool mail; /* unread snapshot */
-    struct {
-        uint64_t epoch, version, reign;
-        int writer;
-        bool holding;
-        usec_t grace;
-    } box;
+    /* Owned: the snapshot in use, and the unread one; NULL: none. */
+    struct topo_snapshot *snapshot, *mail;
+    /* Of the unread one: its reign, and how long transactions on the old writer may go on. */
+    uint64_t mail_reign;
+    usec_t mail_grace;
     bool draining;
     usec_t slow; /* extra delay of adoption (fault) */
     struct sim_committer committers[SIM_COMMITTERS];
-    struct topology topo, mail_topo;
     struct {
         uint64_t conn; /* of the write in flight; 0 none */
         int node;
@@ -323,15 +235,19 @@ struct sim_seen {
 /* One tanist process, and what it leaves on its disk. */
 struct sim_daemon {
     int index;
-    struct sim_manager m;
+    bool alive;
+    /* Of the process; 0: there is none. */
+    uint64_t boot;
+    /* Owned. After a crash it shows the last state, until the next start. */
+    struct cluster *cluster;
+    struct sim_process process;
+    struct sim_disk disk;
     struct sim_worker workers[SIM_WORKERS];
-    struct decide_memory durable; /* the journal */
-    struct coord_mark durable_mark;
     usec_t clock_offset; /* jumps of its clock */
     bool stopped;        /* the process stands still, time does not */
-    usec_t stopped_at;
-    usec_t lost_at; /* it has a run, and no leader lease any more */
-    int rate;       /* its clock is so many of a thousand too fast */
+    usec_t stopped_at;   /* by its clock */
+    usec_t lost_at;      /* it has a run, and no leader lease any more */
+    int rate;            /* its clock is so many of a thousand too fast */
     struct sim_seen seen;
     enum failover_state state; /* of its run, for the check of its length */
     usec_t entered, since;
@@ -384,11 +300,20 @@ struct sim_layout {
 };
 
 /* An action of node_command. It outlives a daemon that crashes. */
-struct sim_job {
-    struct node_repair_step step; /* NODE_ACTION_NONE: there is none */
+struct node_command {
+    /* NODE_ACTION_NONE: there is none. */
+    enum node_action action;
+    int primary;
+    uint32_t timeline;
+    /* It is a step of a switchover. */
+    bool of_run;
     uint64_t boot;
-    usec_t at;
+    node_command_cb done;
+    void *arg;
+    /* When it acts, and when it is ended for taking too long. */
+    usec_t at, deadline;
     enum node_result result;
+    lsn_t checkpoint;
     /* When it began: the primary's position, and whether the node ran. Whether it has run since. */
     uint32_t branch;
     lsn_t lsn;
@@ -396,10 +321,17 @@ struct sim_job {
 };
 
 struct sim_repair {
-    bool on;
+    /* node_command is set; and nobody else starts most nodes. */
+    bool on, alone;
     struct prng prng;
     usec_t strike_at, boot_at[SIM_NODES_MAX];
-    struct sim_job jobs[SIM_DAEMONS_MAX][SIM_NODES_MAX];
+    struct node_command jobs[SIM_DAEMONS_MAX][SIM_NODES_MAX];
+};
+
+/* What the operator wants (operator.c). */
+struct sim_operator {
+    bool switchover;
+    uint64_t drained;
 };
 
 struct sim {
@@ -452,10 +384,9 @@ struct sim {
     struct sim_daemon daemons[SIM_DAEMONS_MAX];
     struct sim_repair repair;
     struct sim_check check;
-    struct health_policy health;
-    struct lag_policy lag;
-    struct decide_policy decide;
-    struct failover_policy failover;
+    struct sim_operator operator;
+    enum failover_mode mode;
+    enum step_down step_down;
     struct quorum_policy quorum;
     struct sim_layout layout;
 };
@@ -488,17 +419,18 @@ uint64_t sim_id(struct sim *s);
 /* net: false when lost; else *delay. */
 bool sim_send(struct sim *s, int from, int to, usec_t *delay);
 
-/* daemon.c */
-/* Who decides for the cluster, or did last. */
-struct sim_daemon *sim_decider(struct sim *s);
-/* What is recorded of the cluster. */
-const struct decide_memory *sim_record(const struct sim *s);
+/* settings.c: both return a borrowed configuration, which the next call overwrites. */
+const struct repl_conf *sim_settings(const struct sim *s, enum sim_file file, int daemon);
+const struct repl_conf *sim_settings_of(const struct sim *s, const struct sim_daemon *d);
 
-/* member.c */
-void sim_member_start(struct sim *s, struct sim_daemon *d);
-void sim_member_answer(struct sim *s, struct sim_daemon *d, struct register_answer *r);
-void sim_member_bell(struct sim *s, struct sim_daemon *d, bool of_state);
-enum authority sim_member_authority(const struct sim *s, const struct sim_daemon *d);
+/* operator.c */
+/* Gives the commands that are wanted. */
+void sim_operator_tick(struct sim *s);
+/* Returns the leader if it can take a command now, else NULL. */
+struct sim_daemon *sim_operator_leader(struct sim *s);
+/* Gives a command to a daemon that runs. `node` may be -1. */
+void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind,
+                          int node);
 
 /* pgmodel.c */
 void sim_pg_init(struct sim *s);
@@ -515,18 +447,27 @@ bool sim_pg_act(
     const struct failover_effect *fx); /* at the node; false: it answers with an error */
 bool sim_pg_has(const struct sim_node *n, uint32_t branch, lsn_t lsn);
 bool sim_pg_write(struct sim *s, int i, bool bypass, lsn_t *lsn);
-void sim_pg_set_sync(struct sim *s, int i, uint64_t secret, const struct quorum_config *c);
+/* Sets synchronous_standby_names. */
+void sim_pg_set_sync(struct sim *s, int i, const char *names);
+/* Returns the secret in the first of tanist's application names in text, or 0. */
+uint64_t sim_pg_secret_of(const char *text);
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
 
 /* roll.c */
 void sim_roll_init(struct sim *s);
-void sim_roll_tick(struct sim *s, struct sim_daemon *d);
+void sim_roll_tick(struct sim *s, struct sim_daemon *leader);
+/* The roll of d orders the restart of node i. */
+void sim_roll_check_restart(struct sim *s, const struct sim_daemon *d, int i);
+/* Node i was stopped by d, and starts with the new limit if d has a roll. */
+void sim_roll_take_limit(struct sim *s, const struct sim_daemon *d, int i);
 
 /* stop.c */
-/* FX_STOP or FX_START at the node. A stop leaves its checkpoint in a->fx.lsn_to. */
-bool sim_stop_act(struct sim *s, struct sim_action *a);
+/* Stops the primary i. Returns where its shutdown checkpoint begins, or 0 if that fails. */
+lsn_t sim_stop_primary(struct sim *s, int i);
+/* Starts it again: as a replica of `primary`, or with -1 as the primary. */
+bool sim_stop_undo(struct sim *s, int i, int primary);
 void sim_stop_event(struct sim *s, const struct sim_event *ev);
 void sim_stop_check_promote(struct sim *s, const struct sim_daemon *d, int node);
 
@@ -535,9 +476,8 @@ void sim_node_repair_init(struct sim *s);
 /* The machine of node i runs again. */
 void sim_node_repair_boot(struct sim *s, int i);
 void sim_node_repair_tick(struct sim *s);
-void sim_node_repair_decide(struct sim *s, struct sim_daemon *d);
-/* No failover may begin. */
-bool sim_node_repair_holds(const struct sim *s, const struct sim_daemon *d);
+/* tanist starts no primary beside a node of a later timeline, so the operator does. */
+void sim_node_repair_by_hand(struct sim *s);
 /* Returns a node that node_command has not brought back, or -1. */
 int sim_node_repair_missing(struct sim *s);
 
@@ -552,7 +492,7 @@ void sim_cond_end_senders(struct sim *s, int primary);
 void sim_cond_raise_limit(struct sim *s, int i);
 void sim_cond_level_limits(struct sim *s);
 /* The heartbeat that follows the answer o of node i. */
-void sim_cond_beat(struct sim *s, const struct sim_daemon *d, int i, struct observation *o);
+void sim_cond_beat(struct sim *s, int i, bool beat, struct observation *o);
 /* The other manager of follow mode makes every node a replica of the newest primary. */
 void sim_cond_manage(struct sim *s);
 /* Rules: a run has chosen its candidate; the view has taken a probe; decide() has answered. */
@@ -571,17 +511,12 @@ void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int n
 void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d);
 void sim_layout_check_end(struct sim *s, int followers);
 
-/* manager.c */
-void sim_manager_start(struct sim *s, struct sim_daemon *d);
-void sim_manager_crash(struct sim *s, struct sim_daemon *d);
-void sim_manager_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev);
-void sim_manager_drained(struct sim *s, struct sim_daemon *d);
-usec_t sim_manager_now(const struct sim *s, const struct sim_daemon *d);
-
 /* proxymodel.c */
 void sim_proxy_start(struct sim *s, struct sim_daemon *d);
 void sim_proxy_crash(struct sim_daemon *d);
-void sim_proxy_mail(struct sim *s, struct sim_daemon *d, const struct topology *t, usec_t grace);
+/* Takes a snapshot for worker w. Returns the unread one that it replaces, or NULL. */
+struct topo_snapshot *sim_proxy_mail(struct sim *s, struct sim_daemon *d, int w,
+                                     struct topo_snapshot *snapshot);
 bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d);
 /* Commits whose quorum has them by now. */
 void sim_proxy_synced(struct sim *s);
@@ -629,7 +564,8 @@ void sim_check_fail(struct sim *s, const char *invariant, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topology *t);
 /* An order leaves a daemon for a node. */
-void sim_check_order(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx);
+void sim_check_order(struct sim *s, struct sim_daemon *d, const struct action *what,
+                     const struct failover_effect *fx);
 void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx);
 void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kind);
 void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a);
@@ -669,6 +605,20 @@ struct sim_options {
     int daemons; /* 0: as the seed says */
 };
 bool sim_run(struct sim *s, const struct sim_options *o);
+
+/* bugs.c */
 const char *sim_bug_name(enum sim_bug b);
+/* What a run must have for a planted bug to show. */
+enum sim_need {
+    NEEDS_QUORUM = 1,
+    NEEDS_ASYNC = 2,
+    NEEDS_FOLLOW = 4,
+    NEEDS_MEMBERS = 8,
+    NEEDS_ALONE = 16,
+    /* No switchover stops or restarts the old primary. */
+    NEEDS_NO_STOP = 32,
+};
+/* Returns a set of these. */
+unsigned sim_bug_needs(enum sim_bug b);
 
 #endif

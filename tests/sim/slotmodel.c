@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "manager.h"
+#include "sim.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/slots_logical.h"
@@ -247,47 +247,17 @@ void sim_slots_apply(struct sim *s, int i, const struct slots_plan *plan)
 }
 
 /* The planted bug takes a slot on a replica for a copy although it has no mark. */
-static void forge_marker(const struct slots_look *l, struct observe_slots *list)
+WRAP(slots_plan);
+bool __wrap_slots_plan(const struct slots_look *l, int node, struct slots_plan *out)
 {
-    struct observe_slot *marker = &list->slots[list->n++];
-    *marker = (struct observe_slot){.physical = true};
-    snprintf(marker->name, sizeof(marker->name), SLOTS_MARKER_PREFIX "%08x",
-             (unsigned)slots_mark(l, MINE, -1));
-}
-
-uint64_t sim_slots_keep(struct sim *s, struct sim_daemon *d)
-{
-    static struct slots_look l;
-    struct sim_manager *m = &d->m;
-    uint64_t fresh = 0;
-    const usec_t now = sim_manager_now(s, d);
-    for (int i = 0; i < s->n_nodes; i++)
-        if (m->slots[i].asked_at > m->slot_work[i].planned_at && now >= m->slot_work[i].busy_until)
-            fresh |= BIT(i);
-    if (m->kept < 0 || !fresh)
-        return 0;
-    slots_look_init(&l, &m->view);
-    l.primary = m->kept;
-    l.policy = (struct slots_policy){.manage = true, .keep_bytes = KEEP_BYTES};
-    l.now = now;
-    for (int i = 0; i < s->n_nodes; i++)
-        l.of[i] = &m->slots[i];
-    for (int i = 0; i < s->n_nodes; i++) {
-        struct sim_slot_work *w = &m->slot_work[i];
-        if (!(fresh & BIT(i)))
-            continue;
-        w->planned_at = m->slots[i].asked_at;
-        if (s->bug == SIM_BUG_UNMARKED_COPY && observe_slots_find(&m->slots[i], MINE))
-            forge_marker(&l, &m->slots[i]);
-        if (!slots_plan(&l, i, &w->plan))
-            continue;
-        w->busy_until = now + SIM_SEC;
-        sim_action_send(s, d,
-                        &(struct failover_effect){
-                            .kind = FX_SLOTS, .node = i, .to = -1, .deadline = w->busy_until},
-                        false);
+    struct observe_slots *list = &sim_current()->cluster->nodes[node]->slots;
+    if (sim_world->bug == SIM_BUG_UNMARKED_COPY && observe_slots_find(list, MINE)) {
+        struct observe_slot *marker = &list->slots[list->n++];
+        *marker = (struct observe_slot){.physical = true};
+        snprintf(marker->name, sizeof(marker->name), SLOTS_MARKER_PREFIX "%08x",
+                 (unsigned)slots_mark(l, MINE, -1));
     }
-    return slots_unattached(&l);
+    return __real_slots_plan(l, node, out);
 }
 
 /* ---- in the end ---- */
@@ -309,7 +279,7 @@ const char *sim_slots_unsettled(const struct sim *s, int i, int w)
     const struct sim_node *n = &s->nodes[i];
     const struct sim_node_slots *on = &s->slot_model.on[i];
     const uint64_t configured = (BIT(s->n_nodes) - 1) & ~view_found(&s->names);
-    if (s->decide.mode == FAILOVER_FOLLOW || s->n_nodes == 1 || !(configured & BIT(i)) ||
+    if (s->mode == FAILOVER_FOLLOW || s->n_nodes == 1 || !(configured & BIT(i)) ||
         (i != w && !(n->up && n->recovery && n->streaming && n->upstream == w)))
         return NULL;
     if (n->slots != configured)

@@ -9,7 +9,6 @@
 enum { SIM_SLOT_NODES = 7, SIM_NAMED_SLOTS = 8 };
 
 struct sim;
-struct sim_daemon;
 
 struct sim_slot {
     /* Empty: free. Not set for the slots of nodes. */
@@ -32,20 +31,12 @@ struct sim_slots {
     lsn_t checkpoint_max, client_max;
 };
 
-/* What a daemon keeps for one node. */
-struct sim_slot_work {
-    usec_t planned_at, busy_until;
-    struct slots_plan plan;
-};
-
 void sim_slots_init(struct sim *s);
 /* Lets time pass: checkpoints, and the clients of slots. */
 void sim_slots_step(struct sim *s);
 /* Node i was rewound or copied. */
 void sim_slots_wipe(struct sim *s, int i);
 void sim_slots_observe(const struct sim *s, int i, struct observe_slots *out);
-/* The daemon sends its plans. Returns the replicas that it shall point at the primary for a slot. */
-uint64_t sim_slots_keep(struct sim *s, struct sim_daemon *d);
 /* A plan arrives at node i. */
 void sim_slots_apply(struct sim *s, int i, const struct slots_plan *plan);
 /* Returns what is still wrong with the slots of node i while w is the primary; or NULL. */

@@ -1,6 +1,6 @@
 /* node_command's stop of a primary in a switchover, and its start afterwards: the model, and the
  * rule that concerns them. */
-#include "manager.h"
+#include "sim.h"
 
 /* The shutdown checkpoint reaches the replicas that are connected, unless their walsenders end first. Returns where it begins. */
 static lsn_t shut_down(struct sim *s, int i)
@@ -25,17 +25,14 @@ static lsn_t shut_down(struct sim *s, int i)
     return checkpoint;
 }
 
-static bool stop(struct sim *s, struct sim_action *a)
+lsn_t sim_stop_primary(struct sim *s, int i)
 {
-    const int i = a->fx.node;
     struct sim_node *n = &s->nodes[i];
     const uint32_t how = s->healed ? 9 : sim_below(s, 10);
     if (!n->up || n->starting || n->recovery || how == 0)
-        return false;
-    if (how > 2) {
-        a->fx.lsn_to = shut_down(s, i);
-        return true;
-    }
+        return 0;
+    if (how > 2)
+        return shut_down(s, i);
     /* A slow stop refuses connections meanwhile. A late one has not reached the server yet. */
     if (how == 1) {
         sim_pg_crash(s, i);
@@ -43,29 +40,23 @@ static bool stop(struct sim *s, struct sim_action *a)
     }
     sim_push(s, (usec_t)sim_below(s, 20000) * SIM_MS,
              (struct sim_event){.kind = SIM_EV_STOP, .a = i, .id = n->incarnation});
-    return false;
+    return 0;
 }
 
-static bool start(struct sim *s, const struct failover_effect *fx)
+bool sim_stop_undo(struct sim *s, int i, int primary)
 {
-    const int i = fx->node;
     struct sim_node *n = &s->nodes[i];
     if ((!s->healed && sim_chance(s, 10)) || (n->recovery && !n->stopped))
         return false;
-    if (fx->to >= 0 && !n->stopped)
+    if (primary >= 0 && !n->stopped)
         return false;
     if (n->stopping)
         sim_pg_crash(s, i);
-    n->recovery = n->use_slot = fx->to >= 0;
+    n->recovery = n->use_slot = primary >= 0;
     n->read_only = n->read_only && !n->recovery;
-    n->upstream = fx->to;
+    n->upstream = primary;
     sim_pg_start(s, i);
     return true;
-}
-
-bool sim_stop_act(struct sim *s, struct sim_action *a)
-{
-    return a->fx.kind == FX_STOP ? stop(s, a) : start(s, &a->fx);
 }
 
 void sim_stop_event(struct sim *s, const struct sim_event *ev)
@@ -79,7 +70,7 @@ void sim_stop_event(struct sim *s, const struct sim_event *ev)
 
 void sim_stop_check_promote(struct sim *s, const struct sim_daemon *d, int node)
 {
-    const struct failover *f = &d->m.run;
+    const struct failover *f = &d->cluster->failover;
     if (f->stop == STOP_NONE)
         return;
     const struct sim_node *old = &s->nodes[f->old_writer];

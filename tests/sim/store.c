@@ -32,7 +32,7 @@ void sim_store_init(struct sim *s)
     text_used = 1; /* 0 is no text */
     s->store.now.id = sim_id(s);
     s->store.now.revision = 1;
-    s->store.then = s->store.now;
+    s->store.then = s->store.system = s->store.now;
     sim_files_init(s);
     sim_failsafe_init(s);
 }
@@ -101,7 +101,9 @@ static void carry_out(struct sim *s, struct sim_request *r)
     const struct register_txn *t = &r->txn;
     r->outcome = holds(p, t) ? REGISTER_DONE : REGISTER_REFUSED;
     if (r->outcome == REGISTER_DONE && t->n_changes) {
-        if (s->store.restore == RESTORE_DONE)
+        /* A member that has not noticed the restore may still forward a command, which nobody runs. */
+        if (s->store.restore == RESTORE_DONE &&
+            !slice_starts(slice_of(t->changes[0].key), "command/"))
             sim_check_fail(s, "I4: a restored store gives no write lease and no leader lease",
                            "%s is written", t->changes[0].key);
         p->revision++;
@@ -123,17 +125,34 @@ static void carry_out(struct sim *s, struct sim_request *r)
         r->shown = s->store.then;
 }
 
+static void claim_identifier(struct sim *s, struct sim_request *r)
+{
+    struct sim_picture *p = &s->store.system;
+    r->outcome = holds(p, &r->txn) ? REGISTER_DONE : REGISTER_REFUSED;
+    if (r->outcome == REGISTER_DONE)
+        put(p, r->txn.changes[0].key, r->values[0]);
+    r->shown = *p;
+}
+
 /* ---- requests ---- */
 
-void sim_store_ask(struct sim *s, struct sim_daemon *d, const struct register_txn *t)
+WRAP(store_txn);
+void __wrap_store_txn(struct store *store, const char *cluster, const struct register_txn *t,
+                      store_answer_cb done, void *arg)
 {
+    struct sim *s = sim_world;
+    const struct sim_daemon *d = (const void *)store;
     usec_t delay;
     int i = 0;
     while (i < SIM_REQUESTS_MAX && s->store.requests[i].id)
         i++;
     BUG_ON(i == SIM_REQUESTS_MAX);
     struct sim_request *r = &s->store.requests[i];
-    r->id = d->m.member_status.request = sim_id(s);
+    r->id = sim_id(s);
+    r->of_system = cluster[0] == '.';
+    r->boot = d->boot;
+    r->done = done;
+    r->arg = arg;
     r->txn = *t;
     r->awaited = true;
     for (int k = 0; k < t->n_changes; k++)
@@ -146,6 +165,37 @@ void sim_store_ask(struct sim *s, struct sim_daemon *d, const struct register_tx
     r->coming = sim_send(s, sim_manager_end(d->index), SIM_STORE_END, &delay);
     if (r->coming)
         sim_push(s, delay, at);
+}
+
+WRAP(store_bell);
+void __wrap_store_bell(struct store *store, const char *cluster, void (*on_watch)(void *arg),
+                       void *arg)
+{
+    struct sim_daemon *d = (void *)store;
+    (void)cluster;
+    d->process.on_watch = on_watch;
+    d->process.watch_arg = arg;
+}
+
+/* The model has no quota, and says nothing for people. */
+WRAP(store_measure);
+void __wrap_store_measure(struct store *store)
+{
+    (void)store;
+}
+
+WRAP(store_usage);
+struct store_usage __wrap_store_usage(const struct store *store)
+{
+    (void)store;
+    return (struct store_usage){0};
+}
+
+WRAP(store_trouble);
+const char *__wrap_store_trouble(const struct store *store)
+{
+    (void)store;
+    return "";
 }
 
 static void let_go(struct sim_request *r)
@@ -170,7 +220,9 @@ static void arrived(struct sim *s, const struct sim_event *ev)
         return;
     }
     r->coming = false;
-    if (!s->store.lost)
+    if (!s->store.lost && r->of_system)
+        claim_identifier(s, r);
+    else if (!s->store.lost)
         carry_out(s, r);
     back.kind = SIM_EV_STORE_BACK;
     const bool answers = !s->store.lost && !sim_chance(s, (uint32_t)s->store.forgetful_percent);
@@ -198,8 +250,8 @@ static void answered(struct sim *s, const struct sim_event *ev, bool late)
     }
     r->awaited = false;
     let_go(r);
-    if (d->m.alive && d->m.member_status.request == ev->id)
-        sim_member_answer(s, d, &a);
+    if (d->boot == r->boot)
+        r->done(r->arg, &a);
 }
 
 void sim_store_event(struct sim *s, const struct sim_event *ev)
@@ -215,13 +267,11 @@ void sim_store_event(struct sim *s, const struct sim_event *ev)
     case SIM_EV_STORE_LATE:
         answered(s, ev, true);
         break;
-    case SIM_EV_POST_AT:
-    case SIM_EV_POST_BACK:
-        sim_failsafe_event(s, ev);
-        break;
     case SIM_EV_BELL:
-        if (d->m.alive)
-            sim_member_bell(s, d, ev->c);
+        if (!d->alive)
+            break;
+        sim_bugs_watch(s, d, ev->c);
+        d->process.on_watch(d->process.watch_arg);
         break;
     default:
         BUG("not the store's event");
@@ -276,6 +326,6 @@ void sim_store_clear(struct sim *s)
     s->store.then = s->store.now;
     s->store.state.reign = 0;
     for (int i = 0; i < s->n_daemons; i++)
-        s->store.failsafe[i].file = (struct failsafe_record){0};
+        sim_disk_remove(&s->daemons[i], ".failsafe");
     s->store.served_from = sim_id(s);
 }

@@ -2,11 +2,8 @@
 #ifndef TANIST_SIM_STORE_H
 #define TANIST_SIM_STORE_H
 
-#include "replication/core/coordination/coord.h"
-
-struct sim;
-struct sim_daemon;
-struct sim_event;
+#include "daemon.h"
+#include "replication/etcd/store.h"
 
 enum { SIM_DAEMONS_MAX = 5, SIM_REQUESTS_MAX = 256 };
 
@@ -27,6 +24,12 @@ struct sim_request {
     uint64_t id; /* 0: free */
     bool coming; /* it has not reached the store, and may do so long after nobody waits any more */
     bool awaited;
+    /* It is about the key of the system identifier, which has a place of its own. */
+    bool of_system;
+    /* Who waits for the answer. */
+    uint64_t boot;
+    store_answer_cb done;
+    void *arg;
     struct register_txn txn; /* its values are offsets: */
     uint32_t values[REGISTER_OPS_MAX];
     enum register_outcome outcome;
@@ -62,18 +65,26 @@ struct sim_message {
     char text[FAILSAFE_MESSAGE_MAX];
 };
 
+/* The rows of an answer, which are opaque to the product. An empty text is NULL. */
+struct pgresult {
+    int n_rows;
+    char texts[SIM_DAEMONS_MAX][3][FAILSAFE_MESSAGE_MAX];
+};
+
 /* One daemon's part in failsafe mode (failsafe_coord.c). */
 struct sim_failsafe {
     bool on;
-    struct failsafe_record file;
-    /* Its session and its message that has no answer yet; 0: none. */
+    /* Its session, and the connect or query that has no answer yet (0: none). */
+    struct pgconn conn;
     uint64_t session, request;
-    int node;
-    /* The request is about the roster with this mark. It is a revocation if the text is empty. */
+    pgconn_connect_cb on_connected;
+    pgconn_query_cb on_answer;
+    void *arg;
+    /* The query is about the roster with this large object. It is a revocation if the text is empty. */
     uint64_t mark;
     char message[FAILSAFE_MESSAGE_MAX];
     struct sim_message shown;
-    struct failsafe_answer answer;
+    struct pgresult answer;
 };
 
 /* A long outage, during which the operator asks for a switchover. */
@@ -101,7 +112,7 @@ struct sim_store {
         [SIM_DAEMONS_MAX]; /* answers to a daemon may take so much longer: the member that it asks is slow */
     int forgetful_percent; /* answers that are lost though the change was made */
     usec_t lost_at;
-    struct sim_picture now, then, backup;
+    struct sim_picture now, then, backup, system;
     struct sim_files files;
     struct sim_failsafe failsafe[SIM_DAEMONS_MAX];
     enum sim_outage outage;
@@ -126,7 +137,7 @@ struct sim_store {
 };
 
 void sim_store_init(struct sim *s);
-void sim_store_ask(struct sim *s, struct sim_daemon *d, const struct register_txn *t);
+
 void sim_store_event(struct sim *s, const struct sim_event *ev);
 void sim_store_lag(struct sim *s, bool on);
 void sim_store_delete(struct sim *s, int daemon);
@@ -135,8 +146,7 @@ void sim_store_clear(struct sim *s);
 
 /* files_coord.c */
 void sim_files_init(struct sim *s);
-/* Gives the daemon's coordination its file: at its start, and at each tick if the file was edited. */
-void sim_files_load(struct sim *s, struct sim_daemon *d);
+/* Lets the daemon reload its file if that was edited. */
 void sim_files_tick(struct sim *s, struct sim_daemon *d);
 /* Returns true while some file has, or will get, a mistake. */
 bool sim_files_mistaken(const struct sim *s);
@@ -148,17 +158,11 @@ void sim_files_check_leader(struct sim *s, const struct sim_daemon *d);
 
 /* failsafe_coord.c */
 void sim_failsafe_init(struct sim *s);
-void sim_failsafe_start(struct sim *s, struct sim_daemon *d);
-void sim_failsafe_save(struct sim *s, struct sim_daemon *d);
 /* The daemon crashes, and starts again with an empty state_dir. */
 void sim_failsafe_replace(struct sim *s, struct sim_daemon *d);
 void sim_failsafe_tick(struct sim *s, struct sim_daemon *d);
-void sim_failsafe_event(struct sim *s, const struct sim_event *ev);
+void sim_failsafe_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev);
 void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d);
-/* bugs_coord.c: a message was made; its answer was taken. */
-void sim_bugs_promised(struct sim *s, struct sim_daemon *d);
-void sim_bugs_confirmed(struct sim *s, struct sim_daemon *d);
-
 /* restore.c */
 void sim_restore_init(struct sim *s);
 void sim_restore_event(struct sim *s);

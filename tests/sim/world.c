@@ -74,8 +74,7 @@ void sim_trace(struct sim *s, const char *fmt, ...)
     for (const char *p = line; *p; p++)
         s->hash = (s->hash ^ (uint8_t)*p) * UINT64_C(1099511628211);
     if (s->trace)
-        printf("# %9.3f %s%.*d%s%s\n", (double)s->now / 1e6, s->store.on ? "t" : "",
-               s->store.on ? 1 : 0, s->store.on ? s->who : 0, s->store.on ? " " : "", line);
+        printf("# %9.3f t%d %s\n", (double)s->now / 1e6, s->who, line);
 }
 
 uint64_t sim_id(struct sim *s)

@@ -1,0 +1,58 @@
+/* The operator's commands. What is wanted is asked for as soon as the leader can take it. */
+#include "replication/base/str.h"
+#include "replication/cluster/cluster_command.h"
+#include "sim.h"
+
+static void on_command_done(void *arg, const struct err *e, const char *text)
+{
+    (void)arg;
+    (void)text;
+    if (e->code)
+        sim_trace(sim_world, "the command fails: %s", e->text);
+}
+
+void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int node)
+{
+    struct manager_cmd cmd = {.kind = kind};
+    if (node >= 0)
+        (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[node].name);
+    s->who = d->index;
+    sim_trace(s, "command %d for node %d", (int)kind, node);
+    cluster_command(d->cluster, &cmd, on_command_done, NULL);
+}
+
+struct sim_daemon *sim_operator_leader(struct sim *s)
+{
+    struct sim_daemon *d = sim_decider(s);
+    return !d->stopped && sim_daemon_leads(d) ? d : NULL;
+}
+
+/* Some go to another member, which forwards them. */
+static void ask_for_switchover(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    if (failover_running(&c->failover) || c->decision.verdict != DECIDE_STEADY ||
+        c->topo.writer < 0)
+        return;
+    struct sim_daemon *d = &s->daemons[sim_below(s, (uint32_t)s->n_daemons)];
+    s->operator.switchover = false;
+    if (!d->alive || d->stopped || sim_chance(s, 70))
+        d = leader;
+    sim_operator_command(s, d, MANAGER_SWITCHOVER, -1);
+}
+
+void sim_operator_tick(struct sim *s)
+{
+    struct sim_daemon *d = sim_operator_leader(s);
+    if (!d)
+        return;
+    const struct view *v = &d->cluster->view;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const bool wanted = (s->operator.drained & BIT(i)) != 0;
+        if (wanted != (v->nodes[i].drained && !v->nodes[i].rolling))
+            sim_operator_command(s, d, wanted ? MANAGER_DRAIN : MANAGER_UNDRAIN, i);
+    }
+    if (s->operator.switchover)
+        ask_for_switchover(s, d);
+    sim_roll_tick(s, d);
+}
