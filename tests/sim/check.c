@@ -22,6 +22,8 @@ void sim_check_fail(struct sim *s, const char *invariant, const char *fmt, ...)
 /* Every write that any server acknowledged to anybody, through us or past us. */
 static void has_all(struct sim *s, int node, const char *invariant)
 {
+    if (s->history.obscured)
+        return;
     for (uint32_t b = 1; b <= s->branches && b < SIM_BRANCHES_MAX; b++)
         if (s->check.served[b] && !sim_pg_has(&s->nodes[node], b, s->check.served[b]))
             sim_check_fail(s, invariant, "node %d lacks branch %u lsn %llu", node, b,
@@ -44,7 +46,7 @@ static void check_held(struct sim *s, const struct quorum_record *r, uint32_t br
     for (int i = 0; i < r->n; i++)
         if (r->c[i].k == 0 || holders(s, &r->c[i], branch, lsn) >= r->c[i].k)
             return;
-    if (r->n)
+    if (r->n && !s->history.obscured)
         sim_check_fail(s, "I1: an acknowledged write is on a quorum that the journal knows",
                        "branch %u lsn %llu", branch, (unsigned long long)lsn);
 }
@@ -60,9 +62,22 @@ void sim_check_quorum(struct sim *s)
         check_held(s, &m->quorum, branch, s->check.served[branch]);
 }
 
+void sim_check_give_up(struct sim *s, int node)
+{
+    const struct sim_node *n = &s->nodes[node];
+    for (uint32_t b = 1; b <= s->branches && b < SIM_BRANCHES_MAX; b++) {
+        lsn_t has = b == n->branch ? n->flush : 0;
+        for (int k = 0; k < n->n_forks; k++)
+            has = n->forks[k].branch == b ? n->forks[k].end : has;
+        s->check.served[b] = has < s->check.served[b] ? has : s->check.served[b];
+    }
+    s->check.acked_lsn = 0;
+    s->n_told = 0;
+}
+
 void sim_check_promoted(struct sim *s, int node)
 {
-    if (s->quorum.k && !s->nodes[node].sync.k)
+    if (s->quorum.k && !s->nodes[node].sync.k && !(s->by_hand & BIT(node)))
         sim_check_fail(s, "I5: a node is promoted with its new quorum in force", "node %d", node);
 }
 
@@ -89,7 +104,7 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
 {
     struct sim_check *c = &s->check;
     const struct sim_node *n = &s->nodes[writer];
-    if (writer != c->newest_writer && c->acked_lsn &&
+    if (writer != c->newest_writer && c->acked_lsn && !s->history.obscured &&
         !sim_pg_has(n, c->acked_branch, c->acked_lsn)) {
         c->lost_writes++;
         if (s->quorum.k)
@@ -149,6 +164,11 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
         return;
     if (!s->store.on)
         sim_check_announced(s, d, t->writer, t->epoch);
+    /* The writer's disk may have been replaced a moment ago, by a new copy or a snapshot. */
+    if ((s->nodes[t->writer].recovery || s->history.tampered) && !seen_as_is(s, d, t->writer))
+        return;
+    if (s->history.obscured)
+        return;
     for (int i = 0; i < t->n_nodes; i++)
         if (i != t->writer && t->nodes[i].unreadable == READ_OK && seen_as_is(s, d, i) &&
             !sim_pg_has(&s->nodes[t->writer], s->nodes[i].branch, s->nodes[i].replay))
@@ -193,7 +213,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");
     }
-    for (int i = 0; i < s->n_nodes; i++)
+    for (int i = 0; i < s->n_nodes && !s->history.obscured; i++)
         if (f->candidates.reason[i] == CANDIDATE_OK && s->nodes[i].upstream < 0 &&
             s->nodes[i].recovery && s->nodes[i].branch == s->nodes[node].branch &&
             s->nodes[i].flush > s->nodes[node].flush)
@@ -247,7 +267,8 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
         return; /* paused with its clock, it acts on what it saw before; the next probe ends such a run */
     if (kind != FAILOVER_UNPLANNED || writer < 0 || !s->nodes[writer].up ||
         s->nodes[writer].recovery || s->nodes[writer].frozen ||
-        d->cluster->view.nodes[writer].health.reason == HEALTH_STALLED)
+        d->cluster->view.nodes[writer].health.reason == HEALTH_STALLED ||
+        (s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer])))
         return;
     if (d->cluster->view.nodes[writer].timeline != s->nodes[writer].timeline)
         return;
@@ -275,12 +296,14 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
         sim_check_fail(s, "nobody acknowledges after a successor was announced",
                        "node %d in epoch %llu, worker %d of t%d", a->node,
                        (unsigned long long)a->epoch, a->worker, d->index);
-    if (!late && (a->branch != c->acked_branch || a->lsn > c->acked_lsn)) {
+    if (!late && !sim_history_was_taken(s, a->branch, a->lsn) &&
+        (a->branch != c->acked_branch || a->lsn > c->acked_lsn)) {
         c->acked_branch = a->branch;
         c->acked_lsn = a->lsn;
     }
     c->acked_at = d->seen.acked_at = s->now;
     c->acks++;
+    sim_history_acknowledged(s, a->branch, a->lsn);
 }
 
 void sim_check_always(struct sim *s, struct sim_daemon *d)
@@ -369,6 +392,7 @@ void sim_check_end(struct sim *s)
         return;
     }
     sim_tx_check(s, w);
+    sim_history_check_end(s, w);
     if (failover_running(&c->failover))
         sim_check_fail(s, "in the end no run goes on", "state %s",
                        failover_state_name(failover_state_of(&c->failover)));

@@ -5,6 +5,8 @@
 #include "sim.h"
 
 #define SERVE_WITHIN (15 * SIM_SEC)
+/* A member that has seen the primary go back takes so long to obey a leader that keeps it. */
+#define OVERRULED_AFTER (30 * SIM_SEC)
 
 /* Recorded steps of a reign do not change who is the writer. */
 void sim_check_state(struct sim *s)
@@ -130,7 +132,8 @@ void sim_check_healed(struct sim *s)
 {
     const struct sim_reign *r = &s->check.reign;
     const usec_t since = r->since > s->heal_at ? r->since : s->heal_at;
-    if (!s->store.on || !s->healed || r->writer < 0 || s->now - since < SERVE_WITHIN ||
+    const usec_t within = SERVE_WITHIN + (s->history.tampered ? OVERRULED_AFTER : 0);
+    if (!s->store.on || !s->healed || r->writer < 0 || s->now - since < within ||
         sim_check_hopeless(s))
         return;
     sim_check_coord_end(s, r->writer);

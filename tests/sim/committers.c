@@ -62,7 +62,7 @@ void sim_tx_commit(struct sim *s, int i, uint64_t xid, uint64_t tx, lsn_t lsn)
 
 void sim_tx_check(struct sim *s, int i)
 {
-    for (int k = 0; k < s->n_told; k++) {
+    for (int k = 0; k < s->n_told && !s->history.obscured; k++) {
         const struct sim_told *t = &s->told[k];
         if (t->commit >= 0 &&
             sim_pg_has(&s->nodes[i], commits[t->commit].branch, commits[t->commit].lsn))
@@ -134,7 +134,7 @@ static void tx_at(struct sim *s, const struct sim_event *ev)
         return;
     next.kind = SIM_EV_TX_BACK;
     next.lsn = 0;
-    if (!works(n) || !open_new(s, ev->c, n->next_xid)) {
+    if (!works(n) || !sim_proxy_reaches(s, ev) || !open_new(s, ev->c, n->next_xid)) {
         reply(s, &next);
         return;
     }
@@ -169,7 +169,7 @@ static void ask_at(struct sim *s, const struct sim_event *ev)
 {
     struct sim_node *n = &s->nodes[ev->c];
     struct sim_event back = *ev;
-    if (stands_still(s, ev) || !works(n))
+    if (stands_still(s, ev) || !works(n) || !sim_proxy_reaches(s, ev))
         return;
     back.status = status_of(s, ev->c, ev->lsn);
     back.kind = SIM_EV_ASK_BACK;
@@ -210,10 +210,14 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
     for (int i = s->n_commits - 1; i >= 0; i--) {
         if (commits[i].tx != k->tx)
             continue;
+        /* The answer may have been on its way when the node was set back. */
+        if (sim_history_was_taken(s, commits[i].branch, commits[i].lsn))
+            return;
         if (sim_pg_has(&s->nodes[node], commits[i].branch, commits[i].lsn)) {
             if (s->quorum.k && commits[i].branch < SIM_BRANCHES_MAX &&
                 s->check.served[commits[i].branch] < commits[i].lsn)
                 s->check.served[commits[i].branch] = commits[i].lsn;
+            sim_history_acknowledged(s, commits[i].branch, commits[i].lsn);
             return;
         }
         break;
@@ -222,8 +226,9 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
         s->check.told_wrong++;
         return;
     }
-    sim_check_fail(s, "I7: what was told as committed is there", "xid %llu is not on node %d",
-                   (unsigned long long)k->fact.xid, node);
+    if (!s->history.obscured)
+        sim_check_fail(s, "I7: what was told as committed is there", "xid %llu is not on node %d",
+                       (unsigned long long)k->fact.xid, node);
 }
 
 static void told_lost(struct sim *s, const struct sim_committer *k)

@@ -145,6 +145,7 @@ void sim_daemon_crash(struct sim *s, struct sim_daemon *d)
     sim_trace(s, "t%d crashes in %s", d->index,
               failover_state_name(failover_state_of(&d->cluster->failover)));
     end_process(s, d);
+    sim_history_daemon_crashed(s);
 }
 
 void sim_daemon_free(struct sim *s, struct sim_daemon *d)

@@ -18,6 +18,7 @@ struct sim_action;
 enum {
     SIM_NODES_MAX = 7,
     SIM_WORKERS = 2,
+    SIM_BRANCHES_MAX = 512,
     /* A node has its probe and a second opinion. */
     SIM_PROBES_MAX = 2 * SIM_NODES_MAX,
     SIM_TIMERS_MAX = 16 + SIM_NODES_MAX,

@@ -21,6 +21,7 @@ enum sim_event_kind {
     SIM_EV_STREAM,   /* all nodes: replication goes on */
     SIM_EV_UP,       /* a = node, id = incarnation: start-up is done */
     SIM_EV_STOP,     /* likewise: a slow or late stop ends */
+    /* Those from here to SIM_EV_GRACE are of clients and workers. */
     SIM_EV_CLIENT,   /* a = worker, b = client: next write */
     SIM_EV_WRITE_AT, /* a = worker, b = client, c = node, id = connection */
     SIM_EV_WRITE_BACK,

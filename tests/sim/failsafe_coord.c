@@ -19,7 +19,8 @@ void sim_failsafe_init(struct sim *s)
     const bool hides = s->bug == SIM_BUG_GONE_IS_DRAINED || s->bug == SIM_BUG_TIMEOUT_IS_NO ||
                        s->bug == SIM_BUG_NO_SECOND_LOOK;
     const uint32_t drawn = hides ? 0 : prng_below(&prng, 100);
-    const uint32_t kind = s->bug == SIM_BUG_REVOKED_CONFIRMS ? 99 : drawn;
+    const bool needs = s->bug == SIM_BUG_REVOKED_CONFIRMS || s->bug == SIM_BUG_STALE_POST;
+    const uint32_t kind = needs ? 99 : drawn;
     for (int i = 0; i < s->n_daemons; i++)
         s->store.failsafe[i].on = kind >= 25 && (kind >= 30 || i > 0) && s->mode != FAILOVER_FOLLOW;
     s->store.outage = kind < 45 ? OUTAGE_NONE : (enum sim_outage)(1 + prng_below(&prng, 3));
@@ -27,6 +28,8 @@ void sim_failsafe_init(struct sim *s)
     s->store.spared = (int)prng_below(&prng, (uint32_t)s->n_daemons);
     if (s->bug == SIM_BUG_REVOKED_CONFIRMS || (!s->bug && kind >= 30 && kind < 37))
         s->store.outage = OUTAGE_REVOKED;
+    else if (s->bug == SIM_BUG_STALE_POST)
+        s->store.outage = OUTAGE_OTHERS;
     else if (!s->bug && kind >= 37 && kind < 45)
         s->store.outage = OUTAGE_REPLACED;
 }
@@ -44,7 +47,7 @@ static bool needs_operator(const struct sim *s)
     const int w = view_find(&s->names, s->store.state.writer);
     if (!s->healed || s->store.outage != OUTAGE_REPLACED)
         return false;
-    if (w < 0 || !s->nodes[w].up || s->nodes[w].recovery)
+    if (w < 0 || !s->nodes[w].up || s->nodes[w].recovery || s->history.tampered)
         return true;
     for (int i = 0; i < s->n_nodes; i++)
         if (s->nodes[i].timeline > s->nodes[w].timeline)

@@ -296,7 +296,7 @@ void sim_faults_operator(struct sim *s)
 /* The old writer goes on for those who reach it, while its successor is looked for. */
 void sim_faults_run(struct sim *s)
 {
-    if (s->layout.zones_only)
+    if (s->layout.zones_only || s->history.only)
         return;
     sim_trouble_run(s);
     const int writer = s->check.newest_writer;
@@ -374,6 +374,8 @@ static void strike(struct sim *s)
         sim_decider(s)->clock_offset += (1 + (usec_t)sim_below(s, 20)) * SIM_SEC;
     } else if (fault == FAULT_HAND_PROMOTE) {
         (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = node, .to = -1});
+        /* A former primary may still have its fence. */
+        s->nodes[node].read_only &= !s->nodes[node].promoting;
         s->by_hand |= 1ULL << node;
     } else if (fault == FAULT_SWITCHOVER) {
         sim_faults_operator(s);
@@ -431,11 +433,14 @@ static void choose_by_hand(struct sim *s)
         if (s->nodes[i].up && !s->nodes[i].recovery &&
             (kept < 0 || s->nodes[i].flush > s->nodes[kept].flush))
             kept = i;
-    const bool several = (s->by_hand & (s->by_hand - 1)) != 0;
+    /* Before the first announcement the original primary is only one more candidate. */
+    const bool several =
+        (s->by_hand & (s->by_hand - 1)) != 0 || (s->by_hand && !sim_record(s)->writer[0]);
     if (!several || kept < 0 || c->topo.writer >= 0 || c->decision.verdict != DECIDE_MANY)
         return;
     for (int i = 0; i < s->n_nodes; i++)
-        if (!sim_pg_has(&s->nodes[kept], s->nodes[i].branch, s->nodes[i].flush))
+        if (i != kept && (!s->nodes[i].recovery ||
+                          !sim_pg_has(&s->nodes[kept], s->nodes[i].branch, s->nodes[i].flush)))
             sim_pg_rebuild(s, i, kept);
 }
 

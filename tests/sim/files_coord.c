@@ -1,5 +1,5 @@
-/* Daemons whose files differ: a mistake in one file, or a change that reaches the files one by one. All other faults go on meanwhile.
- */
+/* Daemons whose files differ: a mistake in one file, or a change that reaches the files one by one.
+ * All other faults go on meanwhile. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -138,7 +138,7 @@ void sim_layout_tick(struct sim *s)
     const bool yielded = quorum_yielded(&sim_record(s)->quorum);
     y->yields += yielded && !y->yielded;
     y->yielded = yielded;
-    if (s->healed || s->store_only)
+    if (s->healed || s->store_only || s->history.only)
         return;
     if (y->behind_at && s->now >= y->behind_at)
         leave_behind(s);
@@ -155,7 +155,7 @@ void sim_layout_tick(struct sim *s)
 void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int node, lsn_t lsn)
 {
     int outside = 0;
-    if (!s->quorum.other_zone || !r->n || quorum_yielded(r))
+    if (!s->quorum.other_zone || !r->n || quorum_yielded(r) || s->history.obscured)
         return;
     /* The names count from the promotion on, though the record is still open. */
     const struct sim_node *n = &s->nodes[node];
@@ -177,6 +177,9 @@ void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
         sim_faults_fetch(s, f->candidate, f->source);
     }
     if (f->fetch != FETCH_NOT_TRIED && f->source < 0)
+        return;
+    /* After a snapshot the WAL alone decides. */
+    if (f->old_writer >= 0 && d->cluster->view.nodes[f->old_writer].history == HISTORY_DIVERGED)
         return;
     for (int i = 0; i < s->n_nodes; i++) {
         const struct view_node *n = &d->cluster->view.nodes[i];

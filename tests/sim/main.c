@@ -3,6 +3,7 @@
  *   sim --seed N [--trace] [--bug NAME]      one run
  *   sim --seeds A..B [--bug NAME]            many; exit 1 at the first that breaks, with the line to replay it
  *   sim --seeds A..B --go-on                 ... all of them, with a line for each that breaks
+ *   sim --seeds A..B --history               ... only those with the faults of history.c
  *   sim --tap [--seeds A..B]                 for prove: the seeds, equal hashes, and that each planted bug is found */
 #include <stdlib.h>
 #include <string.h>
@@ -23,8 +24,8 @@ enum { BUG_SEEDS_MAX = 1000 }; /* a planted bug must show within so many seeds *
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--seed N | --seeds A..B] [--trace] [--tap] [--go-on] [--daemons "
-                    "N] [--bug NAME]\nbugs:");
+    fprintf(stderr, "usage: sim [--seed N | --seeds A..B] [--trace] [--tap] [--go-on] [--history]\n"
+                    "           [--daemons N] [--bug NAME]\nbugs:");
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
     fprintf(stderr, "\n");
@@ -66,6 +67,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->go_on = true;
         else if (!strcmp(argv[i], "--trace"))
             o->run.trace = true;
+        else if (!strcmp(argv[i], "--history"))
+            o->run.history_only = true;
         else if (!strcmp(argv[i], "--tap"))
             o->tap = true;
         else if ((!strcmp(argv[i], "--seed") || !strcmp(argv[i], "--seeds")) && more) {
@@ -97,6 +100,7 @@ struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
     long zones_lost, yields, fetches;
+    long history_faults[HISTORY_FAULT_NR], removals, choices, undetected;
 };
 
 static void add(struct sums *t, const struct sim_check *c)
@@ -130,10 +134,17 @@ static bool run_seeds(const struct options *o, struct sums *t)
     bool good = true;
     for (uint64_t seed = o->from; seed <= o->to; seed++) {
         bool ok = run_one(o, seed);
+        if (o->run.history_only && !sim.history.on)
+            continue;
         add(t, &sim.check);
         t->zones_lost += sim.layout.zones_lost;
         t->yields += sim.layout.yields;
         t->fetches += sim.layout.fetches;
+        for (int f = 0; f < HISTORY_FAULT_NR; f++)
+            t->history_faults[f] += sim.history.faults[f];
+        t->removals += sim.history.removals;
+        t->choices += sim.history.choices;
+        t->undetected += sim.history.undetected != 0;
         if (!ok && !o->go_on)
             return false;
         if (!ok)
@@ -155,6 +166,13 @@ static void print_sums(const struct sums *t, const char *prefix)
            prefix, t->doubts, t->committed, t->not_committed, t->unknown, t->wrong);
     printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL\n", prefix,
            t->zones_lost, t->yields, t->fetches);
+    printf("%s%ld snapshots, %ld promotions by hand, %ld restores, %ld restarts of everything\n",
+           prefix, t->history_faults[HISTORY_FAULT_SNAPSHOT],
+           t->history_faults[HISTORY_FAULT_PROMOTION], t->history_faults[HISTORY_FAULT_RESTORE],
+           t->history_faults[HISTORY_FAULT_RESTART]);
+    printf("%s%ld repairs removed commits that were given up, %ld histories chosen by hand, %ld "
+           "snapshots served undetected\n",
+           prefix, t->removals, t->choices, t->undetected);
 }
 
 static bool same_hash(uint64_t seed)
@@ -167,9 +185,13 @@ static bool same_hash(uint64_t seed)
 
 static bool bug_is_found(enum sim_bug bug)
 {
-    struct sums t = {0};
-    struct options o = {.from = 1, .to = BUG_SEEDS_MAX, .run.bug = bug};
-    return !run_seeds(&o, &t);
+    /* These two break several rules, and are there to prove this one. */
+    const char *rule = sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:" : "";
+    const struct options o = {.run.bug = bug};
+    for (uint64_t seed = 1; seed <= BUG_SEEDS_MAX; seed++)
+        if (!run_one(&o, seed) && slice_starts(slice_of(sim.check.broken), rule))
+            return true;
+    return false;
 }
 
 static int tap(const struct options *o)

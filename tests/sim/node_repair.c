@@ -25,8 +25,8 @@ void sim_node_repair_init(struct sim *s)
     s->repair.alone = wanted && !(sim_bug_needs(s->bug) & NEEDS_NO_STOP) &&
                       s->mode != FAILOVER_FOLLOW && !s->layout.zones_only && !s->roll_limit &&
                       s->found < 0;
-    s->repair.on =
-        s->repair.alone || (s->step_down == STEP_DOWN_STOP && s->mode != FAILOVER_FOLLOW);
+    s->repair.on = s->repair.alone || s->history.on ||
+                   (s->step_down == STEP_DOWN_STOP && s->mode != FAILOVER_FOLLOW);
     s->repair.strike_at = (4 + (usec_t)below(s, 20)) * SIM_SEC;
 }
 
@@ -109,6 +109,7 @@ static enum node_result rewind_node(struct sim *s, int i, int primary)
             n->app = n->confirmed = 0;
             n->upstream = primary;
         }
+        n->read_only = false;
         sim_pg_start(s, i);
         return NODE_RESULT_DONE;
     }
@@ -116,6 +117,7 @@ static enum node_result rewind_node(struct sim *s, int i, int primary)
     make_standby(s, i);
     if (n->timeline == p->timeline || goes_wrong(s, 15))
         return NODE_RESULT_NEEDS_COPY;
+    sim_history_check_removal(s, i, primary);
     sim_pg_rebuild(s, i, primary);
     return NODE_RESULT_DONE;
 }
@@ -131,6 +133,7 @@ static enum node_result clone_node(struct sim *s, int i, const struct node_comma
         sim_check_fail(s, "a new copy has all that the node has confirmed", "node %d", i);
     if (j->overtaken)
         return NODE_RESULT_FAILED;
+    sim_history_check_removal(s, i, j->primary);
     sim_pg_rebuild(s, i, j->primary);
     n->flush = n->replay = j->lsn;
     return NODE_RESULT_DONE;
@@ -273,9 +276,11 @@ WRAP(node_command_cancel);
 void __wrap_node_command_cancel(struct node_command *n, const char *why)
 {
     (void)why;
-    if (!sim_current()->alive)
-        sim_loop_close_later(sim_current(), forget_call, n);
-    else if (!n->result && sim_world->bug != SIM_BUG_START_RACES)
+    struct sim_daemon *d = sim_current();
+    if (!d->alive && !n->orphaned)
+        sim_loop_close_later(d, forget_call, n);
+    n->orphaned = !d->alive;
+    if (d->alive && !n->result && sim_world->bug != SIM_BUG_START_RACES)
         n->result = NODE_RESULT_FAILED;
 }
 
@@ -306,11 +311,10 @@ static void ask_for_rebuild(struct sim *s)
     struct sim_daemon *d = sim_operator_leader(s);
     const int i = (int)below(s, (uint32_t)s->n_nodes);
     if (d)
-        sim_operator_command(s, d, MANAGER_REBUILD, i);
+        sim_operator_rebuild(s, d, i);
 }
 
-/* The machines return one by one. The daemon may be on one of them. */
-static void lose_power(struct sim *s)
+void sim_node_repair_lose_power(struct sim *s)
 {
     sim_trace(s, "all machines lose power");
     for (int i = 0; i < s->n_nodes; i++) {
@@ -318,8 +322,6 @@ static void lose_power(struct sim *s)
         s->nodes[i].dead_host = true;
         s->repair.boot_at[i] = s->now + (200 + (usec_t)below(s, 6000)) * SIM_MS;
     }
-    if (below(s, 2))
-        sim_faults_crash(s, sim_decider(s));
 }
 
 /* From time to time, and more often during a promotion. */
@@ -330,17 +332,21 @@ static void strike(struct sim *s)
     if (s->now < s->repair.strike_at && !(promotes && below(s, 100) < 2))
         return;
     s->repair.strike_at = s->now + (5 + (usec_t)below(s, 20)) * SIM_SEC;
-    if (promotes || below(s, 2))
-        lose_power(s);
-    else
+    if (!promotes && below(s, 2)) {
         ask_for_rebuild(s);
+        return;
+    }
+    sim_node_repair_lose_power(s);
+    /* The daemon may be on one of the machines. */
+    if (below(s, 2))
+        sim_faults_crash(s, sim_decider(s));
 }
 
 void sim_node_repair_tick(struct sim *s)
 {
     if (!s->repair.on)
         return;
-    if (s->repair.alone && !s->healed && !s->store_only)
+    if (s->repair.alone && !s->healed && !s->store_only && !s->history.only)
         strike(s);
     for (int i = 0; i < s->n_nodes; i++) {
         if (s->repair.boot_at[i] && s->now >= s->repair.boot_at[i]) {

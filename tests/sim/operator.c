@@ -41,6 +41,27 @@ static void ask_for_switchover(struct sim *s, struct sim_daemon *leader)
     sim_operator_command(s, d, MANAGER_SWITCHOVER, -1);
 }
 
+void sim_operator_rebuild(struct sim *s, struct sim_daemon *leader, int node)
+{
+    sim_operator_command(s, leader, MANAGER_REBUILD, node);
+    if (node_repair_rebuilding(&leader->cluster->nodes[node]->repair))
+        s->history.rebuilds |= BIT(node);
+}
+
+/* Status advises that for a node which tanist protects from automatic repairs. */
+static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    if (!s->healed || s->now < SIM_FAULTS_END + 10 * SIM_SEC || s->now % (5 * SIM_SEC) != 0)
+        return;
+    for (int i = 0; i < c->n_nodes; i++) {
+        const enum node_repair_state state = c->nodes[i]->repair.state;
+        if (c->view.nodes[i].history != HISTORY_SHARED &&
+            (state == NODE_REPAIR_PROTECTED || state == NODE_REPAIR_NEEDS_REBUILD))
+            sim_operator_rebuild(s, leader, i);
+    }
+}
+
 void sim_operator_tick(struct sim *s)
 {
     struct sim_daemon *d = sim_operator_leader(s);
@@ -52,7 +73,11 @@ void sim_operator_tick(struct sim *s)
         if (wanted != (v->nodes[i].drained && !v->nodes[i].rolling))
             sim_operator_command(s, d, wanted ? MANAGER_DRAIN : MANAGER_UNDRAIN, i);
     }
+    if (s->operator.maintenance != d->cluster->maintenance)
+        sim_operator_command(
+            s, d, s->operator.maintenance ? MANAGER_MAINTENANCE_ON : MANAGER_MAINTENANCE_OFF, -1);
     if (s->operator.switchover)
         ask_for_switchover(s, d);
+    rebuild_protected(s, d);
     sim_roll_tick(s, d);
 }

@@ -58,6 +58,7 @@ void sim_pg_crash(struct sim *s, int i)
     n->up = n->frozen = n->starting = n->promoting = n->streaming = n->stopping = false;
     n->incarnation = sim_id(s);
     n->receive = n->confirmed = 0;
+    n->misled = false;
     n->paused_at = 0;
     if (n->leaving)
         n->upstream = -1;
@@ -107,6 +108,47 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     sim_pg_start(s, i);
 }
 
+/* Ends the node's branch where its WAL ends, and begins a new one. */
+static void fork_branch(struct sim *s, struct sim_node *n)
+{
+    BUG_ON(n->n_forks == SIM_FORKS_MAX);
+    n->forks[n->n_forks++] =
+        (struct sim_fork){.timeline = n->timeline, .branch = n->branch, .end = n->flush};
+    n->branch = ++s->branches;
+}
+
+void sim_pg_set_back(struct sim *s, int i, const struct sim_node *snapshot)
+{
+    struct sim_node *n = &s->nodes[i];
+    sim_pg_crash(s, i);
+    n->recovery = snapshot->recovery;
+    n->read_only = snapshot->read_only;
+    n->timeline = snapshot->timeline;
+    n->branch = snapshot->branch;
+    n->n_forks = snapshot->n_forks;
+    memcpy(n->forks, snapshot->forks, sizeof(n->forks));
+    n->flush = snapshot->flush;
+    n->replay = snapshot->replay;
+    n->upstream = snapshot->leaving ? -1 : snapshot->upstream;
+    n->use_slot = snapshot->use_slot;
+    n->slots = snapshot->slots;
+    n->app = snapshot->app;
+    n->sync = n->was_sync = snapshot->sync;
+    if (!n->recovery)
+        fork_branch(s, n);
+}
+
+/* The archive has the history files of all timelines, so the number is a new one. */
+void sim_pg_end_restore(struct sim *s, int i)
+{
+    struct sim_node *n = &s->nodes[i];
+    uint32_t newest = 0;
+    for (int j = 0; j < s->n_nodes; j++)
+        newest = s->nodes[j].timeline > newest ? s->nodes[j].timeline : newest;
+    n->timeline = newest + 1;
+    sim_pg_start(s, i);
+}
+
 static bool works(const struct sim_node *n)
 {
     return n->up && !n->frozen && !n->starting;
@@ -127,10 +169,17 @@ static bool connected(const struct sim *s, int i, int up)
     return s->cut[i][up] == 0 && s->cut[up][i] == 0;
 }
 
+/* A walsender checks only the timeline's number, and that it has the position. */
+static bool is_misled(const struct sim *s, const struct sim_node *n, const struct sim_node *up)
+{
+    return s->history.tampered && !can_follow(n, up) && n->branch != up->branch &&
+           n->timeline == up->timeline && n->flush <= up->flush;
+}
+
 static void stream_one(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i], *u = &s->nodes[n->upstream];
-    bool refused = !u->up || u->starting || !can_follow(n, u) ||
+    bool refused = !u->up || u->starting || (!can_follow(n, u) && !is_misled(s, n, u)) ||
                    (n->use_slot && !(u->slots & (UINT64_C(1) << i)));
     if (refused && connected(s, i, n->upstream)) {
         n->streaming = false;
@@ -147,6 +196,13 @@ static void stream_one(struct sim *s, int i)
         n->streaming_since = s->now;
     n->streaming = true;
     n->heard_at = s->now;
+    n->misled = is_misled(s, n, u);
+    /* Two promotions have chosen one number, and a replica does not tell where its timeline began. */
+    s->history.obscured |= n->misled && !s->history.set_back;
+    if (n->misled) {
+        n->receive = n->confirmed = u->flush;
+        return;
+    }
     lsn_t goal = n->flush + n->wal_rate < u->flush ? n->flush + n->wal_rate : u->flush;
     if (n->branch != u->branch) {
         n->branch = u->branch;
@@ -175,12 +231,11 @@ void sim_pg_stream(struct sim *s)
 
 static void promoted(struct sim *s, struct sim_node *n)
 {
-    BUG_ON(n->n_forks == SIM_FORKS_MAX);
-    n->forks[n->n_forks++] =
-        (struct sim_fork){.timeline = n->timeline, .branch = n->branch, .end = n->flush};
+    fork_branch(s, n);
     n->replay = n->flush;
     n->timeline++;
-    n->branch = ++s->branches;
+    n->start_checkpoint = 0;
+    n->misled = false;
     n->flush += 50;
     n->recovery = n->promoting = n->streaming = n->leaving = n->detached = false;
     n->paused_at = 0;
@@ -201,6 +256,7 @@ void sim_pg_event(struct sim *s, const struct sim_event *ev)
         n->starting = false;
         if (!s->woken_at)
             s->woken_at = s->now;
+        n->start_checkpoint = n->flush;
         if (!n->recovery)
             sim_tx_life(s, ev->a, true);
     } else if (n->promoting && n->limit_in_wal > n->limit) {
@@ -269,9 +325,15 @@ void sim_pg_observe(struct sim *s, int i, struct observation *o)
     }
     o->flush_lsn = o->insert_lsn = n->flush;
     o->start_xid = n->start_xid;
-    o->lineage = (struct timeline_history){.timeline = n->timeline, .n = n->n_forks};
+
+    o->start_checkpoint = n->start_checkpoint;
+    o->recovered_lsn = n->life_lsn;
+
+    o->lineage.timeline = n->timeline;
     for (int k = 0; k < n->n_forks; k++)
-        o->lineage.forks[k] = (struct timeline_fork){n->forks[k].timeline, n->forks[k].end};
+        if (n->forks[k].timeline != (k + 1 < n->n_forks ? n->forks[k + 1].timeline : n->timeline))
+            o->lineage.forks[o->lineage.n++] =
+                (struct timeline_fork){n->forks[k].timeline, n->forks[k].end};
 }
 
 /* A primary that is stopped sends its last checkpoint to those who hear it, unless it is killed before; it starts as a
@@ -314,6 +376,8 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
         n->detached = true;
         n->streaming = false;
         n->confirmed = 0;
+    } else if (fx->kind == FX_CHECKPOINT) {
+        n->start_checkpoint = 0;
     } else if (fx->kind == FX_END_SENDERS) {
         sim_cond_end_senders(s, fx->node);
     } else if (fx->kind == FX_STEP_DOWN) {
@@ -382,7 +446,7 @@ static lsn_t quorum_lsn(const struct sim *s, int i, const struct sim_sync *sync)
     for (int j = 0; j < s->n_nodes; j++) {
         const struct sim_node *r = &s->nodes[j];
         if (!((sync->members >> j) & 1) || r->app != sync->secret || r->upstream != i ||
-            !r->streaming || r->branch != s->nodes[i].branch)
+            !r->streaming || (r->branch != s->nodes[i].branch && !r->misled))
             continue;
         int at = n++;
         for (; at > 0 && best[at - 1] < r->confirmed; at--)
@@ -406,7 +470,8 @@ void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
     out->more = false;
     for (int j = 0; j < s->n_nodes; j++) {
         const struct sim_node *r = &s->nodes[j];
-        if (!r->up || r->upstream != i || !r->streaming || r->branch != s->nodes[i].branch)
+        if (!r->up || r->upstream != i || !r->streaming ||
+            (r->branch != s->nodes[i].branch && !r->misled))
             continue;
         struct observe_peer *p = &out->peers[out->n++];
         *p = (struct observe_peer){.state = PEER_STREAMING, .flush_lsn = r->confirmed};

@@ -172,9 +172,10 @@ void __wrap_log_event(enum log_level level, const char *event, const struct log_
 {
     char text[512];
     va_list ap;
-    (void)kv;
-    (void)n;
-    if (!sim_world->trace || level < LOG_INFO || !sim_current()->alive)
+    if (!sim_current()->alive)
+        return;
+    sim_history_logged(sim_world, event, kv, n);
+    if (!sim_world->trace || level < LOG_INFO)
         return;
     va_start(ap, fmt);
     (void)vsnprintf(text, sizeof(text), fmt, ap);

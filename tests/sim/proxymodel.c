@@ -14,6 +14,14 @@ bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d)
     return sim_daemon_now(s, d) < publish_write_lease_until(d->cluster->publish, 0);
 }
 
+bool sim_proxy_reaches(const struct sim *s, const struct sim_event *ev)
+{
+    const struct topo_snapshot *in_use = s->daemons[ev->daemon].workers[ev->a].snapshot;
+    return !s->history.tampered ||
+           (in_use && in_use->topo.writer == ev->c &&
+            in_use->topo.nodes[ev->c].server == (int64_t)s->nodes[ev->c].incarnation);
+}
+
 static void next_write(struct sim *s, struct sim_daemon *d, int w, int c)
 {
     sim_push(s, 5 * SIM_MS + (usec_t)sim_below(s, (uint32_t)s->write_every),
@@ -139,12 +147,24 @@ static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
     next_write(s, d, w, c);
 }
 
+/* tanist answers for a node that the operator has changed only once it sends writes there. */
+static bool is_unadmitted(struct sim *s, int node)
+{
+    const struct topology *t = &sim_decider(s)->cluster->topo;
+    return s->history.tampered &&
+           (t->writer != node || t->nodes[node].server != (int64_t)s->nodes[node].incarnation);
+}
+
 static void acknowledge(struct sim *s, const struct sim_event *ev)
 {
+    const struct quorum_record *r = &sim_record(s)->quorum;
     struct sim_event back = *ev;
     usec_t delay;
-    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 &&
-        !quorum_yielded(&sim_record(s)->quorum))
+    if (ev->a < 0 && is_unadmitted(s, ev->c))
+        return;
+    /* A primary that the operator has chosen or restored begins without a quorum, as the first one does. */
+    const bool chosen = s->history.tampered && (r->n == 0 || r->c[0].k == 0);
+    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !quorum_yielded(r) && !chosen)
         sim_check_fail(s, "a promoted node acknowledges with a quorum only", "node %d", ev->c);
     /* Past us, on a node that was only just promoted, before its checkpointer knows of the quorum: nobody's promise. */
     const struct sim_node *n = &s->nodes[ev->c];
@@ -183,7 +203,7 @@ static void write_at(struct sim *s, const struct sim_event *ev)
     back.kind = SIM_EV_WRITE_BACK;
     back.lsn = 0;
     back.branch = n->branch;
-    if (!sim_pg_write(s, ev->c, false, &back.lsn))
+    if (!sim_proxy_reaches(s, ev) || !sim_pg_write(s, ev->c, false, &back.lsn))
         back.lsn = 0;
     if (back.lsn) {
         back.inc = n->incarnation;
@@ -232,7 +252,8 @@ static void write_back(struct sim *s, struct sim_daemon *d, const struct sim_eve
         return; /* closed meanwhile: nobody is told anything */
     k->clients[ev->b].conn = 0;
     /* A broken connection takes the sign of life back, and has the node probed. */
-    const bool broken = !ev->lsn && (!s->nodes[ev->c].up || s->nodes[ev->c].starting);
+    const bool broken =
+        !ev->lsn && (!s->nodes[ev->c].up || s->nodes[ev->c].starting || !sim_proxy_reaches(s, ev));
     if (ev->c == k->writer)
         publish_heard(d->cluster->publish, ev->a, 0, broken ? 0 : sim_daemon_now(s, d));
     if (broken)

@@ -5,8 +5,7 @@
 #include "sim.h"
 
 #define STREAM_EVERY (20 * SIM_MS)
-#define HEAL_AFTER   (40 * SIM_SEC)
-#define REST         (60 * SIM_SEC)
+
 #define CALM         (10 * SIM_SEC) /* of this the end of a run may be told */
 
 /* By a generator of its own: with one daemon a seed gives the run that it always gave. */
@@ -42,8 +41,8 @@ static void configure(struct sim *s)
     if (s->store.on) /* as many clients, but they come by several ways */
         s->write_every *= s->n_daemons;
     s->bypass_every = (20 + (usec_t)sim_below(s, 480)) * SIM_MS;
-    s->heal_at = HEAL_AFTER;
-    s->end_at = HEAL_AFTER + REST;
+    s->heal_at = SIM_FAULTS_END;
+    s->end_at = SIM_FAULTS_END + SIM_REST;
     s->check.newest_writer = s->still = -1;
 }
 
@@ -51,13 +50,14 @@ static void configure(struct sim *s)
 static bool is_inside(enum sim_event_kind kind)
 {
     static const bool inside[SIM_EV_NR] = {
-        [SIM_EV_TIMER] = true,      [SIM_EV_WAKE] = true,        [SIM_EV_RESOLVED] = true,
-        [SIM_EV_PROBE_LOST] = true, [SIM_EV_POST_LATE] = true,   [SIM_EV_PROBE_BACK] = true,
-        [SIM_EV_PROBE_LATE] = true, [SIM_EV_ACTION_BACK] = true, [SIM_EV_ACTION_LATE] = true,
-        [SIM_EV_CLIENT] = true,     [SIM_EV_WRITE_BACK] = true,  [SIM_EV_TX_NEXT] = true,
-        [SIM_EV_TX_XID] = true,     [SIM_EV_TX_BACK] = true,     [SIM_EV_ASK_BACK] = true,
-        [SIM_EV_ADOPT] = true,      [SIM_EV_GRACE] = true,       [SIM_EV_STORE_BACK] = true,
-        [SIM_EV_STORE_LATE] = true, [SIM_EV_BELL] = true,        [SIM_EV_POST_BACK] = true,
+        [SIM_EV_RESTART] = true,     [SIM_EV_TIMER] = true,      [SIM_EV_WAKE] = true,
+        [SIM_EV_RESOLVED] = true,    [SIM_EV_PROBE_LOST] = true, [SIM_EV_POST_LATE] = true,
+        [SIM_EV_PROBE_BACK] = true,  [SIM_EV_PROBE_LATE] = true, [SIM_EV_ACTION_BACK] = true,
+        [SIM_EV_ACTION_LATE] = true, [SIM_EV_CLIENT] = true,     [SIM_EV_WRITE_BACK] = true,
+        [SIM_EV_TX_NEXT] = true,     [SIM_EV_TX_XID] = true,     [SIM_EV_TX_BACK] = true,
+        [SIM_EV_ASK_BACK] = true,    [SIM_EV_ADOPT] = true,      [SIM_EV_GRACE] = true,
+        [SIM_EV_STORE_BACK] = true,  [SIM_EV_STORE_LATE] = true, [SIM_EV_BELL] = true,
+        [SIM_EV_POST_BACK] = true,
     };
     return inside[kind];
 }
@@ -72,6 +72,7 @@ static void step_models(struct sim *s)
     sim_shares_step(s);
     sim_proxy_synced(s);
     sim_layout_tick(s);
+    sim_history_tick(s);
     sim_operator_tick(s);
     for (int i = 0; s->store.on && i < s->n_daemons; i++) {
         sim_files_tick(s, &s->daemons[i]);
@@ -238,13 +239,16 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_roll_init(s);
     sim_slots_init(s);
     sim_shares_init(s);
+    sim_history_init(s);
+    if (o->history_only && !s->history.on)
+        return true;
     sim_node_repair_init(s);
     if (s->store.on)
         sim_store_init(s);
     for (int i = 0; i < s->n_daemons; i++)
         start(s, i);
     sim_faults_init(s);
-    if (s->layout.zones_only)
+    if (s->layout.zones_only || s->history.only)
         s->fault_kinds = 0;
     else if (s->store.on)
         sim_trouble_init(s);

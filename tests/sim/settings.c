@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proxy/version.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "sim.h"
@@ -55,6 +56,9 @@ static void set_failover(const struct sim *s, enum sim_file file, struct failove
     f->quorum_yield = s->quorum.yield_after;
     if (s->step_down == STEP_DOWN_SQL)
         f->demote = REPL_DEMOTE_SQL;
+    /* A whole run writes less than the default. */
+    if (s->history.on)
+        f->failover_max_lag = 16384;
     if (s->repair.on)
         (void)str_copy(f->node_command, sizeof(f->node_command), "model");
     /* Members compare this setting, and it has no effect where no other manager shows. */
@@ -72,6 +76,7 @@ const struct repl_conf *sim_settings(const struct sim *s, enum sim_file file, in
     conf.coordination.failsafe = s->store.failsafe[daemon].on;
     (void)snprintf(conf.coordination.name, sizeof(conf.coordination.name), "t%d", daemon);
     (void)str_copy(conf.coordination.address, sizeof(conf.coordination.address), "here");
+    (void)str_copy(conf.version, sizeof(conf.version), TANIST_VERSION);
     (void)str_copy(conf.state_dir, sizeof(conf.state_dir), SIM_STATE_DIR);
     return &conf;
 }

@@ -15,14 +15,19 @@
 #include "replication/action/node_command.h"
 #include "daemon.h"
 #include "event.h"
+#include "history.h"
 #include "shares.h"
 #include "slotmodel.h"
 #include "store.h"
 
-#define SIM_MS        USEC_PER_MS
-#define SIM_SEC       USEC_PER_SEC
+#define SIM_MS  USEC_PER_MS
+#define SIM_SEC USEC_PER_SEC
 
-#define SIM_STATE_DIR "/simulated"
+/* When the faults of a run end, and how long it goes on at most. */
+#define SIM_FAULTS_END (40 * SIM_SEC)
+#define SIM_REST       (60 * SIM_SEC)
+
+#define SIM_STATE_DIR  "/simulated"
 /* The section with discover = on, and the address that its name has. */
 #define SIM_FOUND_SECTION "pool"
 #define SIM_FOUND_ADDRESS "10.0.0.2"
@@ -37,7 +42,7 @@ enum {
     SIM_EVENTS_MAX = 4096,
     SIM_FORKS_MAX = 32,
     SIM_EPOCHS_MAX = 4096,
-    SIM_BRANCHES_MAX = 512,
+
     SIM_WAITERS_MAX = 256,
 
     /* End points of the network: nodes, then the manager and the workers of each daemon. */
@@ -53,7 +58,8 @@ struct sim_key {
     int slot;
 };
 
-/* A timeline as it is, not as it is numbered: two nodes promoted at once get one number, but different branches. */
+/* A timeline as it is, not as it is numbered: two nodes promoted at once get one number, but different branches. So does a primary that
+ * is set back, and no history file shows that fork. */
 struct sim_fork {
     uint32_t timeline, branch;
     lsn_t end;
@@ -90,6 +96,10 @@ struct sim_node {
     usec_t life_at;               /* it began to write */
     uint64_t term;                /* highest of a decider that acted here */
     lsn_t life_lsn;
+    /* Where its checkpoint at the start as a primary is; 0: there has been another one. */
+    lsn_t start_checkpoint;
+    /* It streams other WAL under its own timeline number: it confirms that, and cannot replay it. */
+    bool misled;
     /* Since when replay is paused by command; 0: it is not. */
     usec_t paused_at;
     /* max_connections, and the highest one of a primary in its WAL. */
@@ -148,6 +158,9 @@ enum sim_bug {
     SIM_BUG_NO_FETCH,         /* the preferred node is promoted without what it lacks */
     SIM_BUG_NO_PRIORITY,      /* priorities are not looked at */
     SIM_BUG_TRUSTS_FOUND,     /* a node that was found by a name counts as a configured one */
+    SIM_BUG_TRUSTS_COPY, /* a primary on a newer timeline is judged by its position, not by its fork point */
+    SIM_BUG_TRUSTS_SNAPSHOT, /* a primary that has restarted is not compared with what it had */
+
     /* of several daemons */
     SIM_BUG_LATE_WRITE_LEASE,   /* a write lease is counted from the answer */
     SIM_BUG_BELL_WRITE_LEASE,   /* a bell is taken for a write lease */
@@ -307,6 +320,8 @@ struct node_command {
     uint32_t timeline;
     /* It is a step of a switchover. */
     bool of_run;
+    /* Its daemon has crashed. */
+    bool orphaned;
     uint64_t boot;
     node_command_cb done;
     void *arg;
@@ -330,7 +345,7 @@ struct sim_repair {
 
 /* What the operator wants (operator.c). */
 struct sim_operator {
-    bool switchover;
+    bool switchover, maintenance;
     uint64_t drained;
 };
 
@@ -383,6 +398,7 @@ struct sim {
     int n_daemons;
     struct sim_daemon daemons[SIM_DAEMONS_MAX];
     struct sim_repair repair;
+    struct sim_history history;
     struct sim_check check;
     struct sim_operator operator;
     enum failover_mode mode;
@@ -428,6 +444,8 @@ const struct repl_conf *sim_settings_of(const struct sim *s, const struct sim_da
 void sim_operator_tick(struct sim *s);
 /* Returns the leader if it can take a command now, else NULL. */
 struct sim_daemon *sim_operator_leader(struct sim *s);
+/* Orders a new copy for the node. */
+void sim_operator_rebuild(struct sim *s, struct sim_daemon *leader, int node);
 /* Gives a command to a daemon that runs. `node` may be -1. */
 void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind,
                           int node);
@@ -439,6 +457,10 @@ void sim_pg_start(struct sim *s, int i);
 void sim_pg_freeze(struct sim *s, int i, bool frozen);
 /* A new copy of the writer in place of what node i had. */
 void sim_pg_rebuild(struct sim *s, int i, int writer);
+/* Stops node i, and gives it the disk of `snapshot`. A primary goes on with other WAL under the same timeline number. */
+void sim_pg_set_back(struct sim *s, int i, const struct sim_node *snapshot);
+/* Starts such a primary on a new timeline, as the end of an archive recovery does. */
+void sim_pg_end_restore(struct sim *s, int i);
 void sim_pg_stream(struct sim *s);
 void sim_pg_event(struct sim *s, const struct sim_event *ev);
 void sim_pg_observe(struct sim *s, int i, struct observation *o);
@@ -475,6 +497,8 @@ void sim_stop_check_promote(struct sim *s, const struct sim_daemon *d, int node)
 void sim_node_repair_init(struct sim *s);
 /* The machine of node i runs again. */
 void sim_node_repair_boot(struct sim *s, int i);
+/* All machines lose power, and return one by one. */
+void sim_node_repair_lose_power(struct sim *s);
 void sim_node_repair_tick(struct sim *s);
 /* tanist starts no primary beside a node of a later timeline, so the operator does. */
 void sim_node_repair_by_hand(struct sim *s);
@@ -518,6 +542,9 @@ void sim_proxy_crash(struct sim_daemon *d);
 struct topo_snapshot *sim_proxy_mail(struct sim *s, struct sim_daemon *d, int w,
                                      struct topo_snapshot *snapshot);
 bool sim_proxy_has_write_lease(const struct sim *s, const struct sim_daemon *d);
+/* A worker uses a connection only if it leads to the server of its snapshot. Returns false if that of ev (a = worker, c = node) does
+ * not. Only runs in which a node may come back with other data rely on this. */
+bool sim_proxy_reaches(const struct sim *s, const struct sim_event *ev);
 /* Commits whose quorum has them by now. */
 void sim_proxy_synced(struct sim *s);
 void sim_proxy_event(struct sim *s, struct sim_daemon *d, const struct sim_event *ev);
@@ -573,6 +600,8 @@ void sim_check_served(struct sim *s, int node, uint32_t branch, lsn_t lsn);
 /* The journal's record of the quorum changed. */
 void sim_check_quorum(struct sim *s);
 
+/* The operator has chosen the node's history: what it lacks need not be on the next primary. */
+void sim_check_give_up(struct sim *s, int node);
 /* A node became a primary. */
 void sim_check_promoted(struct sim *s, int node);
 void sim_check_always(struct sim *s, struct sim_daemon *d);
@@ -602,6 +631,8 @@ struct sim_options {
     uint64_t seed;
     enum sim_bug bug;
     bool trace;
+    /* A seed without the faults of history.c is not run. */
+    bool history_only;
     int daemons; /* 0: as the seed says */
 };
 bool sim_run(struct sim *s, const struct sim_options *o);
@@ -617,6 +648,8 @@ enum sim_need {
     NEEDS_ALONE = 16,
     /* No switchover stops or restarts the old primary. */
     NEEDS_NO_STOP = 32,
+    /* The faults of history.c, which no other bug gets. */
+    NEEDS_HISTORY = 64,
 };
 /* Returns a set of these. */
 unsigned sim_bug_needs(enum sim_bug b);

@@ -1,0 +1,162 @@
+/* I10: tanist never removes, by a rewind or a rebuild, the last copy of an acknowledged commit that it
+ * has not reported as lost. */
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/cluster/cluster_history.h"
+#include "replication/core/decide/history.h"
+#include "sim.h"
+
+/* Beside the run's state: too large to be wiped for each. */
+static struct acknowledged_commit {
+    uint32_t branch;
+    /* It was reported as lost; it is on either side of a snapshot that has served undetected. */
+    bool given_up, undetected;
+    lsn_t lsn;
+} acks[SIM_COMMITS_MAX];
+
+/* A replica knows the forks of its primary before it has the WAL up to them. */
+static bool has_commit(const struct sim_node *n, const struct acknowledged_commit *c)
+{
+    return c->lsn <= n->flush && sim_pg_has(n, c->branch, c->lsn);
+}
+
+static void give_up_after(struct sim *s, const struct sim_node *primary, lsn_t from)
+{
+    for (int k = 0; k < s->history.n_acks; k++)
+        if (acks[k].lsn > from && !has_commit(primary, &acks[k]))
+            acks[k].given_up = true;
+}
+
+/* Returns the primary of a branch that began with a snapshot, if no daemon could find that out; else -1. Its WAL and the WAL that it has
+ * lost have the same timeline and the same positions, so tanist can neither protect nor report either (doc/guarantees.md). */
+static int undetected_snapshot(const struct sim *s, uint32_t branch)
+{
+    int node = -1;
+    if (!s->history.obscured || branch >= SIM_BRANCHES_MAX || !s->history.snapshot_branches[branch])
+        return -1;
+    for (int i = 0; i < s->n_nodes; i++)
+        node = s->nodes[i].branch == branch && !s->nodes[i].recovery ? i : node;
+    for (int k = 0; node >= 0 && k < s->n_daemons; k++) {
+        const struct view *v = &s->daemons[k].cluster->view;
+        if (s->daemons[k].alive &&
+            (v->acknowledged.state == ACKNOWLEDGED_SET_BACK || view_is_refused(&v->nodes[node])))
+            return -1;
+    }
+    return node;
+}
+
+void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
+{
+    struct sim_history *h = &s->history;
+    const int node = undetected_snapshot(s, branch);
+    BUG_ON(h->n_acks == SIM_COMMITS_MAX);
+    if (node >= 0 && h->undetected != branch) {
+        h->undetected = branch;
+        for (int k = 0; k < h->n_acks; k++)
+            acks[k].undetected |= !has_commit(&s->nodes[node], &acks[k]);
+    }
+    acks[h->n_acks++] =
+        (struct acknowledged_commit){.branch = branch, .lsn = lsn, .undetected = node >= 0};
+}
+
+void sim_history_give_up(struct sim *s, int node)
+{
+    give_up_after(s, &s->nodes[node], 0);
+}
+
+static const char *value_of(const struct log_kv *kv, int n, const char *key)
+{
+    for (int i = 0; i < n; i++)
+        if (strcmp(kv[i].key, key) == 0)
+            return kv[i].value;
+    BUG("a report of a loss lacks a key");
+}
+
+/* A report gives the least that is lost, so it has a beginning and no end. It says nothing of commits
+ * that are acknowledged after it. */
+void sim_history_logged(struct sim *s, const char *event, const struct log_kv *kv, int n)
+{
+    lsn_t from;
+    if (strcmp(event, "failover.loss") != 0 && strcmp(event, "history.loss") != 0)
+        return;
+    const int primary = view_find(&s->names, value_of(kv, n, "node"));
+    BUG_ON(primary < 0 || !lsn_parse(value_of(kv, n, "lsn_from"), &from));
+    give_up_after(s, &s->nodes[primary], from);
+}
+
+static bool is_elsewhere(const struct sim *s, int but, const struct acknowledged_commit *c)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        if (i != but && has_commit(&s->nodes[i], c))
+            return true;
+    return false;
+}
+
+/* A rebuild that the operator has ordered is the operator's choice. */
+void sim_history_check_removal(struct sim *s, int i, int primary)
+{
+    const struct sim_node *n = &s->nodes[i], *p = &s->nodes[primary];
+    const bool visibly_ahead = n->timeline == p->timeline && n->replay > p->flush;
+    const bool ordered = (s->history.rebuilds & BIT(i)) != 0;
+    bool removes = false;
+    s->history.rebuilds &= ~BIT(i);
+    for (int k = 0; k < s->history.n_acks && !ordered; k++) {
+        const struct acknowledged_commit *c = &acks[k];
+        if (!has_commit(n, c) || is_elsewhere(s, i, c))
+            continue;
+        removes = true;
+        if (!c->given_up && (!c->undetected || visibly_ahead))
+            sim_check_fail(
+                s, "I10: the last copy of an acknowledged commit is removed only after a report",
+                "node %d has branch %u lsn %llu", i, c->branch, (unsigned long long)c->lsn);
+    }
+    s->history.removals += removes;
+}
+
+void sim_history_check_end(struct sim *s, int writer)
+{
+    const struct sim_history *h = &s->history;
+    if (h->only && h->restored && !sim_pg_has(&s->nodes[writer], h->restored, 0))
+        sim_check_fail(s, "a restore under maintenance stays the cluster's history",
+                       "node %d is on branch %u, not %u", writer, s->nodes[writer].branch,
+                       h->restored);
+}
+
+/* ---- The planted bugs are the product as it was before core/decide/history.h. ---- */
+
+WRAP(history_suffices);
+bool __wrap_history_suffices(const struct view *v, const struct decide_memory *m,
+                             const struct decide_policy *p, int i)
+{
+    return sim_world->bug == SIM_BUG_TRUSTS_COPY || __real_history_suffices(v, m, p, i);
+}
+
+WRAP(cluster_history_judge);
+void __wrap_cluster_history_judge(struct cluster *c, const struct decide_policy *policy)
+{
+    if (sim_world->bug != SIM_BUG_TRUSTS_COPY)
+        __real_cluster_history_judge(c, policy);
+}
+
+WRAP(cluster_history_announce);
+void __wrap_cluster_history_announce(struct cluster *c, const struct decide_policy *policy,
+                                     int writer)
+{
+    if (sim_world->bug != SIM_BUG_TRUSTS_COPY)
+        __real_cluster_history_announce(c, policy, writer);
+}
+
+WRAP(acknowledged_watch);
+void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int primary,
+                               lsn_t reported, usec_t now)
+{
+    if (sim_world->bug != SIM_BUG_TRUSTS_SNAPSHOT)
+        __real_acknowledged_watch(a, v, primary, reported, now);
+    if (a->state == ACKNOWLEDGED_SET_BACK && !sim_world->history.tampered && !sim_world->by_hand)
+        sim_check_fail(sim_world, "a primary that has all its WAL is not taken for a snapshot",
+                       "node %d is at %llu, and was known at %llu or %llu", primary,
+                       (unsigned long long)a->kept, (unsigned long long)a->lsn,
+                       (unsigned long long)a->others);
+}
