@@ -4,11 +4,12 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use JSON::PP qw(decode_json);
+use Load;
 use NodeRepair;
 use Snapshot;
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -35,6 +36,9 @@ sub snapshot_and_write
     cli_ok(qw(maintenance off));
     $t->safe_psql('app', 'INSERT INTO ledger SELECT generate_series(1, 5000)');
     $c->wait_catchup;
+    # Only what tanist has seen counts.
+    my $end = Load::lsn($c->sql($primary, 'SELECT pg_current_wal_flush_lsn()'));
+    poll_until(sub { !grep { Load::lsn($_->{replay_lsn}) < $end } $t->console('SHOW NODES') });
     safe();
     return $snapshot;
 }
