@@ -100,11 +100,13 @@ $(B)/pages/%.gz: proxy/http/pages/%
 	@mkdir -p $(@D)
 	$(Q)gzip -9nc $< >$@
 
-# Its assembler code takes in the queries. Link-time optimisation would not see their symbols.
-$(B)/proxy/graph/catalog_sql.o: $(wildcard proxy/graph/queries/*.sql)
-$(B)/proxy/graph/catalog_sql.o: ALL_CFLAGS += -fno-lto
-$(B)/proxy/pool/locks_sql.o: $(wildcard proxy/pool/queries/*.sql)
-$(B)/proxy/pool/locks_sql.o: ALL_CFLAGS += -fno-lto
+# A file that includes embed_sql.h takes in queries by assembler code, which neither link-time optimisation nor ccache would see.
+define embed-sql
+$(1): $(wildcard $(2)queries/*.sql)
+$(1): ALL_CFLAGS += -fno-lto -Wa,-I$(2)
+$(1): export CCACHE_EXTRAFILES := $(subst $() ,:,$(wildcard $(2)queries/*.sql))
+endef
+$(foreach c,$(shell grep -l 'embed_sql\.h"' $(PURE_SRC) $(SHELL_SRC)),$(eval $(call embed-sql,$(call obj,$(c)),$(dir $(c)))))
 
 # The path of the configuration is compiled in. The stamp changes when SYSCONFDIR does.
 SYSCONF_OBJ := $(call obj,$(shell grep -l 'system_paths\.h"' $(SHELL_SRC)))

@@ -2,8 +2,6 @@
 
 #include "replication/base/embed_sql.h"
 
-#define SQL_FOLDER "proxy/graph/queries"
-
 /* clang-format off */
 EMBED_SQL(catalog_sql_graph,
           SQL_TEXT("/* tanist: catalog graph */ (") SQL_FILE("functions")

@@ -2,8 +2,6 @@
 
 #include "replication/base/embed_sql.h"
 
-#define SQL_FOLDER "proxy/pool/queries"
-
 EMBED_SQL(locks_sql_blockers, SQL_FILE("blockers"));
 EMBED_SQL(locks_sql_readers, SQL_FILE("readers"));
 EMBED_SQL(locks_sql_survey, SQL_FILE("survey"));

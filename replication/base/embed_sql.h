@@ -1,13 +1,17 @@
-/* Queries that are kept in .sql files. The assembler joins files and the words between them into
- * one string, which a header declares as `extern const char symbol[]`. The Makefile must name the
- * files as prerequisites of the object. */
+/* Queries that are kept in .sql files. This line defines the string `stuck_sql_blockers` as the
+ * text of queries/blockers.sql beside the source file, comments included:
+ *
+ *     EMBED_SQL(stuck_sql_blockers, SQL_FILE("blockers"));
+ *
+ * Several SQL_FILE and SQL_TEXT in a row are joined. The symbol is global. The Makefile finds each
+ * .c file that includes this header and compiles it without link-time optimisation, so a file on
+ * the hot path leaves its queries to another file. */
 #ifndef TANIST_BASE_EMBED_SQL_H
 #define TANIST_BASE_EMBED_SQL_H
 
 /* clang-format off */
 
-/* The including file defines SQL_FOLDER, a path from the top of the tree. */
-#define SQL_FILE(name) ".incbin \"" SQL_FOLDER "/" name ".sql\"\n"
+#define SQL_FILE(name) ".incbin \"queries/" name ".sql\"\n"
 #define SQL_TEXT(text) ".ascii \"" text "\"\n"
 #define EMBED_SQL(symbol, parts)      \
     __asm__(".pushsection .rodata\n"  \
@@ -15,7 +19,8 @@
             ".balign 16\n"            \
             #symbol ":\n" parts       \
             ".byte 0\n"               \
-            ".popsection\n")
+            ".popsection\n");         \
+    extern const char symbol[]
 
 /* clang-format on */
 
