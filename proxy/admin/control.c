@@ -9,7 +9,7 @@
 #include "replication/manager.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/pool/cancel.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/client/state/client.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/pool.h"

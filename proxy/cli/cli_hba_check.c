@@ -9,7 +9,7 @@
 #include "replication/conf/repl_conf_discover.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/hba/hba.h"
-#include "proxy/client/login/server_hba_sql.h"
+#include "proxy/metadata/server_hba_sql.h"
 #include "proxy/net/tls.h"
 #include "cli_conn.h"
 

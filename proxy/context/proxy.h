@@ -12,7 +12,7 @@
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/wire/crypto.h"
-#include "proxy/pool/failed_checks.h"
+#include "proxy/metadata/failed_checks.h"
 #include "proxy/pool/read_locks.h"
 #include "console_ops.h"
 #include "stop_state.h"

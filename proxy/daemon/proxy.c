@@ -186,7 +186,7 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->mock_verifiers = mock_verifiers_new();
     p->server_hba = server_hba_new(p);
     p->lookups = lookups_new();
-    p->catalogs = catalogs_new(p);
+    p->catalogs = catalogs_new(p, group_catalog_adopt);
     p->console = console_new(p, &daemon_ops);
     p->console_ops = &console_client_ops;
     p->members = members_new(&p->loop, members_rows, p);

@@ -1,41 +1,19 @@
-/* Catalogs of databases for the classifier: loaded by the manager over the query service, handed to workers as immutable
- * refcounted objects, refreshed when the database's catalog changed. A database that nobody uses costs nothing: it is not asked
- * (core/sql/catalog_watch.h), and forgotten in the end. */
-#ifndef TANIST_POOL_CATALOGS_H
-#define TANIST_POOL_CATALOGS_H
+/* A group's use of the catalog of its database (metadata/catalogs.h). Worker's thread. */
+#ifndef TANIST_POOL_GROUP_CATALOG_H
+#define TANIST_POOL_GROUP_CATALOG_H
 
-#include "catalog_ref.h"
+#include "proxy/metadata/catalogs.h"
 
-struct catalogs;
-struct config;
-struct proxy;
 struct pool_group;
-struct worker;
 
-struct catalogs *catalogs_new(struct proxy *p);
-void catalogs_free(struct catalogs *c);
-/* Manager's thread, every second: twice within CATALOG_WATCH_BOUND. */
-void catalogs_tick(struct catalogs *c);
-
-/* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */
-const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname);
-/* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
-void catalogs_pause(struct catalogs *c, int cluster, const char *dbname);
-
-/* Worker's thread. Has the primary had the code that the group's catalog describes, by checks without a lapse from `since` until
- * at most CATALOG_WATCH_BOUND ago? The manager checks only databases of which this is asked, and begins at the first call. */
-bool catalogs_verified(struct pool_group *g, usec_t since);
-/* Worker's thread: asks for the catalog of the group's database. It is delivered to all workers: group->catalog of every
- * group with that database is replaced. */
-void catalogs_want(struct worker *w, int cluster, const char *dbname);
-/* Worker's thread. A command wants the database for itself: we are to leave it; and it is gone, or another one has its name. */
-void catalogs_leave(struct worker *w, int cluster, const char *dbname);
-void catalogs_forget(struct worker *w, int cluster, const char *dbname);
-/* This worker has not used it for long. If no other one has, all forget it. */
-void catalogs_unused(struct worker *w, int cluster, const char *dbname);
-/* There is no catalog, or a statement calls a function that it has not got: perhaps somebody has made it past us. */
-void catalogs_miss(struct worker *w, struct pool_group *g);
-/* The same after a command that may have changed it. defines: enum classify_defines. */
-void catalogs_changed(struct worker *w, struct pool_group *g, unsigned defines);
+/* Gives the catalog to every group of the database. With NULL, the groups that nobody uses end. */
+void group_catalog_adopt(struct worker *w, int cluster, const char *dbname,
+                         struct catalog_ref *ref);
+/* Returns catalog_is_verified() of the group's catalog, and asks for further checks. */
+bool group_catalog_verified(struct pool_group *g, usec_t since);
+/* Reports that the group has no catalog, or that a statement calls a function which it lacks. */
+void group_catalog_miss(struct pool_group *g);
+/* Reports a command that may have changed the catalog. defines is a set of enum classify_defines. */
+void group_catalog_changed(struct pool_group *g, unsigned defines);
 
 #endif

@@ -19,7 +19,7 @@
 #include "holds.h"
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
-#include "roles.h"
+#include "group_role.h"
 #include "counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"

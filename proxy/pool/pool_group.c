@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "last_writes.h"
 #include "lease.h"
 #include "password.h"

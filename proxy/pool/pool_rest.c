@@ -15,7 +15,7 @@ static void note_use(struct pool_group *g, usec_t now)
     if (g->catalog)
         atomic_store_explicit(&g->catalog->used_at, now, memory_order_relaxed);
     else if (!g->replication)
-        catalogs_miss(g->w, g);
+        group_catalog_miss(g);
 }
 
 static bool has_servers(const struct pool_group *g)

@@ -9,7 +9,7 @@
 #include "replication/base/log.h"
 #include "password.h"
 #include "pool.h"
-#include "roles.h"
+#include "group_role.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/core/session/carried.h"

@@ -1,4 +1,4 @@
-/* A group's key in a takeover. The other functions of role_key.c are declared in roles.h. Worker's thread. */
+/* A group's key in a takeover. The other functions of role_key.c are declared in group_role.h. Worker's thread. */
 #ifndef TANIST_POOL_ROLE_KEY_H
 #define TANIST_POOL_ROLE_KEY_H
 

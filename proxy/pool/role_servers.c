@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "failed_checks.h"
+#include "proxy/metadata/failed_checks.h"
 #include "lease.h"
 #include "pool_private.h"
-#include "roles_private.h"
+#include "proxy/metadata/roles.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 

@@ -1,5 +1,5 @@
 /* The server connections that may be irreplaceable, because the pool's key expires or was changed.
- * role_spares() of roles.h keeps them open. Worker's thread.
+ * role_spares() of group_role.h keeps them open. Worker's thread.
  *
  * A password that only a node can judge may expire unseen. So a connection is closed for its age
  * only after another login has just succeeded. A password in clear, such as a cloud's token, also

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "pool.h"
-#include "roles_private.h"
+#include "proxy/metadata/roles.h"
 #include "proxy/context/worker.h"
 
 static void want(struct worker *w, int cluster, const struct pool_group *g)

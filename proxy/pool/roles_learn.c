@@ -4,7 +4,7 @@
 
 #include "replication/base/log.h"
 #include "pool.h"
-#include "roles_private.h"
+#include "proxy/metadata/roles.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 
@@ -147,7 +147,20 @@ static void post_news(struct worker *w, struct role_news *news)
     }
 }
 
+static void fill_pairs(struct worker *w, struct table *t)
+{
+    struct pool_group *g, *tmp;
+    HASH_ITER(hh, w->groups, g, tmp)
+    {
+        if (g->replication)
+            continue;
+        table_cell(t, g->dbname);
+        table_cell(t, g->user);
+        table_cell_i64(t, g->cluster);
+    }
+}
+
 struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster))
 {
-    return roles_watch(p, moved, post_news);
+    return roles_watch(p, moved, post_news, fill_pairs);
 }

@@ -21,7 +21,7 @@
 #include "node_auth.h"
 #include "pool.h"
 #include "reports.h"
-#include "roles.h"
+#include "group_role.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"

@@ -4,7 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "pool.h"
-#include "roles.h"
+#include "group_role.h"
 #include "server.h"
 #include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"

@@ -8,7 +8,7 @@
 #include "replication/base/loop.h"
 #include "replication/base/str.h"
 #include "replication/service/query.h"
-#include "failed_checks.h"
+#include "proxy/metadata/failed_checks.h"
 #include "lease.h"
 #include "locks_sql.h"
 #include "pool.h"

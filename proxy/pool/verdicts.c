@@ -5,7 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "password.h"
-#include "roles_private.h"
+#include "proxy/metadata/roles.h"
 #include "verdict_login.h"
 #include "proxy/context/worker.h"
 

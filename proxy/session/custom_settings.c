@@ -3,7 +3,7 @@
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
  * look; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
- * describe the node's code (catalogs_verified), no code that sets has run there, and the session's own batch asks for no
+ * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
  * setting. A new catalog marks every used server as unsure (catalogs.c), which covers what ran before the change was noticed.
  *
  * Custom settings that a server has heard of: nothing makes PostgreSQL forget such a name: where it was set once it is
@@ -55,7 +55,7 @@ static bool needs_reset(const struct session *ss, const struct server *s)
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
         (begins && (g->custom.len > 0 || g->custom.unnamed)))
         return true;
-    return s->unsure || !catalogs_verified(g, s->used_by ? s->used_since : USEC_NEVER);
+    return s->unsure || !group_catalog_verified(g, s->used_by ? s->used_since : USEC_NEVER);
 }
 
 static void mark_used(struct server *s, uint64_t by)

@@ -2,7 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
-#include "proxy/pool/catalog_ref.h"
+#include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/prepared/prepare.h"
 #include "session.h"

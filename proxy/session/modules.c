@@ -7,7 +7,7 @@
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/session/look.h"
 #include "proxy/core/sql/sqllex.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "session_private.h"

@@ -6,7 +6,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/sqllex.h"
-#include "proxy/pool/catalog_ref.h"
+#include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "session_private.h"

@@ -6,7 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
 #include "replication/service/query.h"
-#include "proxy/client/login/server_hba_sql.h"
+#include "proxy/metadata/server_hba_sql.h"
 #include "proxy/core/identity.h"
 #include "proxy/core/raw_name.h"
 #include "proxy/graph/catalog_sql.h"

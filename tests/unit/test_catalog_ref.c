@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/pool/catalog_ref.h"
+#include "proxy/metadata/catalog_ref.h"
 
 static void test_is_verified(void **state)
 {

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/client/login/server_hba_sql.h"
+#include "proxy/metadata/server_hba_sql.h"
 
 static void a_reload_is_told_from_a_new_session(void **state)
 {

@@ -12,7 +12,7 @@
 #include "proxy/pool/password.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
-#include "proxy/pool/roles.h"
+#include "proxy/pool/group_role.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/prepared/expect.h"
 #include "proxy/session/setup.h"

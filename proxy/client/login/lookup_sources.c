@@ -11,7 +11,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/core/identity.h"
 #include "proxy/core/raw_name.h"
-#include "proxy/pool/failed_checks.h"
+#include "proxy/metadata/failed_checks.h"
 
 enum { QUERY_SEC = 10, OID_QUERY_SEC = 2, PASSWD_ROOM = 16 * 1024 };
 enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_NR };

@@ -11,7 +11,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/core/raw_name.h"
-#include "proxy/pool/roles.h"
+#include "proxy/pool/group_role.h"
 
 enum { ENTRIES_MAX = 10000, THREADS_MAX = 256, KEY_MAX = RAW_NAME_MAX + 48 };
 

@@ -12,9 +12,9 @@
 #include "replication/service/status.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "proxy/pool/failed_checks.h"
+#include "proxy/metadata/failed_checks.h"
 #include "lookups.h"
-#include "server_hba_sql.h"
+#include "proxy/metadata/server_hba_sql.h"
 
 /* FIRST_SEC: logins wait so long for the first answer, which is asked for every FIRST_PERIOD_MS. */
 enum { PERIOD_MS = 500, FIRST_PERIOD_MS = 50, FIRST_SEC = 5, QUERY_SEC = 2 };

@@ -2,7 +2,7 @@
 
 #include "proxy/pool/catalogs.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/roles.h"
+#include "proxy/pool/group_role.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "idle_closing.h"
@@ -18,7 +18,7 @@ void client_tell_defined(struct client *c)
     if (defines & DEFINES_NUMBERS)
         atomic_fetch_add_explicit(&w->proxy->ddl, 1, memory_order_relaxed);
     if (defines & (DEFINES_NAMES | DEFINES_CODE))
-        catalogs_changed(w, c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
+        group_catalog_changed(c->group, defines & (DEFINES_NAMES | DEFINES_CODE));
     if (defines & DEFINES_DATABASE)
         idle_closing_end(c, c->batch->error == BATCH_FINE);
 }

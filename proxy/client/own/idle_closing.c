@@ -7,7 +7,7 @@
 #include "replication/base/log.h"
 #include "replication/manager.h"
 #include "own_answers.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/client/state/client.h"
 #include "proxy/core/sql/dbcommand.h"
 #include "proxy/pool/pool.h"

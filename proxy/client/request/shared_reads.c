@@ -118,7 +118,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     /* Without a check of the database's code, each change of session needs a reset. The demand for checks is counted
      * when the read is sent, or here if it cannot be. */
     if (!catalog_is_verified(c->group->catalog, USEC_NEVER, c->reads.began) &&
-        !catalogs_verified(c->group, USEC_NEVER))
+        !group_catalog_verified(c->group, USEC_NEVER))
         return false;
 
     const uint32_t best_us = share_history_allows(h) ? h->best_us : 0;

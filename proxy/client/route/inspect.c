@@ -109,7 +109,7 @@ static void assume_new_code(const struct client *c, struct classification *k)
     /* A new view may show what only the primary has. It stays a read, which can run again. */
     if (reads && client_route_mode(c) != ROUTE_REPLICA) {
         k->facts |= BATCH_PRIMARY;
-        catalogs_miss(c->w, c->group);
+        group_catalog_miss(c->group);
     }
 }
 
@@ -173,7 +173,7 @@ static void batch_add(struct client *c, const struct classification *text)
     if (k->reason != REASON_NONE && !vouched)
         b->facts |= BATCH_DOUBTFUL;
     if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))
-        catalogs_miss(c->w, c->group);
+        group_catalog_miss(c->group);
 }
 
 static void batch_unknown(struct client *c)

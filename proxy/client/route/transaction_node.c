@@ -2,7 +2,7 @@
 
 #include "replication/base/log.h"
 #include "proxy/core/route/txnode.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"

@@ -65,7 +65,7 @@ void track_writes_send(struct client *c)
         /* A session that has temporary tables is taken to write one of them. */
         if ((b->footprint.facts & FOOTPRINT_NEW_TARGET) && !(c->session.pinned & TOUCH_TEMP)) {
             slotset_add(&slots, SLOT_ANY_TABLE);
-            catalogs_miss(c->w, c->group);
+            group_catalog_miss(c->group);
         }
         /* A function that writes nothing today may have been replaced. */
         if (!slotset_empty(&slots) ||
@@ -96,7 +96,7 @@ void track_writes_finish(struct client *c, uint8_t status)
         widen_if_outdated(c);
         if (c->session.defines & (DEFINES_NAMES | DEFINES_CODE)) {
             last_writes_define(db, now);
-            catalogs_changed(c->w, c->group, c->session.defines & (DEFINES_NAMES | DEFINES_CODE));
+            group_catalog_changed(c->group, c->session.defines & (DEFINES_NAMES | DEFINES_CODE));
         }
         if (t->ran_opaque_code)
             client_async_once(c);

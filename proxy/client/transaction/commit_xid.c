@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/prepared/expect.h"

@@ -5,7 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/context/worker.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/prepared/expect.h"

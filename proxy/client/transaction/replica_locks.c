@@ -9,7 +9,7 @@
 #include "proxy/core/sql/exclusive_locks.h"
 #include "proxy/core/sql/lock_commands.h"
 #include "proxy/core/sql/sqllex.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/read_locks.h"
 #include "proxy/client/state/client.h"

@@ -2,7 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/sql/exclusive_locks.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/read_locks.h"
 #include "proxy/pool/server.h"

@@ -2,7 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/sql/txlocal.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "proxy/client/state/client.h"

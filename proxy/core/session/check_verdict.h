@@ -1,4 +1,4 @@
-/* What follows from the failure of a background query (pool/failed_checks.h). Pure. */
+/* What follows from the failure of a background query (metadata/failed_checks.h). Pure. */
 #ifndef TANIST_CORE_CHECK_VERDICT_H
 #define TANIST_CORE_CHECK_VERDICT_H
 

@@ -1,6 +1,6 @@
 /* Between catalogs.c, catalog_load.c and code_checks.c. Manager's thread, but for catalogs_tell. */
-#ifndef TANIST_POOL_CATALOGS_PRIVATE_H
-#define TANIST_POOL_CATALOGS_PRIVATE_H
+#ifndef TANIST_METADATA_CATALOGS_PRIVATE_H
+#define TANIST_METADATA_CATALOGS_PRIVATE_H
 
 #include <uthash.h>
 
@@ -8,7 +8,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/graph/catalog_sql.h"
-#include "catalog_ref.h"
+#include "catalogs.h"
 #include "failed_checks.h"
 
 struct worker;
@@ -50,6 +50,7 @@ struct entry {
 
 struct catalogs {
     struct proxy *proxy;
+    catalogs_cb on_catalog;
     struct entry *all;
     int n_asked;                         /* databases that are being asked */
     usec_t looked_at[REPL_CLUSTERS_MAX]; /* for what has moved */

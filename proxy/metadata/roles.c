@@ -9,8 +9,6 @@
 #include "replication/base/table.h"
 #include "replication/service/query.h"
 #include "failed_checks.h"
-#include "pool.h"
-#include "roles_private.h"
 #include "proxy/context/worker.h"
 
 /* PAUSE_FACTOR: a big catalog takes longer to look at, and is looked at less often. */
@@ -42,6 +40,7 @@ struct roles {
     struct proxy *proxy;
     void (*moved)(struct proxy *p, int cluster);
     void (*on_news)(struct worker *w, struct role_news *news);
+    void (*fill_pairs)(struct worker *w, struct table *t);
     uv_timer_t timer;
     struct watch watches[REPL_CLUSTERS_MAX];
     struct roles_look looks[PROXY_WORKERS_MAX][REPL_CLUSTERS_MAX]; /* each worker's own */
@@ -169,19 +168,6 @@ static void ask(struct watch *k)
     free(users);
 }
 
-static void fill_pairs(struct worker *w, struct table *t)
-{
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
-    {
-        if (g->replication)
-            continue;
-        table_cell(t, g->dbname);
-        table_cell(t, g->user);
-        table_cell_i64(t, g->cluster);
-    }
-}
-
 static void on_pairs(void *arg, struct table *all)
 {
     struct watch *k = arg;
@@ -236,7 +222,7 @@ static void on_answer(void *arg, const struct query_result *r, const struct err 
     }
     if (moved && !k->all) {
         k->all = true;
-        proxy_gather(p, pair_columns, ARRAY_LEN(pair_columns), fill_pairs, on_pairs, k);
+        proxy_gather(p, pair_columns, ARRAY_LEN(pair_columns), k->of->fill_pairs, on_pairs, k);
         return;
     }
     str_copy(k->seen, sizeof(k->seen), now);
@@ -290,13 +276,15 @@ static void on_timer(uv_timer_t *t)
 }
 
 struct roles *roles_watch(struct proxy *p, void (*moved)(struct proxy *p, int cluster),
-                          void (*on_news)(struct worker *w, struct role_news *news))
+                          void (*on_news)(struct worker *w, struct role_news *news),
+                          void (*fill_pairs)(struct worker *w, struct table *t))
 {
     struct roles *r = calloc(1, sizeof(*r));
     if (!r)
         return NULL;
     r->proxy = p;
     r->moved = moved;
+    r->fill_pairs = fill_pairs;
     r->on_news = on_news;
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         r->watches[i] = (struct watch){.of = r, .cluster = i};

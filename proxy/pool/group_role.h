@@ -6,14 +6,14 @@
  * group serves only those that have the group's. Server connections that are older than a change of
  * the defaults are not used again; the next login after any other change is proven by a login to a node. While the query
  * is broken (failed_checks.h), every role counts as changed. */
-#ifndef TANIST_POOL_ROLES_H
-#define TANIST_POOL_ROLES_H
+#ifndef TANIST_POOL_GROUP_ROLE_H
+#define TANIST_POOL_GROUP_ROLE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"
-#include "proxy/core/identity.h"
+#include "proxy/metadata/roles.h"
 
 struct creds;
 struct err;
@@ -67,10 +67,6 @@ struct group_role {
 /* Manager's thread. */
 /* moved is called when some role of the cluster may log in otherwise than before. */
 struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster));
-void roles_free(struct roles *r);
-
-/* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
-bool roles_primary_is_up(const struct topology *t);
 
 /* Worker's thread, like all that follows. May the group's clients log in, as it is known who they are? Else the manager is
  * asked, and those that wait for the welcome go on when it has answered. */

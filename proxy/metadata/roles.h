@@ -1,13 +1,17 @@
 /* Between roles.c (the manager's thread) and the workers' roles_ask.c and roles_learn.c. */
-#ifndef TANIST_POOL_ROLES_PRIVATE_H
-#define TANIST_POOL_ROLES_PRIVATE_H
+#ifndef TANIST_METADATA_ROLES_H
+#define TANIST_METADATA_ROLES_H
 
 #include <stdatomic.h>
 
 #include "replication/base/loop.h"
 #include "proxy/core/identity.h"
 #include "proxy/conf/proxy_conf.h"
-#include "roles.h"
+
+struct proxy;
+struct table;
+struct topology;
+struct worker;
 
 /* What a worker knows of a cluster. */
 struct roles_look {
@@ -40,7 +44,12 @@ int role_row_compare(const void *a, const void *b);
 /* Starts to watch the roles of all clusters. on_news is called for each answer and worker, and takes a reference if it keeps
  * the news. Returns NULL without memory. */
 struct roles *roles_watch(struct proxy *p, void (*moved)(struct proxy *p, int cluster),
-                          void (*on_news)(struct worker *w, struct role_news *news));
+                          void (*on_news)(struct worker *w, struct role_news *news),
+                          void (*fill_pairs)(struct worker *w, struct table *t));
+void roles_free(struct roles *r);
+
+/* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
+bool roles_primary_is_up(const struct topology *t);
 
 /* From a worker: look, and at this database and user if they are given. */
 struct role_want {

@@ -1,7 +1,7 @@
 /* The queries that read a server's pg_hba.conf and pg_ident.conf, and the rules that their rows give. No I/O; any thread.
  * Results are tables of text with the columns in the order of the query. */
-#ifndef TANIST_CLIENT_SERVER_HBA_SQL_H
-#define TANIST_CLIENT_SERVER_HBA_SQL_H
+#ifndef TANIST_METADATA_SERVER_HBA_SQL_H
+#define TANIST_METADATA_SERVER_HBA_SQL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -7,7 +7,6 @@
 #include "replication/service/query.h"
 #include "catalogs.h"
 #include "catalogs_private.h"
-#include "pool.h"
 #include "proxy/context/worker.h"
 
 void code_checks_uncount(struct entry *e)
@@ -156,15 +155,11 @@ static void on_demand(struct loop_msg *m, struct loop *on)
     free(n);
 }
 
-bool catalogs_verified(struct pool_group *g, usec_t since)
+void catalogs_want_checks(struct worker *w, int cluster, const char *dbname, struct catalog_ref *r,
+                          usec_t now)
 {
-    struct catalog_ref *r = g->catalog;
-    const usec_t now = worker_now();
-    if (!r)
-        return false;
     /* The count stops early, so that busy workers only read this cache line. Only the first call of a tick may send a message. */
     if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX &&
         atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed) == 0 && runs_out(r, now))
-        catalogs_tell(g->w, &(struct note){.cluster = g->cluster}, g->dbname, on_demand);
-    return catalog_is_verified(r, since, now);
+        catalogs_tell(w, &(struct note){.cluster = cluster}, dbname, on_demand);
 }

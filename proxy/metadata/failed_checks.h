@@ -1,7 +1,7 @@
 /* The background queries that are failing: for the log, for SHOW FAILED_CHECKS, and for the code that relies on their results.
  * Manager's thread. */
-#ifndef TANIST_POOL_FAILED_CHECKS_H
-#define TANIST_POOL_FAILED_CHECKS_H
+#ifndef TANIST_METADATA_FAILED_CHECKS_H
+#define TANIST_METADATA_FAILED_CHECKS_H
 
 #include "replication/base/attrs.h"
 #include "proxy/core/session/check_verdict.h"

@@ -12,21 +12,16 @@
 #include "proxy/graph/graph.h"
 #include "catalogs_private.h"
 #include "failed_checks.h"
-#include "pool.h"
-#include "server.h"
 #include "proxy/context/worker.h"
 
 /* ASKED_MAX: one that takes long shall not hold up all others. */
 enum { DATABASES_MAX = 10000, ASKED_MAX = 2 };
 
-/* Reads are on the primary while the catalog is outdated, so they do not wait for the next tick. */
-static const usec_t MISS_PAUSE = USEC_PER_SEC, OUTDATED_PAUSE = 50 * USEC_PER_MS;
-
-struct catalogs *catalogs_new(struct proxy *p)
+struct catalogs *catalogs_new(struct proxy *p, catalogs_cb on_catalog)
 {
     struct catalogs *c = calloc(1, sizeof(*c));
     if (c)
-        c->proxy = p;
+        *c = (struct catalogs){.proxy = p, .on_catalog = on_catalog};
     return c;
 }
 
@@ -48,50 +43,11 @@ void catalogs_free(struct catalogs *c)
 
 /* -- worker's side ------------------------------------------------------------------------------------------------------ */
 
-/* Code that the last catalog did not describe may have set anything on them. */
-static void doubt(struct list *l)
-{
-    LIST_FOR_EACH (n, l) {
-        struct server *s = LIST_ENTRY(n, struct server, node);
-        s->unsure |= s->used_by != 0;
-    }
-}
-
-static void doubt_servers(struct pool_group *g)
-{
-    for (int i = 0; i < POOL_SLOTS; i++) {
-        if (!g->pools[i])
-            continue;
-        doubt(&g->pools[i]->idle);
-        doubt(&g->pools[i]->busy);
-    }
-}
-
-static void learn_settings(struct pool_group *g)
-{
-    const struct catalog *cat = &g->catalog->cat;
-    for (const char *p = cat->settings; p < cat->settings + cat->settings_n; p += strlen(p) + 1)
-        look_name_add(&g->custom, slice_of(p));
-    doubt_servers(g);
-}
-
 static void on_delivery(struct loop_msg *m, struct loop *on)
 {
     struct note *n = CONTAINER_OF(m, struct note, msg);
     struct worker *w = on->data;
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
-    if (g->cluster == n->cluster && strcmp(g->dbname, n->dbname) == 0) {
-        const bool is_new = g->catalog != n->ref;
-        catalog_unref(g->catalog);
-        g->catalog = catalog_take(n->ref);
-        if (g->catalog) {
-            if (is_new)
-                learn_settings(g);
-            pool_want_welcome(g);
-        } else /* its database is gone, or nobody uses it */
-            (void)pool_group_forget(g);
-    }
+    w->proxy->catalogs->on_catalog(w, n->cluster, n->dbname, n->ref);
     catalog_unref(n->ref);
     free(n);
 }
@@ -472,23 +428,14 @@ void catalogs_unused(struct worker *w, int cluster, const char *dbname)
     catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_UNUSED}, dbname, on_news);
 }
 
-void catalogs_miss(struct worker *w, struct pool_group *g)
+void catalogs_miss(struct worker *w, int cluster, const char *dbname)
 {
-    const usec_t now = worker_now();
-    const bool outdated =
-        g->catalog && atomic_load_explicit(&g->catalog->outdated, memory_order_relaxed);
-    if (now - g->missed_at < (outdated ? OUTDATED_PAUSE : MISS_PAUSE))
-        return;
-    g->missed_at = now;
-    catalogs_tell(w, &(struct note){.cluster = g->cluster, .missed = g->catalog != NULL}, g->dbname,
-                  on_want);
+    catalogs_tell(w, &(struct note){.cluster = cluster, .missed = true}, dbname, on_want);
 }
 
-void catalogs_changed(struct worker *w, struct pool_group *g, unsigned defines)
+void catalogs_changed(struct worker *w, int cluster, const char *dbname, unsigned defines)
 {
-    if (g->catalog && (defines & DEFINES_CODE)) /* for all workers, and at once */
-        atomic_store_explicit(&g->catalog->outdated, true, memory_order_relaxed);
-    catalogs_tell(w, &(struct note){.cluster = g->cluster, .changed = defines}, g->dbname, on_want);
+    catalogs_tell(w, &(struct note){.cluster = cluster, .changed = defines}, dbname, on_want);
 }
 
 const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname)

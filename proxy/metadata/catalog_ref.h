@@ -1,6 +1,6 @@
 /* The catalog of a database as threads share it: immutable, refcounted. Databases that are made alike share the names, too. */
-#ifndef TANIST_POOL_CATALOG_REF_H
-#define TANIST_POOL_CATALOG_REF_H
+#ifndef TANIST_METADATA_CATALOG_REF_H
+#define TANIST_METADATA_CATALOG_REF_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -22,7 +22,7 @@ struct catalog_ref {
     _Atomic int64_t verified_until;
     /* Relaxed. The checks have followed each other without a lapse since then. */
     _Atomic int64_t verified_since;
-    /* Relaxed. Calls of catalogs_verified since the manager's last tick, counted up to CATALOG_WATCH_DEMAND_MAX. */
+    /* Relaxed. Calls of catalogs_want_checks since the manager's last tick, counted up to CATALOG_WATCH_DEMAND_MAX. */
     _Atomic uint32_t demand;
     /* The code that it describes was committed before this moment. */
     usec_t code_at;
@@ -38,7 +38,7 @@ struct catalog_ref {
 };
 
 /* Returns whether checks without a lapse from `since` until `now` have found the code that r
- * describes. r may be NULL. Unlike catalogs_verified(), it asks for no further checks. */
+ * describes. r may be NULL. It asks for no further checks. */
 static inline bool catalog_is_verified(const struct catalog_ref *r, usec_t since, usec_t now)
 {
     return r && now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&

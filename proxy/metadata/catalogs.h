@@ -1,0 +1,44 @@
+/* Catalogs of databases for the classifier: loaded by the manager over the query service, handed to workers as immutable
+ * refcounted objects, refreshed when the database's catalog changed. A database that nobody uses costs nothing: it is not asked
+ * (core/sql/catalog_watch.h), and forgotten in the end. */
+#ifndef TANIST_METADATA_CATALOGS_H
+#define TANIST_METADATA_CATALOGS_H
+
+#include "catalog_ref.h"
+
+struct catalogs;
+struct config;
+struct proxy;
+struct worker;
+
+typedef void (*catalogs_cb)(struct worker *w, int cluster, const char *dbname,
+                            struct catalog_ref *ref);
+
+struct catalogs *catalogs_new(struct proxy *p, catalogs_cb on_catalog);
+void catalogs_free(struct catalogs *c);
+/* Manager's thread, every second: twice within CATALOG_WATCH_BOUND. */
+void catalogs_tick(struct catalogs *c);
+
+/* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */
+const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname);
+/* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
+void catalogs_pause(struct catalogs *c, int cluster, const char *dbname);
+
+/* Worker's thread. Asks for checks of the code that r describes. The manager checks only databases
+ * for which this is called, and begins at the first call. */
+void catalogs_want_checks(struct worker *w, int cluster, const char *dbname, struct catalog_ref *r,
+                          usec_t now);
+/* Worker's thread: asks for the catalog of the group's database. It is delivered to all workers: group->catalog of every
+ * group with that database is replaced. */
+void catalogs_want(struct worker *w, int cluster, const char *dbname);
+/* Worker's thread. A command wants the database for itself: we are to leave it; and it is gone, or another one has its name. */
+void catalogs_leave(struct worker *w, int cluster, const char *dbname);
+void catalogs_forget(struct worker *w, int cluster, const char *dbname);
+/* This worker has not used it for long. If no other one has, all forget it. */
+void catalogs_unused(struct worker *w, int cluster, const char *dbname);
+/* A statement calls a function that the catalog lacks: perhaps somebody has made it past us. */
+void catalogs_miss(struct worker *w, int cluster, const char *dbname);
+/* The same after a command that may have changed it. defines: enum classify_defines. */
+void catalogs_changed(struct worker *w, int cluster, const char *dbname, unsigned defines);
+
+#endif
