@@ -33,7 +33,6 @@ enum route_mode { ROUTE_AUTO = 1, ROUTE_PRIMARY, ROUTE_REPLICA };
 enum pool_mode { POOL_SESSION = 1, POOL_TRANSACTION, POOL_STATEMENT };
 enum backend_pid { PID_VIRTUAL = 1, PID_SERVER };
 enum transaction_reads { TRANSACTION_READS_PRIMARY = 1, TRANSACTION_READS_REPLICA };
-enum no_replica { NO_REPLICA_PRIMARY = 1, NO_REPLICA_WAIT, NO_REPLICA_ERROR };
 enum balance_by { BALANCE_BY_STATEMENT = 1, BALANCE_BY_SESSION };
 enum auth_method {
     METHOD_SCRAM = 1,

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "proxy/core/route/route.h"
+#include "route_steps.h"
 
 enum { FLOOR = 1000 };
 
@@ -63,29 +63,30 @@ static struct freshness floor_of(const struct session *s)
         .dirty = s->dirty, .dirty_since = 50, .timeline = 2, .lsn = s->has_floor ? FLOOR : 0};
 }
 
-/* May this replica serve the read? Written without the tricks of route.c. */
-static bool may_serve(const struct route_in *in, const struct freshness *after, int i)
+/* May this replica serve the read? Written without the tricks of eligible.c. */
+static bool may_serve(const struct route_steps *in, const struct freshness *after, int i)
 {
-    const struct topo_node *n = &in->topo->nodes[i];
-    if (i == in->topo->writer || n->role != ROLE_REPLICA || n->unreadable != READ_OK)
+    const struct topo_node *n = &in->nodes.topo->nodes[i];
+    if (i == in->nodes.topo->writer || n->role != ROLE_REPLICA || n->unreadable != READ_OK)
         return false;
-    if ((in->level == CONSISTENCY_EVENTUAL))
+    if ((in->batch.level == CONSISTENCY_EVENTUAL))
         return true;
     if (after->dirty)
         return false;
-    return after->lsn == 0 || (n->timeline == in->topo->timeline && n->replay_lsn >= after->lsn);
+    return after->lsn == 0 ||
+           (n->timeline == in->nodes.topo->timeline && n->replay_lsn >= after->lsn);
 }
 
-static bool readable(const struct route_in *in, int i)
+static bool readable(const struct route_steps *in, int i)
 {
-    const struct topo_node *n = &in->topo->nodes[i];
-    return i != in->topo->writer && n->role == ROLE_REPLICA && n->unreadable == READ_OK;
+    const struct topo_node *n = &in->nodes.topo->nodes[i];
+    return i != in->nodes.topo->writer && n->role == ROLE_REPLICA && n->unreadable == READ_OK;
 }
 
-static void check(const struct route_in *in, const struct freshness *before)
+static void check(const struct route_steps *in, const struct freshness *before)
 {
-    const struct topology *t = in->topo;
-    const struct freshness *f = in->fresh;
+    const struct topology *t = in->nodes.topo;
+    const struct freshness *f = in->batch.session;
     const struct route_out out = route_decide(in);
     bool any = false, any_readable = false;
     for (int i = 0; i < t->n_nodes; i++) {
@@ -102,21 +103,22 @@ static void check(const struct route_in *in, const struct freshness *before)
     } else {
         assert_in_range(out.node, 0, t->n_nodes - 1);
         if (out.node != t->writer) { /* a replica */
-            assert_true(in->read || in->force_replica);
-            assert_false(in->retry);
+            assert_true(in->batch.read || in->batch.force_replica);
+            assert_false(in->batch.retry);
             assert_true(may_serve(in, f, out.node));
             assert_int_equal(out.reason, RR_READ);
-            if (!in->force_replica)
-                assert_true(in->split && !in->force_primary);
+            if (!in->batch.force_replica)
+                assert_true(in->batch.split && !in->batch.force_primary);
         }
     }
     if (out.kind == ROUTE_REFUSE) {
-        assert_int_equal(in->when_no_replica, 3);
+        assert_int_equal(in->nodes.scope.when_no_replica, 3);
         assert_int_equal(out.reason, RR_NO_REPLICA);
         assert_false(any);
     }
     const bool asks_replicas =
-        !in->retry && (in->force_replica || (!in->force_primary && in->split && in->read));
+        !in->batch.retry && (in->batch.force_replica ||
+                             (!in->batch.force_primary && in->batch.split && in->batch.read));
     if (!asks_replicas) { /* the primary or nothing */
         assert_int_equal(out.kind, t->writer >= 0 ? ROUTE_TO_NODE : ROUTE_HOLD);
         assert_int_equal(out.node, t->writer);
@@ -129,16 +131,18 @@ static void check(const struct route_in *in, const struct freshness *before)
         assert_false(out.want_sample);
         return;
     }
-    const bool only_position = in->level != CONSISTENCY_EVENTUAL && any_readable;
+    const bool only_position = in->batch.level != CONSISTENCY_EVENTUAL && any_readable;
     assert_int_equal(out.want_sample, only_position);
-    if (in->force_replica) { /* never the primary */
-        assert_int_equal(out.kind,
-                         in->when_no_replica == 3 && !only_position ? ROUTE_REFUSE : ROUTE_HOLD);
-    } else if (only_position || in->when_no_replica == 1) {
+    if (in->batch.force_replica) { /* never the primary */
+        assert_int_equal(out.kind, in->nodes.scope.when_no_replica == 3 && !only_position
+                                       ? ROUTE_REFUSE
+                                       : ROUTE_HOLD);
+    } else if (only_position || in->nodes.scope.when_no_replica == 1) {
         assert_int_equal(out.kind, t->writer >= 0 ? ROUTE_TO_NODE : ROUTE_HOLD);
         assert_int_equal(out.node, t->writer);
     } else {
-        assert_int_equal(out.kind, in->when_no_replica == 2 ? ROUTE_HOLD : ROUTE_REFUSE);
+        assert_int_equal(out.kind,
+                         in->nodes.scope.when_no_replica == 2 ? ROUTE_HOLD : ROUTE_REFUSE);
     }
 }
 
@@ -149,24 +153,25 @@ static unsigned check_policies(const struct topology *t, const struct session *s
     static struct prng prng = {{1, 2, 3, 4}};
     unsigned n = 0;
     for (unsigned bits = 0; bits < 64; bits++)
-        for (int when = 1; when <= 3; when++, n++) {
+        for (enum no_replica when = NO_REPLICA_PRIMARY; when <= NO_REPLICA_ERROR; when++, n++) {
             const struct freshness before = floor_of(s);
             struct freshness f = before;
-            struct route_in in = {.topo = t,
-                                  .fresh = &f,
-                                  .read = bits & 1,
-                                  .force_primary = bits & 2,
-                                  .force_replica = bits & 4,
-                                  .retry = bits & 8,
-                                  .split = bits & 16,
-                                  .level = bits & 32 ? CONSISTENCY_EVENTUAL : CONSISTENCY_SESSION,
-                                  .when_no_replica = when,
-                                  .balance = {.policy = BALANCE_LEAST_BUSY},
-                                  .in_flight = in_flight,
-                                  .balance_state = &st,
-                                  .prng = &prng};
-            if (!route_balances(&in))
-                in.in_flight = NULL;
+            struct route_steps in = {.nodes.topo = t,
+                                     .batch.session = &f,
+                                     .batch.read = bits & 1,
+                                     .batch.force_primary = bits & 2,
+                                     .batch.force_replica = bits & 4,
+                                     .batch.retry = bits & 8,
+                                     .batch.split = bits & 16,
+                                     .batch.level =
+                                         bits & 32 ? CONSISTENCY_EVENTUAL : CONSISTENCY_SESSION,
+                                     .nodes.scope.when_no_replica = when,
+                                     .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                     .loads.in_flight = in_flight,
+                                     .loads.state = &st,
+                                     .loads.prng = &prng};
+            if (demand_of(&in.batch).primary != RR_NONE)
+                in.loads.in_flight = NULL;
             check(&in, &before);
         }
     return n;
@@ -229,18 +234,18 @@ static void test_silent_writer(void **state)
     memset(&t, 0, sizeof(t));
     t.n_nodes = 1;
     t.nodes[0].role = ROLE_PRIMARY;
-    struct route_in in = {.topo = &t,
-                          .fresh = &floor,
-                          .split = true,
-                          .when_no_replica = 1,
-                          .balance = {.policy = BALANCE_LEAST_BUSY},
-                          .in_flight = in_flight,
-                          .balance_state = &balance,
-                          .prng = &prng};
+    struct route_steps in = {.nodes.topo = &t,
+                             .batch.session = &floor,
+                             .batch.split = true,
+                             .nodes.scope.when_no_replica = 1,
+                             .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                             .loads.in_flight = in_flight,
+                             .loads.state = &balance,
+                             .loads.prng = &prng};
     assert_int_equal(route_decide(&in).kind, ROUTE_TO_NODE);
     t.nodes[0].unreadable = READ_DOWN;
     for (int read = 0; read < 2; read++) {
-        in.read = read;
+        in.batch.read = read;
         assert_int_equal(route_decide(&in).kind, ROUTE_HOLD);
         assert_int_equal(route_decide(&in).reason, RR_NO_WRITER);
     }
@@ -259,19 +264,19 @@ static void test_barred(void **state)
     t = (struct topology){.n_nodes = 2, .writer = 0};
     t.nodes[0].role = ROLE_PRIMARY;
     make_replica(&t.nodes[1], REP_AHEAD);
-    struct route_in in = {.topo = &t,
-                          .fresh = &floor,
-                          .split = true,
-                          .barred = true,
-                          .when_no_replica = 1,
-                          .primary_weight = 1000,
-                          .balance = {.policy = BALANCE_LEAST_BUSY},
-                          .in_flight = in_flight,
-                          .balance_state = &balance,
-                          .prng = &prng};
+    struct route_steps in = {.nodes.topo = &t,
+                             .batch.session = &floor,
+                             .batch.split = true,
+                             .nodes.barred = true,
+                             .nodes.scope.when_no_replica = 1,
+                             .nodes.scope.primary_weight = 1000,
+                             .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                             .loads.in_flight = in_flight,
+                             .loads.state = &balance,
+                             .loads.prng = &prng};
     assert_int_equal(route_decide(&in).kind, ROUTE_HOLD);
     assert_int_equal(route_decide(&in).reason, RR_NO_WRITE_LEASE);
-    in.read = true;
+    in.batch.read = true;
     for (int i = 0; i < 10; i++)
         assert_int_equal(route_decide(&in).node, 1);
     t.nodes[1].unreadable = READ_DOWN;
@@ -289,7 +294,7 @@ static void test_avoids(void **state)
     static const uint32_t in_flight[TOPO_NODES_MAX];
     static const struct {
         uint64_t avoid;
-        int when_no_replica;
+        enum no_replica when_no_replica;
         bool force_replica, no_writer;
         int among; /* bits of the nodes that may be chosen */
     } rows[] = {
@@ -313,17 +318,17 @@ static void test_avoids(void **state)
         t.nodes[0] = (struct topo_node){.role = ROLE_PRIMARY, .timeline = 2};
         make_replica(&t.nodes[1], REP_AHEAD);
         make_replica(&t.nodes[2], REP_AHEAD);
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .read = true,
-                                    .split = true,
-                                    .avoid = rows[i].avoid,
-                                    .force_replica = rows[i].force_replica,
-                                    .when_no_replica = rows[i].when_no_replica,
-                                    .balance = {.policy = BALANCE_LEAST_BUSY},
-                                    .in_flight = in_flight,
-                                    .balance_state = &st,
-                                    .prng = &prng};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .batch.read = true,
+                                       .batch.split = true,
+                                       .nodes.avoid = rows[i].avoid,
+                                       .batch.force_replica = rows[i].force_replica,
+                                       .nodes.scope.when_no_replica = rows[i].when_no_replica,
+                                       .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                       .loads.in_flight = in_flight,
+                                       .loads.state = &st,
+                                       .loads.prng = &prng};
         int seen = 0;
         for (int k = 0; k < 50; k++) {
             const struct route_out out = route_decide(&in);
@@ -349,15 +354,15 @@ static void test_spreads(void **state)
     for (int i = 1; i < 4; i++)
         make_replica(&t.nodes[i], REP_AHEAD);
     for (unsigned i = 0; i < 300; i++) {
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .read = true,
-                                    .split = true,
-                                    .when_no_replica = 1,
-                                    .balance = {.policy = BALANCE_ROUND_ROBIN},
-                                    .in_flight = in_flight,
-                                    .balance_state = &st,
-                                    .prng = &prng};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .batch.read = true,
+                                       .batch.split = true,
+                                       .nodes.scope.when_no_replica = 1,
+                                       .loads.rules = {.policy = BALANCE_ROUND_ROBIN},
+                                       .loads.in_flight = in_flight,
+                                       .loads.state = &st,
+                                       .loads.prng = &prng};
         seen[route_decide(&in).node]++;
     }
     assert_int_equal(seen[0], 0);
@@ -375,7 +380,8 @@ static void test_rules(void **state)
     static const struct {
         bool write, force_replica, dirty, drained;
         uint64_t forbidden, full, only;
-        int home, when_no_replica;
+        int home;
+        enum no_replica when_no_replica;
         uint32_t primary_weight;
         int among; /* bits of the nodes that may be chosen; 0: kind and reason */
         enum route_kind kind;
@@ -421,23 +427,23 @@ static void test_rules(void **state)
         make_replica(&t.nodes[1], REP_AHEAD);
         make_replica(&t.nodes[2], REP_AHEAD);
         t.nodes[1].weight = t.nodes[2].weight = 1;
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .read = !rows[i].write,
-                                    .split = true,
-                                    .level = CONSISTENCY_SESSION,
-                                    .force_replica = rows[i].force_replica,
-                                    .forbidden = rows[i].forbidden,
-                                    .full = rows[i].full,
-                                    .only = rows[i].only,
-                                    .home = rows[i].home,
-                                    .primary_weight = rows[i].primary_weight,
-                                    .when_no_replica =
-                                        rows[i].when_no_replica ? rows[i].when_no_replica : 1,
-                                    .balance = {.policy = BALANCE_LEAST_BUSY},
-                                    .in_flight = in_flight,
-                                    .balance_state = &st,
-                                    .prng = &prng};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .batch.read = !rows[i].write,
+                                       .batch.split = true,
+                                       .batch.level = CONSISTENCY_SESSION,
+                                       .batch.force_replica = rows[i].force_replica,
+                                       .nodes.scope.forbidden = rows[i].forbidden,
+                                       .nodes.full = rows[i].full,
+                                       .nodes.scope.only = rows[i].only,
+                                       .loads.sticky = route_bit(rows[i].home) >> 1,
+                                       .nodes.scope.primary_weight = rows[i].primary_weight,
+                                       .nodes.scope.when_no_replica =
+                                           rows[i].when_no_replica ? rows[i].when_no_replica : 1,
+                                       .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                       .loads.in_flight = in_flight,
+                                       .loads.state = &st,
+                                       .loads.prng = &prng};
         int seen = 0;
         for (int k = 0; k < 50; k++) {
             const struct route_out out = route_decide(&in);
@@ -472,36 +478,36 @@ static void test_turns(void **state)
         t.nodes[i].incarnation = 7;
         t.nodes[i].lag_known = true;
     }
-    struct route_in in = {.topo = &t,
-                          .fresh = &f,
-                          .read = true,
-                          .split = true,
-                          .may_wait = true,
-                          .turn = true,
-                          .level = CONSISTENCY_SESSION,
-                          .when_no_replica = 1,
-                          .balance = {.policy = BALANCE_LEAST_BUSY},
-                          .in_flight = in_flight,
-                          .balance_state = &st,
-                          .prng = &prng};
+    struct route_steps in = {.nodes.topo = &t,
+                             .batch.session = &f,
+                             .batch.read = true,
+                             .batch.split = true,
+                             .nodes.time.for_replica = true,
+                             .loads.rebalance = REBALANCE_DUE,
+                             .batch.level = CONSISTENCY_SESSION,
+                             .nodes.scope.when_no_replica = 1,
+                             .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                             .loads.in_flight = in_flight,
+                             .loads.state = &st,
+                             .loads.prng = &prng};
     struct route_out out = route_decide(&in);
     const int at = out.node, other = 3 - at;
     int reads = 1;
-    for (freshness_replica(&f, at, 7, 100); !(out = route_decide(&in)).turns; reads++) {
+    for (freshness_replica(&f, at, 7, 100); !(out = route_decide(&in)).rebalances; reads++) {
         assert_int_equal(out.node, at);
         assert_true(reads < 100);
     }
     assert_int_equal(out.kind, ROUTE_WAIT);
-    in.turn = false; /* it may not yet */
+    in.loads.rebalance = REBALANCE_NOT_DUE; /* it may not yet */
     assert_int_equal(route_decide(&in).node, at);
-    in.turn = in.turning = true;
+    in.loads.rebalance = REBALANCE_WAITING;
     assert_true(route_waits(&in));
     t.nodes[at].replay_at = t.nodes[other].replay_at = 200; /* the sample comes */
     assert_false(route_waits(&in));
     assert_int_equal(route_decide(&in).node, other);
     freshness_replica(&f, at, 7, 300);
-    in.turning = false;
-    in.home = at + 1; /* balance_by = session: it stays */
+    in.loads.rebalance = REBALANCE_DUE;
+    in.loads.sticky = route_bit(at); /* balance_by = session: it stays */
     assert_int_equal(route_decide(&in).node, at);
 }
 
@@ -514,8 +520,11 @@ static void test_stays(void **state)
     make_replica(&t.nodes[1], REP_BEHIND);
     make_replica(&t.nodes[2], REP_AHEAD);
     struct freshness f = {.met = true};
-    struct route_in in = {
-        .topo = &t, .fresh = &f, .read = true, .split = true, .level = CONSISTENCY_SESSION};
+    struct route_steps in = {.nodes.topo = &t,
+                             .batch.session = &f,
+                             .batch.read = true,
+                             .batch.split = true,
+                             .batch.level = CONSISTENCY_SESSION};
 
     freshness_replica(&f, 1, 0, 50);
     assert_true(route_stays(&in, 1));
@@ -524,12 +533,12 @@ static void test_stays(void **state)
     assert_int_equal(f.lsn, FLOOR);
     assert_false(route_stays(&in, t.writer));
 
-    in.only = 1 << 2;
+    in.nodes.scope.only = 1 << 2;
     assert_false(route_stays(&in, 1));
-    in.only = 0;
-    in.need.flushed_at = 70;
+    in.nodes.scope.only = 0;
+    in.batch.tables.flushed_at = 70;
     assert_false(route_stays(&in, 1));
-    in.need.flushed_at = 0;
+    in.batch.tables.flushed_at = 0;
     t.nodes[1].unreadable = READ_LAG_TIME;
     assert_false(route_stays(&in, 1));
     t.nodes[1].unreadable = READ_OK;
@@ -626,22 +635,22 @@ static void test_waits(void **state)
             t.nodes[k].lag = rows[i].lag;
             t.nodes[k].fresh_at = rows[i].fresh_at;
         }
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .read = true,
-                                    .split = true,
-                                    .level = rows[i].level,
-                                    .now = 1010,
-                                    .began = 1000,
-                                    .max_lag = rows[i].max_lag,
-                                    .need = rows[i].need,
-                                    .may_wait = rows[i].may_wait,
-                                    .wait = 50,
-                                    .when_no_replica = 1,
-                                    .balance = {.policy = BALANCE_LEAST_BUSY},
-                                    .in_flight = in_flight,
-                                    .balance_state = &st,
-                                    .prng = &prng};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .batch.read = true,
+                                       .batch.split = true,
+                                       .batch.level = rows[i].level,
+                                       .nodes.now = 1010,
+                                       .batch.began = 1000,
+                                       .batch.max_lag = rows[i].max_lag,
+                                       .batch.tables = rows[i].need,
+                                       .nodes.time.for_replica = rows[i].may_wait,
+                                       .nodes.time.wait = 50,
+                                       .nodes.scope.when_no_replica = 1,
+                                       .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                       .loads.in_flight = in_flight,
+                                       .loads.state = &st,
+                                       .loads.prng = &prng};
         assert_int_equal(route_waits(&in), rows[i].kind == ROUTE_WAIT);
         const struct route_out out = route_decide(&in);
         assert_int_equal(out.kind, rows[i].kind);
@@ -684,17 +693,17 @@ static void test_own_lag(void **state)
         t.nodes[1].lag_known = true;
         t.nodes[1].lag = rows[i].lag;
         t.nodes[1].lag_bytes = rows[i].bytes;
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .lag = &lag,
-                                    .read = true,
-                                    .split = true,
-                                    .level = CONSISTENCY_SESSION,
-                                    .when_no_replica = 1,
-                                    .balance = {.policy = BALANCE_LEAST_BUSY},
-                                    .in_flight = in_flight,
-                                    .balance_state = &st,
-                                    .prng = &prng};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .nodes.scope.lag = &lag,
+                                       .batch.read = true,
+                                       .batch.split = true,
+                                       .batch.level = CONSISTENCY_SESSION,
+                                       .nodes.scope.when_no_replica = 1,
+                                       .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                       .loads.in_flight = in_flight,
+                                       .loads.state = &st,
+                                       .loads.prng = &prng};
         assert_int_equal(route_decide(&in).node, rows[i].ok ? 1 : 0);
     }
 }
@@ -743,24 +752,24 @@ static void test_shown(void **state)
                                         .replay_lsn = 100,
                                         .weight = 1,
                                         .unreadable = bits & REPLICA ? READ_OK : READ_DRAINED};
-        const struct route_in in = {.topo = &t,
-                                    .fresh = &f,
-                                    .split = true,
-                                    .when_no_replica = 1,
-                                    .read = bits & READ,
-                                    .monotonic = bits & MONOTONIC,
-                                    .force_primary = bits & FORCED,
-                                    .retry = bits & RETRY,
-                                    .level = rows[i].level,
-                                    .primary_weight = bits & SHARE ? 1000000 : 0,
-                                    .may_wait_shown = bits & WAITS,
-                                    .given_up = rows[i].given_up,
-                                    .now = 1000,
-                                    .began = 1000,
-                                    .in_flight = busy,
-                                    .balance = {.policy = BALANCE_LEAST_BUSY},
-                                    .balance_state = &bs,
-                                    .prng = &r};
+        const struct route_steps in = {.nodes.topo = &t,
+                                       .batch.session = &f,
+                                       .batch.split = true,
+                                       .nodes.scope.when_no_replica = 1,
+                                       .batch.read = bits & READ,
+                                       .nodes.time.monotonic = bits & MONOTONIC,
+                                       .batch.force_primary = bits & FORCED,
+                                       .batch.retry = bits & RETRY,
+                                       .batch.level = rows[i].level,
+                                       .nodes.scope.primary_weight = bits & SHARE ? 1000000 : 0,
+                                       .nodes.time.for_primary = bits & WAITS,
+                                       .nodes.time.given_up = rows[i].given_up,
+                                       .nodes.now = 1000,
+                                       .batch.began = 1000,
+                                       .loads.in_flight = busy,
+                                       .loads.rules = {.policy = BALANCE_LEAST_BUSY},
+                                       .loads.state = &bs,
+                                       .loads.prng = &r};
         const bool waits = rows[i].reason == RR_SHOWN;
         assert_int_equal(route_waits(&in), waits);
         const struct route_out out = route_decide(&in);

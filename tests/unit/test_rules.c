@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/core/route/route.h"
+#include "route_steps.h"
 #include "proxy/core/route/rules.h"
 #include "replication/base/attrs.h"
 
@@ -178,24 +178,24 @@ static void test_preferences(void **state)
                                    .replay_lsn = FLOOR - (rows[i].behind >> n & 1),
                                    .lag_known = true,
                                    .lag = rows[i].far >> n & 1 ? USEC_PER_SEC : 0};
-        const struct route_out out =
-            route_decide(&(struct route_in){.topo = &t,
-                                            .fresh = &floor,
-                                            .read = !rows[i].write,
-                                            .split = true,
-                                            .level = CONSISTENCY_SESSION,
-                                            .may_wait = true,
-                                            .wait = USEC_PER_MS,
-                                            .full = rows[i].full,
-                                            .when_no_replica = 1,
-                                            .excluded = ~rules_nodes(&rule, group_nodes),
-                                            .groups = rule.preferences,
-                                            .n_groups = rule.n_preferences,
-                                            .group_nodes = group_nodes,
-                                            .balance = {.policy = BALANCE_ROUND_ROBIN},
-                                            .in_flight = in_flight,
-                                            .balance_state = &balance,
-                                            .prng = &prng});
+        const struct route_out out = route_decide(
+            &(struct route_steps){.nodes.topo = &t,
+                                  .batch.session = &floor,
+                                  .batch.read = !rows[i].write,
+                                  .batch.split = true,
+                                  .batch.level = CONSISTENCY_SESSION,
+                                  .nodes.time.for_replica = true,
+                                  .nodes.time.wait = USEC_PER_MS,
+                                  .nodes.full = rows[i].full,
+                                  .nodes.scope.when_no_replica = 1,
+                                  .nodes.scope.excluded = ~rules_nodes(&rule, group_nodes),
+                                  .nodes.scope.groups = rule.preferences,
+                                  .nodes.scope.n_groups = rule.n_preferences,
+                                  .nodes.scope.group_nodes = group_nodes,
+                                  .loads.rules = {.policy = BALANCE_ROUND_ROBIN},
+                                  .loads.in_flight = in_flight,
+                                  .loads.state = &balance,
+                                  .loads.prng = &prng});
         if (out.node != rows[i].node || out.kind != (out.node == WAIT ? ROUTE_WAIT : ROUTE_TO_NODE))
             fail_msg("row %zu: node %d", i, out.node);
     }

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
+#include "proxy/core/route/choice.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/encode.h"
@@ -20,85 +21,85 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/track_writes.h"
 
-/* A session that was on the primary so lately will go there again: it is likely to need a fresh sample next. */
-static const usec_t GOES_BACK = 10 * USEC_PER_SEC;
+/* A session that used the primary within this time is likely to use it again. */
+static const usec_t PRIMARY_USED_LATELY = 10 * USEC_PER_SEC;
 
 /* A read that only replicas may serve asks again for a sample after this time. */
 static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
 
-/* The promise that no read is older; 0: none. */
-static usec_t bound_of(const struct client *c)
+/* -- the inputs of the three steps ----------------------------------------------------------- */
+
+static struct demand_in demand_input(struct client *c, const struct topology *t)
 {
-    const bool bounded = c->own.has_max_lag || consistency_bounds_age(client_route_level(c));
-    return bounded ? client_route_max_lag(c) : 0;
+    const struct batch *b = c->batch;
+    const enum consistency level = client_route_level(c);
+    const int mode = client_route_mode(c);
+    const bool bounded = c->own.has_max_lag || consistency_bounds_age(level);
+    const bool hinted = (b->facts & BATCH_PRIMARY) || (b->to_node && b->to_node - 1 == t->writer);
+    return (struct demand_in){.read = b->read,
+                              .split = c->w->conf->routing.read_write_split,
+                              .force_primary =
+                                  hinted || mode == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
+                                  c->group->conf.pool_mode == POOL_SESSION ||
+                                  (UNLIKELY(c->rules != NULL) && client_rules_ask_for_primary(c)),
+                              .force_replica = mode == ROUTE_REPLICA,
+                              .retry = b->retry,
+                              .level = level,
+                              .session = &c->session.floor,
+                              .tables = c->reads.need,
+                              .began = c->reads.began,
+                              .max_lag = bounded ? client_route_max_lag(c) : 0,
+                              .hinted_max_lag = b->max_lag};
 }
 
-static bool can_wait(const struct client *c, usec_t now)
+static struct route_scope scope_of(const struct client *c)
 {
-    if (c->wait.until)
-        return now < c->wait.until && c->wait.kind != AWAITS_SHOWN;
-    return c->reads.wait > 0 && c->w->fresh[c->group->cluster].count < ROUTE_WAITERS_MAX;
+    const struct routing_conf *conf = &c->w->conf->routing;
+    struct route_scope s = {.only = c->batch->to_node ? route_bit(c->batch->to_node - 1) : 0,
+                            .forbidden = c->group->forbidden,
+                            .excluded = spread_reserved(&c->w->spread[c->group->cluster]),
+                            .lag = &c->group->lag,
+                            .when_no_replica = (enum no_replica)conf->when_no_replica,
+                            .primary_weight = (uint32_t)conf->primary_weight};
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_steer(c, &s);
+    /* A transaction that may write is neither held nor refused for lack of a replica. */
+    if (UNLIKELY(s.when_no_replica != NO_REPLICA_PRIMARY) && s.n_groups == 0 && txn_may_write(c))
+        s.when_no_replica = NO_REPLICA_PRIMARY;
+    return s;
 }
 
-/* For the primary, when no replica will do. */
-static bool can_wait_shown(const struct client *c, usec_t now)
+/* A batch that already waits keeps its deadline. A new wait needs room in the queue. */
+static struct route_time time_left(const struct client *c, usec_t now)
 {
-    if (c->wait.kind == AWAITS_SHOWN)
-        return now < c->wait.until;
-    return now < c->reads.began + c->w->conf->routing.monotonic_wait &&
-           c->w->fresh[c->group->cluster].count < ROUTE_WAITERS_MAX;
+    const int cluster = c->group->cluster;
+    const usec_t monotonic_wait = c->w->conf->routing.monotonic_wait;
+    const bool has_room = c->w->fresh[cluster].count < ROUTE_WAITERS_MAX;
+    const bool in_time = now < c->wait.until, awaits_primary = c->wait.kind == AWAITS_SHOWN;
+    return (struct route_time){
+        .for_replica = c->wait.until ? in_time && !awaits_primary : has_room && c->reads.wait > 0,
+        .wait = c->reads.wait,
+        .monotonic = monotonic_wait > 0,
+        .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
+        .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
 
-/* Within max_lag of the level and of a hint; 0: no limit. */
-static usec_t lag_limit(const struct client *c)
+static struct eligible_in eligible_input(struct client *c, usec_t now)
 {
-    const usec_t own = bound_of(c);
-    const usec_t hint = c->batch->max_lag;
-    return own && (!hint || own < hint) ? own : hint;
+    struct worker *w = c->w;
+    const int cluster = c->group->cluster;
+    return (struct eligible_in){
+        .topo = worker_topo(w, cluster),
+        .now = now,
+        .scope = scope_of(c),
+        .time = time_left(c, now),
+        .avoid = pool_avoid(c->group),
+        .full = UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
+        .barred = worker_bars(w, cluster, now)};
 }
 
-/* A hint names a node: reads go there, or to the primary. */
-static bool wants_writer(const struct client *c, const struct topology *t)
-{
-    return c->batch->to_node && t && t->writer == c->batch->to_node - 1;
-}
-
-/* The node that the session's reads stay on; 0: none. */
-static int home_of(const struct client *c)
-{
-    return c->reads.generation == c->w->spread[c->group->cluster].generation ? c->reads.home : 0;
-}
-
-static void stay(struct client *c, const struct route_out *out)
-{
-    if (out->kind != ROUTE_TO_NODE || (out->reason != RR_READ && out->reason != RR_SHARE))
-        return;
-    c->reads.home = (int16_t)(out->node + 1);
-    c->reads.generation = c->w->spread[c->group->cluster].generation;
-}
-
-static void turned(struct client *c, const struct route_in *in, const struct route_out *out)
-{
-    const bool turning = c->wait.kind == AWAITS_TURN;
-    if (out->turns && !turning)
-        turns_take(&c->w->spread[c->group->cluster].turns, in->now);
-    if ((out->chose || turning || in->turn) && !out->turns) {
-        c->reads.turned_at = in->now;
-        c->reads.kept = 0;
-    }
-    if (out->turns != turning)
-        c->wait.kind = out->turns ? AWAITS_TURN : AWAITS_FRESH;
-}
-
-/* Counts the reads that had no choice of replica. */
-static void count_bound_read(struct client *c, const struct route_in *in,
-                             const struct route_out *out)
-{
-    if (out->kind == ROUTE_TO_NODE && out->reason == RR_READ && !out->chose && !in->turn)
-        c->reads.kept++;
-}
-
-/* Clients that wait in a node's pool are load of that node. Without them, one queue could grow while another stays empty. */
+/* Clients that wait in a node's pool are load of that node. Without them, one queue could grow
+ * while another stays empty. */
 static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_NODES_MAX])
 {
     const struct pool_group *g = c->group;
@@ -107,65 +108,78 @@ static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_N
                   (g->pools[i] && !g->paused ? (uint32_t)g->pools[i]->waiters.count : 0);
 }
 
-/* The result borrows `load`, which this fills if there is a choice of nodes. */
-static struct route_in input(struct client *c, usec_t now, uint32_t load[TOPO_NODES_MAX])
+/* The result borrows `load`, which this function fills if replicas were considered. */
+static struct choice_in choice_input(const struct client *c, const struct eligible_in *nodes,
+                                     const struct eligible *e, uint32_t load[TOPO_NODES_MAX])
 {
     struct worker *w = c->w;
-    const int cluster = c->group->cluster;
-    const struct routing_conf *r = &w->conf->routing;
-    const enum consistency level = client_route_level(c);
-    const struct topology *t = worker_topo(w, cluster);
-    struct route_in in = {
-        .topo = t,
-        .fresh = &c->session.floor,
-        .lag = &c->group->lag,
-        .read = c->batch->read,
-        .monotonic = r->monotonic_wait > 0,
-        .barred = worker_bars(w, cluster, now),
-        .force_primary = client_route_mode(c) == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
-                         (c->batch->facts & BATCH_PRIMARY) || wants_writer(c, t) ||
-                         c->group->conf.pool_mode == POOL_SESSION,
-        .force_replica = client_route_mode(c) == ROUTE_REPLICA,
-        .retry = c->batch->retry,
-        .avoid = pool_avoid(c->group),
-        .split = r->read_write_split,
-        .level = level,
-        .now = now,
-        .began = c->reads.began,
-        .max_lag = lag_limit(c),
-        .only = c->batch->to_node ? UINT64_C(1) << (c->batch->to_node - 1) : 0,
-        .may_wait = can_wait(c, now),
-        .may_wait_shown = !freshness_shown(&c->session.floor) && can_wait_shown(c, now),
-        .given_up = atomic_load_explicit(&w->proxy->given_up[cluster], memory_order_relaxed),
-        .wait = c->reads.wait,
-        .need = c->reads.need,
-        .turn = turns_may(&w->spread[cluster].turns, c->reads.turned_at, now),
-        .turning = c->wait.kind == AWAITS_TURN,
-        .reads = c->reads.kept,
-        .forbidden = c->group->forbidden,
-        .excluded = spread_reserved(&w->spread[cluster]),
-        .full = UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
-        .home = home_of(c),
-        .when_no_replica = r->when_no_replica,
-        .primary_weight = (uint32_t)r->primary_weight,
+    const struct routing_conf *conf = &w->conf->routing;
+    const struct spread *s = &w->spread[c->group->cluster];
+    const bool sticky = c->reads.home && c->reads.generation == s->generation;
+    const enum rebalance due =
+        turns_may(&s->turns, c->reads.turned_at, nodes->now) ? REBALANCE_DUE : REBALANCE_NOT_DUE;
+    if (e->basis != ELIGIBLE_PRIMARY)
+        count_load(c, nodes->topo->n_nodes, load);
+    return (struct choice_in){
+        .topo = nodes->topo,
+        .now = nodes->now,
         .slow_start = w->conf->repl.lag.slow_start,
-        .balance = {.policy = (enum balance_policy)r->balance, .spill = (uint32_t)r->zone_spill},
+        .primary_weight = nodes->scope.primary_weight,
+        .rules = {(enum balance_policy)conf->balance, (uint32_t)conf->zone_spill},
         .in_flight = load,
-        .latency = w->spread[cluster].latency,
-        .tier = w->spread[cluster].tier,
-        .balance_state = &w->balance[cluster],
-        .prng = &w->prng};
-    if (UNLIKELY(c->rules != NULL))
-        client_rules_steer(c, &in);
-    if (UNLIKELY(in.when_no_replica != NO_REPLICA_PRIMARY) && in.n_groups == 0 && txn_may_write(c))
-        in.when_no_replica = NO_REPLICA_PRIMARY;
-    if (t && route_balances(&in))
-        count_load(c, t->n_nodes, load);
-    return in;
+        .latency = s->latency,
+        .tier = s->tier,
+        .state = &w->balance[c->group->cluster],
+        .prng = &w->prng,
+        .sticky = sticky ? route_bit(c->reads.home - 1) : 0,
+        .rebalance = c->wait.kind == AWAITS_TURN ? REBALANCE_WAITING : due,
+        .reads = c->reads.kept};
 }
 
-/* The new primary does not have what the session wrote or saw last: a floor, or a transaction that had none yet. */
-static void tell_lost(struct client *c)
+/* -- the effects of a decision --------------------------------------------------------------- */
+
+/* Records when the session last had a choice of replicas, and counts its reads since then. */
+static void record_rebalance(struct client *c, const struct route_out *out, usec_t now)
+{
+    struct turns *turns = &c->w->spread[c->group->cluster].turns;
+    const bool due = turns_may(turns, c->reads.turned_at, now);
+    const bool waited = c->wait.kind == AWAITS_TURN;
+    if (out->rebalances && !waited)
+        turns_take(turns, now);
+    if (!out->rebalances && (out->chose || waited || due)) {
+        c->reads.turned_at = now;
+        c->reads.kept = 0;
+    }
+    if (out->reason == RR_READ && !out->chose && !due)
+        c->reads.kept++;
+    if (out->rebalances != waited)
+        c->wait.kind = out->rebalances ? AWAITS_TURN : AWAITS_FRESH;
+}
+
+static void record_sticky_node(struct client *c, const struct route_out *out)
+{
+    if (LIKELY(c->w->conf->routing.balance_by != BALANCE_BY_SESSION)) {
+        c->reads.home = 0;
+    } else if (out->reason == RR_READ || out->reason == RR_SHARE) {
+        c->reads.home = (int16_t)(out->node + 1);
+        c->reads.generation = c->w->spread[c->group->cluster].generation;
+    }
+}
+
+static void request_sample(const struct client *c, const struct route_out *out)
+{
+    if (out->reason == RR_SHOWN)
+        manager_want_shown(c->w->proxy->manager, c->group->cluster);
+    else if (out->rebalances)
+        manager_want_turn(c->w->proxy->manager, c->group->cluster);
+    else if (out->kind != ROUTE_TO_NODE)
+        manager_want_sample(c->w->proxy->manager, c->group->cluster);
+    else
+        manager_use_sample(c->w->proxy->manager, c->group->cluster);
+}
+
+/* Warns the client that the new primary lacks the session's minimum LSN or its last transaction. */
+static void warn_of_loss(struct client *c)
 {
     char what[24], text[200];
     struct freshness *f = &c->session.floor;
@@ -194,15 +208,17 @@ static void tell_lost(struct client *c)
     f->lost_xid = 0;
 }
 
-/* After a replica was lost, while a transaction writes for long, nobody may be able to tell what the primary shows: that costs
- * monotonic_wait once, not each session. */
-static void give_up(struct client *c)
+/* After the loss of a replica, a long writing transaction can make it impossible to find out what
+ * the primary shows. One session pays monotonic_wait for that, and this record spares the others. */
+static void record_wait_in_vain(struct client *c)
 {
     _Atomic int64_t *at = &c->w->proxy->given_up[c->group->cluster];
     if (atomic_load_explicit(at, memory_order_relaxed) < c->session.floor.seen_at)
         atomic_store_explicit(at, c->session.floor.seen_at, memory_order_relaxed);
     freshness_give_up(&c->session.floor);
 }
+
+/* -- routing --------------------------------------------------------------------------------- */
 
 /* Returns what a replica must have for a read that arrived at `began`. */
 static struct route_need need_of(const struct client *c, usec_t began)
@@ -228,59 +244,65 @@ static void begin_routing(struct client *c, usec_t now)
 
 bool client_route_waits(struct client *c, usec_t now)
 {
+    const struct eligible_in nodes = eligible_input(c, now);
+    if (!nodes.topo)
+        return false;
+    const struct demand_in batch = demand_input(c, nodes.topo);
+    const struct demand demand = demand_of(&batch);
+    const struct eligible eligible = eligible_nodes(&demand, &nodes);
+    if (eligible_waits(&demand, &nodes, &eligible))
+        return true;
     uint32_t load[TOPO_NODES_MAX];
-    const struct route_in in = input(c, now, load);
-    return in.topo && route_waits(&in);
+    const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
+    return loads.rebalance == REBALANCE_WAITING && choice_rebalances(&demand, &eligible, &loads);
 }
 
 enum route_fit client_route_fit(struct client *c, usec_t asked_at)
 {
     BUG_ON(!c->on_replica || !c->session.server);
-    const usec_t now = worker_now();
-    uint32_t load[TOPO_NODES_MAX];
-    struct route_in in = input(c, now, load);
-    in.read = true;
-    in.began = asked_at;
-    in.need = need_of(c, asked_at);
-    if (in.level == CONSISTENCY_GLOBAL && c->session.floor.dirty_since < asked_at)
+    if (client_route_level(c) == CONSISTENCY_GLOBAL && c->session.floor.dirty_since < asked_at)
         freshness_primary(&c->session.floor, client_async_anywhere(c), asked_at);
-    const enum route_fit fit =
-        in.topo ? route_fit(&in, c->session.server->pool->node) : FIT_UNWANTED;
-    c->session.floor.met |= fit == FIT_SERVES && in.level >= CONSISTENCY_SESSION;
+    const struct eligible_in nodes = eligible_input(c, worker_now());
+    if (!nodes.topo)
+        return FIT_UNWANTED;
+    struct demand_in batch = demand_input(c, nodes.topo);
+    batch.read = true;
+    batch.began = asked_at;
+    batch.tables = need_of(c, asked_at);
+    const struct demand demand = demand_of(&batch);
+    const enum route_fit fit = eligible_fit(&demand, &nodes, c->session.server->pool->node);
+    c->session.floor.met |= fit == FIT_SERVES && demand.follows_session;
     return fit;
 }
 
 struct route_out client_route(struct client *c)
 {
+    BUG_ON(c->session.server != NULL);
     const usec_t now = worker_now();
     if (!c->wait.until)
         begin_routing(c, now);
-    uint32_t load[TOPO_NODES_MAX];
-    struct route_in in = input(c, now, load);
-    in.locked = in.read && replica_locks_divert(c);
-    if (!in.topo)
+    const struct eligible_in nodes = eligible_input(c, now);
+    if (!nodes.topo)
         return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
-    const struct route_out out = route_decide(&in);
-    c->session.floor.met = out.reason == RR_READ && in.level >= CONSISTENCY_SESSION;
+    struct demand_in batch = demand_input(c, nodes.topo);
+    batch.locked = batch.read && replica_locks_divert(c);
+    uint32_t load[TOPO_NODES_MAX];
+
+    const struct demand demand = demand_of(&batch);
+    const struct eligible eligible = eligible_nodes(&demand, &nodes);
+    const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
+    const struct route_out out = choice_make(&demand, &eligible, &loads);
+
+    c->session.floor.met = out.reason == RR_READ && demand.follows_session;
     if (UNLIKELY((c->session.floor.lost | c->session.floor.lost_xid) != 0))
-        tell_lost(c);
+        warn_of_loss(c);
     if (UNLIKELY(out.reason == RR_BACK))
-        give_up(c);
-    if (out.reason == RR_SHOWN)
-        manager_want_shown(c->w->proxy->manager, c->group->cluster);
-    else if (out.turns)
-        manager_want_turn(c->w->proxy->manager, c->group->cluster);
-    else if (out.want_sample && out.kind != ROUTE_TO_NODE)
-        manager_want_sample(c->w->proxy->manager, c->group->cluster);
-    else if (out.want_sample) /* it goes on without */
-        manager_use_sample(c->w->proxy->manager, c->group->cluster);
-    turned(c, &in, &out);
-    count_bound_read(c, &in, &out);
+        record_wait_in_vain(c);
+    if (out.want_sample)
+        request_sample(c, &out);
+    record_rebalance(c, &out, now);
+    record_sticky_node(c, &out);
     route_note_behind(&out, &c->reads.behind_since, now);
-    if (UNLIKELY(c->w->conf->routing.balance_by == BALANCE_BY_SESSION))
-        stay(c, &out);
-    else
-        c->reads.home = 0;
     if (out.kind != ROUTE_WAIT) {
         c->wait.until = 0;
         c->wait.kind = AWAITS_FRESH;
@@ -306,7 +328,7 @@ void client_route_note(const struct client *c, const struct route_out *r)
            "%s: %s", route_reason_text(r->reason), classify_reason_text(c->batch->reason));
 }
 
-/* -- before and after ----------------------------------------------------------------------------------------------- */
+/* -- on the server connection ---------------------------------------------------------------- */
 
 bool client_route_enter(struct client *c, const struct server *s)
 {
@@ -325,6 +347,7 @@ bool client_route_enter(struct client *c, const struct server *s)
 
 enum step_stop client_route_linked(struct client *c)
 {
+    BUG_ON(!c->session.server);
     if (client_route_enter(c, c->session.server)) {
         c->wait.until = 0;
         return STEP_GOES_ON;
@@ -347,8 +370,8 @@ enum step_stop client_route_linked(struct client *c)
     return STEP_RESTART;
 }
 
-/* A sample would spare the next statement a wait. Reads that follow each other on a replica need none, and who has never read
- * there does not pay for it: the first such read asks for a sample itself. */
+/* Returns true if a sample would spare the next statement a wait. Consecutive reads on one replica
+ * need none. Nor does a session that has never used a replica: its first read requests one. */
 static bool needs_sample(const struct client *c, usec_t now)
 {
     const struct freshness *f = &c->session.floor;
@@ -356,13 +379,14 @@ static bool needs_sample(const struct client *c, usec_t now)
     if (!f->read_at || level < CONSISTENCY_SESSION)
         return false;
     return consistency_bounds_age(level) || c->own.has_max_lag || (f->open && !f->incarnation) ||
-           (f->dirty_since && now - f->dirty_since < GOES_BACK);
+           (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY);
 }
 
 void client_route_settle(struct client *c, const struct server *s, usec_t now)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    const int node = s->pool->node; /* behind the last node if a reload took it away meanwhile */
+    /* The index lies beyond the last node if a reload has removed the node. */
+    const int node = s->pool->node;
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
     if (same && c->on_replica && node != t->writer)
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);

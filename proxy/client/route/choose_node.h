@@ -1,5 +1,5 @@
-/* Where a client's batch goes, what it waits for until then, and what its session has seen when it is over: the shell of
- * core/route and core/freshness. Worker's thread. */
+/* The shell of routing (core/route/route.h). It gathers the inputs of the three steps from a client,
+ * and records the decision and what the session has seen. Worker's thread. */
 #ifndef TANIST_CLIENT_CHOOSE_NODE_H
 #define TANIST_CLIENT_CHOOSE_NODE_H
 
@@ -13,22 +13,24 @@
 struct client;
 struct server;
 
-/* Decides for the batch that was looked at. ROUTE_WAIT: call client_route_wait. */
+/* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT, call
+ * client_route_wait. */
 struct route_out client_route(struct client *c);
-/* Counts the decision, and writes a line for it (log_routes). No SQL text. */
+/* Counts the decision and, with log_routes, logs it without any SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);
-/* Would client_route return ROUTE_WAIT again? For a batch that waits. */
+/* Returns true if a batch that got ROUTE_WAIT should go on waiting. */
 bool client_route_waits(struct client *c, usec_t now);
-/* Returns how the linked replica fits the further reads that arrived at asked_at. */
+/* Returns how the replica fits further reads that arrived at asked_at. One must be linked. */
 enum route_fit client_route_fit(struct client *c, usec_t asked_at);
 
-/* Notes that the batch is to run on s. False: s is newer than all that is known of its replica, and the client's level needs more. */
+/* Records that the batch is to run on s. Returns false if the client's level forbids that, because
+ * s is newer than the last sample of its replica, which may have restarted in between. */
 bool client_route_enter(struct client *c, const struct server *s) MUST_CHECK;
-/* The server that was linked: may the batch be sent there? A connection may be newer than all that is known of its server; then
- * the client has let go of it and waits (STEP_QUEUED), or goes to the primary (STEP_RESTART). */
+/* Calls client_route_enter for the server connection, which must be linked. If that fails, the client
+ * releases it and waits for a sample (STEP_QUEUED) or goes to the primary (STEP_RESTART). */
 enum step_stop client_route_linked(struct client *c);
 
-/* The transaction, or the statement outside of one, is over: where it ran bounds what it wrote and saw. */
+/* Records what the session may have written or seen on s. Call it when a transaction has ended. */
 void client_route_settle(struct client *c, const struct server *s, usec_t now);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proxy/conf/routing_rules.h"
+#include "proxy/core/route/eligible.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
@@ -182,7 +183,13 @@ struct read_rules client_rules_reads(const struct client *c)
     return routing_rules_apply(rule_of(routing_state(c)), &c->group->rules);
 }
 
-void client_rules_steer(const struct client *c, struct route_in *in)
+bool client_rules_ask_for_primary(const struct client *c)
+{
+    const struct rule *rule = rule_of(routing_state(c));
+    return rule && *rule->groups && rule->primary;
+}
+
+void client_rules_steer(const struct client *c, struct route_scope *scope)
 {
     struct rule_state *s = routing_state(c);
     const struct rule *rule = rule_of(s);
@@ -190,25 +197,24 @@ void client_rules_steer(const struct client *c, struct route_in *in)
         return;
     const struct read_rules reads = routing_rules_apply(rule, &c->group->rules);
     if (rule->max_lag >= 0 || rule->max_lag_bytes != UINT64_MAX) {
-        in->lag = &s->lag[c->group->cluster];
-        routing_rules_set_lag(in->lag, &reads);
+        scope->lag = &s->lag[c->group->cluster];
+        routing_rules_set_lag(scope->lag, &reads);
     }
-    in->when_no_replica = (int)routing_rules_no_replica(c->w->conf, rule);
+    scope->when_no_replica = routing_rules_no_replica(c->w->conf, rule);
     if (!*rule->groups)
         return;
-    in->force_primary |= rule->primary;
-    in->primary_weight = 0;
+    scope->primary_weight = 0;
     /* A listener for reads has no primary, so there such a rule leaves the default group. */
     if (rule->primary)
         return;
-    in->group_nodes = c->w->spread[c->group->cluster].group_nodes;
-    in->groups = rule->preferences;
-    in->n_groups = rule->n_preferences;
-    in->excluded = ~rules_nodes(rule, in->group_nodes);
+    scope->group_nodes = c->w->spread[c->group->cluster].group_nodes;
+    scope->groups = rule->preferences;
+    scope->n_groups = rule->n_preferences;
+    scope->excluded = ~rules_nodes(rule, scope->group_nodes);
     /* A transaction asks whether it may keep its replica. For a statement's rule it tries the preferred group first. */
     if (c->session.server && s != c->rules->session) {
-        in->n_groups = 1;
-        in->excluded = ~in->group_nodes[rule->preferences[0]];
+        scope->n_groups = 1;
+        scope->excluded = ~scope->group_nodes[rule->preferences[0]];
     }
 }
 

@@ -18,7 +18,7 @@
 #include "proxy/conf/proxy_conf.h"
 
 struct client;
-struct route_in;
+struct route_scope;
 
 /* Matches the session anew after a reload or a change of application_name. Call it before requests are processed. False: no memory. */
 bool client_rules_refresh(struct client *c) MUST_CHECK;
@@ -32,8 +32,10 @@ void client_rules_match(struct client *c, uint8_t type, size_t at);
 
 /* Returns the level and lag thresholds of the present batch, before the session's own settings. */
 struct read_rules client_rules_reads(const struct client *c);
-/* Puts what the batch's rule sets into the input of route_decide. */
-void client_rules_steer(const struct client *c, struct route_in *in);
+/* Returns true if "primary" is the only group of the batch's rule. */
+bool client_rules_ask_for_primary(const struct client *c);
+/* Puts the groups and limits of the batch's rule into `scope`. */
+void client_rules_steer(const struct client *c, struct route_scope *scope);
 /* Returns the query_timeout of the present batch; 0: none. */
 usec_t client_rules_timeout(const struct client *c);
 

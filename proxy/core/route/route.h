@@ -1,5 +1,5 @@
-/* Where a batch goes: (what it does, the session, the snapshot, the policy) -> node / hold / wait / refuse, with a reason.
- * Pure. What a session's reads must have reached is freshness.h's. */
+/* The terms that the three steps of routing share. demand.h says what a batch must see, eligible.h
+ * which nodes may serve it, and choice.h which of them is best. Pure. */
 #ifndef TANIST_CORE_ROUTE_H
 #define TANIST_CORE_ROUTE_H
 
@@ -73,79 +73,25 @@ struct route_need {
     usec_t flushed_at, inserted_at;
 };
 
-static inline bool route_has(const struct topo_node *n, struct route_need need)
+/* Returns the set that has only this node. Every set of nodes is a uint64_t of such bits. */
+static inline uint64_t route_bit(int node)
 {
-    return (!need.flushed_at || n->fresh_at > need.flushed_at) &&
-           (!need.inserted_at || n->complete_at > need.inserted_at);
+    return UINT64_C(1) << node;
 }
-
-struct route_in {
-    const struct topology *topo;
-    struct freshness *fresh; /* brought up to date */
-    struct route_lag *lag;   /* NULL: as if not own */
-    bool read;               /* safe on a replica */
-    bool monotonic;          /* monotonic_wait is not off */
-    bool barred;             /* this tanist has no write lease to use the writer */
-    bool force_primary;      /* listener, setting or hint */
-    bool force_replica;      /* the listener's route = replica */
-    bool retry;              /* failed on a replica: the primary now */
-    /* DDL holds or waits for a table that it may read. */
-    bool locked;
-    bool split; /* read_write_split */
-    enum consistency level;
-    struct route_need need;
-    usec_t now;
-    usec_t began;        /* moment at which the read arrived */
-    usec_t max_lag;      /* of level bounded, or of a hint: a promise; 0: none */
-    bool may_wait;       /* there is still time for ROUTE_WAIT */
-    bool may_wait_shown; /* ... until the primary shows what the session has seen */
-    usec_t given_up;     /* others have waited in vain to see what replicas showed then */
-    usec_t wait;         /* freshness_wait: a replica that is further behind is not waited for */
-    bool turn;           /* the session has been on its replica for long: it may choose again */
-    bool turning;        /* it waits for that */
-    uint32_t reads;      /* of the session on its replica since it last could */
-    uint64_t only;       /* bit i: a hint names node i; 0: any */
-    uint64_t avoid;      /* bit i: logins to node i have just failed */
-    uint64_t forbidden;  /* bit i: node i is not in a zone that is allowed; never relaxed */
-    uint64_t full;       /* bit i: node i has as much in flight as it may */
-    int home;            /* balance_by = session: one more than the node that it chose; 0: none */
-    int when_no_replica; /* 1 primary, 2 wait, 3 error (proxy_conf.h) */
-    uint32_t primary_weight; /* the primary's share of reads; 0: none */
-    /* Bit i: node i is in none of the read's groups. That does not bar the primary. */
-    uint64_t excluded;
-    /* The groups of a rule in the order of preference, as indexes into group_nodes. */
-    const uint8_t *groups;
-    int n_groups;
-    const uint64_t *group_nodes;
-    usec_t slow_start;
-    struct balance_rules balance;
-    const uint32_t *in_flight; /* by node, of this worker, with those that wait in its pool */
-    const usec_t *latency;     /* the same; NULL: not known */
-    const uint8_t *tier;       /* by node; NULL: all are equally near */
-    struct balance_state *balance_state;
-    struct prng *prng;
-};
 
 struct route_out {
     enum route_kind kind;
     enum route_reason reason;
     int node;
-    bool want_sample; /* a fresh sample would allow a replica, or another one */
-    bool chose;       /* there was a choice */
-    bool turns;       /* ROUTE_WAIT, but not for want of a replica: to choose again among all */
-    uint64_t wanted;  /* ROUTE_QUEUE: a place on any of these would do */
+    /* Newer WAL positions would allow a replica, or another one. */
+    bool want_sample;
+    /* More than one node was eligible. */
+    bool chose;
+    /* The purpose of this ROUTE_WAIT is a better replica (choice.h). */
+    bool rebalances;
+    /* Room on any of these nodes ends a ROUTE_QUEUE. */
+    uint64_t wanted;
 };
-
-/* Returns false if only the primary will do. Then no function here reads in->in_flight. */
-bool route_balances(const struct route_in *in);
-
-struct route_out route_decide(const struct route_in *in);
-
-/* Would route_decide give ROUTE_WAIT again? For reads that wait already; leaves no trace in the balance. */
-bool route_waits(const struct route_in *in);
-
-/* May a further read use the session's open connection to that node, without a wait? Leaves no trace in the balance. */
-bool route_stays(const struct route_in *in, int node);
 
 enum route_fit {
     FIT_SERVES = 0,
@@ -158,8 +104,6 @@ enum route_fit {
     /* The read asks for the primary. */
     FIT_NOT_PRIMARY
 };
-/* As route_stays, with the reason. */
-enum route_fit route_fit(const struct route_in *in, int node);
 
 /* Each read on the primary raises the session's floor. While others write, a busy session would never find a lagging replica that
  * has it. So a session that has been on the primary for this reason alone, for some time, waits longer once.

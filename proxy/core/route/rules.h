@@ -25,6 +25,8 @@ enum {
     RULE_GROUP_DEFAULT = 0
 };
 
+enum no_replica { NO_REPLICA_PRIMARY = 1, NO_REPLICA_WAIT, NO_REPLICA_ERROR };
+
 /* Conditions are comma-separated lists; an empty one matches everything. A name that ends with * is a prefix. */
 struct rule {
     char name[RULE_NAME_MAX];

@@ -1,0 +1,81 @@
+/* The second step of routing: which nodes may serve this demand? If none may, this step also says
+ * whether the batch waits or is refused. Load plays no part in it.
+ *
+ * Pure. The functions bring the session's freshness and scope.lag up to date with the snapshot, and
+ * change nothing else. So they may be called any number of times for one batch. */
+#ifndef TANIST_CORE_ELIGIBLE_H
+#define TANIST_CORE_ELIGIBLE_H
+
+#include "demand.h"
+#include "rules.h"
+
+/* The nodes that settings, rule and hint allow. */
+struct route_scope {
+    /* The node that a hint names, or 0 for any. */
+    uint64_t only;
+    /* The nodes outside of allow_zones. No batch ever uses them. */
+    uint64_t forbidden;
+    /* The replicas that are in none of the read's groups. */
+    uint64_t excluded;
+    /* The groups of a rule in the order of preference, as indexes into group_nodes. */
+    const uint8_t *groups;
+    const uint64_t *group_nodes;
+    int n_groups;
+    /* NULL stands for the cluster's lag limits. */
+    struct route_lag *lag;
+    enum no_replica when_no_replica;
+    uint32_t primary_weight;
+};
+
+/* What the batch still has time to wait for. */
+struct route_time {
+    /* The batch may wait for a replica that lags by no more than `wait`. */
+    bool for_replica;
+    usec_t wait;
+    /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
+    bool monotonic, for_primary;
+    /* Another session has waited in vain for the primary to show what replicas showed then. */
+    usec_t given_up;
+};
+
+struct eligible_in {
+    const struct topology *topo;
+    usec_t now;
+    struct route_scope scope;
+    struct route_time time;
+    /* The nodes to which logins have just failed, and the nodes that are at max_in_flight. */
+    uint64_t avoid, full;
+    /* This tanist has no write lease, so it may not use the primary. */
+    bool barred;
+};
+
+enum eligible_basis {
+    /* The batch needs the primary, and no replica was considered. */
+    ELIGIBLE_PRIMARY = 1,
+    /* A replica meets the demand. */
+    ELIGIBLE_REPLICAS,
+    /* A replica would do, but none meets the demand. */
+    ELIGIBLE_FALLBACK
+};
+
+struct eligible {
+    enum eligible_basis basis;
+    enum route_kind kind;
+    enum route_reason reason;
+    /* The nodes that may serve the batch now (ROUTE_TO_NODE) or once they have room (ROUTE_QUEUE). */
+    uint64_t nodes;
+    /* The replicas that meet the demand, and those with room that are worth waiting for. */
+    uint64_t fresh, soon;
+    /* Newer WAL positions could change the result. */
+    bool want_sample;
+};
+
+/* Returns the nodes for a batch that has no server connection. in->topo must not be NULL. */
+struct eligible eligible_nodes(const struct demand *d, const struct eligible_in *in);
+/* Returns true if a batch that already waits for WAL positions should go on waiting. `e` is the
+ * result of eligible_nodes for the same input. */
+bool eligible_waits(const struct demand *d, const struct eligible_in *in, const struct eligible *e);
+/* Returns whether a further read may use the session's open connection to a node, or why not. */
+enum route_fit eligible_fit(const struct demand *d, const struct eligible_in *in, int node);
+
+#endif
