@@ -10,6 +10,7 @@
 #include "replication/base/loop.h"
 #include "replication/publish/publish.h"
 #include "replication/conf/repl_conf.h"
+#include "replication/cluster/manager_cmd.h"
 
 struct manager;
 
@@ -55,33 +56,6 @@ bool manager_resume_left(struct manager *m);
  * long as it still has the files. */
 int manager_retire(struct manager *m, struct err *e) MUST_CHECK;
 int manager_unretire(struct manager *m, struct err *e) MUST_CHECK;
-
-/* Operator commands. cluster -1 means the only one (else ERR_INVALID). The callback comes once, on the manager thread,
- * when the command ended: e->code 0 done, ERR_REFUSED with the reason, ERR_TIMEOUT, ... ; text is a report for people
- * (plan and measured pause), may be multi-line. */
-typedef void (*manager_done_cb)(void *arg, const struct err *e, const char *text);
-
-struct manager_cmd {
-    enum manager_cmd_kind {
-        MANAGER_SWITCHOVER = 1,
-        MANAGER_FAILOVER,
-        MANAGER_ROLL,   /* restart all nodes, one after the other */
-        MANAGER_CANCEL, /* of a planned switchover, or of a run that has not promoted yet */
-        MANAGER_ADOPT,  /* node is the primary of a cluster that was made anew */
-        MANAGER_DRAIN,
-        MANAGER_UNDRAIN,
-        MANAGER_MAINTENANCE_ON,
-        MANAGER_MAINTENANCE_OFF,
-        MANAGER_REBUILD,      /* node gets a new copy; the command ends at once */
-        MANAGER_REBUILD_WAIT, /* ends when that has advanced */
-    } kind;
-    int cluster;
-    char node[TOPO_NAME_MAX]; /* target; empty: choose */
-    bool dry_run;
-    bool accept_data_loss;
-    bool in_place; /* REBUILD: remove the old data before the copy */
-    usec_t delay;  /* SWITCHOVER: begin so much later; the command ends at once */
-};
 
 void manager_command(struct manager *m, const struct manager_cmd *cmd, manager_done_cb done,
                      void *arg);

@@ -7,7 +7,7 @@
 #include "replication/base/log.h"
 #include "replication/base/table.h"
 #include "proxy/context/proxy.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "averages.h"
 #include "bouncer.h"
 #include "commands.h"

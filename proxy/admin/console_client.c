@@ -37,11 +37,11 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     struct command *k = CONTAINER_OF(m, struct command, msg);
     struct client *c = client_find(on->data, k->slot, k->serial);
     if (c) {
-        c->console_busy = false;
+        c->console.busy = false;
         if (k->bytes) {
             stream_send(&c->st, k->bytes, k->n);
             if (k->form != ANSWER_SIMPLE)
-                extended_answered(c->console_ext, k->bytes, k->n);
+                extended_answered(c->console.extended, k->bytes, k->n);
             client_wake(c);
         } else {
             client_close(c, "no memory for the answer");
@@ -81,7 +81,7 @@ static void on_command(struct loop_msg *m, struct loop *on)
 
 static void post_command(struct client *c, const char *sql, enum answer_form form)
 {
-    BUG_ON(c->console_busy);
+    BUG_ON(c->console.busy);
     const size_t n = strlen(sql) + 1;
     struct command *k = calloc(1, sizeof(*k) + n);
     if (!k) {
@@ -98,7 +98,7 @@ static void post_command(struct client *c, const char *sql, enum answer_form for
     str_copy(k->database, sizeof(k->database), c->database);
     memcpy(k->sql, sql, n);
     k->msg.run = on_command;
-    c->console_busy = true;
+    c->console.busy = true;
     if (!loop_post(&c->w->proxy->loop, &k->msg)) {
         free(k);
         client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, "the console is overloaded", NULL);
@@ -124,7 +124,7 @@ static void on_withdrawal(struct loop_msg *m, struct loop *on)
 /* Ends the wait of its command, if one is running. A cancel also undoes a PAUSE. */
 static void withdraw_command(const struct client *c, bool cancels)
 {
-    struct withdrawal *k = c->console_busy ? calloc(1, sizeof(*k)) : NULL;
+    struct withdrawal *k = c->console.busy ? calloc(1, sizeof(*k)) : NULL;
     if (!k)
         return;
     *k = (struct withdrawal){.serial = c->session.serial, .cancels = cancels};
@@ -135,12 +135,12 @@ static void withdraw_command(const struct client *c, bool cancels)
 
 static int on_extended(struct client *c, const struct frame *f, const uint8_t *body)
 {
-    if (!c->console_ext)
-        c->console_ext = extended_new();
-    if (!c->console_ext)
+    if (!c->console.extended)
+        c->console.extended = extended_new();
+    if (!c->console.extended)
         return ERR_NOMEM;
     struct extended_step step;
-    const int rc = extended_message(c->console_ext, f->type, body, f->body_len, &step);
+    const int rc = extended_message(c->console.extended, f->type, body, f->body_len, &step);
     if (step.n_reply)
         stream_send(&c->st, step.reply, step.n_reply);
     if (rc == 0 && step.run)
@@ -163,7 +163,7 @@ static void on_process(struct client *c)
 {
     BUG_ON(c->state != CLIENT_CONSOLE);
     size_t used = 0;
-    while (c->state == CLIENT_CONSOLE && !c->console_busy && used < c->in.n) {
+    while (c->state == CLIENT_CONSOLE && !c->console.busy && used < c->in.n) {
         struct frame f = {0};
         const enum frame_result r = frame_next(c->in.p + used, c->in.n - used, FRAME_FRONTEND, &f);
         if (r == FRAME_MORE ||
@@ -188,7 +188,7 @@ static void on_process(struct client *c)
         return;
     if (!inbuf_keep(&c->in, c->in.p ? c->in.p + used : NULL, c->in.n - used))
         client_close(c, "no memory");
-    else if (c->console_busy && c->in.n > COMMAND_MAX)
+    else if (c->console.busy && c->in.n > COMMAND_MAX)
         stream_pause(&c->st);
     else
         stream_resume(&c->st);
@@ -202,8 +202,8 @@ static void on_cancel(const struct client *c)
 static void on_close(struct client *c)
 {
     withdraw_command(c, false);
-    extended_free(c->console_ext);
-    c->console_ext = NULL;
+    extended_free(c->console.extended);
+    c->console.extended = NULL;
 }
 
 const struct console_ops console_client_ops = {

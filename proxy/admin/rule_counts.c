@@ -10,6 +10,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "console_call.h"
+#include "proxy/pool/rule_state.h"
 
 #define COUNTER_COLUMNS \
     "requests", "primary", "refused", "waited", "rejected", "timeouts", "in_flight", "waiting"

@@ -6,7 +6,7 @@
 #include "replication/service/status.h"
 #include "control.h"
 #include "proxy/context/proxy.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "bouncer.h"
 #include "console_call.h"
 

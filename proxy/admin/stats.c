@@ -506,7 +506,7 @@ static void row_memory(struct table *t, const char *name, size_t size, const siz
 
 void stats_rows_memory(struct worker *w, struct table *t)
 {
-    const struct slab *const slabs[] = {&w->client_slab, &w->batch_slab, &w->begin_slab};
+    const struct slab *const slabs[] = {&w->client_slab, &w->requests.slab, &w->begin_slab};
     const struct pstmt_cache *p = &w->pstmts;
     size_t servers = 0, statements = 0;
     LIST_FOR_EACH (n, &w->pools) {

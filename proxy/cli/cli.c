@@ -9,7 +9,7 @@
 #include "replication/base/str.h"
 #include "replication/action/crash_at.h"
 #include "proxy/conf/system_paths.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "cli_screen.h"
 
 /* ---- Tables ------------------------------------------------------------------------------------------------------- */

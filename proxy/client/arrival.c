@@ -16,6 +16,7 @@
 #include "proxy/client/login/login.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/setting_values.h"
+#include "proxy/client/request/tanist_settings.h"
 
 static bool take_names(struct client *c, const struct carried *k)
 {
@@ -48,7 +49,7 @@ static void take_rest(struct client *c, const struct carried *k)
     memcpy(c->key, k->key, sizeof(c->key));
     c->key_len = k->key_len;
     c->key_pid = k->pid;
-    c->minor = k->minor;
+    c->id.minor = k->minor;
     c->route_mode = k->route_mode;
     c->role = k->role;
     c->connected_at = k->connected_at;

@@ -194,8 +194,8 @@ static void end_session(struct client *c, enum poolpolicy_over over, bool by_ses
 static void send_unfinished(struct client *c)
 {
     const size_t n = c->phase == PHASE_READ && !c->session.server ? c->in.n : 0;
-    const bool stands = n > 0 && n == c->stands_at;
-    c->stands_at = (uint32_t)n;
+    const bool stands = n > 0 && n == c->links.stands_at;
+    c->links.stands_at = (uint32_t)n;
     if (UNLIKELY(stands))
         client_wake(c);
 }

@@ -19,7 +19,7 @@
 #include "foreign.h"
 #include "hba_files.h"
 #include "routing_rules.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 
 /* Loading: tables first (conf_load), then what the tables cannot say: defaults for whole sections, and checks between
  * settings. Every complaint of one run is collected. */

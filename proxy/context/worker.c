@@ -2,18 +2,18 @@
 
 bool worker_learned(const struct worker *w, struct slice sql)
 {
-    if (!w->has_learned)
+    if (!w->learned.any)
         return false;
     const uint64_t h = slice_hash(sql);
     const size_t at = h % WORKER_LEARNED;
-    return w->learned[at] == h && worker_now() < w->learned_until[at];
+    return w->learned.hashes[at] == h && worker_now() < w->learned.until[at];
 }
 
 void worker_learn(struct worker *w, struct slice sql)
 {
     const uint64_t h = slice_hash(sql);
-    w->learned[h % WORKER_LEARNED] = h;
-    w->learned_until[h % WORKER_LEARNED] = worker_now() + WORKER_LEARNED_FOR;
+    w->learned.hashes[h % WORKER_LEARNED] = h;
+    w->learned.until[h % WORKER_LEARNED] = worker_now() + WORKER_LEARNED_FOR;
     w->stats.learned++;
-    w->has_learned = true;
+    w->learned.any = true;
 }

@@ -12,6 +12,7 @@
 #include "proxy/client/route/route_wait.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
 
 static const usec_t REST = 200 * USEC_PER_MS;
@@ -99,7 +100,7 @@ static int sweep(struct worker *w, int cluster, bool cut)
 
 void drain_check(struct worker *w, int cluster, usec_t now)
 {
-    struct drain *d = &w->drains[cluster];
+    struct drain *d = &w->life.drains[cluster];
     if (!d->active || d->busy)
         return;
     d->busy = true; /* sweeping closes servers, which asks again */
@@ -204,9 +205,10 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
     topo_snapshot_unref(old);
     if (new_epoch) {
         const usec_t now = worker_now();
-        w->drains[cluster] = (struct drain){.active = true,
-                                            .epoch = s->topo.epoch,
-                                            .deadline = now + w->conf->repl.failover.drain_timeout};
+        w->life.drains[cluster] =
+            (struct drain){.active = true,
+                           .epoch = s->topo.epoch,
+                           .deadline = now + w->conf->repl.failover.drain_timeout};
         memset(&w->balance[cluster], 0, sizeof(w->balance[cluster]));
         publish_ack_adopted(w->proxy->publish, w->id, cluster, s->topo.epoch);
         drain_check(w, cluster, now);

@@ -30,6 +30,8 @@
 #include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/verdicts.h"
+#include "proxy/pool/rule_state.h"
+#include "proxy/pool/spread.h"
 #include "proxy/net/tls.h"
 #include "proxy/client/own/idle_closing.h"
 #include "proxy/wire/errresp.h"
@@ -130,8 +132,8 @@ static void on_janitor(uv_timer_t *t)
     admit_tick(w);
     spread_tick(w);
     idle_closing_tick(w, now);
-    if (now - w->last_budgets > USEC_PER_SEC) {
-        w->last_budgets = now;
+    if (now - w->life.last_budgets > USEC_PER_SEC) {
+        w->life.last_budgets = now;
         pool_set_budgets(w);
         pool_groups_rest(w, now);
     }
@@ -253,14 +255,14 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->serial = (uint64_t)id;
     w->conf = p->conf;
     w->watch = &watch;
-    w->heir = -1;
+    w->life.heir = -1;
     w->weak = client_weak_policy(p->conf);
     config_ref(w->conf);
     w->server_tls = p->server_tls;
     tls_ctx_ref(w->server_tls);
     prng_init(&w->prng, seed);
     list_init(&w->clients);
-    list_init(&w->logins);
+    list_init(&w->logins.all);
     list_init(&w->terminated);
     list_init(&w->pools);
     list_init(&w->idle_closings);
@@ -277,7 +279,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     /* Logins that were closed for new ones keep their objects until the loop next waits. */
     slab_init(&w->client_slab, "clients", sizeof(struct client),
               2 * ((size_t)p->conf->tanist.max_client_conn + ADMISSION_LOGINS_EXTRA));
-    slab_init(&w->batch_slab, "requests", sizeof(struct kept_request), w->client_slab.max);
+    slab_init(&w->requests.slab, "requests", sizeof(struct kept_request), w->client_slab.max);
     slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->client_slab.max);
     slab_init(&w->begin_slab, "transactions", sizeof(struct txn_kept), w->client_slab.max);
     pstmt_cache_init(&w->pstmts);
@@ -288,9 +290,9 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
 static void on_start(struct loop *l)
 {
     struct worker *w = l->data;
-    uv_timer_init(&l->uv, &w->janitor);
-    w->janitor.data = w;
-    uv_timer_start(&w->janitor, on_janitor, JANITOR_MS, JANITOR_MS);
+    uv_timer_init(&l->uv, &w->life.janitor);
+    w->life.janitor.data = w;
+    uv_timer_start(&w->life.janitor, on_janitor, JANITOR_MS, JANITOR_MS);
     client_route_init(w);
     spread_start(w);
     shared_start(w);
@@ -306,8 +308,8 @@ static void on_leave(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     struct pool_group *g, *tmp;
     free(m);
-    const bool first = !w->leaving;
-    w->leaving = true;
+    const bool first = !w->life.leaving;
+    w->life.leaving = true;
     HASH_ITER(hh, w->groups, g, tmp)
     g->moved = true;
     /* This message repeats. Each reconnect would discard the logins that waiting clients need. */
@@ -354,10 +356,10 @@ static void on_hand_over(struct loop_msg *m, struct loop *on)
     struct legacy *l = CONTAINER_OF(m, struct legacy, msg);
     struct worker *w = on->data;
     struct pool_group *g, *tmp;
-    if (w->heir >= 0)
-        close(w->heir);
-    w->heir = l->heir;
-    w->overdue = l->overdue;
+    if (w->life.heir >= 0)
+        close(w->life.heir);
+    w->life.heir = l->heir;
+    w->life.overdue = l->overdue;
     free(l);
     HASH_ITER(hh, w->groups, g, tmp)
     g->moved = true; /* so that each client is looked at when its transaction ends */
@@ -393,13 +395,13 @@ static void on_stop(struct loop_msg *m, struct loop *on)
     verdicts_stop(w);
     idle_closing_fini(w);
     pool_groups_fini(w);
-    uv_close((uv_handle_t *)&w->janitor, NULL);
+    uv_close((uv_handle_t *)&w->life.janitor, NULL);
     client_route_fini(w);
     spread_stop(w);
     shared_stop(w);
-    if (w->heir >= 0)
-        close(w->heir);
-    w->heir = -1;
+    if (w->life.heir >= 0)
+        close(w->life.heir);
+    w->life.heir = -1;
     loop_stop(on);
 }
 
@@ -434,11 +436,11 @@ void worker_free(struct worker *w)
         topo_snapshot_unref(w->topo[i]);
     pstmt_cache_fini(&w->pstmts);
     rule_states_fini(w);
-    while (w->n_spare > 0)
-        inbuf_free(&w->spare[--w->n_spare]);
+    while (w->requests.n_spare > 0)
+        inbuf_free(&w->requests.spare[--w->requests.n_spare]);
     slab_fini(&w->client_slab);
     slab_fini(&w->begin_slab);
-    slab_fini(&w->batch_slab);
+    slab_fini(&w->requests.slab);
     slab_fini(&w->shared.slab);
     free(w->slots);
     tls_ctx_unref(w->server_tls);

@@ -9,7 +9,7 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "proxy/admin/merge.h"
-#include "proxy/pool/counters.h"
+#include "proxy/context/counters.h"
 #include "metrics_table.h"
 #include "outbuf.h"
 

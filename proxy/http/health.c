@@ -10,7 +10,7 @@
 #include "replication/publish/publish.h"
 #include "replication/service/status.h"
 #include "proxy/context/proxy.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "checks.h"
 #include "http_private.h"
 

@@ -10,7 +10,7 @@
 #include "proxy/client/login/failure_delay.h"
 #include "proxy/context/proxy.h"
 #include "proxy/admin/stats.h"
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "exposition.h"
 #include "http_private.h"
 #include "metrics_table.h"

@@ -20,7 +20,7 @@
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
 #include "group_role.h"
-#include "counters.h"
+#include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 

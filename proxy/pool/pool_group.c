@@ -12,6 +12,7 @@
 #include "server.h"
 #include "stuck.h"
 #include "proxy/context/worker.h"
+#include "spread.h"
 
 enum { GROUPS_MAX = 10000 };
 

@@ -10,6 +10,7 @@
 #include "server.h"
 #include "stuck.h"
 #include "proxy/context/worker.h"
+#include "spread.h"
 
 enum { ROOMS_MAX = 16 /* searches for room in a tick */ };
 

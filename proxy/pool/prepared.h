@@ -21,6 +21,7 @@
 #include "replication/base/str.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/sql/literals.h"
+#include "proxy/context/worker_parts.h"
 
 enum {
     PSTMT_CACHE_MAX = 4096,
@@ -53,13 +54,6 @@ struct pstmt {
     uint16_t n_types;
     uint32_t sql_len;
     char sql[]; /* text, NUL, then n_types big-endian OIDs */
-};
-
-struct pstmt_cache {
-    struct pstmt *all;
-    struct pstmt *last; /* asked for; a Parse is looked at, and then forwarded. May be NULL */
-    struct list unused; /* oldest first */
-    size_t bytes, unused_bytes;
 };
 
 void pstmt_cache_init(struct pstmt_cache *c);

@@ -53,15 +53,6 @@ struct rule_claim {
     void (*on_wake)(struct rule_claim *claim);
 };
 
-struct rule_states {
-    struct rule_state *by_name;
-    struct rule_state **by_index;
-    /* Moves with each reload; 0 until there has been a rule. */
-    uint32_t generation;
-    /* Clients that wait for a slot and have no server connection. */
-    struct list parked;
-};
-
 void rule_states_init(struct worker *w);
 /* Adopts w->conf. Call it before any client runs with that configuration. */
 void rule_states_configure(struct worker *w);

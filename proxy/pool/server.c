@@ -26,6 +26,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
+#include "spread.h"
 
 static const char *const state_names[SERVER_NR] = {
     "none",           "new",   "new", "new", "login", "idle", "active", "tested", "active",

@@ -1,4 +1,4 @@
-/* Another manager: noticing it, and following what Patroni says (core/decide/patroni.h).
+/* Another manager: noticing it, and following what Patroni says (core/observe/patroni.h).
  * Manager's loop only. */
 #ifndef TANIST_CLUSTER_FOLLOW_H
 #define TANIST_CLUSTER_FOLLOW_H

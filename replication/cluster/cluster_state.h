@@ -22,9 +22,9 @@
 #include "replication/core/decide/rejoin.h"
 #include "replication/core/decide/slots.h"
 #include "replication/core/observe/term.h"
-#include "replication/manager.h"
 #include "replication/monitor/node.h"
 #include "replication/publish/publish.h"
+#include "manager_cmd.h"
 
 enum {
     CLUSTER_EVENTS_MAX = 512,

@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "replication/core/decide/patroni.h"
+#include "replication/core/observe/patroni.h"
 #include "replication/conf/repl_conf.h"
 
 struct store_call;

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "replication/core/decide/patroni.h"
+#include "replication/core/observe/patroni.h"
 
 /* Reads the answer to GET /leader. An answer that is not Patroni's, such as the 503 of a proxy, gives PATRONI_SILENT.
  * system_identifier is that of our cluster, or 0 if it is not known. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/version.h"
+#include "proxy/core/version.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "sim.h"

@@ -10,7 +10,7 @@
 #include "proxy/http/exposition.h"
 #include "proxy/http/metrics_table.h"
 #include "proxy/http/outbuf.h"
-#include "proxy/pool/counters.h"
+#include "proxy/context/counters.h"
 #include "replication/base/table.h"
 
 static void labels(void **state)

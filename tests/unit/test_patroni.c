@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/decide/patroni.h"
+#include "replication/core/observe/patroni.h"
 #include "replication/monitor/patroni_text.h"
 
 enum { NODES = 3 };

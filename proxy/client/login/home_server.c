@@ -33,7 +33,7 @@ void home_found(struct client *c)
     /* Numbers from KEY_PID_VIRTUAL on are those of sessions. */
     if (!s->home_of && s->pid > 0 && s->pid < KEY_PID_VIRTUAL) {
         home_make(s, &c->session.lease);
-        c->home_limit = limit_ref(s->limit);
+        c->id.home_limit = limit_ref(s->limit);
         atomic_fetch_add_explicit(&s->limit->homes, 1, memory_order_relaxed);
         c->key_pid = s->pid;
     }

@@ -9,6 +9,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"

@@ -78,7 +78,7 @@ static void on_startup(struct client *c, const struct startup *s)
                      "Connect with sslmode=require.");
         return;
     }
-    if ((stop_fails_login_check(&c->w->proxy->stop, s) || c->w->leaving) &&
+    if ((stop_fails_login_check(&c->w->proxy->stop, s) || c->w->life.leaving) &&
         c->rights != RIGHTS_ADMIN) {
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "tanist is shutting down", NULL);
         return;
@@ -105,8 +105,8 @@ static void on_startup(struct client *c, const struct startup *s)
     c->replication = (uint8_t)kind;
     if (!make_login(c, s))
         return;
-    c->minor = (uint8_t)(s->minor < STARTUP_MINOR ? s->minor : STARTUP_MINOR);
-    if (c->minor >= 2)
+    c->id.minor = (uint8_t)(s->minor < STARTUP_MINOR ? s->minor : STARTUP_MINOR);
+    if (c->id.minor >= 2)
         c->key_len = CLIENT_KEY_MAX;
     if (startup_needs_negotiation(s, STARTUP_MINOR)) {
         uint8_t out[OUT_MAX];
@@ -147,14 +147,14 @@ static bool is_direct_tls(const struct client *c)
     uint8_t first = 0;
     struct startup s;
     return c->state == CLIENT_STARTUP && c->tls_ctx && !c->st.tls && c->in.n == 0 &&
-           c->encryption_asked == 0 && recv(c->st.fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 1 &&
+           c->id.encryption_asked == 0 && recv(c->st.fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 1 &&
            startup_parse(&first, 1, &s) == STARTUP_DIRECT_TLS;
 }
 
 /* For encryption, once each way: who never reads our answers could go on for ever. */
 static bool asks_again(struct client *c)
 {
-    if (c->encryption_asked++ < 2)
+    if (c->id.encryption_asked++ < 2)
         return false;
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "encryption requested again after it was refused",
                  NULL);

@@ -26,12 +26,12 @@ static struct admission admission_now(const struct worker *w)
 
 static void drop_silent_logins(struct worker *w)
 {
-    while (!list_empty(&w->logins)) {
+    while (!list_empty(&w->logins.all)) {
         const struct admission a = admission_now(w);
-        if (!admission_drops_login(&a, (int64_t)w->logins.count))
+        if (!admission_drops_login(&a, (int64_t)w->logins.all.count))
             return;
-        w->logins_dropped++;
-        client_fatal(LIST_ENTRY(list_first(&w->logins), struct client, in_logins),
+        w->logins.dropped++;
+        client_fatal(LIST_ENTRY(list_first(&w->logins.all), struct client, admission.in_logins),
                      ERRRESP_TOO_MANY_CONNECTIONS, "too many unfinished logins", "Connect again.");
     }
 }
@@ -42,17 +42,17 @@ void admit_connection(struct client *c, bool exempt)
         atomic_fetch_add_explicit(&c->w->proxy->n_sessions, 1, memory_order_relaxed);
         return;
     }
-    list_push_back(&c->w->logins, &c->in_logins);
+    list_push_back(&c->w->logins.all, &c->admission.in_logins);
     drop_silent_logins(c->w);
     BUG_ON(c->state == CLIENT_CLOSED);
 }
 
 void admit_progress(struct client *c)
 {
-    if (!list_linked(&c->in_logins))
+    if (!list_linked(&c->admission.in_logins))
         return;
-    list_remove(&c->w->logins, &c->in_logins);
-    list_push_back(&c->w->logins, &c->in_logins);
+    list_remove(&c->w->logins.all, &c->admission.in_logins);
+    list_push_back(&c->w->logins.all, &c->admission.in_logins);
 }
 
 static bool refuses_session(struct client *c, const struct admission *a)
@@ -72,16 +72,16 @@ bool admit_check(struct client *c)
 {
     BUG_ON(c->state == CLIENT_CLOSED);
     const struct admission a = admission_now(c->w);
-    return !list_linked(&c->in_logins) || !refuses_session(c, &a);
+    return !list_linked(&c->admission.in_logins) || !refuses_session(c, &a);
 }
 
 bool admit_session(struct client *c)
 {
     BUG_ON(c->state == CLIENT_CLOSED);
-    if (!list_linked(&c->in_logins))
+    if (!list_linked(&c->admission.in_logins))
         return true;
     struct admission a = admission_now(c->w);
-    list_remove(&c->w->logins, &c->in_logins);
+    list_remove(&c->w->logins.all, &c->admission.in_logins);
     /* The count rises before the check, so that two workers cannot take the last place. client_close lowers it again. */
     a.sessions = atomic_fetch_add_explicit(&c->w->proxy->n_sessions, 1, memory_order_relaxed);
     return !refuses_session(c, &a);
@@ -90,13 +90,13 @@ bool admit_session(struct client *c)
 void admit_tick(struct worker *w)
 {
     drop_silent_logins(w);
-    if (w->logins_dropped == 0 || worker_now() < w->logins_log_at)
+    if (w->logins.dropped == 0 || worker_now() < w->logins.log_at)
         return;
     log_warning("client.login.dropped",
                 "%llu unfinished logins were closed to make room for new connections; find their "
                 "addresses with SHOW CLIENTS, or raise max_client_conn and the limits of open "
                 "files and memory",
-                (unsigned long long)w->logins_dropped);
-    w->logins_dropped = 0;
-    w->logins_log_at = worker_now() + LOG_EVERY;
+                (unsigned long long)w->logins.dropped);
+    w->logins.dropped = 0;
+    w->logins.log_at = worker_now() + LOG_EVERY;
 }

@@ -7,6 +7,7 @@
 #include "proxy/pool/home.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/context/console_ops.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
@@ -19,14 +20,15 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/machine.h"
 
 static void leave_home(struct client *c)
 {
     home_leave(&c->session.lease);
-    if (c->home_limit)
-        atomic_fetch_sub_explicit(&c->home_limit->homes, 1, memory_order_relaxed);
-    limit_unref(c->home_limit);
-    c->home_limit = NULL;
+    if (c->id.home_limit)
+        atomic_fetch_sub_explicit(&c->id.home_limit->homes, 1, memory_order_relaxed);
+    limit_unref(c->id.home_limit);
+    c->id.home_limit = NULL;
 }
 
 static void close_relay(struct client *c)
@@ -89,8 +91,8 @@ void client_close(struct client *c, const char *why)
     list_remove(&w->clients, &c->all);
     w->slots[c->slot] = NULL;
     atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
-    if (list_linked(&c->in_logins))
-        list_remove(&w->logins, &c->in_logins);
+    if (list_linked(&c->admission.in_logins))
+        list_remove(&w->logins.all, &c->admission.in_logins);
     else
         atomic_fetch_sub_explicit(&w->proxy->n_sessions, 1, memory_order_relaxed);
     proxy_count_client(w->proxy, -1);

@@ -87,8 +87,8 @@ static int on_parse(struct client *c, const uint8_t *body, size_t n)
     if (decode_parse(body, n, &m) < 0)
         return ERR_PROTO;
     classify(c, m.sql, &k);
-    c->parsed = (uint8_t)end_of(&k);
-    if (c->parsed == PARSED_OTHER) {
+    c->answers.parsed = (uint8_t)end_of(&k);
+    if (c->answers.parsed == PARSED_OTHER) {
         skip(c);
         return 0;
     }
@@ -105,12 +105,12 @@ static int on_bind(struct client *c, const uint8_t *body, size_t n)
     if (decode_bind(body, n, n, &m) < 0)
         return ERR_PROTO;
     const struct pstmt *p = session_statement(&c->session, m.statement);
-    c->parsed = PARSED_OTHER;
+    c->answers.parsed = PARSED_OTHER;
     if (p) {
         classify(c, (struct slice){p->sql, p->sql_len}, &k);
-        c->parsed = (uint8_t)end_of(&k);
+        c->answers.parsed = (uint8_t)end_of(&k);
     }
-    if (c->parsed != PARSED_OTHER)
+    if (c->answers.parsed != PARSED_OTHER)
         client_say_empty(c, MSG_B_BIND_COMPLETE);
     else
         skip(c);
@@ -122,7 +122,7 @@ static int on_describe(struct client *c, const uint8_t *body, size_t n)
     struct msg_target m;
     if (decode_target(body, n, &m) < 0)
         return ERR_PROTO;
-    if (c->parsed == PARSED_OTHER) {
+    if (c->answers.parsed == PARSED_OTHER) {
         skip(c);
         return 0;
     }
@@ -155,10 +155,10 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
     case 'C':
         return on_close(c, body, f->body_len);
     case 'E':
-        if (c->parsed == PARSED_COMMIT && c->tx_end == TX_LOST) {
+        if (c->answers.parsed == PARSED_COMMIT && c->tx_end == TX_LOST) {
             refuse_commit(c);
             c->skip = SKIP_TO_SYNC;
-        } else if (c->parsed != PARSED_OTHER)
+        } else if (c->answers.parsed != PARSED_OTHER)
             end_transaction(c);
         else
             skip(c);

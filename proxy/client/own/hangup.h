@@ -9,12 +9,6 @@
 
 struct client;
 
-struct hangup {
-    /* 0: the client has not hung up. */
-    usec_t at;
-    usec_t probed_at;
-};
-
 /* The client sends nothing more, though bytes may still be unread. Closes it if nothing is left to do; `why` is for the log.
  * Not while its requests are being processed. May be called again. */
 void hangup_notice(struct client *c, const char *why);

@@ -37,7 +37,7 @@ static void fill(const struct client *c, const struct carried_key *key, struct c
                           .peer = slice_of(c->peer),
                           .pid = c->key_pid,
                           .key_len = c->key_len,
-                          .minor = c->minor,
+                          .minor = c->id.minor,
                           .route_mode = (uint8_t)c->route_mode,
                           .role = c->role,
                           .connected_at = c->connected_at,
@@ -95,7 +95,7 @@ static bool hand_over(struct client *c)
         return false;
     stream_expect_any(&c->st);
     const int fds[] = {c->st.fd, session};
-    const int rc = passage_send(w->heir, "session", CARRIED_VERSION, fds, 2, &e);
+    const int rc = passage_send(w->life.heir, "session", CARRIED_VERSION, fds, 2, &e);
     close(session);
     if (rc < 0)
         return false; /* it is asked again, or stays */
@@ -114,11 +114,11 @@ static bool is_between_transactions(const struct client *c)
 
 bool client_moves_on(struct client *c)
 {
-    if (c->w->heir < 0 || c->w->leaving)
+    if (c->w->life.heir < 0 || c->w->life.leaving)
         return false;
     if (hand_over(c))
         return true;
-    if (!c->w->overdue || !is_between_transactions(c))
+    if (!c->w->life.overdue || !is_between_transactions(c))
         return false;
     client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, "terminating connection because tanist was restarted",
                  "Connect again.");

@@ -37,7 +37,7 @@ static enum classify_commit initial(struct client *c)
 
 static bool is_weak(struct client *c)
 {
-    const unsigned text = c->batch->commit_text ? c->batch->commit_text : c->tx_commit;
+    const unsigned text = c->batch->commit_text ? c->batch->commit_text : c->answers.commit_level;
     const struct weak_look look = {.text = (enum classify_commit)text,
                                    .session = (enum classify_commit)c->session.params->commit,
                                    .initial = initial(c)};
@@ -80,12 +80,12 @@ void client_weak_settle(struct client *c, uint8_t status)
     const bool undone =
         b->error != BATCH_FINE || c->session.tx == TX_FAILED || (b->bits & CLASS_TX_ROLLBACK);
     if (b->commit_text && b->commit_text != COMMIT_LATER && b->error == BATCH_FINE)
-        c->tx_commit = b->commit_text;
+        c->answers.commit_level = b->commit_text;
     if (status != TX_IDLE)
         return;
     if (c->session.tx_wrote && !c->on_replica && !undone && is_weak(c))
         count(c);
     /* In session mode nobody asks the server what the session has set. */
     if (c->group->conf.pool_mode != POOL_SESSION)
-        c->tx_commit = COMMIT_KEPT;
+        c->answers.commit_level = COMMIT_KEPT;
 }

@@ -8,6 +8,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/machine.h"
 
 void client_run_again(struct client *c, bool on_primary)
 {

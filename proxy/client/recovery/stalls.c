@@ -21,7 +21,7 @@ struct poolpolicy_use stalls_use(const struct lease *l)
         return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
     if (c->phase != PHASE_IDLE)
         return (struct poolpolicy_use){0};
-    const bool reader = c->session.tx != TX_IDLE && !c->tx_has_written &&
+    const bool reader = c->session.tx != TX_IDLE && !c->tx.has_written &&
                         c->session.pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION;
     return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->ready_at};
 }

@@ -12,18 +12,6 @@
 struct client;
 struct server;
 
-/* What the session had on the terminated server connection. */
-enum termination_loss {
-    TERMINATION_UNUSED = 0,
-    TERMINATION_LOST,
-    TERMINATION_ABORTED /* `aborted` of client_on_server_lost */
-};
-
-struct termination {
-    struct terminated event; /* at == 0: there is none to decide */
-    enum termination_loss loss;
-};
-
 /* The server connection that runs the client's request or transaction was terminated. began: the backend has provably worked for
  * this client. */
 void termination_of_server(struct client *c, bool began);

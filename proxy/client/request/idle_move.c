@@ -11,6 +11,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/transaction/transaction.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/route/transaction_node.h"
 
 static void move_if_idle(struct client *c)

@@ -14,19 +14,6 @@
 struct client;
 struct frame;
 
-/* What a session chose for its reads. Zero is: as configured. */
-struct own_settings {
-    enum consistency level;
-    int route;      /* enum route_mode */
-    usec_t max_lag; /* a promise, as in level bounded; 0: none */
-    bool has_max_lag;
-    /* Bit 1 << enum settings_name: the value comes from a SET that was answered here. */
-    uint8_t answered;
-    /* The session has prepared such a statement, so a batch that begins with Bind may be one. */
-    bool has_prepared;
-    int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
-};
-
 /* Returns true, with the result in *out, if the batch that begins with f at the head of the view is one of these. */
 bool client_settings(struct client *c, const struct frame *f, struct step *out);
 

@@ -5,6 +5,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -26,6 +27,7 @@
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/weak_commits.h"
 
 /* After DISCARD ALL a session-mode client gives its server back. */
@@ -59,8 +61,8 @@ static void settle_batch(struct client *c, uint8_t status)
         replica_locks_settle(c, status == TX_IDLE);
     c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
     /* set_config() is a volatile function too. */
-    c->tx_has_written = status != TX_IDLE &&
-                        (c->tx_has_written || (c->batch->each & CLASS_WRITE) ||
+    c->tx.has_written = status != TX_IDLE &&
+                        (c->tx.has_written || (c->batch->each & CLASS_WRITE) ||
                          ((c->batch->each & CLASS_UNKNOWN) && !(c->batch->facts & FACT_BY_VALUE)));
     c->tx_implicit =
         status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
@@ -93,8 +95,8 @@ static void settle_batch(struct client *c, uint8_t status)
 
 bool client_leaves_moved(struct client *c)
 {
-    const bool leaving = c->w->leaving;
-    if (c->w->heir >= 0 && !leaving)
+    const bool leaving = c->w->life.leaving;
+    if (c->w->life.heir >= 0 && !leaving)
         return false; /* client_moves_on */
     if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED ||
         c->doubt || (leaving && c->batch->started))

@@ -16,6 +16,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/machine.h"
 
 /* Answers a lone statement. command: its messages, NULL for a Query. */
 static void answer(struct client *c, const struct lone_command *command, const char *tag,

@@ -24,6 +24,7 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/idle_closing.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
@@ -201,7 +202,8 @@ static void inspect_sql(struct client *c, struct slice sql)
 {
     struct classification fresh;
     const struct classify_opts opts = opts_of(c);
-    const struct classification *k = classify_again(&c->w->memo, sql, catalog_of(c), &opts, &fresh);
+    const struct classification *k =
+        classify_again(&c->w->routing.memo, sql, catalog_of(c), &opts, &fresh);
     if (k->bits == CLASS_READ && UNLIKELY(worker_learned(c->w, sql))) {
         fresh = *k;
         fresh.bits = fresh.each = CLASS_UNKNOWN;
@@ -547,7 +549,7 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
             return STEP_GOES_ON;
         }
     }
-    if (at > 0 && c->view_n == c->stands_at) {
+    if (at > 0 && c->view_n == c->links.stands_at) {
         out->flush = true;
         end_with_flush(c);
         return STEP_GOES_ON;

@@ -12,16 +12,16 @@ static void count(struct worker *w, int cluster, int more)
 void client_async_begin(struct client *c)
 {
     c->session.floor.dirty_async = c->session.floor.async_commit = true;
-    if (c->async_counted || !c->group)
+    if (c->activity.async_counted || !c->group)
         return;
-    c->async_counted = true;
+    c->activity.async_counted = true;
     count(c->w, c->group->cluster, 1);
 }
 
 /* All commits that a worker waits for count as one. */
 static void count_until_flushed(struct client *c)
 {
-    struct unflushed *u = &c->w->unflushed[c->group->cluster];
+    struct unflushed *u = &c->w->requests.unflushed[c->group->cluster];
     if (!u->at)
         count(c->w, c->group->cluster, 1);
     *u = (struct unflushed){.at = worker_now()};
@@ -35,17 +35,17 @@ void client_async_once(struct client *c)
 
 void client_async_end(struct client *c)
 {
-    if (!c->async_counted)
+    if (!c->activity.async_counted)
         return;
     count_until_flushed(c);
     count(c->w, c->group->cluster, -1);
-    c->async_counted = false;
+    c->activity.async_counted = false;
 }
 
 void client_async_look(struct worker *w, int cluster)
 {
     const struct topology *t = worker_topo(w, cluster);
-    struct unflushed *u = &w->unflushed[cluster];
+    struct unflushed *u = &w->requests.unflushed[cluster];
     if (!u->at || !t || !freshness_flushed(u, &t->sample))
         return;
     u->at = 0;

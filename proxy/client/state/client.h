@@ -20,27 +20,20 @@
 #include "proxy/pool/prepared.h"
 #include "proxy/session/session.h"
 #include "proxy/client/transaction/machine.h"
-#include "proxy/client/own/hangup.h"
 #include "phase.h"
 #include "step.h"
-#include "proxy/client/request/tanist_settings.h"
 #include "track_writes.h"
-#include "proxy/client/recovery/termination.h"
+#include "client_parts.h"
 
 struct batch;
 struct client_rules;
 struct doubt;
-struct extended;
-struct limit;
-struct lock_request;
 struct login;
 struct params_ref;
 struct pool;
 struct pool_group;
-struct replay;
 struct server;
 struct shared_queue;
-struct tls_ctx;
 struct worker;
 
 enum client_state {
@@ -62,7 +55,7 @@ enum client_state {
 
 enum {
     CLIENT_INSPECT_MAX = 1024 * 1024,
-    CLIENT_KEY_MAX = 32,
+
     CLIENT_PARSE_MAX =
         64 * 1024 * 1024, /* a Parse is read as a whole, because it may be needed again */
 };
@@ -73,20 +66,6 @@ enum client_awaits {
     AWAITS_SHOWN,     /* that the primary shows what the session has seen on replicas */
     AWAITS_TURN,      /* any sample: to choose its replica anew */
     AWAITS_FLOOR      /* which position its last write has: SHOW tanist.floor */
-};
-
-enum client_rights { RIGHTS_NONE = 0, RIGHTS_STATS, RIGHTS_ADMIN };
-
-/* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not. */
-enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_TOLD };
-/* The last Parse or Bind in it was the end that is awaited. */
-enum client_parsed { PARSED_OTHER = 0, PARSED_ROLLBACK, PARSED_COMMIT };
-
-/* An error was answered: what the client has sent behind it means nothing. */
-enum client_skip {
-    SKIP_NOTHING = 0,
-    SKIP_TO_SYNC,
-    SKIP_QUERY /* only one, which is still to be read */
 };
 
 /* What it waits for; the queue that it stands in is its lease's. */
@@ -114,98 +93,132 @@ struct reads {
     usec_t behind_since;
 };
 
-/* Tens of thousands of them may be idle: what is needed only during a request belongs in kept_request.h. */
-struct client {
-    struct worker *w;
-    struct pool_group *group;
-    struct stream st;
-    enum client_state state;
-
-    /* Its requests. */
-    enum client_phase phase;
-    struct loop_task task; /* in the worker's run queue: client_wake */
-    struct inbuf in;       /* not used yet */
-    const uint8_t
-        *view; /* the rest of in, or of the worker's buffer; NULL outside of the request loop */
+/* How far the request loop has come in a client's input. */
+struct client_input {
+    /* The view is the rest of client.in or of the worker's buffer. Outside the loop it is NULL. */
+    const uint8_t *view;
     size_t view_n;
-    size_t inspected;      /* bytes of view that batch accounts for already */
-    struct batch *batch;   /* kept_request.h */
-    uint32_t stands_at;    /* bytes of in that had come when client_timeouts_tick looked last */
-    uint32_t forward_left; /* bytes of a message that was looked at already: they follow it */
-    bool forward_drop;     /* they are for nobody */
-    uint8_t skip;          /* enum client_skip */
-    uint8_t lost_runs;     /* what it asks was lost so often, one server after the other */
+    /* The batch accounts for this many bytes of the view already. */
+    size_t inspected;
+    /* This many bytes of a message are still to come. They follow its head, or are dropped. */
+    uint32_t forward_left;
+    bool forward_drop;
+};
 
-    /* The next message continues a pipeline whose first statements a replica has run. */
-    bool continues_pipeline;
+/* What is remembered of a client from one batch to the next. */
+struct client_activity {
+    /* The last request began, and the client was last ready for a query, at these times. */
+    usec_t request_at, ready_at;
+    /* The request has lost this many server connections in a row. */
+    uint8_t lost_runs;
     /* The request was released from a queue of shared reads, and joins no other. */
     bool runs_alone;
-    /* client_check has reported it. */
+    /* The client is counted in proxy.async_sessions. */
+    bool async_counted;
+    /* The event client.inconsistent was logged for it. */
     bool inconsistent;
-    /* It may have missed notifications, and is disconnected when it is next idle. */
-    bool missed_notifications;
+};
 
-    /* Its transaction. */
-    /* It has no BEGIN, so the next Sync commits it: PostgreSQL 18 reports a Query within a pipeline that way. */
-    bool tx_implicit;
-    /* A statement of it may have shown or made a commit. */
-    bool tx_saw_data;
-    /* It has run more than reads and settings. */
-    bool tx_has_written;
-    bool on_replica;
-    bool tx_session;   /* it may have changed settings */
-    uint8_t tx_commit; /* enum classify_commit; only while worker->weak */
-    uint8_t tx_end;    /* enum client_tx_end */
-    uint8_t parsed;    /* enum client_parsed */
-    struct txn txn;
+/* Tens of thousands of them may be idle: what is needed only during a request belongs in kept_request.h. */
+struct client {
+    /* Owner: proxy/client. */
+    struct worker *w;
+    struct client_links links;
+
+    /* Owner: proxy/net. The buffer has the input that was not used yet. */
+    struct stream st;
+    struct inbuf in;
+
+    /* Owner: proxy/client/state. */
+    enum client_state state;
+    enum client_phase phase;
+    struct client_input input;
+    struct client_activity activity;
     struct tracked_writes writes;
-    /* replica_locks.h; NULL: it has run no DDL. */
-    struct lock_request *lock_request;
-    struct doubt *doubt;   /* commit_in_doubt.h; NULL: none */
-    struct replay *replay; /* transaction_replay.h; NULL: none */
-    struct inbuf notes;    /* notifications that wait for its end */
-    usec_t tx_since;       /* 0: it is in none */
-    usec_t request_at;
-    usec_t ready_at; /* when it was last told to go on */
-
-    /* The queue of shared reads whose head it is (shared_queue.h); NULL: none. */
-    struct shared_queue *shared;
-    /* st.received of its server connection when that was linked. */
-    uint64_t received_at_link;
+    struct batch *batch;         /* kept_request.h */
+    struct client_rules *rules;  /* rules.h; NULL: there are none */
+    struct shared_queue *shared; /* the queue of shared reads whose head it is, or NULL */
 
     struct wait wait;
-    struct reads reads;
-    struct own_settings own;    /* SET tanist.* */
-    struct client_rules *rules; /* rules.h; NULL: there are none */
+
+    /* Owner: proxy/session. */
     struct session session;
 
-    /* Who it is, and how it came in. */
-    int route_mode;            /* enum route_mode, of the listener */
-    enum client_rights rights; /* to the console */
-    uint32_t slot;
-    uint32_t role;               /* OID, when it logged in; 0: not known */
-    uint32_t key_pid;            /* that it was told: cancel_pid, or that of its home */
-    uint8_t key[CLIENT_KEY_MAX]; /* cancels its statements; protocol 3.0 knows four bytes of it */
-    uint8_t key_len;
-    uint8_t minor;            /* of the protocol that was agreed on */
-    uint8_t replication;      /* enum relay_kind */
-    uint8_t encryption_asked; /* so often */
-    bool needs_tls;           /* the listener's port takes no others */
-    bool offers_binding;      /* channel_binding of the listener */
-    bool async_counted;       /* among proxy->async_sessions */
-    bool console_busy;        /* a command of it is being answered */
-    char *names;              /* what these point into */
-    const char *peer, *user, *database, *application_name;
-    usec_t connected_at, deadline;
-    struct tls_ctx *tls_ctx; /* of the listener; NULL: no TLS */
-    struct login *login;
-    struct extended *console_ext; /* its statements at the console; NULL until the first */
-    struct server *relay;         /* of a replication client */
-    struct limit *home_limit;     /* counts it among those that were told a pid */
-    struct termination termination;
+    /* Owner: proxy/client/transaction. */
+    struct txn txn;
+    struct client_tx tx;
+
+    /* Owner: proxy/client/own. */
+    struct client_answers answers;
+    struct own_settings own;
+    struct client_admission admission;
     struct hangup hangup;
+
+    /* Owner: proxy/client/route. */
+    struct reads reads;
+    bool on_replica;
+
+    /* Owner: proxy/client/request. The next message continues a pipeline whose first statements a
+     * replica has run. */
+    bool continues_pipeline;
+
+    /* Owner: proxy/client/response. This is st.received of the server connection at its link. */
+    uint64_t received_at_link;
+
+    /* Owner: proxy/client/recovery. */
+    struct doubt *doubt; /* commit_in_doubt.h; NULL: none */
+    struct termination termination;
+
+    /* Owner: proxy/client/login. */
+    struct pool_group *group;
+    struct client_entry entry;
+    struct client_id id;
+    struct login *login;
+    struct server *relay; /* of a replication client */
+    usec_t deadline;
+
+    /* Owner: proxy/admin. */
+    struct client_console console;
+
+    struct loop_task task;
+    const uint8_t *view;
+    size_t view_n;
+    size_t inspected;
+    uint32_t forward_left;
+    bool forward_drop;
+    uint8_t skip;
+    uint8_t lost_runs;
+    bool runs_alone;
+    bool inconsistent;
+    bool missed_notifications;
+    bool tx_implicit;
+    bool tx_saw_data;
+    bool tx_session;
+    uint8_t tx_end;
+    struct lock_request *lock_request;
+    struct replay *replay;
+    struct inbuf notes;
+    usec_t tx_since;
+    usec_t request_at;
+    usec_t ready_at;
+    int route_mode;
+    enum client_rights rights;
+    uint32_t slot;
+    uint32_t role;
+    uint32_t key_pid;
+    uint8_t key[CLIENT_KEY_MAX];
+    uint8_t key_len;
+    uint8_t replication;
+    bool needs_tls;
+    bool offers_binding;
+    char *names;
+    const char *peer;
+    const char *user;
+    const char *database;
+    const char *application_name;
+    usec_t connected_at;
+    struct tls_ctx *tls_ctx;
     struct list_node all;
-    struct list_node in_logins; /* linked until it counts as a session */
     struct loop_free grave;
 };
 

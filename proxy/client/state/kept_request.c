@@ -31,7 +31,7 @@ bool client_request_take(struct client *c)
 {
     if (has_own(c))
         return true;
-    struct kept_request *r = slab_get(&c->w->batch_slab);
+    struct kept_request *r = slab_get(&c->w->requests.slab);
     if (r)
         point_at(c, r);
     return r != NULL;
@@ -54,7 +54,7 @@ void client_request_end(struct client *c)
     if (!has_own(c))
         return;
     let_go(c);
-    slab_put(&c->w->batch_slab, client_request(c));
+    slab_put(&c->w->requests.slab, client_request(c));
     client_request_init(c);
 }
 
@@ -80,8 +80,8 @@ void client_batch_reset(struct client *c, bool retry)
 
 static void take_spare(struct worker *w, struct inbuf *b)
 {
-    if (!b->p && w->n_spare > 0)
-        *b = w->spare[--w->n_spare];
+    if (!b->p && w->requests.n_spare > 0)
+        *b = w->requests.spare[--w->requests.n_spare];
 }
 
 void client_input_reserve(struct client *c)
@@ -117,9 +117,9 @@ void client_retain_end(struct client *c)
     struct inbuf *kept = &client_request(c)->retained;
     if (!kept->p)
         return;
-    if (kept->cap <= WORKER_SPARE_SIZE && w->n_spare < WORKER_SPARES) {
+    if (kept->cap <= WORKER_SPARE_SIZE && w->requests.n_spare < WORKER_SPARES) {
         kept->n = 0;
-        w->spare[w->n_spare++] = *kept;
+        w->requests.spare[w->requests.n_spare++] = *kept;
         *kept = (struct inbuf){0};
     } else {
         inbuf_free(kept);

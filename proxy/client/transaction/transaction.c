@@ -2,12 +2,14 @@
 
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
 #include "transaction_replay.h"
+#include "machine.h"
 
 void txn_set_status(struct client *c, enum tx_status status, usec_t began)
 {
@@ -52,7 +54,7 @@ static const uint32_t NO_KIND = UINT32_MAX;
 bool txn_will_write(const struct client *c)
 {
     return !c->txn.read_only && !c->txn.kind && batch_has_statement(c->batch) &&
-           txkinds_writes(&c->w->txkinds, txkinds_of(c->batch->cost));
+           txkinds_writes(&c->w->transactions.kinds, txkinds_of(c->batch->cost));
 }
 
 void txn_learn(struct client *c, uint8_t status)
@@ -75,6 +77,6 @@ void txn_learn(struct client *c, uint8_t status)
         return;
     /* A transaction that has failed did not get as far as its writes. */
     if (wrote || c->session.tx != TX_FAILED)
-        txkinds_learn(&c->w->txkinds, b->kind, wrote);
+        txkinds_learn(&c->w->transactions.kinds, b->kind, wrote);
     b->kind = NO_KIND;
 }

@@ -14,6 +14,7 @@
 #include "local_statements.h"
 #include "proxy/client/state/server_lease.h"
 #include "transaction.h"
+#include "machine.h"
 
 enum { REPLAY_ATTEMPTS_MAX = 5 };
 

@@ -6,6 +6,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "proxy/client/state/client.h"
+#include "machine.h"
 
 void txn_time_note_values(struct client *c, const uint8_t *rest, size_t n)
 {

@@ -6,7 +6,6 @@
 #include "alias.h"
 #include "decide_private.h"
 #include "history.h"
-#include "replication/core/failover/failover.h"
 
 void decide_policy_default(struct decide_policy *p)
 {

@@ -16,6 +16,21 @@ enum authority { AUTHORITY_UNKNOWN = 0, AUTHORITY_HELD, AUTHORITY_LOST, AUTHORIT
 
 enum failover_mode { FAILOVER_AUTOMATIC = 1, FAILOVER_MANUAL, FAILOVER_FOLLOW, FAILOVER_MODE_NR };
 
+/* The states of failover/failover.h. Decisions read the journaled one. */
+enum failover_state {
+    FAILOVER_STEADY = 1,
+    FAILOVER_HOLDING,
+    FAILOVER_REVOKING, /* soft-fence the old writer and stop the receivers: quorum mode counts them, else best effort */
+    FAILOVER_CHOOSING,
+    FAILOVER_CATCHUP,
+    FAILOVER_PROMOTING,
+    FAILOVER_ANNOUNCING,
+    FAILOVER_REPOINTING,
+    FAILOVER_WAITING,
+    FAILOVER_ABORTING,
+    FAILOVER_STATE_NR
+};
+
 struct decide_policy {
     enum failover_mode mode;
     uint64_t failover_max_lag; /* bytes */

@@ -5,7 +5,6 @@
 
 #include "history.h"
 #include "replication/base/bug.h"
-#include "replication/core/failover/failover.h"
 #include "replication/core/observe/manager_signs.h"
 
 /* The node was sent a promotion whose result is unknown. */

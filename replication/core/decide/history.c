@@ -6,7 +6,6 @@
 #include "decide_private.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/failover/failover.h"
 #include "replication/core/observe/manager_signs.h"
 
 /* ---- the rule ---- */

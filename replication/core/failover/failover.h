@@ -12,20 +12,6 @@
 #include "replication/base/sm.h"
 #include "replication/core/decide/decide.h"
 
-enum failover_state {
-    FAILOVER_STEADY = 1,
-    FAILOVER_HOLDING,
-    FAILOVER_REVOKING, /* soft-fence the old writer and stop the receivers: quorum mode counts them, else best effort */
-    FAILOVER_CHOOSING,
-    FAILOVER_CATCHUP,
-    FAILOVER_PROMOTING,
-    FAILOVER_ANNOUNCING,
-    FAILOVER_REPOINTING,
-    FAILOVER_WAITING,
-    FAILOVER_ABORTING,
-    FAILOVER_STATE_NR
-};
-
 enum failover_kind {
     FAILOVER_KIND_NONE = 0,
     FAILOVER_UNPLANNED,

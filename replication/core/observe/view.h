@@ -11,7 +11,7 @@
 #include "lag.h"
 #include "observe.h"
 #include "outlier.h"
-#include "replication/core/decide/patroni.h"
+#include "patroni.h"
 #include "stall.h"
 #include "timeline.h"
 #include "visible.h"

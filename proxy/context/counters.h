@@ -1,7 +1,7 @@
 /* Counters of one worker. They are plain: only the worker's thread touches them; readers gather on that thread (stats.h). Times in
  * microseconds. */
-#ifndef TANIST_POOL_COUNTERS_H
-#define TANIST_POOL_COUNTERS_H
+#ifndef TANIST_CONTEXT_COUNTERS_H
+#define TANIST_CONTEXT_COUNTERS_H
 
 #include <stdint.h>
 

@@ -1,0 +1,153 @@
+/* The parts of struct client that folders above this one write. client.h names the owner of each.
+ * They are declared here because a client contains them, and any folder may read them. */
+#ifndef TANIST_STATE_CLIENT_PARTS_H
+#define TANIST_STATE_CLIENT_PARTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/clock.h"
+#include "replication/base/list.h"
+#include "replication/base/loop.h"
+#include "proxy/core/commit/terminated.h"
+#include "proxy/core/route/freshness.h"
+#include "proxy/net/inbuf.h"
+
+struct hangup {
+    /* 0: the client has not hung up. */
+    usec_t at;
+    usec_t probed_at;
+};
+
+/* What a session chose for its reads. Zero is: as configured. */
+struct own_settings {
+    enum consistency level;
+    int route;      /* enum route_mode */
+    usec_t max_lag; /* a promise, as in level bounded; 0: none */
+    bool has_max_lag;
+    /* Bit 1 << enum settings_name: the value comes from a SET that was answered here. */
+    uint8_t answered;
+    /* The session has prepared such a statement, so a batch that begins with Bind may be one. */
+    bool has_prepared;
+    int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
+};
+
+/* What the session had on the terminated server connection. */
+enum termination_loss {
+    TERMINATION_UNUSED = 0,
+    TERMINATION_LOST,
+    TERMINATION_ABORTED /* `aborted` of client_on_server_lost */
+};
+
+struct termination {
+    struct terminated event; /* at == 0: there is none to decide */
+    enum termination_loss loss;
+};
+
+/* What a client gets from the listener that took it. */
+struct client_entry {
+    struct tls_ctx *tls; /* NULL: no TLS */
+    int route_mode;      /* enum route_mode */
+    bool needs_tls, offers_binding, local_admin;
+    bool exempt;    /* no limit on clients applies to it */
+    bool forwarded; /* it begins with a header of the PROXY protocol */
+};
+
+enum client_rights { RIGHTS_NONE = 0, RIGHTS_STATS, RIGHTS_ADMIN };
+
+enum { CLIENT_KEY_MAX = 32 };
+
+/* Who a client is, and what its login has agreed on. */
+struct client_id {
+    /* The four names point into this allocation. */
+    char *names;
+    const char *peer, *user, *database, *application_name;
+    usec_t connected_at;
+    /* This limit counts the client among those with a dedicated backend. It may be NULL. */
+    struct limit *home_limit;
+    /* The rights apply to the console. */
+    enum client_rights rights;
+    /* The process id that the client was sent is cancel_pid, or that of its dedicated backend. */
+    uint32_t key_pid;
+    /* The key cancels its statements. Protocol 3.0 uses four bytes of it. */
+    uint8_t key[CLIENT_KEY_MAX];
+    uint8_t key_len;
+    /* The minor version of the protocol. */
+    uint8_t minor;
+    /* enum relay_kind */
+    uint8_t replication;
+    /* The number of its requests for encryption. */
+    uint8_t encryption_asked;
+};
+
+/* How the worker finds, wakes and frees a client. */
+struct client_links {
+    struct list_node all;
+    struct loop_task task;
+    struct loop_free deferred_free;
+    uint32_t slot;
+    /* The length of client.in when the sweep of timeouts.h last came by. */
+    uint32_t stands_at;
+};
+
+/* What lets a client stay: a place among the logins, and then its role. */
+struct client_admission {
+    /* The node is in worker.logins until the client counts as a session. */
+    struct list_node in_logins;
+    /* The OID that the role had at the login, or 0 if it is not known. */
+    uint32_t role;
+};
+
+/* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not. */
+enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_TOLD };
+
+/* What the client's transaction has done, wherever it runs. */
+struct client_tx {
+    /* The time at which it began, or 0 if there is none. */
+    usec_t since;
+    /* The request of replica_locks.h is NULL unless the transaction has run DDL. */
+    struct lock_request *lock_request;
+    /* The log of transaction_replay.h may be NULL. */
+    struct replay *replay;
+    /* It has no BEGIN, so the next Sync commits it. PostgreSQL 18 reports a Query within a pipeline
+     * that way. */
+    bool implicit;
+    /* A statement of it may have shown or made a commit. */
+    bool saw_data;
+    /* It has run more than reads and settings. */
+    bool has_written;
+    bool changed_settings;
+    /* enum client_tx_end */
+    uint8_t end;
+};
+
+/* The last Parse or Bind in it was the end that is awaited. */
+enum client_parsed { PARSED_OTHER = 0, PARSED_ROLLBACK, PARSED_COMMIT };
+
+/* An error was answered: what the client has sent behind it means nothing. */
+enum client_skip {
+    SKIP_NOTHING = 0,
+    SKIP_TO_SYNC,
+    SKIP_QUERY /* only one, which is still to be read */
+};
+
+/* The state of the answers that tanist gives by itself. */
+struct client_answers {
+    /* These notifications wait for the end of the transaction. */
+    struct inbuf notes;
+    /* The client may have missed notifications, and is disconnected when it is next idle. */
+    bool missed_notifications;
+    /* enum client_skip and enum client_parsed */
+    uint8_t skip, parsed;
+    /* The transaction's enum classify_commit is kept only while worker.weak is set. */
+    uint8_t commit_level;
+};
+
+struct client_console {
+    /* The statements of the extended protocol are NULL until the first one. */
+    struct extended *extended;
+    /* A command is being answered. */
+    bool busy;
+};
+
+#endif

@@ -1,0 +1,127 @@
+/* The parts of struct worker that folders above this one write. worker.h names the owner of each.
+ * They are declared here because a worker contains them, and any folder may read them. */
+#ifndef TANIST_CONTEXT_WORKER_PARTS_H
+#define TANIST_CONTEXT_WORKER_PARTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/list.h"
+#include "replication/base/loop.h"
+#include "replication/base/slab.h"
+#include "replication/conf/repl_conf.h"
+#include "proxy/core/route/rules.h"
+#include "proxy/core/route/turns.h"
+#include "proxy/core/route/balance.h"
+#include "proxy/core/route/freshness.h"
+#include "proxy/core/route/txkinds.h"
+#include "proxy/core/sql/classify_memo.h"
+#include "proxy/net/inbuf.h"
+#include "counters.h"
+
+struct pstmt_cache {
+    struct pstmt *all;
+    struct pstmt *last; /* asked for; a Parse is looked at, and then forwarded. May be NULL */
+    struct list unused; /* oldest first */
+    size_t bytes, unused_bytes;
+};
+
+struct rule_states {
+    struct rule_state *by_name;
+    struct rule_state **by_index;
+    /* Moves with each reload; 0 until there has been a rule. */
+    uint32_t generation;
+    /* Clients that wait for a slot and have no server connection. */
+    struct list parked;
+};
+
+/* State of an epoch change for one cluster (drain.c). */
+struct drain {
+    bool active;
+    uint64_t epoch;  /* to be acknowledged as drained */
+    usec_t deadline; /* then transactions on the old writer are cut */
+    bool busy;
+};
+
+/* What the process has asked of a worker, and the timer of its periodic work. */
+struct worker_life {
+    struct drain drains[REPL_CLUSTERS_MAX];
+    uv_timer_t janitor;
+    usec_t last_budgets;
+    /* This socket leads to the new process, which gets our clients. It is -1 if there is none. */
+    int heir;
+    /* Sessions that cannot move to the new process end between two transactions. */
+    bool overdue;
+    /* Sessions end where their transactions do, and no new ones are let in. */
+    bool leaving;
+    bool stopping;
+};
+
+struct worker_clients {
+    struct list all;
+    struct slab slab;
+    /* A client's slot is a part of its cancel key. */
+    struct client **slots;
+    uint32_t n_slots, next_slot;
+    /* client_timeouts_tick checks this slot next. */
+    uint32_t sweep;
+};
+
+/* The clients that have not authenticated (client/own/admit.h). */
+struct worker_logins {
+    /* The client that has been silent longest comes first. */
+    struct list all;
+    /* This many were closed since the last log line, and the next line is not due before log_at. */
+    uint64_t dropped;
+    usec_t log_at;
+};
+
+/* A batch is kept until its answer begins, and a shared read from the moment it is queued. Buffers
+ * longer than WORKER_SPARE_SIZE are rare, and are freed. */
+enum { WORKER_SPARES = 256, WORKER_SPARE_SIZE = 8 * 1024 };
+
+struct worker_requests {
+    struct slab slab;
+    /* These buffers serve the next batches that are kept (client_retain). */
+    struct inbuf spare[WORKER_SPARES];
+    uint32_t n_spare;
+    /* See client/state/async_commits.h. An entry whose `at` is 0 is empty. */
+    struct unflushed unflushed[REPL_CLUSTERS_MAX];
+};
+
+/* Queues of reads that go to a server in one send (client/state/shared_queue.h). */
+struct shared_queues {
+    struct list open, sent;
+    struct slab slab;
+    uv_timer_t timer;
+};
+
+struct worker_transactions {
+    struct slab slab;
+    struct txkinds kinds;
+};
+
+struct worker_routing {
+    struct balance_state balance[REPL_CLUSTERS_MAX];
+    struct classify_memo memo;
+};
+
+struct worker_pools {
+    /* The groups are a uthash by key, and the list has the pools of all of them. */
+    struct pool_group *groups;
+    struct list all;
+    uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
+    /* These cancel requests are under way to nodes (cancel.h). */
+    struct list cancels;
+};
+
+struct worker_listen {
+    /* The channels that sessions listen to are a uthash by key. */
+    struct topic *topics;
+    uint64_t topics_ended;
+    /* Sessions wait in `syncing` for earlier notifications, and in `synced` to be woken. */
+    struct list syncing, synced;
+    uint64_t sync_asked;
+};
+
+#endif
