@@ -251,6 +251,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .ended = ended};
 
 static const struct session_ops session_ops = {.matched = matched,
+                                               .set_up = await_setup_on_done,
                                                .looked = client_on_looked,
                                                .review_settings = setting_values_review,
                                                .notified = client_on_notified,

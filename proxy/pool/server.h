@@ -8,7 +8,7 @@
 #include "replication/base/list.h"
 #include "holds.h"
 #include "proxy/core/session/backend_caches.h"
-#include "proxy/core/session/pipeline.h"
+#include "internal.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/core/session/signature.h"
 #include "proxy/net/inbuf.h"
@@ -50,7 +50,7 @@ enum server_copy { COPY_NOT = 0, COPY_IN, COPY_ENDED };
 enum server_rest {
     REST_PASSES = 0,
     REST_DROPPED,
-    REST_DESCRIBES /* the same, but it answers our own Describe */
+    REST_DELIVERED /* It goes to answer_ops.piece. */
 };
 
 enum { KNEW_ALL = UINT16_MAX };
@@ -126,8 +126,12 @@ struct server {
         unnamed; /* id of the statement in its unnamed slot when all that was sent is done; 0: none known */
     uint64_t unnamed_done; /* as far as its answers tell */
     struct signature sig;  /* of the statement that is being described to us */
-    struct pl_entry
-        describing; /* the request for it, while the rest of its answer is still to come */
+    /* A statement that was prepared again in this scan has another result than its client knows. */
+    bool result_changed;
+    /* The session waits for the answer_ops.then of the last entry. */
+    bool awaited;
+    /* This entry has left the pipeline, and ends with the message that is arriving. */
+    struct pl_entry ending;
     struct pipeline pl;
     struct pl_entry pl_inline[PL_INLINE];
     struct inbuf in;        /* the beginning of a message that was cut */
@@ -194,14 +198,6 @@ static inline void server_forget_unnamed(struct server *s)
     s->unnamed = s->unnamed_done = 0;
 }
 
-/* Pushes what the message just added to the gather will be answered with. false: too many, or no memory. */
-bool server_expect(struct server *s, enum pl_kind kind, uint64_t ref, uint32_t tag) MUST_CHECK;
-/* Collects a query of ours, whose answer is swallowed. The client's request waits for that answer. false: no room. */
-bool server_hide(struct server *s, const char *sql) MUST_CHECK;
-/* The same with a tag that has no reference. */
-bool server_hide_as(struct server *s, const char *sql, uint32_t tag) MUST_CHECK;
-/* And one that is sent at once, with nothing behind it. */
-bool server_ask(struct server *s, const char *sql, uint32_t tag) MUST_CHECK;
 /* May it serve under the worker's present snapshot? */
 bool server_current(const struct server *s);
 /* May a client hear from it, and write there? Always from a replica, from others while there is a write lease (publish.h). */
@@ -222,9 +218,8 @@ void server_clean(struct server *s, const struct server_left *left);
 /* ReadyForQuery came, or a cancel request ended. */
 void server_clean_step(struct server *s);
 /* server_check.c: before a server is free, in tests: is its session what it is thought to be? True: it is asked, and
- * server_clean_step goes on. A row of the answer; and its end, which does not return if it is not so. */
+ * server_clean_step goes on. server_check_end does not return if it is not so. */
 bool server_check_begin(struct server *s);
-void server_check_row(struct server *s, const uint8_t *body, size_t n);
 void server_check_end(struct server *s);
 /* server_rest.c: bytes arrived, and nobody has it. */
 void server_rest_on_bytes(struct server *s);

@@ -36,36 +36,7 @@ static void add_label(struct strbuf *b, const struct params *p)
     }
 }
 
-static NOINLINE bool ask(struct server *s)
-{
-    char sql[CHECK_SQL_MAX];
-    struct strbuf b;
-    const struct look_ask ask = {.objects = CHECK_OBJECTS,
-                                 .all = true,
-                                 /* What is not known to be forgotten is no part of the label. */
-                                 .custom = s->unsure ? NULL : &s->pool->group->custom,
-                                 .known = params_said(s->params)};
-    strbuf_init(&b, sql, sizeof(sql));
-    BUG_ON(s->look != NULL);
-    s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look)) : NULL;
-    add_label(&b, params_said(s->params));
-    if (!s->look || b.truncated || !server_ask(s, sql, 0)) {
-        free(s->look);
-        s->look = NULL;
-        return false;
-    }
-    look_begin(s->look, &ask, NULL);
-    s->clean = CLEAN_CHECK;
-    s->names_checked = 0;
-    return true;
-}
-
-bool server_check_begin(struct server *s)
-{
-    return UNLIKELY(s->w->proxy->check_labels) && !s->home_of && ask(s);
-}
-
-void server_check_row(struct server *s, const uint8_t *body, size_t n)
+static void on_row(struct server *s, const uint8_t *body, size_t n)
 {
     char buf[NAMED_LEN_MAX + 1];
     struct slice name, value, of;
@@ -88,6 +59,36 @@ void server_check_row(struct server *s, const uint8_t *body, size_t n)
         log_error("session.label", "%.*s is '%.*s'", (int)of.n, of.p, (int)value.n, value.p);
         s->look->found |= LOOK_STATE;
     }
+}
+
+static NOINLINE bool ask(struct server *s)
+{
+    static const struct internal check = {.at_once = true, .answer.row = on_row};
+    char sql[CHECK_SQL_MAX];
+    struct strbuf b;
+    const struct look_ask ask = {.objects = CHECK_OBJECTS,
+                                 .all = true,
+                                 /* What is not known to be forgotten is no part of the label. */
+                                 .custom = s->unsure ? NULL : &s->pool->group->custom,
+                                 .known = params_said(s->params)};
+    strbuf_init(&b, sql, sizeof(sql));
+    BUG_ON(s->look != NULL);
+    s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look)) : NULL;
+    add_label(&b, params_said(s->params));
+    if (!s->look || b.truncated || !internal_send(s, &check, sql)) {
+        free(s->look);
+        s->look = NULL;
+        return false;
+    }
+    look_begin(s->look, &ask, NULL);
+    s->clean = CLEAN_CHECK;
+    s->names_checked = 0;
+    return true;
+}
+
+bool server_check_begin(struct server *s)
+{
+    return UNLIKELY(s->w->proxy->check_labels) && !s->home_of && ask(s);
 }
 
 /* Is everything that was set in the server's session known? */

@@ -9,8 +9,6 @@
 #include "pool.h"
 #include "reports.h"
 #include "server.h"
-#include "proxy/wire/encode.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 
 enum {
@@ -21,7 +19,7 @@ enum {
 
 static void ask(struct server *s, const char *sql)
 {
-    if (!server_ask(s, sql, 0))
+    if (!internal_send(s, &internal_query, sql))
         server_close(s, "no memory");
 }
 
@@ -95,15 +93,11 @@ void server_clean_step(struct server *s)
  * failed, or fails now, the server skips that, and the Sync does no harm. */
 static bool end_batch(struct server *s)
 {
-    uint8_t msg[8];
-    struct writer w = writer_of(msg, sizeof(msg));
-    encode_empty(&w, MSG_F_SYNC);
-    if (!server_ask(s, "ROLLBACK", 0) || !server_expect(s, PL_SYNC_HIDDEN, 0, 0)) {
-        server_close(s, "no memory");
-        return false;
-    }
-    stream_send(&s->st, msg, w.n);
-    return true;
+    static const struct internal sync = {.form = INTERNAL_SYNC, .at_once = true};
+    if (internal_send(s, &internal_query, "ROLLBACK") && internal_send(s, &sync, ""))
+        return true;
+    server_close(s, "no memory");
+    return false;
 }
 
 void server_clean(struct server *s, const struct server_left *left)

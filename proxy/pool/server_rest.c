@@ -22,13 +22,6 @@ static void out_of_step(struct server *s, uint8_t type)
     server_broken(s, &e, false);
 }
 
-static void take_skipped(struct server *s)
-{
-    struct pl_entry e;
-    while (pipeline_take_skipped(&s->pl, &e)) {
-    }
-}
-
 static void on_error(struct server *s, const uint8_t *body, size_t n)
 {
     struct msg_error m;
@@ -50,23 +43,10 @@ static void on_error(struct server *s, const uint8_t *body, size_t n)
     }
     if (pipeline_error(&s->pl) == PL_SWALLOW)
         s->refused = e;
-    take_skipped(s);
+    answer_skip(s);
 }
 
-static void on_ready(struct server *s, const uint8_t *body, size_t n)
-{
-    struct pl_entry done;
-    take_skipped(s);
-    if (pipeline_reply(&s->pl, 'Z', &done) == PL_BROKEN || decode_ready(body, n, &s->tx) < 0) {
-        out_of_step(s, 'Z');
-        return;
-    }
-    s->copy = COPY_NOT;
-    if (s->news)
-        reports_settle(s);
-}
-
-static void on_message(struct server *s, const struct frame *f, const uint8_t *body)
+static void on_message(struct server *s, const struct frame *f, const uint8_t *body, size_t n)
 {
     struct pl_entry done;
     switch (f->type) {
@@ -80,23 +60,20 @@ static void on_message(struct server *s, const struct frame *f, const uint8_t *b
         on_error(s, body, f->body_len);
         return;
     case 'Z':
-        on_ready(s, body, f->body_len);
-        return;
-    case 'D':
-        if (s->clean == CLEAN_CHECK)
-            server_check_row(s, body, f->body_len);
+        if (answer_take_ready(s, body, n, &done) == PL_BROKEN)
+            out_of_step(s, 'Z');
         return;
     default:
         if (f->type == 'G' || f->type == 'W')
             s->copy = COPY_IN;
-        if (pipeline_reply(&s->pl, f->type, &done) == PL_BROKEN)
+        if (answer_take(s, f, body, n) == PL_BROKEN)
             out_of_step(s, f->type);
     }
 }
 
 static bool needs_whole(const struct server *s, uint8_t type)
 {
-    return type == 'E' || type == 'S' || type == 'Z' || (type == 'D' && s->clean == CLEAN_CHECK);
+    return type == 'E' || type == 'S' || type == 'Z' || answer_is_row(s, type);
 }
 
 /* False: it is closed, or the end of a message is still to come. */
@@ -123,8 +100,9 @@ static bool scan(struct server *s, const uint8_t *p, size_t n, size_t *at, bool 
     const size_t have = f.total < n - *at ? f.total : n - *at;
     if (whole && have < f.total)
         return false;
-    on_message(s, &f, p + *at + FRAME_HEADER);
+    on_message(s, &f, p + *at + FRAME_HEADER, have - FRAME_HEADER);
     s->forward_left = f.total - (uint32_t)have;
+    s->rest = REST_DROPPED;
     *at += have;
     *stepped |= f.type == 'Z' || s->copy != COPY_NOT;
     return s->state != SERVER_CLOSED && *at < n;

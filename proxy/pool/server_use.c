@@ -1,12 +1,10 @@
-/* May a server connection be used, and what is it to answer? Nothing here changes its state or its pool. */
-#include <stdlib.h>
+/* May a server connection be used? Nothing here changes its state or its pool. */
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "pool.h"
 #include "group_role.h"
 #include "server.h"
-#include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 
 bool server_current(const struct server *s)
@@ -51,56 +49,4 @@ bool server_usable(const struct server *s)
            (LIKELY(s->defaults ==
                    atomic_load_explicit(&s->w->proxy->defaults, memory_order_relaxed)) ||
             roles_settled(g));
-}
-
-static NOINLINE bool grow_pipeline(struct server *s)
-{
-    const uint32_t cap = s->pl.cap * 2;
-    struct pl_entry *ring = cap <= PL_MAX ? malloc(cap * sizeof(*ring)) : NULL;
-    if (!ring)
-        return false;
-    struct pl_entry *old = pipeline_move(&s->pl, ring, cap);
-    if (old != s->pl_inline)
-        free(old);
-    return true;
-}
-
-bool server_expect(struct server *s, enum pl_kind kind, uint64_t ref, uint32_t tag)
-{
-    if (UNLIKELY(pipeline_full(&s->pl)) && !grow_pipeline(s))
-        return false;
-    pipeline_push(&s->pl, kind, ref, tag);
-    return true;
-}
-
-bool server_hide(struct server *s, const char *sql)
-{
-    return server_hide_as(s, sql, 0);
-}
-
-bool server_hide_as(struct server *s, const char *sql, uint32_t tag)
-{
-    struct gather *g = &s->w->gather;
-    if (!server_expect(s, PL_HIDDEN_QUERY, 0, tag))
-        return false;
-    if (gather_empty(g))
-        gather_begin(g, &s->st);
-    BUG_ON(g->to != &s->st);
-    struct writer w = gather_writer(g, strlen(sql) + 16);
-    encode_query(&w, sql);
-    gather_wrote(g, &w);
-    server_forget_unnamed(s); /* a Query ends it */
-    return !w.bad;
-}
-
-bool server_ask(struct server *s, const char *sql, uint32_t tag)
-{
-    uint8_t out[GATHER_SCRATCH / 2];
-    struct writer w = writer_of(out, sizeof(out));
-    encode_query(&w, sql);
-    if (w.bad || !server_expect(s, PL_HIDDEN_QUERY, 0, tag))
-        return false;
-    server_forget_unnamed(s);
-    stream_send(&s->st, out, w.n);
-    return true;
 }

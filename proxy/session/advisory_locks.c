@@ -1,7 +1,5 @@
 #include "advisory_locks.h"
 
-#include <stdlib.h>
-
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
@@ -29,43 +27,48 @@ static bool may_query(const struct session *ss)
            (ss->tx != TX_IDLE || (b->each & CLASS_TX_BEGIN));
 }
 
-static void on_answered(struct session *ss, const struct err *refused)
+/* The query returns a row only if the session holds a lock. */
+static void on_row(struct server *s, const uint8_t *body, size_t n)
 {
-    struct server *s = ss->server;
-    set_pin(ss, refused || s->look->found != 0);
-    free(s->look);
-    s->look = NULL;
+    (void)body;
+    (void)n;
+    session_of(s->lease)->holds_locks = true;
+}
+
+static void on_answered(struct server *s, const struct err *refused)
+{
+    struct session *ss = session_of(s->lease);
+    set_pin(ss, refused || ss->holds_locks);
     session_over(ss);
 }
 
 /* The savepoint keeps an error, such as a missing privilege, from the client's transaction. */
-static bool send_query(struct session *ss)
+static void send_query(struct session *ss)
 {
+    static const struct internal query = {.at_once = true, .answer.row = on_row};
+    static const struct internal rollback = {.at_once = true, .answer.then = on_answered};
     const struct look_ask ask = {.objects = TOUCH_LOCKS};
     struct server *s = ss->server;
     char sql[512];
     struct strbuf b;
-    BUG_ON(s->look != NULL);
     strbuf_init(&b, sql, sizeof(sql));
-    s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look)) : NULL;
-    if (!s->look)
-        return false;
-    look_begin(s->look, &ask, NULL);
-    ss->asking = ASKING_LOCKS;
+    ss->holds_locks = false;
     /* The pipeline is empty and has room for three entries. */
-    const bool sent =
-        server_ask(s, "SAVEPOINT tanist_locks", 0) && server_ask(s, sql, 0) &&
-        session_ask(ss, "ROLLBACK TO tanist_locks; RELEASE tanist_locks", on_answered);
+    const bool sent = look_sql(&ask, &b) &&
+                      internal_send(s, &internal_query, "SAVEPOINT tanist_locks") &&
+                      internal_send(s, &query, sql) &&
+                      internal_send(s, &rollback, "ROLLBACK TO tanist_locks; RELEASE tanist_locks");
     BUG_ON(!sent);
-    return true;
 }
 
 bool advisory_locks_settle(struct session *ss)
 {
     if (!advisory_locks_changed(ss, ss->server->tx))
         return false;
-    if (may_query(ss) && send_query(ss))
+    if (may_query(ss)) {
+        send_query(ss);
         return true;
+    }
     set_pin(ss, true);
     if (ss->refill && session_refills(ss, ss->server->tx))
         return false;

@@ -153,7 +153,7 @@ bool discards_precede(struct session *ss, bool simple)
      * and go on. Only a foreign number is worth that. */
     if (UNLIKELY(session_failed(ss)))
         due &= ss->asks & TOUCH_SEQUENCE ? DISCARD_SEQUENCES : 0U;
-    if (UNLIKELY(due) && !server_hide(ss->server, statements[due]))
+    if (UNLIKELY(due) && !internal_send(ss->server, &internal_setup, statements[due]))
         return false;
     d->sent = (uint8_t)due;
     mark_discarded(ss, due);
@@ -170,13 +170,26 @@ static bool must_come_first(const struct session *ss, const struct classificatio
            !slice_ieq(k->token, "call") && !slice_ieq(k->token, "do");
 }
 
+static void on_sequences_ended(struct server *s, const struct pl_entry *e)
+{
+    s->numbers.mixed |= e->fate != PL_DONE;
+}
+
+static void on_plans_ended(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate != PL_DONE)
+        s->plans.folded_by = CACHE_SEVERAL;
+}
+
 static NOINLINE bool discard_within(struct session *ss, unsigned due)
 {
+    static const struct internal sequences = {INTERNAL_PORTAL, .answer.ended = on_sequences_ended};
+    static const struct internal plans = {INTERNAL_PORTAL, .answer.ended = on_plans_ended};
     mark_discarded(ss, due);
     return (!(due & DISCARD_SEQUENCES) ||
-            session_prepare_run(ss, SID_SEQUENCES, statements[DISCARD_SEQUENCES], TAG_SEQUENCES)) &&
+            session_prepare_run(ss, SID_SEQUENCES, statements[DISCARD_SEQUENCES], &sequences)) &&
            (!(due & DISCARD_PLANS) ||
-            session_prepare_run(ss, SID_PLANS, statements[DISCARD_PLANS], TAG_PLANS));
+            session_prepare_run(ss, SID_PLANS, statements[DISCARD_PLANS], &plans));
 }
 
 bool discards_before_bind(struct session *ss, const struct classification *k)

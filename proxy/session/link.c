@@ -6,7 +6,6 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
-#include "proxy/session/prepared/expect.h"
 #include "session_private.h"
 
 void session_link(struct session *ss, struct server *s)
@@ -25,7 +24,7 @@ static struct server *unlink_server(struct session *ss)
     struct server *s = ss->server;
     BUG_ON(!s);
     ss->server = NULL;
-    ss->then = NULL;
+    ss->synced = NULL;
     return s;
 }
 
@@ -35,7 +34,7 @@ void session_give_back(struct session *ss, struct server_left left, usec_t now)
     struct server *s = unlink_server(ss);
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;
-    left.discard |= expect_forget(s);
+    left.discard |= answer_abandon(s);
     /* A rollback does not undo nextval(). */
     if (left.dirty && (ss->tx_wrote || (ss->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))))
         s->numbers.mixed = true;
@@ -55,14 +54,8 @@ void session_pass_on(struct session *ss, struct lease *to)
 
 void session_give_up(struct session *ss, const char *why)
 {
-    expect_drop(ss->server);
+    answer_drop(ss->server);
     server_give_up(unlink_server(ss), why);
-}
-
-void session_await(struct session *ss, session_then *then)
-{
-    BUG_ON(!ss->server || !then);
-    ss->then = then;
 }
 
 void session_reports_told(struct session *ss)
@@ -70,17 +63,9 @@ void session_reports_told(struct session *ss)
     params_become(&ss->told, ss->server->reports);
 }
 
-bool session_ask(struct session *ss, const char *sql, session_then *then)
-{
-    const bool asked = server_ask(ss->server, sql, 0);
-    if (asked)
-        ss->then = then;
-    return asked;
-}
-
 void session_over(struct session *ss)
 {
-    ss->asking = ASKING_NOTHING;
+    ss->reads_state = false;
     ss->told_listening = false;
     ss->cancelled = 0;
     ss->ops->looked(ss);

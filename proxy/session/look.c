@@ -19,7 +19,14 @@
 enum { CHANNELS_ROOM = 4096 }; /* bytes for new ones */
 enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */
 
-static session_then on_looked, on_restored, on_heard;
+static void on_row(struct server *s, const uint8_t *body, size_t n);
+static void on_looked(struct server *s, const struct err *refused);
+static void on_restored(struct server *s, const struct err *refused);
+static void on_heard(struct session *ss);
+
+static const struct internal state_query = {.at_once = true,
+                                            .answer = {.row = on_row, .then = on_looked}};
+static const struct internal restore_query = {.at_once = true, .answer.then = on_restored};
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
 
@@ -78,7 +85,8 @@ static bool restore(struct session *ss)
         return false;
     if (listens)
         strbuf_adds(&b, "UNLISTEN *;");
-    if (!params_diff_sql(have, &ss->params->p, &b) || !session_ask(ss, sql, on_restored)) {
+    if (!params_diff_sql(have, &ss->params->p, &b) ||
+        !internal_send(ss->server, &restore_query, sql)) {
         session_set_pins(ss, ss->pinned | LOOK_STATE);
         return false;
     }
@@ -89,7 +97,7 @@ static bool restore(struct session *ss)
 static void finish(struct session *ss)
 {
     if (listen_any(ss) && listen_sync(ss))
-        ss->then = on_heard;
+        ss->synced = on_heard;
     else if (!restore(ss))
         session_over(ss);
 }
@@ -107,7 +115,7 @@ static void refill(struct session *ss)
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     if (params_refill_sql(&ss->base->p, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
-        session_ask(ss, sql, on_restored))
+        internal_send(ss->server, &restore_query, sql))
         return;
     session_set_pins(ss, ss->pinned | LOOK_STATE);
     session_over(ss);
@@ -148,10 +156,10 @@ void session_look(struct session *ss)
         sticky |= TOUCH_SEQUENCE;
     strbuf_init(&b, sql, sizeof(sql));
     BUG_ON(s->look != NULL);
-    ss->asking = ASKING_STATE;
+    ss->reads_state = true;
     const size_t room = CHANNELS_ROOM + ss->subs.count * (NAMED_LEN_MAX + 1);
     s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look) + room) : NULL;
-    if (!s->look || (b.n && !session_ask(ss, sql, on_looked))) {
+    if (!s->look || (b.n && !internal_send(s, &state_query, sql))) {
         free(s->look);
         s->look = NULL;
         session_set_pins(ss, sticky | LOOK_STATE);
@@ -165,10 +173,10 @@ void session_look(struct session *ss)
         (struct look_channels){.cap = (uint32_t)room, .text = (char *)(s->look + 1)};
     s->look->found = sticky;
     if (b.n == 0)
-        on_looked(ss, NULL);
+        on_looked(s, NULL);
 }
 
-void session_on_row(struct server *s, const uint8_t *body, size_t n)
+static void on_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct slice name, value, statement;
     if (!look_read_row(s->look, body, n, &name, &value))
@@ -209,9 +217,8 @@ static bool adopt(struct session *ss, struct look_seen *seen)
 }
 
 /* What was sent before is heard; the session's new channels are, if they can be. */
-static void on_heard(struct session *ss, const struct err *refused)
+static void on_heard(struct session *ss)
 {
-    (void)refused;
     if (listen_ready(ss)) {
         listen_live(ss);
         ss->told_listening = false;
@@ -232,9 +239,9 @@ static bool was_cancelled(struct session *ss, const struct err *refused)
     return true;
 }
 
-static void on_looked(struct session *ss, const struct err *refused)
+static void on_looked(struct server *s, const struct err *refused)
 {
-    struct server *s = ss->server;
+    struct session *ss = session_of(s->lease);
     struct look_seen *seen = s->look;
     s->look = NULL;
     if (UNLIKELY(was_cancelled(ss, refused))) {
@@ -269,9 +276,9 @@ static void on_looked(struct session *ss, const struct err *refused)
     finish(ss);
 }
 
-static void on_restored(struct session *ss, const struct err *refused)
+static void on_restored(struct server *s, const struct err *refused)
 {
-    struct server *s = ss->server;
+    struct session *ss = session_of(s->lease);
     if (refused) {
         session_set_pins(ss, ss->pinned | LOOK_STATE);
     } else if (!ss->refill) {

@@ -89,5 +89,5 @@ bool modules_load(struct session *ss)
         return true;
     strbuf_init(&b, sql, sizeof(sql));
     modules_add_load(ss, &b);
-    return !b.truncated && server_hide(ss->server, sql);
+    return !b.truncated && internal_send(ss->server, &internal_setup, sql);
 }

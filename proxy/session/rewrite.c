@@ -89,25 +89,40 @@ static void send_describe(struct session *ss, const char *name)
     gather_wrote(&ss->w->gather, &w);
 }
 
+static const struct errresp no_memory_error = {
+    .code = ERRRESP_OUT_OF_MEMORY,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "no memory for another prepared statement",
+    .hint = "Close statements that are not needed, or raise max_prepared_memory. One session may "
+            "take an eighth of it."};
+
+struct refusal {
+    const char *name;
+    struct answer_ops answer;
+};
+static const struct refusal result_changed = {PSTMT_NAME_PREFIX
+                                              "refuses: cached plan must not change result type",
+                                              {.own_error = &errresp_changed}};
+static const struct refusal no_memory = {
+    PSTMT_NAME_PREFIX "refuses: max_prepared_memory is used up", {.own_error = &no_memory_error}};
+static const struct refusal misread = {PSTMT_NAME_PREFIX
+                                       "refuses: the text would be read differently",
+                                       {.own_error = &session_misread_error}};
+
 /* A request that fails goes in place of a refused one, so that the server's transaction ends as PostgreSQL would end it. The
  * client gets our error, and the server's log has the same words as the name that it does not find. */
-static enum rewrite fail_instead(struct session *ss, enum entry_tag tag)
+static enum rewrite fail_instead(struct session *ss, const struct refusal *why)
 {
-    if (!session_expect(ss, PL_DESCRIBE, 0, tag))
+    if (!answer_expect(ss->server, PL_DESCRIBE, NULL, &why->answer))
         return REWRITE_NO_ROOM;
-    static const char *const names[] = {
-        [TAG_CHANGED] = PSTMT_NAME_PREFIX "refuses: cached plan must not change result type",
-        [TAG_REFUSED] = PSTMT_NAME_PREFIX "refuses: max_prepared_memory is used up",
-        [TAG_MISREAD] = PSTMT_NAME_PREFIX "refuses: the text would be read differently"};
-    BUG_ON(tag >= ARRAY_LEN(names) || !names[tag]);
-    send_describe(ss, names[tag]);
+    send_describe(ss, why->name);
     return REWRITE_REPLACED;
 }
 
 /* A Describe without a name goes in place of a malformed message, since it is certainly malformed too. */
 static enum rewrite refuse_malformed(struct session *ss)
 {
-    if (!session_expect(ss, PL_DESCRIBE, 0, TAG_NONE))
+    if (!answer_expect(ss->server, PL_DESCRIBE, NULL, NULL))
         return REWRITE_NO_ROOM;
     struct writer w = gather_writer(&ss->w->gather, 16);
     encode_header(&w, MSG_F_DESCRIBE, 1);
@@ -132,13 +147,13 @@ static bool expect_as_given(struct session *ss, enum pl_kind kind, struct slice 
     struct named *n = named_loose(name);
     if (n && p)
         n->stmt = pstmt_ref(p);
-    return n && session_expect(ss, kind, (uint64_t)(uintptr_t)n, TAG_USED);
+    return n && answer_expect(ss->server, kind, n, &expect_used);
 }
 
 static enum rewrite set_unnamed(struct session *ss, enum pl_kind kind, struct pstmt *p)
 {
     unnamed_sent(ss, p);
-    return unless_full(session_expect_unnamed(ss, kind, p, TAG_UNNAMED), REWRITE_AS_IS);
+    return unless_full(session_expect_unnamed(ss, kind, p, &expect_unnamed), REWRITE_AS_IS);
 }
 
 /* -- Parse ------------------------------------------------------------------------------------------------------------ */
@@ -148,14 +163,14 @@ static bool parse_probing(struct session *ss, struct named *n)
 {
     if (sqlname_find(&ss->server->sqlnames, n->name) && !session_prepare_drop_copy(ss, n->name))
         return false;
-    if (!session_prepare(ss, n, PL_PARSE_HIDDEN, TAG_PARSED) ||
-        !session_expect_named(ss, PL_PARSE, n, TAG_PROBED))
+    if (!session_prepare(ss, n, PL_PARSE_HIDDEN, &expect_parsed) ||
+        !session_expect_named(ss, PL_PARSE, n, &expect_probed))
         return false;
     struct writer w = gather_writer(&ss->w->gather, NAMED_LEN_MAX + 16);
     encode_parse(&w, n->name, slice_of(""), NULL, 0);
     gather_wrote(&ss->w->gather, &w);
     session_prepare_close(ss, n->name);
-    return session_expect(ss, PL_CLOSE_HIDDEN, 0, TAG_NONE);
+    return answer_expect(ss->server, PL_CLOSE_HIDDEN, NULL, NULL);
 }
 
 /* The name that is taken is that of an empty statement, which a server prepares in any transaction and for any role. */
@@ -185,7 +200,8 @@ static enum rewrite parse_as_planned(struct session *ss, enum name_plan plan, st
     n->encoding = ss->batch->bits & CLASS_SESSION ? 0 : session_encoding(ss);
     n->own = ss->pin != PIN_NONE || unsettled || (ss->batch->bits & CLASS_SESSION) ||
              (pstmt_literals(p) & LITERALS_TIME) || (p->cls.facts & FACT_FOLDS_SESSION);
-    if (!(plan == PLAN_PROBE ? parse_probing(ss, n) : session_prepare(ss, n, PL_PARSE, TAG_PARSED)))
+    if (!(plan == PLAN_PROBE ? parse_probing(ss, n)
+                             : session_prepare(ss, n, PL_PARSE, &expect_parsed)))
         return REWRITE_NO_ROOM;
     n->sid = n->making;
     return REWRITE_REPLACED;
@@ -205,9 +221,9 @@ static enum rewrite rewrite_parse(struct session *ss, const struct msg_parse *m,
     t.facts.over_limit = t.facts.meaning == NAME_UNKNOWN && exceeds_limit(ss, m->sql.n);
     const enum name_plan plan = name_plan_of(&t.facts);
     if (plan == PLAN_PASS)
-        return unless_full(session_expect(ss, PL_PARSE, 0, TAG_NONE), REWRITE_AS_IS);
+        return unless_full(answer_expect(ss->server, PL_PARSE, NULL, NULL), REWRITE_AS_IS);
     if (plan == PLAN_REFUSE_MEMORY)
-        return fail_instead(ss, TAG_REFUSED);
+        return fail_instead(ss, &no_memory);
 
     struct pstmt *p =
         pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->told));
@@ -236,17 +252,17 @@ static bool restore_unnamed(struct session *ss, struct pstmt *p)
 {
     unnamed_sent(ss, p);
     if (p)
-        return session_expect_unnamed(ss, PL_PARSE_HIDDEN, p, TAG_UNNAMED_OURS) &&
+        return session_expect_unnamed(ss, PL_PARSE_HIDDEN, p, &expect_unnamed_ours) &&
                session_prepare_send(ss, p, "");
     session_prepare_close(ss, "");
-    return session_expect_unnamed(ss, PL_CLOSE_HIDDEN, NULL, TAG_UNNAMED_OURS);
+    return session_expect_unnamed(ss, PL_CLOSE_HIDDEN, NULL, &expect_unnamed_ours);
 }
 
 static bool prepare_again(struct session *ss, struct named *n)
 {
     BUG_ON(!n);
     n->changed = false;
-    return session_prepare(ss, n, PL_PARSE_HIDDEN, TAG_MADE);
+    return session_prepare(ss, n, PL_PARSE_HIDDEN, &expect_made);
 }
 
 static enum rewrite verify_result(struct session *ss, struct named *n)
@@ -266,12 +282,12 @@ static enum rewrite refuse_changed(struct session *ss, const struct target *t)
     char name[PSTMT_NAME_MAX];
     BUG_ON(!t->named);
     if (t->facts.request == NAME_DESCRIBE) {
-        if (!session_expect(ss, PL_DESCRIBE_PARAMS, 0, TAG_NONE))
+        if (!answer_expect(ss->server, PL_DESCRIBE_PARAMS, NULL, NULL))
             return REWRITE_NO_ROOM;
         sstmt_name(sstmt_find(&ss->server->prepared, t->named->making), name);
         send_describe(ss, name);
     }
-    return fail_instead(ss, TAG_CHANGED);
+    return fail_instead(ss, &result_changed);
 }
 
 /* With REWRITE_RENAMED the caller is to send the message under `name`. */
@@ -285,7 +301,7 @@ static enum rewrite use_statement(struct session *ss, struct target *t, char nam
     if (plan == PLAN_WAIT)
         return REWRITE_WAITS;
     if ((plan == PLAN_VERIFY || plan == PLAN_PREPARE) && session_would_misread(ss, n))
-        return fail_instead(ss, TAG_MISREAD);
+        return fail_instead(ss, &misread);
     if (plan == PLAN_VERIFY)
         return verify_result(ss, n);
     if (plan == PLAN_REFUSE_CHANGED)
@@ -293,7 +309,7 @@ static enum rewrite use_statement(struct session *ss, struct target *t, char nam
     if (plan == PLAN_RESTORE_UNNAMED && !restore_unnamed(ss, text_of(ss, t)))
         return REWRITE_NO_ROOM;
     if (plan == PLAN_RESTORE_UNNAMED || plan == PLAN_PASS)
-        return unless_full(session_expect(ss, kind, 0, TAG_NONE), REWRITE_AS_IS);
+        return unless_full(answer_expect(ss->server, kind, NULL, NULL), REWRITE_AS_IS);
     if (plan == PLAN_HIDE) {
         memcpy(name, PSTMT_NAME_UNKNOWN, sizeof(PSTMT_NAME_UNKNOWN));
         return unless_full(expect_as_given(ss, kind, t->name, NULL), REWRITE_RENAMED);
@@ -309,7 +325,7 @@ static enum rewrite use_statement(struct session *ss, struct target *t, char nam
     sstmt_touch(&ss->server->prepared, t->there);
     sstmt_name(t->there, name);
     return unless_full(t->name.n > NAMED_LEN_MAX ? expect_as_given(ss, kind, t->name, NULL)
-                                                 : session_expect_named(ss, kind, n, TAG_USED),
+                                                 : session_expect_named(ss, kind, n, &expect_used),
                        REWRITE_RENAMED);
 }
 
@@ -323,7 +339,7 @@ static enum rewrite bind_view_of_names(struct session *ss, struct target *t,
     if (t->facts.meaning == NAME_UNNAMED)
         return use_statement(ss, t, name);
     session_note_any_name(ss);
-    return unless_full(session_names_within(ss) && session_expect(ss, PL_BIND, 0, TAG_NONE),
+    return unless_full(session_names_within(ss) && answer_expect(ss->server, PL_BIND, NULL, NULL),
                        REWRITE_AS_IS);
 }
 
@@ -395,8 +411,8 @@ static enum rewrite close_made(struct session *ss, const struct target *t)
     if (ss->batch->error == BATCH_FINE)
         sqlname_remove(&ss->server->sqlnames, name);
     if (!t->named)
-        return unless_full(session_expect(ss, PL_CLOSE, 0, TAG_NONE), REWRITE_AS_IS);
-    if (!session_expect_named(ss, PL_CLOSE, t->named, TAG_CLOSED_MADE))
+        return unless_full(answer_expect(ss->server, PL_CLOSE, NULL, NULL), REWRITE_AS_IS);
+    if (!session_expect_named(ss, PL_CLOSE, t->named, &expect_closed_made))
         return REWRITE_NO_ROOM;
     named_remove(&ss->made, t->named);
     return REWRITE_AS_IS;
@@ -413,8 +429,8 @@ static enum rewrite rewrite_close(struct session *ss, struct slice name)
 
     BUG_ON(plan != PLAN_CLOSE_LOCALLY);
     if (!t.named)
-        return unless_full(session_expect(ss, PL_CLOSE_FAKE, 0, TAG_NONE), REWRITE_REPLACED);
-    if (!session_expect_named(ss, PL_CLOSE_FAKE, t.named, TAG_CLOSED))
+        return unless_full(answer_expect(ss->server, PL_CLOSE_FAKE, NULL, NULL), REWRITE_REPLACED);
+    if (!session_expect_named(ss, PL_CLOSE_FAKE, t.named, &expect_closed))
         return REWRITE_NO_ROOM;
     session_close_in_batch(ss, t.named);
     return REWRITE_REPLACED;
@@ -445,7 +461,7 @@ enum rewrite session_rewrite(struct session *ss, const struct frame *f, const ui
     if (decode_target(body, have, &m) < 0)
         return refuse_malformed(ss);
     if (m.kind == 'P')
-        return unless_full(session_expect(ss, closes ? PL_CLOSE : PL_DESCRIBE, 0, TAG_NONE),
+        return unless_full(answer_expect(ss->server, closes ? PL_CLOSE : PL_DESCRIBE, NULL, NULL),
                            REWRITE_AS_IS);
     return closes ? rewrite_close(ss, m.name) : rewrite_describe(ss, m.name);
 }

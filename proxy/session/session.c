@@ -14,7 +14,6 @@
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
 #include "custom_settings.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/session/listen/listen.h"
 #include "modules.h"
 #include "named_settings.h"
@@ -76,7 +75,7 @@ bool session_join(struct session *ss, struct pool_group *g, const struct params 
     return ss->params != NULL;
 }
 
-bool session_verify(struct session *ss, session_then *then)
+bool session_verify(struct session *ss, const struct internal *what)
 {
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 2];
@@ -86,8 +85,8 @@ bool session_verify(struct session *ss, session_then *then)
     strbuf_adds(&b, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
     /* The reset comes first: what a value leaves out, as of DateStyle, must not be another session's. */
     if (!params_diff_sql(params_said(NULL), &ss->params->p, &b) ||
-        !server_ask(s, "RESET role;RESET session_authorization;RESET ALL", TAG_NONE) ||
-        !session_ask(ss, sql, then))
+        !internal_send(s, &internal_query, "RESET role;RESET session_authorization;RESET ALL") ||
+        !internal_send(s, what, sql))
         return false;
     params_become(&s->params, ss->params);
     return true;
@@ -307,7 +306,7 @@ void session_forget(struct session *ss)
     ss->tx_wrote = false;
     ss->pinned &= ~(unsigned)TOUCH_SEQUENCE;
     ss->pin = look_pin(ss->pinned);
-    ss->asking = ASKING_NOTHING;
+    ss->reads_state = false;
     ss->unlisten = ss->told_listening = false;
     listen_sync_end(ss);
 }
@@ -383,7 +382,7 @@ void session_wrote(struct session *ss)
 
 bool session_lends(const struct session *ss, usec_t rested)
 {
-    return ss->pinned == TOUCH_SEQUENCE && ss->tx == TX_IDLE && !ss->then &&
+    return ss->pinned == TOUCH_SEQUENCE && ss->tx == TX_IDLE && !session_awaits(ss) &&
            pipeline_empty(&ss->server->pl) &&
            (ss->unasked == 0 || ss->unasked == UNASKED_MAX ||
             rested >= ASKED_WITHIN_MS * USEC_PER_MS);
@@ -405,7 +404,40 @@ static bool needs_names(const struct session *ss)
             (begins(ss) || (ss->batch->facts & BATCH_FLUSH)));
 }
 
-static session_then on_applied;
+/* RESET, DISCARD ALL, SET ROLE: the way out for a session that no server can take over as it is. */
+static bool gives_up(const struct session *ss)
+{
+    uint16_t at = 0;
+    const char *n;
+    bool role = ss->facts & FACT_ALL_SETTINGS;
+    while (ss->names && look_name_next(ss->names, &at, &n))
+        role |= strcmp(n, "role") == 0;
+    return role && ss->batch->bits == CLASS_SESSION && ss->params != ss->base;
+}
+
+static void on_applied(struct server *s, const struct err *refused)
+{
+    struct session *ss = session_of(s->lease);
+    if (!refused) {
+        params_become(&s->params, ss->params);
+    } else if (gives_up(ss) && !setup_interrupted(slice_of(refused->sqlstate)) &&
+               !setup_may_retry(ss, slice_of(refused->sqlstate), false)) {
+        params_become(&ss->params, ss->base);
+        refused = NULL;
+    }
+    /* A query is all or nothing, so a server that refuses is what it was; the session cannot be had there, a dropped role say. */
+    ss->ops->matched(ss, refused);
+}
+
+static void on_applied_afresh(struct server *s, const struct err *refused)
+{
+    if (!refused)
+        session_forgets(s, session_of(s->lease));
+    on_applied(s, refused);
+}
+
+static const struct internal apply = {.at_once = true, .answer.then = on_applied};
+static const struct internal apply_afresh = {.at_once = true, .answer.then = on_applied_afresh};
 
 /* A Query is converted as a whole, so an encoding that the other settings are spelled in goes ahead in one of its own. */
 static bool ask_encoding(struct session *ss, const struct params *then, struct strbuf *sql)
@@ -416,7 +448,7 @@ static bool ask_encoding(struct session *ss, const struct params *then, struct s
         return false;
     params_unref(s->params);
     s->params = label;
-    const bool asked = session_ask(ss, sql->p, on_applied);
+    const bool asked = internal_send(s, &internal_query, sql->p);
     strbuf_init(sql, sql->p, sql->cap);
     return asked;
 }
@@ -472,18 +504,18 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
     afresh |= differs && !params_plain_ascii(have);
     /* A connection survives a Query that it refuses, so settings that may be refused go that way. */
     const bool as_query = differs && (params_fragile(want) || ss->setup_failures > 0);
-    ss->asking = afresh ? ASKING_AFRESH : ASKING_SETTINGS;
     if (differs && !add_settings(ss, afresh, as_query, &b))
         return SESSION_FAILED;
     if (as_query)
-        return session_ask(ss, sql, on_applied) ? SESSION_WAIT : SESSION_FAILED;
+        return internal_send(s, afresh ? &apply_afresh : &apply, sql) ? SESSION_WAIT
+                                                                      : SESSION_FAILED;
 
     discards_add_setup(ss, discards_at_link(ss), &b);
     if (UNLIKELY(ss->asks & TOUCH_SEQUENCE))
         claim_sequences(ss);
     if (UNLIKELY(ss->asks & TOUCH_MODULE))
         modules_add_load(ss, &b);
-    if (b.truncated || (b.n > 0 && !setup_send_committed(ss, sql)))
+    if (b.truncated || (b.n > 0 && !internal_send(s, &setup_committed, sql)))
         return SESSION_FAILED;
     if (afresh)
         session_forgets(s, ss);
@@ -501,31 +533,4 @@ enum session_sent session_send(struct session *ss, struct slice next)
                !needs_names(ss) && !discards_at_link(ss)))
         return SESSION_SENT;
     return send_difference(ss, next, afresh);
-}
-
-/* RESET, DISCARD ALL, SET ROLE: the way out for a session that no server can take over as it is. */
-static bool gives_up(const struct session *ss)
-{
-    uint16_t at = 0;
-    const char *n;
-    bool role = ss->facts & FACT_ALL_SETTINGS;
-    while (ss->names && look_name_next(ss->names, &at, &n))
-        role |= strcmp(n, "role") == 0;
-    return role && ss->batch->bits == CLASS_SESSION && ss->params != ss->base;
-}
-
-static void on_applied(struct session *ss, const struct err *refused)
-{
-    struct server *s = ss->server;
-    if (!refused) {
-        if (ss->asking == ASKING_AFRESH)
-            session_forgets(s, ss);
-        params_become(&s->params, ss->params);
-    } else if (gives_up(ss) && !setup_interrupted(slice_of(refused->sqlstate)) &&
-               !setup_may_retry(ss, slice_of(refused->sqlstate), false)) {
-        params_become(&ss->params, ss->base);
-        refused = NULL;
-    }
-    /* A query is all or nothing, so a server that refuses is what it was; the session cannot be had there, a dropped role say. */
-    ss->ops->matched(ss, refused);
 }

@@ -44,15 +44,6 @@ enum session_undo {
     UNDONE
 };
 
-/* What its server is asked for it. */
-enum session_then_what {
-    ASKING_NOTHING = 0, /* or that is said elsewhere */
-    ASKING_SETTINGS,    /* to take the session's */
-    ASKING_AFRESH,      /* the same, having forgotten those of others */
-    ASKING_LOCKS,       /* whether its open transaction has advisory locks; ReadyForQuery waits */
-    ASKING_STATE        /* what it has of the session; ReadyForQuery waits */
-};
-
 enum session_refill { REFILL_NOTHING = 0, REFILL_LOCAL = 1, REFILL_SESSION = 2 };
 
 /* What may happen when SQL executes a statement that the session has prepared, by PREPARE or by Parse: see struct classification. */
@@ -62,14 +53,12 @@ struct session_prepared {
     uint8_t defines;
 };
 
-/* What follows when a question of ours is answered, on which the session's batch or its ReadyForQuery waits. refused: what the server
- * said to it; NULL: nothing. */
-typedef void session_then(struct session *ss, const struct err *refused);
-
 /* What a session tells whoever has it. Each may close it. */
 struct session_ops {
     /* Its server is as the batch needs it, which goes on. refused: the server does not take one of the session's settings. */
     void (*matched)(struct session *ss, const struct err *refused);
+    /* All pipelined setup has succeeded. The callee closes nothing. */
+    void (*set_up)(struct session *ss);
     /* At the end of a batch all is known of the session that had to be: it may hear ReadyForQuery. */
     void (*looked)(struct session *ss);
     /* These settings of its server become the session's next. The callee may correct them, and closes nothing. */
@@ -112,10 +101,14 @@ struct session {
     uint8_t setup_failures;
     struct lease lease; /* of a server, or of whatever else it waits for */
     struct server *server;
-    uint64_t batch_no;             /* of the last batch that got a server */
-    struct pstmt *unnamed_done;    /* as far as answers tell */
-    session_then *then;            /* NULL: nothing was asked */
-    enum session_then_what asking; /* what `then` waits for */
+    uint64_t batch_no;          /* of the last batch that got a server */
+    struct pstmt *unnamed_done; /* as far as answers tell */
+    /* This continues the batch after listen_sync. It is NULL unless the batch waits for that. */
+    void (*synced)(struct session *ss);
+    /* The batch is answered, and its ReadyForQuery waits for the session-state query. */
+    bool reads_state;
+    /* The query of advisory_locks.c has returned a row. */
+    bool holds_locks;
     unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
     /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
     struct look_names *modules;
@@ -170,16 +163,10 @@ void session_give_back(struct session *ss, struct server_left left, usec_t now);
 void session_pass_on(struct session *ss, struct lease *to);
 /* Closes the linked connection, which is broken or unusable. why goes to the log. */
 void session_give_up(struct session *ss, const char *why);
-/* Makes the session wait until the linked connection has answered all that was sent; `then` is called by session_answered. */
-void session_await(struct session *ss, session_then *then);
-/* Ends that wait, and calls its continuation, which may close the client. Returns false if the session did not wait. */
-static inline bool session_answered(struct session *ss, const struct err *refused)
+/* Returns true while the session waits for an internal statement, or for listen_sync. */
+static inline bool session_awaits(const struct session *ss)
 {
-    session_then *then = ss->then;
-    ss->then = NULL;
-    if (then)
-        then(ss, refused);
-    return then != NULL;
+    return ss->synced || (ss->server && ss->server->awaited);
 }
 /* Records that the client was told the settings that the linked connection has reported. */
 void session_reports_told(struct session *ss);
@@ -236,8 +223,8 @@ void session_forget(struct session *ss);
 
 /* Puts a new session into its group. startup: its start-up parameters; NULL if session_take_up follows. False: no memory. */
 bool session_join(struct session *ss, struct pool_group *g, const struct params *startup);
-/* Asks the linked connection to take the start-up parameters; `then` follows. False: they are too long. */
-bool session_verify(struct session *ss, session_then *then) MUST_CHECK;
+/* Asks the linked connection to take the start-up parameters, by the Query `what`. False: they are too long. */
+bool session_verify(struct session *ss, const struct internal *what) MUST_CHECK;
 /* Begins the session with what that connection has reported. */
 void session_verified(struct session *ss);
 /* Replaces the session's settings without a server. False: no memory. */
@@ -260,8 +247,6 @@ bool session_must_look(const struct session *ss, uint8_t status);
 void session_look(struct session *ss);
 /* All is known that must be: the client may be told ReadyForQuery. */
 void session_over(struct session *ss);
-/* A row of the answer, its body as it came. */
-void session_on_row(struct server *s, const uint8_t *body, size_t n);
 
 /* Has this server what the session's currval() would say? */
 bool session_owns(const struct session *ss, const struct server *s);

@@ -23,7 +23,5 @@ bool session_note_setting(struct session *ss, struct slice name);
 void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after a look at the transaction's end? */
 bool session_refills(const struct session *ss, uint8_t status);
-/* A query of ours to the linked server, at once; then: what follows when it was answered. False: no room. */
-bool session_ask(struct session *ss, const char *sql, session_then *then) MUST_CHECK;
 
 #endif

@@ -3,30 +3,20 @@
  *
  * The request must not run if its setup failed. There are two ways to send setup:
  *
- * - Pipelined (this file): as Parse, Bind and Execute, without a Sync. After an error in such a message PostgreSQL discards
+ * - Pipelined: as Parse, Bind and Execute, without a Sync. After an error in such a message PostgreSQL discards
  *   everything up to the next Sync, a simple Query too. So the request can follow in the same packet.
- * - As a Query (server_hide). A Query protects nothing behind it, so the request waits for its answer (client/recovery/await_setup.h). */
+ * - As a Query (internal_setup). A Query protects nothing behind it, so the request waits for its answer (client/recovery/await_setup.h). */
 #ifndef TANIST_SESSION_SETUP_H
 #define TANIST_SESSION_SETUP_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include "replication/base/attrs.h"
-#include "replication/base/str.h"
+#include "proxy/pool/internal.h"
 
 struct session;
 
-/* Collects the statements of sql as pipelined setup for the session's server connection, which must be newly linked. A transaction
- * that they begin, even an implicit one, stays open for the request. False: no memory. */
-bool setup_send(struct session *ss, const char *sql) MUST_CHECK;
-
-/* The same for n bytes of Parse, Bind and Execute of the unnamed statement and portal; at most GATHER_SCRATCH. */
-bool setup_send_messages(struct session *ss, const uint8_t *p, size_t n) MUST_CHECK;
-
-/* As setup_send, in a transaction of their own, so that a rollback of the request does not undo them. */
-bool setup_send_committed(struct session *ss, const char *sql) MUST_CHECK;
+/* Pipelined setup is sent as one of these, on a newly linked connection. A transaction
+ * that they begin, even an implicit one, stays open for the request; only setup_committed ends its
+ * own, so that a rollback of the request does not undo it. */
+extern const struct internal setup_pipelined, setup_committed, setup_messages;
 
 /* Setup on the linked connection failed with this SQLSTATE. True: the caller is to close the connection and try another one.
  * pipelined: as in struct setup_failure. */
@@ -35,9 +25,6 @@ bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipel
 /* Counts a connection on which the setup of the current request failed; and ends that count, when the request is given up. */
 void setup_count_failure(struct session *ss);
 void setup_give_up(struct session *ss);
-
-/* Takes in the end of one group of pipelined setup. Returns true if it was the last. */
-bool setup_on_done(struct session *ss) MUST_CHECK;
 
 /* Takes in that setup failed on a connection that the session keeps, and that all of it is answered: the status is the server's,
  * and the next request gets its setup anew. */

@@ -13,6 +13,12 @@
 #include "replication/base/prng.h"
 #include "expect_bug.h"
 
+/* The pipeline only stores these pointers, so numbers can stand for them. */
+static void *number(uint64_t n)
+{
+    return (void *)(uintptr_t)(n * 8);
+}
+
 /* One letter for each kind, so that tables can be read. */
 static const struct {
     char letter;
@@ -88,16 +94,16 @@ static void push(struct talk *t, enum pl_kind kind)
         free(t->heap);
         t->heap = ring;
     }
-    pipeline_push(&t->p, kind, t->next_ref, (uint32_t)kind + 100);
+    pipeline_push(&t->p, kind, number(t->next_ref), number(kind + 100u));
     t->next_ref++;
 }
 
 /* Entries leave in the order in which they came, with what they were given. */
 static void left(struct talk *t, const struct pl_entry *e)
 {
-    assert_int_equal(e->tag, e->kind + 100u);
-    assert_true(e->ref >= t->done_ref);
-    t->done_ref = e->ref + 1;
+    assert_ptr_equal(e->ops, number(e->kind + 100u));
+    assert_true((uintptr_t)e->ref / 8 >= t->done_ref);
+    t->done_ref = (uintptr_t)e->ref / 8 + 1;
 }
 
 static void fakes(struct talk *t)
@@ -334,7 +340,7 @@ static void test_take_any(void **state)
     reply(&t, 'E');
     for (uint64_t i = 0; i < 7; i++) {
         assert_true(pipeline_take_any(&t.p, &e));
-        assert_int_equal(e.ref, i);
+        assert_ptr_equal(e.ref, number(i));
     }
     assert_false(pipeline_take_any(&t.p, &e));
     assert_int_equal(t.p.turns, 0);
@@ -356,16 +362,16 @@ static void test_growth(void **state)
                 assert_true(pipeline_take_any(&p, &e));
             }
             for (uint32_t i = 0; i < n; i++)
-                pipeline_push(&p, i % 3 ? PL_BIND : PL_SYNC, i, i * 7);
+                pipeline_push(&p, i % 3 ? PL_BIND : PL_SYNC, number(i), number(i * 7));
             assert_int_equal(pipeline_full(&p), n == PL_INLINE);
             assert_ptr_equal(pipeline_move(&p, large, 4 * PL_INLINE), small);
             assert_false(pipeline_full(&p));
             assert_int_equal(p.turns, (n + 2) / 3);
-            pipeline_push(&p, PL_EXECUTE, n, n * 7);
+            pipeline_push(&p, PL_EXECUTE, number(n), number(n * 7));
             for (uint32_t i = 0; i <= n; i++) {
                 assert_true(pipeline_take_any(&p, &e));
-                assert_int_equal(e.ref, i);
-                assert_int_equal(e.tag, i * 7);
+                assert_ptr_equal(e.ref, number(i));
+                assert_ptr_equal(e.ops, number(i * 7));
             }
             assert_true(pipeline_empty(&p));
         }
@@ -575,7 +581,7 @@ static void test_plain_is_the_same(void **state)
         const uint8_t type = (uint8_t)(i / 2);
         for (int k = 0; k < 2; k++) {
             pipeline_init(&p[k], rings[k], 2);
-            pipeline_push(&p[k], (enum pl_kind)(1 + i / 512), 7, 9);
+            pipeline_push(&p[k], (enum pl_kind)(1 + i / 512), number(7), number(9));
             pipeline_push(&p[k], PL_SYNC, 0, 0);
             p[k].skipping = i % 2;
         }
@@ -585,7 +591,7 @@ static void test_plain_is_the_same(void **state)
             taken++;
         }
         assert_int_equal(what == PL_ENDS, done[1].kind != PL_NONE);
-        assert_int_equal(done[0].ref, done[1].ref);
+        assert_ptr_equal(done[0].ref, done[1].ref);
         assert_int_equal(p[0].n, p[1].n);
         assert_int_equal(p[0].turns, p[1].turns);
     }

@@ -14,7 +14,6 @@
 #include "proxy/pool/reports.h"
 #include "proxy/pool/group_role.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -234,11 +233,12 @@ static bool guess_told(const struct client *c)
     return c->session.params->told != NULL;
 }
 
-static session_then on_verified;
+static void on_verified(struct server *s, const struct err *refused);
 
 static void send_params(struct client *c)
 {
-    if (!session_verify(&c->session, on_verified))
+    static const struct internal verify = {.at_once = true, .answer.then = on_verified};
+    if (!session_verify(&c->session, &verify))
         client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
 }
 
@@ -352,7 +352,7 @@ void client_login_refused(struct client *c, const struct err *e)
 void client_login_on_woken(struct client *c)
 {
     if (c->state == CLIENT_VERIFYING) {
-        if (c->session.server && !c->session.then)
+        if (c->session.server && !session_awaits(&c->session))
             send_params(c);
     } else if (c->session.lease.homing == HOMING && !c->session.lease.in) {
         if (c->session.server)
@@ -362,20 +362,19 @@ void client_login_on_woken(struct client *c)
     }
 }
 
-static void on_verified(struct session *ss, const struct err *e)
+static void on_verified(struct server *s, const struct err *e)
 {
-    struct client *c = client_with(ss);
-    struct server *s = c->session.server;
+    struct client *c = client_of(s->lease);
     if (!e) {
-        session_verified(ss);
+        session_verified(&c->session);
         c->state = CLIENT_WELCOME;
         client_let_go(c);
         client_login_welcome(c);
         return;
     }
     s->close_after = true;
-    if (setup_may_retry(ss, slice_of(e->sqlstate), false)) {
-        setup_count_failure(ss);
+    if (setup_may_retry(&c->session, slice_of(e->sqlstate), false)) {
+        setup_count_failure(&c->session);
         client_let_go(c);
         c->state = CLIENT_WELCOME;
         client_login_welcome(c);

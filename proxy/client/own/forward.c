@@ -11,7 +11,7 @@ void client_send_fakes(struct client *c, struct server *s)
     struct pl_entry e;
     while (pipeline_take_fake(&s->pl, &e)) {
         if (client_replay_runs(c)) {
-            expect_over(s, &e);
+            answer_end(s, &e);
             continue;
         }
         if (c->batch->held_n > 0)
@@ -19,14 +19,14 @@ void client_send_fakes(struct client *c, struct server *s)
         c->batch->held_n = 0;
         client_say_empty(c, MSG_B_CLOSE_COMPLETE);
         c->batch->delivered = true;
-        expect_over(s, &e);
+        answer_end(s, &e);
     }
 }
 
-void forward_empty(struct client *c, uint8_t type)
+void forward_flush(struct client *c)
 {
     client_aim(c);
     struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
-    encode_empty(&w, type);
+    encode_empty(&w, MSG_F_FLUSH);
     gather_wrote(&c->w->gather, &w);
 }

@@ -45,12 +45,12 @@ static inline struct step forward_no_room(struct client *c)
 static inline struct step forward_expecting(struct client *c, const struct frame *f,
                                             enum pl_kind kind)
 {
-    return session_expect(&c->session, kind, 0, TAG_NONE) ? forward_message(c, f)
-                                                          : forward_no_room(c);
+    return answer_expect(c->session.server, kind, NULL, NULL) ? forward_message(c, f)
+                                                              : forward_no_room(c);
 }
 
-/* Adds a Sync or a Flush of tanist's own. The caller expects the answer, if there is one. */
-void forward_empty(struct client *c, uint8_t type);
+/* Adds a Flush of tanist's own. */
+void forward_flush(struct client *c);
 
 /* Sends the made-up answers that are due now, before anything else of the server's. */
 void client_send_fakes(struct client *c, struct server *s);

@@ -5,14 +5,10 @@
 #include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/session/setup.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/own/forward.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "retry.h"
@@ -20,7 +16,10 @@
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/transaction/transaction_replay.h"
 
-static session_then on_answered;
+static void on_answered(struct server *s, const struct err *refused);
+
+static const struct internal awaited_sync = {.form = INTERNAL_SYNC, .answer.then = on_answered};
+static const struct internal failing_query = {.at_once = true, .answer.then = on_answered};
 
 /* -- the error that the request gets ---------------------------------------------------------------------------------- */
 
@@ -119,9 +118,7 @@ static void end_failed_request(struct client *c)
     }
     /* The client got an error, so its transaction must have failed on the server too. */
     if (s->tx == TX_OPEN) {
-        if (server_ask(s, fails, TAG_FAILS))
-            session_await(ss, on_answered);
-        else
+        if (!internal_send(s, &failing_query, fails))
             client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
@@ -135,9 +132,9 @@ static void end_failed_request(struct client *c)
 
 /* -- waiting ---------------------------------------------------------------------------------------------------------- */
 
-static void on_answered(struct session *ss, const struct err *refused)
+static void on_answered(struct server *s, const struct err *refused)
 {
-    struct client *c = client_with(ss);
+    struct client *c = client_of(s->lease);
     /* await_setup_on_error has seen every error that matters. */
     (void)refused;
     if (c->batch->cancel_sent) {
@@ -175,10 +172,8 @@ enum await_setup await_setup(struct client *c)
         return SETUP_NO_MEMORY;
     if (LIKELY(!must_wait(c)))
         return SETUP_PROTECTS;
-    if (!server_expect(ss->server, PL_SYNC_HIDDEN, 0, TAG_NONE))
+    if (!internal_send(ss->server, &awaited_sync, ""))
         return SETUP_NO_MEMORY;
-    forward_empty(c, MSG_F_SYNC);
-    session_await(ss, on_answered);
     phase_move(c, PHASE_PREPARING);
     return SETUP_AWAITED;
 }
@@ -192,15 +187,12 @@ bool await_setup_waits(const struct client *c)
 
 bool await_setup_failed(const struct client *c, const struct err *e)
 {
-    const struct pl_entry *head = pipeline_head(&c->session.server->pl);
-    if (head && head->kind == PL_SETUP)
-        return true;
-    if (!head || batch_opened(c->batch) || (c->session.then && c->session.then != on_answered))
+    const struct server *s = c->session.server;
+    const enum answer_error error = answer_next(s)->error;
+    if (error != ANSWER_ERROR_FAILS_SETUP &&
+        !(error == ANSWER_ERROR_MAY_FAIL_SETUP && setup_interrupted(slice_of(e->sqlstate))))
         return false;
-    /* A statement that can no longer be prepared is an error only for a request that uses it (session_keep_refusal). */
-    if (head->tag == TAG_GIVEN)
-        return setup_interrupted(slice_of(e->sqlstate));
-    return head->kind == PL_HIDDEN_QUERY && head->tag == TAG_NONE;
+    return !batch_opened(c->batch) || pipeline_at(&s->pl, 0)->kind == PL_SETUP;
 }
 
 bool await_setup_on_error(struct client *c, const struct err *e)
@@ -222,10 +214,9 @@ bool await_setup_on_error(struct client *c, const struct err *e)
     return true;
 }
 
-void await_setup_on_done(struct client *c)
+void await_setup_on_done(struct session *ss)
 {
-    if (!setup_on_done(&c->session))
-        return;
+    struct client *c = client_with(ss);
     table_locks_on_setup(c);
     if (c->batch->retained_for_setup) {
         c->batch->retained_for_setup = false;

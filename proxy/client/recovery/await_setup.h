@@ -14,6 +14,7 @@
 
 struct client;
 struct err;
+struct session;
 
 enum await_setup {
     SETUP_PROTECTS = 1, /* the request may be sent */
@@ -34,8 +35,8 @@ bool await_setup_failed(const struct client *c, const struct err *e);
  * connection, and the caller passes the error to the pipeline. */
 bool await_setup_on_error(struct client *c, const struct err *e) MUST_CHECK;
 
-/* A PL_SETUP entry was answered without an error. */
-void await_setup_on_done(struct client *c);
+/* This is session_ops.set_up. */
+void await_setup_on_done(struct session *ss);
 
 /* The server has answered the query that applies the session's settings (SESSION_WAIT). refused: its error, or NULL. True: the
  * request goes on. False: the connection was given up, and the request is tried again or has got an error. */

@@ -9,7 +9,6 @@
 #include "proxy/core/commit/doubt.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/session/session_private.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -33,7 +32,7 @@ void client_doubt_owed(const struct server *s, struct doubt_owed *out)
     const struct pipeline *p = &s->pl;
     *out = (struct doubt_owed){0};
     for (uint32_t i = 0; i < p->n; i++) {
-        const uint8_t kind = p->ring[(p->head + i) & (p->cap - 1)].kind;
+        const uint8_t kind = pipeline_at(p, i)->kind;
         if (out->n == sizeof(out->kinds)) {
             out->more = true;
             return;
@@ -198,7 +197,23 @@ bool client_doubt_begin(struct client *c, bool wrote)
 
 /* -- asking --------------------------------------------------------------------------------------------------------- */
 
-static session_then on_answered;
+static void on_row(struct server *s, const uint8_t *body, size_t n)
+{
+    struct msg_row row;
+    struct slice v = {0};
+    if (decode_data_row(body, n, &row) == 0 && decode_value_next(&row.values, &v))
+        client_of(s->lease)->doubt->fact.status = doubt_status_of(v);
+}
+
+static void on_unsynced(struct server *s)
+{
+    client_of(s->lease)->doubt->unsynced = true;
+}
+
+static void on_answered(struct server *s, const struct err *refused);
+
+static const struct internal status_query = {
+    .at_once = true, .answer = {.row = on_row, .unsynced = on_unsynced, .then = on_answered}};
 
 static bool send_question(struct client *c)
 {
@@ -207,9 +222,8 @@ static bool send_question(struct client *c)
     struct strbuf b;
     struct doubt *d = c->doubt;
     strbuf_init(&b, sql, sizeof(sql));
-    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !server_ask(s, sql, TAG_XID))
+    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !internal_send(s, &status_query, sql))
         return false;
-    session_await(&c->session, on_answered);
     d->fact.status = DOUBT_NOT_ASKED;
     d->fact.node = s->pool->node;
     d->fact.asked_of = s->role_since;
@@ -257,30 +271,15 @@ void client_doubt_retry(struct client *c)
         pause_for(c);
 }
 
-void client_doubt_on_row(struct client *c, const uint8_t *body, size_t n)
-{
-    struct msg_row row;
-    struct slice v = {0};
-    struct doubt *d = c->doubt;
-    if (decode_data_row(body, n, &row) == 0 && decode_value_next(&row.values, &v))
-        d->fact.status = doubt_status_of(v);
-}
-
-void client_doubt_on_unsynced(struct client *c)
-{
-    c->doubt->unsynced = true;
-}
-
 /* An id that the writer has not assigned yet is an error to pg_xact_status. */
 static void take_refusal(struct doubt *d, const struct err *e)
 {
     d->fact.status = strcmp(e->sqlstate, "22023") == 0 ? DOUBT_ABORTED : DOUBT_NOT_ASKED;
 }
 
-static void on_answered(struct session *ss, const struct err *refused)
+static void on_answered(struct server *s, const struct err *refused)
 {
-    struct client *c = client_with(ss);
-    struct server *s = ss->server;
+    struct client *c = client_of(s->lease);
     struct doubt *d = c->doubt;
     d->fact.answered_at = worker_now();
     if (refused)

@@ -31,10 +31,6 @@ void client_doubt_step(struct client *c);
 /* A server is linked to ask; none can be had now; the one that was asked is lost. */
 void client_doubt_on_server(struct client *c);
 void client_doubt_retry(struct client *c);
-/* A row of its answer. */
-void client_doubt_on_row(struct client *c, const uint8_t *body, size_t n);
-/* The quorum did not confirm our own commit either. */
-void client_doubt_on_unsynced(struct client *c);
 /* Gives up when its time is over. */
 void client_doubt_tick(struct client *c, usec_t now);
 

@@ -20,17 +20,16 @@
 
 static enum loss_verdict judge(const struct client *c, bool aborted)
 {
-    return loss_judge(
-        &(struct loss){.batch = c->batch,
-                       .tx = c->session.tx,
-                       .runs = c->lost_runs,
-                       .deferred = c->session.deferred,
-                       .retained = client_request(c)->retained.n > 0,
-                       .on_replica = c->on_replica,
-                       .answered = c->session.asking == ASKING_STATE || c->session.sync_in,
-                       .changes = session_unread_changes(&c->session),
-                       .prepared = c->session.ran_prepare,
-                       .aborted = aborted});
+    return loss_judge(&(struct loss){.batch = c->batch,
+                                     .tx = c->session.tx,
+                                     .runs = c->lost_runs,
+                                     .deferred = c->session.deferred,
+                                     .retained = client_request(c)->retained.n > 0,
+                                     .on_replica = c->on_replica,
+                                     .answered = c->session.reads_state || c->session.sync_in,
+                                     .changes = session_unread_changes(&c->session),
+                                     .prepared = c->session.ran_prepare,
+                                     .aborted = aborted});
 }
 
 static void lose_session(struct client *c, enum loss_verdict a, const char *why)
@@ -96,7 +95,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
         c->lost_runs++;
-    if (UNLIKELY(c->session.defines) && c->session.asking == ASKING_STATE)
+    if (UNLIKELY(c->session.defines) && c->session.reads_state)
         client_tell_defined(c);
     session_forget(&c->session);
     c->tx_implicit = false;

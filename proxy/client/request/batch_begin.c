@@ -63,7 +63,8 @@ static void hold(struct client *c, const struct route_out *r)
  * not commit before the Sync. An empty SELECT stands in for the reads that a replica has run. */
 static bool reopen_pipeline(struct client *c)
 {
-    return LIKELY(!c->continues_pipeline) || setup_send(&c->session, "SELECT");
+    return LIKELY(!c->continues_pipeline) ||
+           internal_send(c->session.server, &setup_pipelined, "SELECT");
 }
 
 static enum step_stop give_up(struct client *c, const char *why)

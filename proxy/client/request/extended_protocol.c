@@ -21,7 +21,7 @@ static bool await_answers(struct client *c)
     if (pipeline_empty(&s->pl))
         return false;
     gather_begin(&c->w->gather, &s->st);
-    forward_empty(c, MSG_F_FLUSH);
+    forward_flush(c);
     return true;
 }
 

@@ -72,9 +72,9 @@ static enum txnode look_amid(struct client *c, uint8_t type, unsigned before)
 }
 
 /* The replica has answered the Sync of `leave`. */
-static void on_left(struct session *ss, const struct err *refused)
+static void on_left(struct server *s, const struct err *refused)
 {
-    struct client *c = client_with(ss);
+    struct client *c = client_of(s->lease);
     (void)refused;
     const bool errored = c->batch->error != BATCH_FINE;
     session_batch_cut(&c->session);
@@ -94,12 +94,10 @@ static void on_left(struct session *ss, const struct err *refused)
 
 static struct step leave(struct client *c, unsigned before)
 {
+    static const struct internal sync = {.form = INTERNAL_SYNC, .answer.then = on_left};
     c->continues_pipeline = c->session.tx == TX_IDLE && !(before & CLASS_TX);
-    client_aim(c);
-    if (!session_expect(&c->session, PL_SYNC_HIDDEN, 0, TAG_NONE))
+    if (!internal_send(c->session.server, &sync, ""))
         return forward_no_room(c);
-    forward_empty(c, MSG_F_SYNC);
-    session_await(&c->session, on_left);
     phase_move(c, PHASE_LEAVING);
     return step_stops(STEP_AWAITS_SERVER);
 }
@@ -116,7 +114,7 @@ static bool owes_too_much(struct client *c)
     if (s->pl.n < PL_HIGH)
         return false;
     /* The oldest answer may be a short one that the server keeps in its buffer. */
-    forward_empty(c, MSG_F_FLUSH);
+    forward_flush(c);
     return true;
 }
 

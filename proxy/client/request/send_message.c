@@ -3,7 +3,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/session/named_settings.h"
 #include "proxy/session/prepared/prepare.h"
-#include "proxy/wire/encode.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "extended_protocol.h"
@@ -36,8 +35,8 @@ static struct step send_simple(struct client *c, const struct frame *f)
     }
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
-    return session_expect(&c->session, PL_QUERY, 0, TAG_QUERY) ? forward_message(c, f)
-                                                               : forward_no_room(c);
+    return answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed) ? forward_message(c, f)
+                                                                             : forward_no_room(c);
 }
 
 static struct step send_extended(struct client *c, const struct frame *f)
@@ -50,17 +49,9 @@ static struct step send_extended(struct client *c, const struct frame *f)
  * the connection's next statement fails with XX000. Any Bind in between lets it commit. Source: PostgresMain, finish_xact_command. */
 static bool make_sync_commit(struct client *c)
 {
-    char name[PSTMT_NAME_MAX];
-    if (c->batch->n_statements > 0 || c->session.server->pl.skipping)
-        return true;
-    if (!session_prepare_ours(&c->session, SID_TAKEN, "", name) ||
-        !session_expect(&c->session, PL_BIND_HIDDEN, 0, TAG_NONE))
-        return false;
-    struct writer w = gather_writer(&c->w->gather, PSTMT_NAME_MAX + 32);
-    encode_bind_head(&w, "", name, ENCODE_BIND_REST_EMPTY);
-    encode_bind_rest_empty(&w);
-    gather_wrote(&c->w->gather, &w);
-    return true;
+    static const struct internal bind = {.form = INTERNAL_BIND};
+    return c->batch->n_statements > 0 || c->session.server->pl.skipping ||
+           session_prepare_run(&c->session, SID_TAKEN, "", &bind);
 }
 
 struct step client_send_message(struct client *c, const struct frame *f)

@@ -7,18 +7,15 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
-#include "proxy/client/recovery/await_setup.h"
 #include "batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/replica_locks.h"
-#include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
@@ -74,8 +71,8 @@ static bool is_unsynced(struct chunk *k, const uint8_t *body, size_t n)
     struct msg_error m;
     if (decode_error(body, n, &m) < 0 || !slice_eq(m.routine, "SyncRepWaitForLSN"))
         return false;
-    if (k->c->doubt)
-        client_doubt_on_unsynced(k->c);
+    if (answer_next(k->s)->unsynced)
+        answer_next(k->s)->unsynced(k->s);
     else
         k->c->batch->commit = BATCH_UNSYNCED;
     return true;
@@ -87,40 +84,28 @@ void reply_tell_fakes(struct chunk *k)
     while (pipeline_take_fake(&k->s->pl, &e)) {
         if (!reply_moves(k) && !client_replay_runs(k->c))
             tell_fake(k);
-        expect_over(k->s, &e);
+        answer_end(k->s, &e);
     }
-}
-
-void reply_skip_rest(struct chunk *k)
-{
-    struct pl_entry e;
-    while (pipeline_take_skipped(&k->s->pl, &e))
-        expect_over(k->s, &e);
 }
 
 static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
 {
     struct server *s = k->s;
     struct pl_entry done;
-    uint8_t status;
     reply_fakes(k);
-    reply_skip_rest(k);
-    const enum pl_verdict v = pipeline_reply(&s->pl, 'Z', &done);
-    if (v == PL_BROKEN || decode_ready(msg + FRAME_HEADER, f->body_len, &status) < 0) {
+    const enum pl_verdict v = answer_take_ready(s, msg + FRAME_HEADER, f->body_len, &done);
+    if (v == PL_BROKEN) {
         reply_out_of_step(k, 'Z');
         return;
     }
-    expect_over(s, &done);
-    s->tx = status;
-    s->copy = COPY_NOT;
-    if (UNLIKELY(s->news != NULL))
-        reports_settle(s);
     if (v == PL_SWALLOW) {
-        reply_fakes(
-            k); /* of what came behind our query, which nothing else may answer before the next Flush */
-        k->cleaned = true;
+        /* The server may send nothing more before the next Flush. */
+        reply_fakes(k);
+        if (done.ops && done.ops->then)
+            k->awaited = done.ops;
         return;
     }
+    const uint8_t status = s->tx;
     track_writes_finish(k->c, status);
     if (UNLIKELY(k->c->batch->commit == BATCH_UNSYNCED) && !reply_moves(k)) {
         k->unsynced = true;
@@ -164,27 +149,6 @@ static void on_notification(struct chunk *k, const struct frame *f, const uint8_
     reply_pass(k, msg + FRAME_HEADER + 4, f->total - FRAME_HEADER - 4);
 }
 
-/* A message that must be there as a whole. */
-static void on_whole(struct chunk *k, const struct frame *f, const uint8_t *msg)
-{
-    switch (f->type) {
-    case 'Z':
-        on_ready(k, f, msg);
-        return;
-    case 'E':
-        reply_error_on(k, f, msg, f->total);
-        return;
-    case 'S':
-        reports_hear(k->s, msg + FRAME_HEADER, f->body_len);
-        return;
-    case 'A':
-        on_notification(k, f, msg);
-        return;
-    default:
-        BUG("not a message to be read as a whole");
-    }
-}
-
 static void on_copy_in(struct chunk *k)
 {
     k->s->copy = COPY_IN;
@@ -192,17 +156,6 @@ static void on_copy_in(struct chunk *k)
         client_replay_spoilt(k->c);
     if (k->s->pl.turns == 0) /* its Sync was ignored; another one follows the data */
         k->c->batch->sent = BATCH_OPEN;
-}
-
-/* A piece of the answer to our own Describe; the last one completes it. */
-static void on_described(struct chunk *k, const uint8_t *p, size_t n)
-{
-    struct server *s = k->s;
-    signature_feed(&s->sig, p, n);
-    if (s->forward_left > 0 || s->describing.kind == PL_NONE)
-        return;
-    if (expect_described(s))
-        k->changed = true;
 }
 
 /* Is this CommandComplete message the one of that command? */
@@ -228,81 +181,85 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
         session_on_deallocated(ss);
 }
 
-/* The answer to our question for a transaction id, or for what became of one. */
-static void take_xid(struct chunk *k, const struct frame *f, size_t have)
-{
-    const uint8_t *body = k->p + k->at + FRAME_HEADER;
-    if (have < f->total || pipeline_head(&k->s->pl)->tag != TAG_XID)
-        return;
-    if (k->c->doubt && f->type == 'D')
-        client_doubt_on_row(k->c, body, f->body_len);
-    else if (!k->c->doubt && (f->type == 'D' || f->type == 'V'))
-        client_xid_on_answer(k->c, f->type, body, f->body_len);
-}
-
-/* Messages that are looked into must be there as a whole. */
-static bool needs_rest(const struct chunk *k, const struct frame *f)
-{
-    const struct pl_entry *head = pipeline_head(&k->s->pl);
-    if (f->total > NOTICE_WHOLE_MAX)
-        return false;
-    return f->type == 'N' || ((f->type == 'D' || f->type == 'V') && head && head->tag == TAG_XID);
-}
-
-/* The head of any other message: whose is it? `have` bytes of it are there. */
-static void on_head(struct chunk *k, const struct frame *f, size_t have)
+static void on_notice(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
     struct server *s = k->s;
-    const uint8_t *msg = k->p + k->at;
-    bool drop = false, describe = false;
-    if (f->type == 'N') {
-        reply_fakes(k); /* it is about what comes behind them */
-        drop = (have == f->total && have <= NOTICE_WHOLE_MAX &&
-                is_unsynced(k, msg + FRAME_HEADER, f->body_len)) ||
-               /* Unless it does, hidden, what the client has asked for. */
-               (pipeline_hidden(&s->pl) && pipeline_head(&s->pl)->tag != TAG_PARSED);
-    } else {
-        struct pl_entry done;
-        reply_fakes(k);
-        const bool hidden = pipeline_hidden(&s->pl);
-        if (UNLIKELY(hidden))
-            take_xid(k, f, have);
-        const enum pl_verdict v = pipeline_reply(&s->pl, f->type, &done);
-        if (v == PL_BROKEN) {
-            reply_out_of_step(k, f->type);
-            return;
-        }
-        drop = v == PL_SWALLOW;
-        describe = hidden && (f->type == 't' || f->type == 'T' || f->type == 'n');
-        if (done.kind == PL_DESCRIBE_HIDDEN)
-            s->describing = done;
-        else if (done.kind == PL_SETUP)
-            await_setup_on_done(k->c);
-        else if (done.kind != PL_NONE)
-            expect_over(s, &done);
-        if (f->type == 'C' && !drop) {
-            on_complete(k, msg, have);
-            drop = holds(k, msg, have);
-        } else if (!drop) {
-            k->c->batch->completed += f->type == 'I';
-            reply_release(k);
-        }
-        if (f->type == 'G' || f->type == 'W')
-            on_copy_in(k);
-        else if (f->type == 'C')
-            s->copy = COPY_NOT;
-    }
+    reply_fakes(k);
+    const bool drop = (have == f->total && have <= NOTICE_WHOLE_MAX &&
+                       is_unsynced(k, msg + FRAME_HEADER, f->body_len)) ||
+                      (pipeline_hidden(&s->pl) && !answer_next(s)->passes_notices);
+    s->rest = drop ? REST_DROPPED : REST_PASSES;
     if (!drop)
         reply_pass(k, msg, have);
-    k->at += have;
-    s->forward_left = f->total - (uint32_t)have;
-    s->rest = describe ? REST_DESCRIBES : drop ? REST_DROPPED : REST_PASSES;
-    if (describe) {
-        expect_describes(s, f, msg, have);
-        on_described(k, msg + FRAME_HEADER, have - FRAME_HEADER);
+}
+
+static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
+{
+    struct server *s = k->s;
+    reply_fakes(k);
+    const enum pl_verdict v = answer_take(s, f, msg + FRAME_HEADER, have - FRAME_HEADER);
+    if (v == PL_BROKEN) {
+        reply_out_of_step(k, f->type);
+        return;
     }
+    if (v == PL_FORWARD && f->type == 'C') {
+        on_complete(k, msg, have);
+        if (holds(k, msg, have))
+            s->rest = REST_DROPPED;
+    } else if (v == PL_FORWARD) {
+        k->c->batch->completed += f->type == 'I';
+        reply_release(k);
+    }
+    if (f->type == 'G' || f->type == 'W')
+        on_copy_in(k);
+    else if (f->type == 'C')
+        s->copy = COPY_NOT;
+    if (s->rest == REST_PASSES)
+        reply_pass(k, msg, have);
     if (s->forward_left == 0)
         reply_fakes(k);
+}
+
+/* Returns how many bytes of a message must have arrived before on_message gets it. */
+static size_t bytes_needed(const struct server *s, const struct frame *f)
+{
+    switch (f->type) {
+    case 'Z':
+    case 'S':
+    case 'A':
+        return f->total;
+    case 'E':
+        return f->total <= REPLY_WHOLE_MAX ? f->total : REPLY_ERROR_HEAD;
+    case 'C':
+        return f->total <= TAG_MAX ? f->total : FRAME_HEADER;
+    case 'N':
+        return f->total <= NOTICE_WHOLE_MAX ? f->total : FRAME_HEADER;
+    default:
+        return f->total <= REPLY_WHOLE_MAX && answer_is_row(s, f->type) ? f->total : FRAME_HEADER;
+    }
+}
+
+static void on_message(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
+{
+    switch (f->type) {
+    case 'Z':
+        on_ready(k, f, msg);
+        return;
+    case 'E':
+        reply_error_on(k, f, msg, have);
+        return;
+    case 'S':
+        reports_hear(k->s, msg + FRAME_HEADER, f->body_len);
+        return;
+    case 'A':
+        on_notification(k, f, msg);
+        return;
+    case 'N':
+        on_notice(k, f, msg, have);
+        return;
+    default:
+        on_answer(k, f, msg, have);
+    }
 }
 
 /* Whole messages that answer the client's own requests as expected go on as one piece. All else is left to scan. */
@@ -324,8 +281,8 @@ static void pass_plain(struct chunk *k)
         const enum pl_plain what = pipeline_reply_plain(&s->pl, f.type, &done);
         if (what == PL_NOT_PLAIN)
             break;
-        if (what == PL_ENDS && done.tag != TAG_NONE)
-            expect_over(s, &done);
+        if (what == PL_ENDS)
+            answer_end(s, &done);
         if (f.type == 'C')
             on_complete(k, msg, f.total);
     }
@@ -336,20 +293,6 @@ static void pass_plain(struct chunk *k)
     reply_fakes(k);
 }
 
-/* A row of what the session has. False: it is not all there yet. */
-static bool look_row_of(struct chunk *k, const struct frame *f, size_t left)
-{
-    struct server *s = k->s;
-    if (f->total > left && f->total <= REPLY_ERROR_WHOLE_MAX)
-        return false;
-    const size_t have = f->total < left ? f->total : left;
-    session_on_row(s, k->p + k->at + FRAME_HEADER, have < f->total ? 0 : f->body_len);
-    k->at += have;
-    s->forward_left = f->total - (uint32_t)have;
-    s->rest = REST_DROPPED;
-    return true;
-}
-
 static void scan_rest_of_message(struct chunk *k)
 {
     struct server *s = k->s;
@@ -357,10 +300,8 @@ static void scan_rest_of_message(struct chunk *k)
     const size_t n = s->forward_left < left ? s->forward_left : left;
     if (s->rest == REST_PASSES)
         reply_pass(k, k->p + k->at, n);
+    answer_take_rest(s, k->p + k->at, n);
     k->at += n;
-    s->forward_left -= (uint32_t)n;
-    if (s->rest == REST_DESCRIBES)
-        on_described(k, k->p + k->at - n, n);
     if (s->forward_left == 0)
         reply_fakes(k);
 }
@@ -390,29 +331,14 @@ static void scan(struct chunk *k)
             reply_out_of_step(k, msg[0]);
             return;
         }
-        if (f.type == 'D' && s->look) {
-            if (!look_row_of(k, &f, left))
-                return;
-            continue;
-        }
-        if (f.type == 'E' && f.total > REPLY_ERROR_WHOLE_MAX) {
-            if (left < REPLY_ERROR_HEAD)
-                return;
-            reply_error_on_long(k, &f, msg, f.total < left ? f.total : left);
-            continue;
-        }
-        if (f.type == 'C' && f.total > left && f.total <= TAG_MAX)
+        const size_t have = f.total < left ? f.total : left;
+        if (UNLIKELY(have < f.total) && have < bytes_needed(s, &f))
             return;
-        if (f.type != 'Z' && f.type != 'S' && f.type != 'E' && f.type != 'A') {
-            if (UNLIKELY(f.total > left) && needs_rest(k, &f))
-                return;
-            on_head(k, &f, f.total < left ? f.total : left);
-            continue;
-        }
-        if (f.total > left)
+        on_message(k, &f, msg, have);
+        if (k->dead)
             return;
-        on_whole(k, &f, msg);
-        k->at += f.total;
+        k->at += have;
+        s->forward_left = f.total - (uint32_t)have;
     }
 }
 
@@ -426,21 +352,6 @@ static void unsynced(struct chunk *k)
     }
     err_set(&e, ERR_STATE, "a commit was not waited for");
     server_broken(k->s, &e, false);
-}
-
-/* A query of ours was answered. True: there may be more to do for the client. */
-static bool after_question(struct chunk *k)
-{
-    struct server *s = k->s;
-    struct client *c = k->c;
-    const struct pl_entry *head = pipeline_head(&s->pl);
-    if (c->session.then && head)
-        return false;
-    if (s->refused.code && head && head->tag == TAG_GIVEN)
-        return true; /* it may fail; its ReadyForQuery comes in the next chunk */
-    const struct err e = s->refused;
-    err_clear(&s->refused);
-    return !session_answered(&c->session, e.code ? &e : NULL);
 }
 
 static void after_scan(struct chunk *k)
@@ -459,12 +370,14 @@ static void after_scan(struct chunk *k)
         c->batch->delivered = true;
     if (stream_kept(&c->st) > STREAM_HIGH)
         stream_pause(&s->st);
-    if (k->cleaned && !after_question(k))
-        return;
-    if (UNLIKELY(k->unsynced)) {
+    const bool changed = s->result_changed;
+    s->result_changed = false;
+    if (UNLIKELY(k->awaited != NULL)) {
+        answer_continue(s, k->awaited);
+    } else if (UNLIKELY(k->unsynced)) {
         unsynced(k);
-    } else if (k->changed &&
-               reply_error_may_move(k)) { /* this replica may not have heard of the change yet */
+    } else if (UNLIKELY(changed) && reply_error_may_move(k)) {
+        /* This replica may not have replayed the change yet. */
         s->close_after = true;
         client_retry(c);
     } else if (k->look) {

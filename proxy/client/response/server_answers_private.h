@@ -13,7 +13,7 @@
 
 struct frame;
 
-enum { REPLY_ERROR_WHOLE_MAX = WORKER_BUF / 2, REPLY_ERROR_HEAD = 2048 };
+enum { REPLY_WHOLE_MAX = WORKER_BUF / 2, REPLY_ERROR_HEAD = 2048 };
 
 /* What one recv brought, borrowed from the worker's buffer. */
 struct chunk {
@@ -24,12 +24,12 @@ struct chunk {
     size_t n, at;
     bool ready;    /* the client's ReadyForQuery is in it */
     bool look;     /* the same, but the server is asked first what the session has */
-    bool cleaned;  /* ReadyForQuery of our own query */
     bool unsynced; /* ready, but its commit was not waited for */
-    bool changed;  /* a statement prepared again has another result than the client was told */
     bool dead;     /* the server is gone; nothing may be touched */
     /* It begins with the rest of a message. */
     bool continues;
+    /* The statement that the session waits for has ended in it, and has these callbacks. */
+    const struct answer_ops *awaited;
 };
 
 /* The batch runs again elsewhere. */
@@ -65,15 +65,11 @@ static inline void reply_fakes(struct chunk *k)
     if (UNLIKELY(pipeline_fake_due(&k->s->pl)))
         reply_tell_fakes(k);
 }
-/* Takes out of the pipeline what the server skips after an error. */
-void reply_skip_rest(struct chunk *k);
 /* The server has sent what it cannot have sent: it is gone, and so may be the client (k->dead). */
 void reply_out_of_step(struct chunk *k, uint8_t type);
 
-/* An ErrorResponse of which `have` bytes are there: all, or at least REPLY_ERROR_HEAD. */
+/* An ErrorResponse of which `have` bytes are there: all, or at least REPLY_ERROR_HEAD. Sets s->rest. */
 void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have);
-/* The same, when the rest of it is still to come. */
-void reply_error_on_long(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have);
 /* Nothing of a read's answer has been seen yet, and there is the primary to ask. */
 bool reply_error_may_move(const struct chunk *k);
 

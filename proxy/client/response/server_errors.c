@@ -8,8 +8,6 @@
 #include "proxy/core/route/error_meaning.h"
 #include "proxy/core/commit/loss.h"
 #include "proxy/pool/pool.h"
-#include "proxy/session/prepared/expect.h"
-#include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
@@ -23,8 +21,6 @@
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/transaction_replay.h"
-
-enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 
 /* After this time a replica is tried again, as the default may have changed. */
 static const usec_t SERIALIZABLE_FOR = 60 * USEC_PER_SEC;
@@ -53,7 +49,7 @@ static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
 {
     const struct session *ss = &k->c->session;
     const bool answered =
-        k->ready || k->look || k->unsynced || (ss->then && ss->asking == ASKING_STATE);
+        k->ready || k->look || k->unsynced || (session_awaits(ss) && ss->reads_state);
     /* Between two transactions the connection is the pool's. */
     if (!answered || k->s->tx != TX_IDLE)
         termination_of_server(k->c, backend_began(k, msg, total));
@@ -99,15 +95,6 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
     server_broken(s, &e, nothing_done);
 }
 
-/* What the request that failed was about. */
-static const struct named *name_of(const struct server *s)
-{
-    const struct pl_entry *e = pipeline_head(&s->pl);
-    return e && (e->tag == TAG_USED || e->tag == TAG_PARSED || e->tag == TAG_MADE)
-               ? (const struct named *)(uintptr_t)e->ref
-               : NULL;
-}
-
 /* An error of ours in place of the server's. */
 static void pass_own(struct chunk *k, const struct errresp *e)
 {
@@ -118,13 +105,6 @@ static void pass_own(struct chunk *k, const struct errresp *e)
     gather_wrote(k->g, &w);
 }
 
-/* In place of a request that was refused here, one went that fails. */
-static const struct errresp no_memory = {
-    .code = ERRRESP_OUT_OF_MEMORY,
-    .severity = ERRRESP_SEV_ERROR,
-    .message = "no memory for another prepared statement",
-    .hint = "Close statements that are not needed, or raise max_prepared_memory. One session may "
-            "take an eighth of it."};
 /* It was not the user who cancelled it. */
 static const struct errresp timed_out = {.code = ERRRESP_QUERY_CANCELED,
                                          .message = "canceling statement due to query_timeout"};
@@ -138,14 +118,10 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
     const uint8_t *to = from ? from + sizeof(mark) - 1 : NULL;
     while (to && to < msg + total && isxdigit(*to))
         to++;
-    const struct pl_entry *head = pipeline_head(&k->s->pl);
-    const struct named *n = to ? name_of(k->s) : NULL;
-    if (head && (head->tag == TAG_CHANGED || head->tag == TAG_REFUSED)) {
-        pass_own(k, head->tag == TAG_CHANGED ? &errresp_changed : &no_memory);
-        return;
-    }
-    if (head && head->tag == TAG_MISREAD) {
-        pass_own(k, &session_misread_error);
+    const struct answer_ops *ops = answer_next(k->s);
+    const struct named *n = to && ops->names_statement ? pipeline_at(&k->s->pl, 0)->ref : NULL;
+    if (ops->own_error) {
+        pass_own(k, ops->own_error);
         return;
     }
     struct rule_error ruled;
@@ -208,6 +184,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
 {
     struct server *s = k->s;
     struct msg_error m;
+    s->rest = REST_DROPPED;
     /* Severity and SQLSTATE come before everything that can be long, and are taken from a part of it, too. */
     if (decode_error(msg + FRAME_HEADER, have - FRAME_HEADER, &m) < 0 && have == f->total) {
         reply_out_of_step(k, 'E');
@@ -224,29 +201,24 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     reply_fakes(k); /* of what came before the request that failed */
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;
-    const struct pl_entry *head = pipeline_head(&s->pl);
-    /* Or the client's transaction has failed, and did not end as expected: what we sent changed nothing, like its own. */
-    const bool meant =
-        head &&
-        (head->tag == TAG_FAILS ||
-         (head->tag == TAG_NONE && k->c->session.tx == TX_FAILED && slice_eq(m.sqlstate, "25P02")));
-    if (UNLIKELY(head && head->tag == TAG_XID && head->kind == PL_HIDDEN_QUERY && !k->c->doubt)) {
-        reply_pass(k, msg, have); /* a time-out, say; the COMMIT behind it will roll back */
+    const struct answer_ops *ops = answer_next(s);
+    if (UNLIKELY(ops->error == ANSWER_ERROR_FAILS_BATCH)) {
+        reply_pass(k, msg, have);
         k->c->batch->error = BATCH_MUTED;
         return;
     }
     if (k->c->batch->form == BATCH_CONVERTED)
         k->c->batch->held_n = 0; /* a Query fails as a whole */
     reply_release(k);
-    if (head && head->tag == TAG_GIVEN && have == f->total && have <= REFUSAL_MAX)
-        session_keep_refusal(&k->c->session, (struct named *)(uintptr_t)head->ref, msg, have);
+    if (ops->failed)
+        ops->failed(s, pipeline_at(&s->pl, 0)->ref, msg, have == f->total ? have : 0);
     if (pipeline_error(&s->pl) == PL_SWALLOW) {
-        if (meant)
-            return;
-        decode_error_to(&m, &s->refused);
-        reply_skip_rest(k);
+        if (s->awaited)
+            decode_error_to(&m, &s->refused);
+        answer_skip(s);
         return;
     }
+    s->rest = REST_PASSES;
     const struct slice refusal = refused_name(k, &m);
     const unsigned meaning = error_meaning_of(&m);
     if (!reply_moves(k) && (meaning & MEANS_TRY_PRIMARY) && reply_error_may_move(k)) {
@@ -271,22 +243,10 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         pass_copy(k, refusal);
     else
         pass_error(k, msg, have);
-    reply_skip_rest(k);
+    answer_skip(s);
     /* A Query was skipped too: only a Sync will be answered. */
     if (s->pl.skipping && s->pl.turns == 0 && k->c->batch->sent == BATCH_WHOLE)
         k->c->batch->sent = BATCH_OPEN;
-}
-
-void reply_error_on_long(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
-{
-    reply_error_on(k, f, msg, have);
-    if (k->dead)
-        return;
-    k->at += have;
-    k->s->forward_left = f->total - (uint32_t)have;
-    k->s->rest = !pipeline_empty(&k->s->pl) && k->s->pl.ring[k->s->pl.head].kind == PL_HIDDEN_QUERY
-                     ? REST_DROPPED
-                     : REST_PASSES;
 }
 
 void reply_out_of_step(struct chunk *k, uint8_t type)

@@ -81,8 +81,8 @@ bool client_rules_refuse(const struct client *c)
 struct step client_rules_fail_instead(struct client *c, const struct frame *f)
 {
     const bool simple = f->type != MSG_F_BIND;
-    if (!session_expect(&c->session, simple ? PL_QUERY : PL_DESCRIBE, 0,
-                        simple ? TAG_QUERY : TAG_NONE))
+    if (!answer_expect(c->session.server, simple ? PL_QUERY : PL_DESCRIBE, NULL,
+                       simple ? &expect_unnamed : NULL))
         return forward_no_room(c);
     struct writer w = gather_writer(&c->w->gather, 128);
     if (simple)

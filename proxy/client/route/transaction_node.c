@@ -313,7 +313,7 @@ enum txnode txn_look_amid(struct client *c, unsigned before)
         !pipeline_empty(&c->session.server->pl)) {
         /* The error must follow the answers to the messages before it. */
         client_aim(c);
-        forward_empty(c, MSG_F_FLUSH);
+        forward_flush(c);
         replica_wait(c, worker_now());
         return TXNODE_WAIT;
     }

@@ -12,7 +12,7 @@ enum has { NEVER = 1, ALWAYS, MAYBE };
 
 static const struct {
     const char *shown;
-    /* A linked server connection, and a query of tanist's own whose answer is awaited (session.then). */
+    /* A linked server connection, and a query of tanist's own whose answer is awaited (session_awaits). */
     enum has server, query;
     uint64_t edges;
 } phases[PHASE_NR] = {
@@ -82,12 +82,14 @@ static const char *violation(const struct client *c)
         return c->doubt ? "a commit is in doubt" : "no commit is in doubt";
     if (p != PHASE_DOUBT && phase_queued(p) != (c->session.lease.in != NULL))
         return c->session.lease.in ? "it stands in a queue" : "it stands in no queue";
-    if (phases[p].query == (c->session.then ? NEVER : ALWAYS))
-        return c->session.then ? "it awaits an answer" : "it awaits no answer";
+    if (phases[p].query == (session_awaits(&c->session) ? NEVER : ALWAYS))
+        return session_awaits(&c->session) ? "it awaits an answer" : "it awaits no answer";
     if (p == PHASE_LOST && c->session.tx != TX_FAILED)
         return "its transaction has not failed";
     if (!s)
-        return phases[p].server == ALWAYS || c->session.then ? "it has no server connection" : NULL;
+        return phases[p].server == ALWAYS || session_awaits(&c->session)
+                   ? "it has no server connection"
+                   : NULL;
     if (s->lease != &c->session.lease || s->state != SERVER_LINKED)
         return "its server connection is not linked to it";
     if (phases[p].server == NEVER || (p == PHASE_IDLE && !keeps(c)))

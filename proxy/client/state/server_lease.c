@@ -61,7 +61,7 @@ static bool leaves_state(const struct client *c)
 {
     const struct batch *b = c->batch;
     return c->session.pin != PIN_NONE || c->session.touches != 0 || c->state == CLIENT_VERIFYING ||
-           c->session.then || c->group->conf.pool_mode == POOL_SESSION ||
+           session_awaits(&c->session) || c->group->conf.pool_mode == POOL_SESSION ||
            (batch_opened(b) && ((b->facts & (FACT_DROPS_PREPARED | FACT_DISCARDS_ALL)) ||
                                 (b->bits & (CLASS_SESSION | CLASS_UNKNOWN))));
 }

@@ -152,7 +152,7 @@ void shared_abandon(struct client *head)
     BUG_ON(q->owed > 0 && !s);
     head->shared = NULL;
     for (uint32_t i = 0; i < q->owed; i++)
-        if (!server_expect(s, PL_QUERY, 0, 0))
+        if (!answer_expect(s, PL_QUERY, NULL, NULL))
             s->close_after = true;
     shared_queue_free(q);
 }

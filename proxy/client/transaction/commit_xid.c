@@ -21,6 +21,29 @@ enum { TXID_CURRENT_IF_ASSIGNED = 3348 }; /* pg_proc.dat; the same in every vers
 /* 0: none, so that every answer has the same length. */
 static const char XID_SQL[] = "SELECT coalesce(pg_catalog.txid_current_if_assigned(), 0)";
 
+static void on_value(struct server *s, const uint8_t *body, size_t n)
+{
+    struct batch *b = client_of(s->lease)->batch;
+    struct reader r = reader_of(body, n);
+    const uint32_t len = read_u32(&r);
+    const uint64_t high = read_u32(&r);
+    b->xid = len == 8 ? high << 32 | read_u32(&r) : 0;
+    if (len == UINT32_MAX || (len == 8 && b->xid == 0))
+        b->commit = BATCH_EMPTY;
+}
+
+/* A row begins with the number of its columns. */
+static void on_row(struct server *s, const uint8_t *body, size_t n)
+{
+    if (n >= 2)
+        on_value(s, body + 2, n - 2);
+}
+
+/* After an error of the call, such as a timeout, the COMMIT behind it rolls back. */
+static const struct internal xid_call = {
+    .form = INTERNAL_CALL, .answer = {.row = on_value, .error = ANSWER_ERROR_FAILS_BATCH}};
+static const struct internal xid_fetch = {.form = INTERNAL_FETCH, .answer.row = on_row};
+
 static bool wanted(const struct client *c, enum commit_resolution at_least)
 {
     return c->w->conf->repl.failover.commit_resolution >= (int)at_least && !c->on_replica;
@@ -50,11 +73,11 @@ bool client_xid_precede(struct client *c)
     if (LIKELY(((b->bits | b->parsed_bits) & ~(unsigned)CLASS_READ) != CLASS_TX_COMMIT) ||
         c->session.tx != TX_OPEN || !c->session.tx_wrote || !wanted(c, RESOLVE_TRANSACTIONS))
         return true;
-    if (!server_expect(c->session.server, PL_HIDDEN_QUERY, 0, TAG_XID))
-        return false;
-    struct writer w = gather_writer(&c->w->gather, 32);
+    uint8_t call[32];
+    struct writer w = writer_of(call, sizeof(call));
     encode_function_call(&w, TXID_CURRENT_IF_ASSIGNED);
-    gather_wrote(&c->w->gather, &w);
+    if (!internal_send_with(c->session.server, &xid_call, (struct slice){(char *)call, w.n}, NULL))
+        return false;
     b->learned = worker_now();
     if (is_whole(c)) /* the id, ReadyForQuery, and something of what answers the COMMIT */
         read_at_once(c, FRAME_HEADER + 4 + 8 + READY_LEN + 1);
@@ -69,7 +92,7 @@ static int answer_least(const struct pipeline *p)
 {
     int n = READY_LEN;
     for (uint32_t i = 0; i < p->n; i++) {
-        const uint8_t kind = p->ring[(p->head + i) & (p->cap - 1)].kind;
+        const uint8_t kind = pipeline_at(p, i)->kind;
         if (kind == PL_EXECUTE)
             n += FRAME_HEADER + (int)sizeof("MERGE 0");
         else if (kind == PL_EXECUTE_HIDDEN) /* a row of one int8, PortalSuspended */
@@ -84,18 +107,8 @@ static int answer_least(const struct pipeline *p)
  * the commit begins. */
 static bool ask(struct client *c)
 {
-    struct worker *w = c->w;
-    char name[PSTMT_NAME_MAX];
-    if (!session_prepare_ours(&c->session, SID_XID, XID_SQL, name) ||
-        !server_expect(c->session.server, PL_BIND_HIDDEN, 0, TAG_XID) ||
-        !server_expect(c->session.server, PL_EXECUTE_HIDDEN, 0, TAG_XID))
+    if (!session_prepare_run(&c->session, SID_XID, XID_SQL, &xid_fetch))
         return false;
-    struct writer out = gather_writer(&w->gather, 128);
-    encode_bind_head(&out, "", name, ENCODE_BIND_REST_BINARY);
-    encode_bind_rest_binary(&out);
-    encode_execute(&out, "", 1);
-    encode_empty(&out, MSG_F_FLUSH);
-    gather_wrote(&w->gather, &out);
     c->batch->learned = worker_now();
     if (c->batch->asked == 1 && c->batch->reason == REASON_DML)
         read_at_once(c, answer_least(&c->session.server->pl));
@@ -163,28 +176,15 @@ bool client_xid_convert(struct client *c, const struct frame *f)
     encode_execute(&w, "", 0);
     gather_wrote(g, &w);
     c->batch->form = BATCH_CONVERTED;
-    if (!server_expect(s, PL_PARSE_HIDDEN, 0, TAG_QUERY) ||
-        !server_expect(s, PL_BIND_HIDDEN, 0, TAG_NONE) ||
-        !server_expect(s, PL_EXECUTE, 0, TAG_NONE) || !ask(c) ||
-        !server_expect(s, PL_SYNC, 0, TAG_NONE))
+    if (!answer_expect(s, PL_PARSE_HIDDEN, NULL, &expect_unnamed) ||
+        !answer_expect(s, PL_BIND_HIDDEN, NULL, NULL) ||
+        !answer_expect(s, PL_EXECUTE, NULL, NULL) || !ask(c) ||
+        !answer_expect(s, PL_SYNC, NULL, NULL))
         return false;
     w = gather_writer(g, 8);
     encode_empty(&w, MSG_F_SYNC);
     gather_wrote(g, &w);
     return true;
-}
-
-void client_xid_on_answer(struct client *c, uint8_t type, const uint8_t *body, size_t n)
-{
-    struct batch *b = c->batch;
-    struct reader r = reader_of(body, n);
-    if (type == 'D')
-        (void)read_u16(&r); /* one column */
-    const uint32_t len = read_u32(&r);
-    const uint64_t high = read_u32(&r);
-    b->xid = len == 8 ? high << 32 | read_u32(&r) : 0;
-    if (len == UINT32_MAX || (len == 8 && b->xid == 0))
-        b->commit = BATCH_EMPTY;
 }
 
 bool client_xid_commits(const struct client *c)

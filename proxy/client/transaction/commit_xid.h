@@ -25,8 +25,6 @@ bool client_xid_before_sync(struct client *c) MUST_CHECK;
 bool client_xid_converts(const struct client *c, const struct frame *f);
 /* Sends it so. False: no room. */
 bool client_xid_convert(struct client *c, const struct frame *f) MUST_CHECK;
-/* The answer: the body of a FunctionCallResponse or a DataRow. */
-void client_xid_on_answer(struct client *c, uint8_t type, const uint8_t *body, size_t n);
 /* Nothing can be changed about the outcome any more, and a cancel request could only hide it. */
 bool client_xid_commits(const struct client *c);
 

@@ -166,7 +166,8 @@ bool local_send(struct client *c)
     if (LIKELY(!local_any(c)))
         return true;
     const struct local_statements *l = c->txn.local;
-    return setup_send_messages(&c->session, l->messages.p, l->kept);
+    return internal_send_with(c->session.server, &setup_messages,
+                              (struct slice){(const char *)l->messages.p, l->kept}, NULL);
 }
 
 void local_forget(struct client *c)

@@ -8,7 +8,6 @@
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
@@ -208,6 +207,7 @@ bool txn_send_begin(struct client *c)
         [ISOLATION_REPEATABLE_READ] = ", ISOLATION LEVEL REPEATABLE READ",
         [ISOLATION_SERIALIZABLE] = ", ISOLATION LEVEL SERIALIZABLE",
     };
+    static const struct internal failing = {.form = INTERNAL_QUERY};
     static const char fails[] =
         "ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\"";
     const struct txn *b = &c->txn;
@@ -226,8 +226,9 @@ bool txn_send_begin(struct client *c)
         strbuf_adds(&s, b->kept->sql);
     if (b->progress >= TXN_SNAPSHOT)
         strbuf_adds(&s, "\n;SELECT");
-    return !s.truncated && setup_send(&c->session, sql) && local_send(c) && table_locks_send(c) &&
-           (!must_fail(c) || server_hide_as(c->session.server, fails, TAG_FAILS));
+    return !s.truncated && internal_send(c->session.server, &setup_pipelined, sql) &&
+           local_send(c) && table_locks_send(c) &&
+           (!must_fail(c) || internal_send(c->session.server, &failing, fails));
 }
 
 /* -- beginning again --------------------------------------------------------------------------- */

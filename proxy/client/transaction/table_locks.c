@@ -93,7 +93,7 @@ bool table_locks_send(struct client *c)
     strbuf_init(&s, sql, sizeof(sql));
     table_names_lock_sql(&t->names, t->names_held, &s);
     BUG_ON(s.truncated);
-    if (!setup_send(&c->session, sql))
+    if (!internal_send(c->session.server, &setup_pipelined, sql))
         return false;
     struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
     encode_empty(&w, MSG_F_FLUSH);
@@ -104,7 +104,7 @@ bool table_locks_send(struct client *c)
 void table_locks_on_setup(struct client *c)
 {
     /* The session's settings may be awaited before the BEGIN is sent. */
-    const bool before_begin = c->session.then && c->batch->setup == BATCH_SETUP_OPEN;
+    const bool before_begin = session_awaits(&c->session) && c->batch->setup == BATCH_SETUP_OPEN;
     if (!c->on_replica && !before_begin)
         table_locks_uncount(c);
 }
@@ -200,6 +200,6 @@ bool table_locks_await(struct client *c)
         read_locks_give_up(&c->w->proxy->read_locks, database_of(c), &b->locks);
         return true;
     }
-    return server_hide(c->session.server,
-                       "SELECT pg_catalog.pg_sleep(0.005) /* tanist: table_lock_wait */");
+    return internal_send(c->session.server, &internal_setup,
+                         "SELECT pg_catalog.pg_sleep(0.005) /* tanist: table_lock_wait */");
 }

@@ -2,11 +2,6 @@
 
 #include "replication/base/bug.h"
 
-static inline struct pl_entry *at(const struct pipeline *p, uint32_t i)
-{
-    return &p->ring[(p->head + i) & (p->cap - 1)];
-}
-
 static bool ends_turn(uint8_t kind)
 {
     return kind == PL_QUERY || kind == PL_HIDDEN_QUERY || kind == PL_SYNC || kind == PL_SYNC_HIDDEN;
@@ -23,17 +18,17 @@ struct pl_entry *pipeline_move(struct pipeline *p, struct pl_entry *ring, uint32
     BUG_ON(cap < p->n || (cap & (cap - 1)) != 0);
     struct pl_entry *old = p->ring;
     for (uint32_t i = 0; i < p->n; i++)
-        ring[i] = *at(p, i);
+        ring[i] = *pipeline_at(p, i);
     p->ring = ring;
     p->cap = cap;
     p->head = 0;
     return old;
 }
 
-void pipeline_push(struct pipeline *p, enum pl_kind kind, uint64_t ref, uint32_t tag)
+void pipeline_push(struct pipeline *p, enum pl_kind kind, void *ref, const struct answer_ops *ops)
 {
     BUG_ON(pipeline_full(p));
-    *at(p, p->n) = (struct pl_entry){.ref = ref, .tag = tag, .kind = (uint8_t)kind};
+    *pipeline_at(p, p->n) = (struct pl_entry){.ref = ref, .ops = ops, .kind = (uint8_t)kind};
     p->n++;
     if (ends_turn((uint8_t)kind))
         p->turns++;
@@ -42,7 +37,7 @@ void pipeline_push(struct pipeline *p, enum pl_kind kind, uint64_t ref, uint32_t
 static inline void pop(struct pipeline *p, struct pl_entry *out)
 {
     BUG_ON(p->n == 0);
-    *out = *at(p, 0);
+    *out = *pipeline_at(p, 0);
     out->fate = PL_DONE;
     if (ends_turn(out->kind))
         p->turns--;
@@ -52,7 +47,7 @@ static inline void pop(struct pipeline *p, struct pl_entry *out)
 
 const struct pl_entry *pipeline_head(const struct pipeline *p)
 {
-    return p->n > 0 ? at(p, 0) : NULL;
+    return p->n > 0 ? pipeline_at(p, 0) : NULL;
 }
 
 static bool is_quiet(uint8_t kind)
@@ -62,7 +57,7 @@ static bool is_quiet(uint8_t kind)
 
 void pipeline_pop_fake(struct pipeline *p, struct pl_entry *out)
 {
-    BUG_ON(p->n == 0 || at(p, 0)->kind != PL_CLOSE_FAKE);
+    BUG_ON(p->n == 0 || pipeline_at(p, 0)->kind != PL_CLOSE_FAKE);
     pop(p, out);
 }
 
@@ -70,10 +65,10 @@ void pipeline_pop_fake(struct pipeline *p, struct pl_entry *out)
  * is behind ends the COPY with an error; the Sync behind that counts again. */
 static void drop_ignored_syncs(struct pipeline *p)
 {
-    const struct pl_entry head = *at(p, 0);
-    while (p->n > 1 && at(p, 1)->kind == PL_SYNC) {
+    const struct pl_entry head = *pipeline_at(p, 0);
+    while (p->n > 1 && pipeline_at(p, 1)->kind == PL_SYNC) {
         p->head = (p->head + 1) & (p->cap - 1);
-        *at(p, 0) = head;
+        *pipeline_at(p, 0) = head;
         p->n--;
         p->turns--;
     }
@@ -154,7 +149,7 @@ enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry
     /* The messages of a login answer no request. A driver might answer one with its password. */
     if (p->n == 0 || type == 'R' || type == 'K' || type == 'v')
         return PL_BROKEN;
-    const uint8_t head = at(p, 0)->kind;
+    const uint8_t head = pipeline_at(p, 0)->kind;
     if (p->skipping && (type != 'Z' || !is_sync(head)))
         return PL_BROKEN;
     if (type == 'Z') {
@@ -188,7 +183,7 @@ enum pl_plain pipeline_reply_plain(struct pipeline *p, uint8_t type, struct pl_e
     };
     if (p->n == 0 || p->skipping)
         return PL_NOT_PLAIN;
-    const enum pl_plain what = plain[at(p, 0)->kind][type];
+    const enum pl_plain what = plain[pipeline_at(p, 0)->kind][type];
     if (what == PL_ENDS)
         pop(p, done);
     return what;
@@ -196,21 +191,21 @@ enum pl_plain pipeline_reply_plain(struct pipeline *p, uint8_t type, struct pl_e
 
 enum pl_verdict pipeline_error(struct pipeline *p)
 {
-    if (p->n > 0 && at(p, 0)->kind == PL_HIDDEN_QUERY)
+    if (p->n > 0 && pipeline_at(p, 0)->kind == PL_HIDDEN_QUERY)
         return PL_SWALLOW;
-    if (p->n > 0 && is_quiet(at(p, 0)->kind)) { /* nothing is behind it that is skipped */
+    if (p->n > 0 && is_quiet(pipeline_at(p, 0)->kind)) { /* nothing is behind it that is skipped */
         p->failing = true;
         return PL_SWALLOW;
     }
-    if (p->n > 0 && !ends_turn(at(p, 0)->kind))
+    if (p->n > 0 && !ends_turn(pipeline_at(p, 0)->kind))
         p->skipping = p->failing = true;
     return PL_FORWARD;
 }
 
 bool pipeline_take_skipped(struct pipeline *p, struct pl_entry *out)
 {
-    if (p->n == 0 || is_sync(at(p, 0)->kind) ||
-        (!p->skipping && !(p->failing && is_quiet(at(p, 0)->kind))))
+    if (p->n == 0 || is_sync(pipeline_at(p, 0)->kind) ||
+        (!p->skipping && !(p->failing && is_quiet(pipeline_at(p, 0)->kind))))
         return false;
     pop(p, out);
     out->fate = p->failing ? PL_FAILED : PL_SKIPPED;

@@ -42,9 +42,12 @@ enum pl_fate {
     PL_SKIPPED /* the server has not looked at it, or nobody will ever know */
 };
 
+struct answer_ops;
+
 struct pl_entry {
-    uint64_t ref; /* the caller's: which statement it was */
-    uint32_t tag; /* the caller's */
+    /* The callbacks for the answer and their argument are the sender's (pool/answer.h). */
+    const struct answer_ops *ops;
+    void *ref;
     uint8_t kind;
     uint8_t fate; /* enum pl_fate; set when it leaves */
 };
@@ -81,8 +84,14 @@ static inline bool pipeline_empty(const struct pipeline *p)
     return p->n == 0;
 }
 
+/* Returns the entry that has i older ones before it. */
+static inline struct pl_entry *pipeline_at(const struct pipeline *p, uint32_t i)
+{
+    return &p->ring[(p->head + i) & (p->cap - 1)];
+}
+
 /* Not when full. */
-void pipeline_push(struct pipeline *p, enum pl_kind kind, uint64_t ref, uint32_t tag);
+void pipeline_push(struct pipeline *p, enum pl_kind kind, void *ref, const struct answer_ops *ops);
 
 /* The oldest entry, NULL if there is none. */
 const struct pl_entry *pipeline_head(const struct pipeline *p);

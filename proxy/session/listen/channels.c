@@ -94,11 +94,11 @@ static bool put_all(struct session *ss)
         add_listen(&b, channel);
         if (sizeof(sql) - b.n > LISTEN_MAX)
             continue;
-        if (!server_hide(ss->server, sql))
+        if (!internal_send(ss->server, &internal_setup, sql))
             return false;
         strbuf_init(&b, sql, sizeof(sql));
     }
-    return b.n == 0 || server_hide(ss->server, sql);
+    return b.n == 0 || internal_send(ss->server, &internal_setup, sql);
 }
 
 /* The request is one UNLISTEN and nothing else: of a channel, or of all (name is "*"). */
@@ -145,7 +145,7 @@ static bool put_named(struct session *ss, struct slice name)
     strbuf_init(&b, sql, sizeof(sql));
     if (first)
         add_listen(&b, first);
-    return !first || server_hide(ss->server, sql);
+    return !first || internal_send(ss->server, &internal_setup, sql);
 }
 
 /* "ROLLBACK; UNLISTEN *", which resets a session behind a failure: nothing can be put on the server in front of it, and need not. What
@@ -190,9 +190,8 @@ bool session_replay_channels(struct session *ss, struct slice next, bool within)
     return put_all(ss);
 }
 
-static void on_claimed(struct session *ss, const struct err *refused)
+static void on_claimed(struct session *ss)
 {
-    (void)refused;
     ss->server->noted_by = ss->serial;
     ss->ops->matched(ss, NULL);
 }
@@ -208,6 +207,6 @@ bool session_claims(struct session *ss)
     const bool reads = ss->batch->read && ss->tx == TX_IDLE && !ss->deferred;
     if (reads || s->noted_by == ss->serial || !t || s->pool->node != t->writer || !listen_sync(ss))
         return true;
-    ss->then = on_claimed;
+    ss->synced = on_claimed;
     return false;
 }

@@ -282,7 +282,10 @@ static void on_synced(struct worker *w, const struct hub_msg *m)
     while ((n = list_first(&w->synced)) != NULL) {
         struct session *ss = CONTAINER_OF(n, struct session, of_sync);
         sync_move(ss, NULL);
-        session_answered(ss, NULL);
+        void (*synced)(struct session *) = ss->synced;
+        ss->synced = NULL;
+        if (synced)
+            synced(ss);
     }
 }
 

@@ -23,7 +23,7 @@ void hub_free(struct hub *h);
 
 /* The session wants the channel. False: no memory, or too many. */
 bool listen_add(struct session *ss, const char *channel) MUST_CHECK;
-/* session_answered follows when the session has all that was sent until now: what it sent itself, what others sent that were
+/* session.synced follows when the session has all that was sent until now: what it sent itself, what others sent that were
  * done before. New channels are heard then, if they can be (listen_ready). False: it does not. */
 bool listen_sync(struct session *ss) MUST_CHECK;
 /* It does not wait any more. Idempotent. */

@@ -1,51 +1,23 @@
-/* What the end of each request means for the statements that a session has, and for those that its server has. A request that needs
- * that is pushed to the pipeline (server_expect) with a tag and, mostly, a reference. Worker's thread. */
+/* What the end of a request means for the prepared statements of a session and of its server
+ * connection: the callbacks for answer_expect. Each entry owns its ref. Worker's thread. */
 #ifndef TANIST_SESSION_EXPECT_H
 #define TANIST_SESSION_EXPECT_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "proxy/pool/internal.h"
 
-struct frame;
-struct pl_entry;
-struct server;
+/* The ref of these is the struct pstmt that becomes the unnamed statement, or NULL, as for a Query.
+ * With the second, only the server lacked it. */
+extern const struct answer_ops expect_unnamed, expect_unnamed_ours;
+/* The ref of this Close is a struct sstmt that has left the server's set. */
+extern const struct answer_ops expect_evicted;
 
-/* What an expectation is about: the tag of its entry, and what its ref is. Each holds a reference. */
-enum entry_tag {
-    TAG_NONE = 0,
-    TAG_QUERY,   /* nothing; a Query, which ends the unnamed statement */
-    TAG_UNNAMED, /* struct pstmt, or NULL for none: what the session's unnamed statement is then */
-    TAG_UNNAMED_OURS, /* the same, but only the server did not know it yet */
-    TAG_PARSED,       /* struct named: the client's own Parse of a new name */
-    TAG_PROBED,       /* struct named: parsed already, but its name may be taken */
-    TAG_MADE,         /* struct named: ours, because the server did not have it */
-    TAG_DESCRIBED,    /* struct named: ours, to learn what came out of one of the two */
-    TAG_USED,         /* struct named, that a Bind or Describe is about */
-    TAG_CHANGED, /* nothing: the request in place of one whose statement has changed its result */
-    TAG_REFUSED, /* nothing: the request in place of one that we have no room for */
-    TAG_CLOSED,  /* struct named, out of the session already */
-    TAG_CLOSED_MADE, /* the same, made by PREPARE */
-    TAG_GIVEN,       /* struct named: ours, under the session's own name */
-    TAG_DROPPED,     /* struct named: what the server had under its name, out of sqlnames already */
-    TAG_FAILS,       /* nothing: a query of ours that is to fail */
-    TAG_EVICTED,     /* struct sstmt, out of the set already */
-    TAG_MISREAD,     /* nothing: the request in place of one that session_would_misread */
-    TAG_SEQUENCES,   /* nothing: our DISCARD SEQUENCES */
-    TAG_PLANS,       /* nothing: our DISCARD PLANS */
-    TAG_XID          /* nothing: our question for a transaction id, or for what became of one */
-};
-
-/* An entry has left the pipeline. */
-void expect_over(struct server *s, const struct pl_entry *e);
-/* Nothing will be answered any more. */
-void expect_drop(struct server *s);
-/* Answers will come, but nobody will look at them. True: what the server has after them is not known, then. */
-bool expect_forget(struct server *s);
-
-/* A message of the answer to our own Describe begins, `have` bytes of it: what it tells is kept, for servers that cannot. */
-void expect_describes(struct server *s, const struct frame *f, const uint8_t *msg, size_t have);
-/* The answer to our Describe (s->describing) is complete. True if the statement returns something else than before. */
-bool expect_described(struct server *s);
+/* The ref of all others is a struct named. The client parses a new name; a second Parse finds out
+ * whether that is taken; tanist parses what the server lacks, and describes what was parsed. */
+extern const struct answer_ops expect_parsed, expect_probed, expect_made, expect_described;
+/* The client binds or describes a statement, or closes one that Parse or PREPARE has made. */
+extern const struct answer_ops expect_used, expect_closed, expect_closed_made;
+/* The server gets a statement under the session's own name, or loses what it has under it. */
+extern const struct internal expect_given;
+extern const struct answer_ops expect_dropped;
 
 #endif

@@ -4,8 +4,6 @@
 #include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/encode.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "expect.h"
@@ -63,15 +61,6 @@ static bool drop_foreign(struct session *ss)
     return true;
 }
 
-static bool expect_given(struct session *ss, enum pl_kind kind, struct named *n, uint64_t id)
-{
-    struct server *s = ss->server;
-    if (!sqlname_add(&s->sqlnames, n->name, id))
-        return false;
-    named_ref(n);
-    return session_expect(ss, kind, (uint64_t)(uintptr_t)n, TAG_GIVEN);
-}
-
 /* Returns true if the server must not be given n. A request that uses the name gets the reason. */
 static bool withhold_misread(struct session *ss, struct named *n)
 {
@@ -86,14 +75,11 @@ static bool withhold_misread(struct session *ss, struct named *n)
 
 static bool make(struct session *ss, struct named *n)
 {
-    struct gather *g = &ss->w->gather;
-    if (!expect_given(ss, PL_HIDDEN_QUERY, n, session_made_id(n)))
+    if (!sqlname_add(&ss->server->sqlnames, n->name, session_made_id(n)))
         return false;
-    struct writer w = gather_writer(g, 16);
-    encode_header(&w, 'Q', n->stmt->sql_len + 1);
-    gather_wrote(g, &w);
-    gather_ref(g, n->stmt->sql, n->stmt->sql_len + 1);
-    return true;
+    named_ref(n);
+    return internal_send_with(ss->server, &expect_given,
+                              (struct slice){n->stmt->sql, n->stmt->sql_len}, n);
 }
 
 static bool make_all(struct session *ss)
@@ -107,20 +93,14 @@ static bool make_all(struct session *ss)
 
 static bool give(struct session *ss, struct named *n, bool within)
 {
-    struct gather *g = &ss->w->gather;
+    static const struct internal sync = {.form = INTERNAL_SYNC};
+    const enum pl_kind kind = within ? PL_PARSE_HIDDEN : PL_PARSE_QUIET;
     if (sqlname_find(&ss->server->sqlnames, n->name) || withhold_misread(ss, n))
         return true;
-    if (!expect_given(ss, within ? PL_PARSE_HIDDEN : PL_PARSE_QUIET, n, parsed_id(n)) ||
-        !session_prepare_send(ss, n->stmt, n->name))
-        return false;
-    if (within)
-        return true;
-    if (!session_expect(ss, PL_SYNC_HIDDEN, 0, TAG_NONE))
-        return false;
-    struct writer w = gather_writer(g, 8);
-    encode_empty(&w, MSG_F_SYNC);
-    gather_wrote(g, &w);
-    return true;
+    return sqlname_add(&ss->server->sqlnames, n->name, parsed_id(n)) &&
+           session_expect_named(ss, kind, n, &expect_given.answer) &&
+           session_prepare_send(ss, n->stmt, n->name) &&
+           (within || internal_send(ss->server, &sync, ""));
 }
 
 /* Within a batch, a statement that the server has refused before would fail the client's. */
@@ -165,8 +145,8 @@ static bool put_guarded(struct session *ss)
     struct server *s = ss->server;
     if (s->tx != TX_OPEN || !gives(ss))
         return put(ss, false);
-    return server_hide(s, "SAVEPOINT tanist_names") && put(ss, false) &&
-           server_hide(s, "ROLLBACK TO tanist_names; RELEASE tanist_names");
+    return internal_send(s, &internal_setup, "SAVEPOINT tanist_names") && put(ss, false) &&
+           internal_send(s, &internal_setup, "ROLLBACK TO tanist_names; RELEASE tanist_names");
 }
 
 /* Behind a failure its server has what it had before the transaction. */

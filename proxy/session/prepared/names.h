@@ -89,7 +89,7 @@ struct slice session_why_refused(const struct session *ss, struct slice message)
 
 /* Makes p the unnamed statement, or none for NULL, by a request that no server sees. Takes references of its own. */
 void session_set_unnamed(struct session *ss, struct pstmt *p);
-/* Drops the unnamed statement, as does the Query that is being sent to the linked connection with TAG_QUERY. */
+/* Drops the unnamed statement, as does the Query that is being sent to the linked connection with expect_unnamed. */
 void session_query_sent(struct session *ss);
 /* Forgets what unanswered requests would have done to it: all were answered, skipped or given up. */
 void session_settle_unnamed(struct session *ss);

@@ -13,26 +13,17 @@
 
 enum { COPIED_MAX = 32 * 1024 }; /* bytes of a Parse */
 
-bool session_expect(struct session *ss, enum pl_kind kind, uint64_t ref, uint32_t tag)
-{
-    if (server_expect(ss->server, kind, ref, tag))
-        return true;
-    expect_over(ss->server, &(struct pl_entry){
-                                .ref = ref, .tag = tag, .kind = (uint8_t)kind, .fate = PL_SKIPPED});
-    return false;
-}
-
 bool session_expect_named(struct session *ss, enum pl_kind kind, struct named *n,
-                          enum entry_tag tag)
+                          const struct answer_ops *ops)
 {
     named_ref(n);
-    return session_expect(ss, kind, (uint64_t)(uintptr_t)n, tag);
+    return answer_expect(ss->server, kind, n, ops);
 }
 
 bool session_expect_unnamed(struct session *ss, enum pl_kind kind, struct pstmt *p,
-                            enum entry_tag tag)
+                            const struct answer_ops *ops)
 {
-    return session_expect(ss, kind, (uint64_t)(uintptr_t)(p ? pstmt_ref(p) : NULL), tag);
+    return answer_expect(ss->server, kind, p ? pstmt_ref(p) : NULL, ops);
 }
 
 static bool send_parse(struct session *ss, const struct pstmt *p, const char *name,
@@ -77,7 +68,7 @@ static bool evict(struct session *ss, size_t max)
     char name[PSTMT_NAME_MAX];
     struct sstmt *old;
     while ((old = sstmt_evict(&ss->server->prepared, max)) != NULL) {
-        if (!session_expect(ss, PL_CLOSE_HIDDEN, (uint64_t)(uintptr_t)old, TAG_EVICTED))
+        if (!answer_expect(ss->server, PL_CLOSE_HIDDEN, old, &expect_evicted))
             return false;
         struct writer w = gather_writer(&ss->w->gather, 64);
         sstmt_name(old, name);
@@ -105,17 +96,18 @@ uint64_t session_fresh_sid(struct worker *w)
            (++w->statements & ((UINT64_C(1) << 48) - 1));
 }
 
-bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind, enum entry_tag tag)
+bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind,
+                     const struct answer_ops *ops)
 {
     char name[PSTMT_NAME_MAX];
     n->making = session_fresh_sid(ss->w);
     const struct sstmt *e = make_room(ss) ? sstmt_add(&ss->server->prepared, n->making) : NULL;
-    if (!e || !session_expect_named(ss, kind, n, tag))
+    if (!e || !session_expect_named(ss, kind, n, ops))
         return false;
     ss->group->stats.server_parses++;
     sstmt_name(e, name);
     if (!send_parse_again(ss, n, name) ||
-        !session_expect_named(ss, PL_DESCRIBE_HIDDEN, n, TAG_DESCRIBED))
+        !session_expect_named(ss, PL_DESCRIBE_HIDDEN, n, &expect_described))
         return false;
     struct writer w = gather_writer(&ss->w->gather, 64);
     encode_describe(&w, 'S', name);
@@ -137,7 +129,7 @@ bool session_prepare_drop_copy(struct session *ss, const char *name)
         return false;
     sqlname_remove(&ss->server->sqlnames, n->name);
     session_prepare_close(ss, n->name);
-    return session_expect(ss, PL_CLOSE_HIDDEN, (uint64_t)(uintptr_t)n, TAG_DROPPED);
+    return answer_expect(ss->server, PL_CLOSE_HIDDEN, n, &expect_dropped);
 }
 
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
@@ -159,24 +151,15 @@ bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
     sstmt_name(e, name);
     encode_parse(&w, name, slice_of(sql), NULL, 0);
     gather_wrote(&ss->w->gather, &w);
-    return session_expect(ss, PL_PARSE_HIDDEN, (uint64_t)(uintptr_t)n, TAG_MADE);
+    return answer_expect(ss->server, PL_PARSE_HIDDEN, n, &expect_made);
 }
 
-bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql, enum entry_tag tag)
+bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql,
+                         const struct internal *what)
 {
     char name[PSTMT_NAME_MAX];
-    if (!session_prepare_ours(ss, sid, sql, name) ||
-        !session_expect(ss, PL_BIND_HIDDEN, 0, TAG_NONE) ||
-        !session_expect(ss, PL_EXECUTE_HIDDEN, 0, tag) ||
-        !session_expect(ss, PL_CLOSE_HIDDEN, 0, TAG_NONE))
-        return false;
-    struct writer w = gather_writer(&ss->w->gather, 4 * PSTMT_NAME_MAX + 64);
-    encode_bind_head(&w, name, name, ENCODE_BIND_REST_EMPTY);
-    encode_bind_rest_empty(&w);
-    encode_execute(&w, name, 0);
-    encode_close(&w, 'P', name);
-    gather_wrote(&ss->w->gather, &w);
-    return true;
+    BUG_ON(what->form < INTERNAL_BIND);
+    return session_prepare_ours(ss, sid, sql, name) && internal_send(ss->server, what, name);
 }
 
 uint64_t session_encoding(const struct session *ss)

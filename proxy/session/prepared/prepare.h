@@ -21,18 +21,17 @@ bool session_prepare_send(struct session *ss, const struct pstmt *p, const char 
 /* An id for what a server has prepared that nobody else uses. */
 uint64_t session_fresh_sid(struct worker *w);
 /* Sends a Parse under a name that is new on the server, and asks what came out of it. */
-bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind, enum entry_tag tag)
-    MUST_CHECK;
+bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind,
+                     const struct answer_ops *ops) MUST_CHECK;
 
 /* A statement of our own and its name on the server, where it is made if need be. */
 enum { SID_TAKEN = 1, SID_XID, SID_SEQUENCES, SID_PLANS }; /* no statement of a client has these */
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;
 
-/* Executes such a statement amid the client's extended messages, and leaves the unnamed statement
- * and portal alone. Its error is the client's. tag is that of its Execute. */
-bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql, enum entry_tag tag)
-    MUST_CHECK;
+/* Sends such a statement in a form that takes a name. Its error is the client's. */
+bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql,
+                         const struct internal *what) MUST_CHECK;
 
 /* Returns the value for named.encoding of a statement that the session prepares now. */
 uint64_t session_encoding(const struct session *ss);
@@ -48,11 +47,10 @@ bool session_prepare_close_all(struct session *ss) MUST_CHECK;
 /* Closes what the server has under a name of SQL. */
 bool session_prepare_drop_copy(struct session *ss, const char *name) MUST_CHECK;
 
-/* Pushes what the next message will be answered with; and with a reference to the statement that it is about. */
-bool session_expect(struct session *ss, enum pl_kind kind, uint64_t ref, uint32_t tag) MUST_CHECK;
+/* These call answer_expect with a new reference to the statement. */
 bool session_expect_named(struct session *ss, enum pl_kind kind, struct named *n,
-                          enum entry_tag tag) MUST_CHECK;
+                          const struct answer_ops *ops) MUST_CHECK;
 bool session_expect_unnamed(struct session *ss, enum pl_kind kind, struct pstmt *p,
-                            enum entry_tag tag) MUST_CHECK;
+                            const struct answer_ops *ops) MUST_CHECK;
 
 #endif

@@ -16,19 +16,22 @@ void unnamed_sent(struct session *ss, struct pstmt *p)
     ss->server->unnamed = p ? p->id : 0;
 }
 
-void unnamed_on_answer(struct server *s, const struct pl_entry *e)
+static void on_ended(struct server *s, const struct pl_entry *e)
 {
-    struct pstmt *p = (struct pstmt *)(uintptr_t)e->ref;
+    struct pstmt *p = e->ref;
     struct session *ss = session_at(s);
     if (e->fate != PL_SKIPPED) {
         /* A Parse that failed has dropped the earlier statement all the same. */
         struct pstmt *now = e->fate == PL_DONE ? p : NULL;
         s->unnamed_done = now ? now->id : 0;
-        if (ss && e->tag != TAG_UNNAMED_OURS)
+        if (ss && e->ops != &expect_unnamed_ours)
             pstmt_assign(&ss->unnamed_done, now);
     }
     pstmt_unref(p);
 }
+
+const struct answer_ops expect_unnamed = {.ended = on_ended};
+const struct answer_ops expect_unnamed_ours = {.ended = on_ended};
 
 void session_set_unnamed(struct session *ss, struct pstmt *p)
 {

@@ -6,16 +6,12 @@
 
 #include <stdbool.h>
 
-struct pl_entry;
 struct pstmt;
-struct server;
 struct session;
 
 /* Returns true if the session has one, and the linked connection will have the same when it comes to the next message. */
 bool unnamed_is_on_server(const struct session *ss);
 /* Records a request to the linked connection that makes p the unnamed statement; NULL: that drops it. */
 void unnamed_sent(struct session *ss, struct pstmt *p);
-/* Takes in the end of such a request, and the entry's reference: TAG_QUERY, TAG_UNNAMED or TAG_UNNAMED_OURS. */
-void unnamed_on_answer(struct server *s, const struct pl_entry *e);
 
 #endif
