@@ -7,7 +7,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/pg/pgconn.h"
+#include "replication/pg/control.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/proxy.h"
 #include "proxy/core/node_share.h"
@@ -19,7 +19,7 @@ enum { TICK_MS = 50, CLAIM_TEXT_MAX = 64 };
 static const usec_t INTERVAL = 500 * USEC_PER_MS;
 static const usec_t INTERVAL_URGENT = 100 * USEC_PER_MS;
 /* The time for a login or an answer, and that for which a limit outlasts failures. */
-static const usec_t TIMEOUT = 3 * USEC_PER_SEC;
+enum { TIMEOUT = 3 * USEC_PER_SEC };
 
 /* PostgreSQL shows a query before it runs it, so of two processes that claim at once, at least one
  * sees the other's claim. Only claims of the monitoring role count. A role without pg_monitor does
@@ -42,11 +42,10 @@ struct shared_node {
     int cluster;
     char name[TOPO_NAME_MAX];
     struct limit *limit;
-    /* NULL: there is no connection. */
-    struct pgconn *conn;
+    struct control control;
     struct node_share share;
     struct node_claim announced;
-    /* When the last regular census or login began. */
+    /* When the last regular census began. */
     usec_t asked_at;
     /* When the first of the present failures happened; 0: the last census succeeded. */
     usec_t failing_since;
@@ -69,21 +68,14 @@ static const struct topo_node *topo_node_of(const struct shared_node *n)
     return i >= 0 ? &t->nodes[i] : NULL;
 }
 
-static void disconnect(struct shared_node *n)
-{
-    if (n->conn)
-        pgconn_close(n->conn, NULL, NULL);
-    n->conn = NULL;
-}
-
 /* Without a census the process takes an equal part, or the whole node if it never had one. The
  * others then count its connections like those of direct clients, and make room. */
-static void census_failed(struct shared_node *n, const struct err *e)
+static void census_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 {
+    struct shared_node *n = arg;
     const usec_t now = clock_now(clock_real());
     const struct topo_node *node = topo_node_of(n);
-    if (!pgconn_usable(n->conn))
-        disconnect(n);
+    (void)fail;
     if (!n->failing_since)
         n->failing_since = now;
     const bool lasts = now - n->failing_since >= TIMEOUT;
@@ -144,14 +136,13 @@ static void on_census(void *arg, const struct pgresult *r, const struct err *e,
     const struct topo_node *node = topo_node_of(n);
     struct node_census c = {.headroom = (int)n->of->proxy->conf->tanist.node_headroom};
     struct err why = *e;
-    (void)fail;
     if (!node || node->connections_max == 0)
         return;
     if (!r || !read_census(r, &c)) {
         if (r)
             err_set(&why, ERR_STATE,
                     "pg_stat_activity shows no queries: set track_activities = on");
-        census_failed(n, &why);
+        census_failed(n, &why, fail);
         return;
     }
     c.connections_max = (int)node->connections_max;
@@ -167,77 +158,42 @@ static void announce(struct shared_node *n, bool confirms)
 {
     char sql[CLAIM_TEXT_MAX + sizeof(CENSUS_SQL)];
     n->confirms = confirms;
+    if (!confirms)
+        n->asked_at = clock_now(clock_real());
     n->announced = present_claim(n);
     snprintf(sql, sizeof(sql), CLAIM_PREFIX "%d %d %d */ %s", n->announced.reserved,
              n->announced.open, n->announced.wanted, CENSUS_SQL);
-    pgconn_query(n->conn, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census, n);
+    control_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census);
 }
 
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+/* A claim ends with its session, so a new session announces it at once. */
+static void on_connected(void *arg)
 {
-    (void)e;
-    (void)fail;
-    disconnect(arg);
+    announce(arg, false);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
-{
-    if (fail == PGCONN_OK)
-        announce(arg, false);
-    else
-        census_failed(arg, e);
-}
-
-static const char *monitor_of(const struct shared_node *n)
-{
-    return n->of->proxy->conf->repl.clusters[n->cluster].monitor;
-}
-
-static void connect_to(struct shared_node *n, const struct topo_node *node)
-{
-    const struct pgconn_target target = {.conninfo = monitor_of(n),
-                                         .host = node->host,
-                                         .addr = node->addr,
-                                         .port = node->port,
-                                         .server = node->server};
-    n->conn = pgconn_new(&n->of->proxy->loop.uv, on_lost, n);
-    if (n->conn)
-        pgconn_connect(n->conn, &target, TIMEOUT, on_connected, n);
-}
-
-static bool is_reachable(const struct topo_node *node)
-{
-    return node->connections_max > 0 && node->unreadable != READ_DOWN &&
-           (node->addr[0] || node->host[0] == '/');
-}
+static const struct control_kind census_kind = {.connect_timeout = TIMEOUT,
+                                                .pause_min = 250 * USEC_PER_MS,
+                                                .pause_max = 500 * USEC_PER_MS,
+                                                .on_connected = on_connected,
+                                                .on_failed = census_failed};
 
 static void step_node(struct shared_node *n, const struct topo_node *node, usec_t now)
 {
-    if (pgconn_busy(n->conn))
+    const struct pgconn_target to =
+        control_target(node, n->of->proxy->conf->repl.clusters[n->cluster].monitor);
+    const bool up = node->connections_max > 0 && node->unreadable != READ_DOWN;
+    if ((!up && n->control.state == CONTROL_CLOSED) || !control_ensure(&n->control, &to))
         return;
-    const int64_t server = n->conn ? pgconn_peer(n->conn)->server : 0;
-    if (server && node->server && server != node->server)
-        disconnect(n);
-    /* The claim ends with its connection, so the next one is due at once. */
-    if (pgconn_outdated(n->conn, monitor_of(n))) {
-        disconnect(n);
-        n->asked_at = 0;
-    }
     const struct node_claim claim = present_claim(n);
     const bool urgent = !n->failing_since && node_share_is_urgent(&n->share, &n->announced, &claim);
-    if (now - n->asked_at < (urgent ? INTERVAL_URGENT : INTERVAL) ||
-        (!n->conn && !is_reachable(node)))
-        return;
-    n->asked_at = now;
-    if (n->conn)
+    if (now - n->asked_at >= (urgent ? INTERVAL_URGENT : INTERVAL))
         announce(n, false);
-    else
-        connect_to(n, node);
 }
 
 static void remove_node(struct shares *s, struct shared_node *n)
 {
-    disconnect(n);
+    control_close(&n->control);
     limit_set_share(n->limit, 0);
     limit_unref(n->limit);
     list_remove(&s->nodes, &n->link);
@@ -259,6 +215,8 @@ static void add_node(struct shares *s, int cluster, const char *name)
                               .cluster = cluster,
                               .limit = limit,
                               .share = node_share_begin(limit_servers(limit))};
+    n->control = (struct control){
+        .kind = &census_kind, .loop = &s->proxy->loop.uv, .clock = clock_real(), .arg = n};
     (void)str_copy(n->name, sizeof(n->name), name);
     limit_set_share(limit, n->share.limit);
     list_push_back(&s->nodes, &n->link);

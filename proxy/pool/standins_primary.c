@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/pg/pgconn.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
@@ -27,9 +26,8 @@ static void run_step(struct standins_primary *p);
 
 static void close_connection(struct standins_primary *p, int i)
 {
-    if (p->connections[i].conn)
-        pgconn_close(p->connections[i].conn, NULL, NULL);
-    p->connections[i].conn = NULL;
+    control_close(&p->connections[i]);
+    p->in_transaction &= ~(1U << i);
     standin_plan_released(&p->plan, i);
 }
 
@@ -39,11 +37,15 @@ void standins_primary_close(struct standins_primary *p)
         close_connection(p, i);
 }
 
-static const struct topo_node *primary_of(const struct standins_primary *p)
+/* Returns false if there is no primary. */
+static bool find_primary(const struct standins_primary *p, struct pgconn_target *to)
 {
     const struct topology *t = publish_current(p->proxy->publish, p->cluster);
-    const struct topo_node *node = t && t->writer >= 0 ? &t->nodes[t->writer] : NULL;
-    return node && (node->addr[0] || node->host[0] == '/') ? node : NULL;
+    if (!t || t->writer < 0)
+        return false;
+    *to = control_target(&t->nodes[t->writer], p->proxy->conf->repl.clusters[p->cluster].monitor);
+    to->dbname = p->dbname;
+    return true;
 }
 
 static void next_step(struct standins_primary *p)
@@ -58,11 +60,13 @@ static void next_step(struct standins_primary *p)
 /* -- answers ----------------------------------------------------------------------------------- */
 
 /* The rest of the round makes do with the connections that are open. */
-static void fail_step(struct standins_primary *p, const struct err *e)
+static void fail_step(void *arg, const struct err *e, enum pgconn_fail fail)
 {
+    struct standins_primary *p = arg;
+    (void)fail;
     close_connection(p, p->step.connection);
     for (int i = 0; i < STANDIN_CONNECTIONS; i++)
-        p->failed |= p->connections[i].conn ? 0 : 1U << i;
+        p->failed |= p->connections[i].state == CONTROL_CLOSED ? 1U << i : 0;
     if (!p->error.code)
         p->error = *e;
     if (p->step.kind == STANDIN_DONE)
@@ -130,7 +134,7 @@ static void on_answer(void *arg, const struct pgresult *res, const struct err *e
 {
     struct standins_primary *p = arg;
     if (fail != PGCONN_OK) {
-        fail_step(p, e);
+        fail_step(p, e, fail);
         return;
     }
     if (p->step.kind == STANDIN_DONE) {
@@ -162,8 +166,9 @@ static void add_oids(const struct standins_primary *p, enum standin_state state,
 }
 
 /* A simple query under READ COMMITTED leaves no snapshot that would hold back vacuum. */
-static void send_step(struct standins_primary *p)
+static void send_step(void *arg)
 {
+    struct standins_primary *p = arg;
     char sql[SQL_MAX];
     struct strbuf s;
     strbuf_init(&s, sql, sizeof(sql));
@@ -179,65 +184,54 @@ static void send_step(struct standins_primary *p)
         strbuf_adds(&s, locks_sql_take);
     }
     BUG_ON(s.truncated);
-    pgconn_query(p->connections[p->step.connection].conn,
-                 &(struct pgconn_query){.sql = sql, .timeout = STANDINS_TIMEOUT}, on_answer, p);
+    control_query(&p->connections[p->step.connection],
+                  &(struct pgconn_query){.sql = sql, .timeout = STANDINS_TIMEOUT}, on_answer);
 }
 
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_lost(void *arg, const struct err *e)
 {
-    const struct standin_connection *c = arg;
+    struct standins_primary *p = arg;
     (void)e;
-    (void)fail;
-    close_connection(c->of, (int)(c - c->of->connections));
+    for (int i = 0; i < STANDIN_CONNECTIONS; i++)
+        if (p->connections[i].state == CONTROL_CLOSED && (p->in_transaction >> i & 1))
+            close_connection(p, i);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
-{
-    if (fail == PGCONN_OK)
-        send_step(arg);
-    else
-        fail_step(arg, e);
-}
+static const struct control_kind standin_kind = {.connect_timeout = STANDINS_TIMEOUT,
+                                                 .on_connected = send_step,
+                                                 .on_failed = fail_step,
+                                                 .on_lost = on_lost};
 
 static void run_step(struct standins_primary *p)
 {
-    struct standin_connection *c = &p->connections[p->step.connection];
-    const struct topo_node *node = primary_of(p);
-    if (c->conn) {
+    struct control *c = &p->connections[p->step.connection];
+    struct pgconn_target to;
+    if (c->state == CONTROL_CLOSED)
+        *c = (struct control){
+            .kind = &standin_kind, .loop = &p->proxy->loop.uv, .clock = clock_real(), .arg = p};
+    /* A session that holds locks outlasts a reload. */
+    if (!(p->in_transaction >> p->step.connection & 1) && find_primary(p, &to))
+        (void)control_ensure(c, &to);
+    if (c->state == CONTROL_IDLE)
         send_step(p);
-        return;
-    }
-    c->of = p;
-    c->conn = node ? pgconn_new(&p->proxy->loop.uv, on_lost, c) : NULL;
-    if (!c->conn) {
+    else if (c->state == CONTROL_CLOSED)
         p->adjusted(p);
-        return;
-    }
-    const struct pgconn_target target = {.conninfo =
-                                             p->proxy->conf->repl.clusters[p->cluster].monitor,
-                                         .host = node->host,
-                                         .addr = node->addr,
-                                         .port = node->port,
-                                         .server = node->server,
-                                         .dbname = p->dbname};
-    p->in_transaction &= ~(1U << p->step.connection);
-    pgconn_connect(c->conn, &target, STANDINS_TIMEOUT, on_connected, p);
 }
 
 void standins_primary_adjust(struct standins_primary *p)
 {
-    const struct topo_node *node = primary_of(p);
+    struct pgconn_target to = {0};
+    const bool has_primary = find_primary(p, &to);
     bool read = false;
     p->failed = 0;
     p->suspects[0] = '\0';
     p->step = (struct standin_step){STANDIN_DONE, 0};
     for (int i = 0; i < STANDIN_CONNECTIONS; i++) {
-        const struct pgconn *conn = p->connections[i].conn;
-        BUG_ON(pgconn_busy(conn));
-        if (conn && (!node || !pgconn_usable(conn) || pgconn_peer(conn)->server != node->server))
-            close_connection(p, i);
-        else if (conn)
+        BUG_ON(control_pending(&p->connections[i]));
+        if (has_primary && control_reaches(&p->connections[i], &to))
             p->step.connection = i;
+        else
+            close_connection(p, i);
     }
     for (int i = 0; i < p->plan.n; i++)
         read |= p->plan.relations[i].readers != 0;

@@ -3,11 +3,10 @@
 #define TANIST_POOL_STANDINS_PRIMARY_H
 
 #include "replication/base/err.h"
+#include "replication/pg/control.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/standin_plan.h"
 #include "standins.h"
-
-struct pgconn;
 
 #define STANDINS_TIMEOUT (2 * USEC_PER_SEC)
 
@@ -28,10 +27,7 @@ struct standins_primary {
      * locks, and its replica then finds that deadlock. NULL stands for any. */
     char suspects[STANDINS_NAMES_MAX];
 
-    struct standin_connection {
-        struct standins_primary *of;
-        struct pgconn *conn;
-    } connections[STANDIN_CONNECTIONS];
+    struct control connections[STANDIN_CONNECTIONS];
     /* Bit i: connection i has failed in this round; it is in a transaction. */
     unsigned failed, in_transaction;
     /* The step that runs; STANDIN_DONE stands for the survey that begins a round. */

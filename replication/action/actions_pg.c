@@ -53,11 +53,9 @@ static void run_end(struct actions_run *r)
     if (r->stage == RUN_ENDED)
         return;
     r->stage = RUN_ENDED;
-    r->closing = 1 + (r->conn != NULL) + (r->before != NULL) + (r->hook != NULL);
-    if (r->conn)
-        pgconn_close(r->conn, closed_one, r);
-    if (r->before)
-        pgconn_close(r->before, closed_one, r);
+    r->closing = 1 + (r->hook != NULL);
+    control_close(&r->control);
+    control_close(&r->before);
     if (r->hook)
         hook_close(r->hook, closed_one, r);
     uv_close((uv_handle_t *)&r->timer, on_timer_closed);
@@ -109,10 +107,10 @@ static void run_succeed(struct actions_run *r, usec_t left)
 {
     const struct pgconn_query q = {.sql = "DISCARD ALL", .timeout = left};
     r->stage = RUN_ACHIEVED;
-    if (r->before || left <= 0)
+    if (r->before.node[0] || left <= 0)
         run_end(r);
     else
-        pgconn_query(r->conn, &q, on_discarded, r);
+        control_query(&r->control, &q, on_discarded);
 }
 
 static bool same_place(const struct action_place *a, const struct action_place *b)
@@ -121,20 +119,19 @@ static bool same_place(const struct action_place *a, const struct action_place *
            strcmp(a->conninfo, b->conninfo) == 0 && a->server == b->server;
 }
 
-/* Returns owned, or NULL. */
-static struct pgconn *take_lingering(struct actions_pg *a, const struct action_place *at)
+/* Returns true if r has taken over the session of a finished run. */
+static bool take_lingering(struct actions_run *r)
 {
-    LIST_FOR_EACH (n, &a->runs) {
-        struct actions_run *r = LIST_ENTRY(n, struct actions_run, link);
-        struct pgconn *conn = r->conn;
-        if (r->stage != RUN_LINGERING || !pgconn_usable(conn) ||
-            !same_place(first_place(&r->what), at))
+    LIST_FOR_EACH (n, &r->owner->runs) {
+        struct actions_run *old = LIST_ENTRY(n, struct actions_run, link);
+        if (old->stage != RUN_LINGERING || old->control.state != CONTROL_IDLE ||
+            !same_place(first_place(&old->what), first_place(&r->what)))
             continue;
-        r->conn = NULL;
-        run_end(r);
-        return conn;
+        control_move(&r->control, &old->control);
+        run_end(old);
+        return true;
     }
-    return NULL;
+    return false;
 }
 
 /* ---- steps ---- */
@@ -151,7 +148,7 @@ static void on_step(void *arg, const struct pgresult *res, const struct err *e,
                     enum pgconn_fail fail)
 {
     struct actions_run *r = arg;
-    const bool lives = fail == PGCONN_SERVER && pgconn_usable(r->conn);
+    const bool lives = fail == PGCONN_SERVER && r->control.state == CONTROL_IDLE;
     if (!res)
         r->refusal = *e;
     if (!res && r->asked == STEP_LAST && !lives && fail != PGCONN_TIMEOUT)
@@ -165,7 +162,7 @@ static void on_step(void *arg, const struct pgresult *res, const struct err *e,
 static void on_poll_again(uv_timer_t *t)
 {
     struct actions_run *r = t->data;
-    if (!pgconn_usable(r->conn)) {
+    if (r->control.state == CONTROL_CLOSED) {
         struct err e;
         err_set(&e, ERR_EOF, "the connection ended");
         run_fail(r, &e);
@@ -220,25 +217,30 @@ static void run_next(struct actions_run *r, const struct pgresult *prev)
     } else if (v == STEP_WAIT) {
         uv_timer_start(&r->timer, on_poll_again, POLL_MS, 0);
     } else if (v == STEP_MOVE) {
-        r->before = r->conn;
+        control_move(&r->before, &r->control);
         connect_to(r, &r->what.node);
     } else {
         r->asked = v;
         const struct pgconn_query q = {.sql = r->sql, .timeout = left};
-        pgconn_query(r->conn, &q, on_step, r);
+        control_query(&r->control, &q, on_step);
     }
 }
 
 /* ---- the start of a run ---- */
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_connected(void *arg)
 {
-    struct actions_run *r = arg;
-    if (fail != PGCONN_OK)
-        run_fail(r, e);
-    else
-        run_next(r, NULL);
+    run_next(arg, NULL);
 }
+
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    (void)fail;
+    run_fail(arg, e);
+}
+
+static const struct control_kind action_kind = {.on_connected = on_connected,
+                                                .on_failed = on_failed};
 
 static void on_hook_done(void *arg, const struct err *e)
 {
@@ -295,18 +297,17 @@ static void start_hook(struct actions_run *r)
 static void connect_to(struct actions_run *r, const struct action_place *at)
 {
     r->leader_lease_at = 0;
-    r->conn = pgconn_new(r->owner->loop, NULL, NULL);
-    if (!r->conn) {
-        err_set(&r->err, ERR_NOMEM, "out of memory");
-        run_end(r);
-        return;
-    }
-    const struct pgconn_target target = {.conninfo = at->conninfo,
+    const struct pgconn_target target = {.node = at->name,
+                                         .conninfo = at->conninfo,
                                          .host = at->host,
                                          .addr = at->addr,
                                          .port = at->port,
                                          .server = at->server};
-    pgconn_connect(r->conn, &target, time_left(r), on_connected, r);
+    control_connect(&r->control, &target, time_left(r));
+    if (r->control.state == CONTROL_CLOSED) {
+        err_set(&r->err, ERR_NOMEM, "out of memory");
+        run_end(r);
+    }
 }
 
 static void on_start(uv_timer_t *t)
@@ -321,12 +322,10 @@ static void on_start(uv_timer_t *t)
             run_fail(r, &e);
     } else if (is_hook(r->what.kind)) {
         start_hook(r);
+    } else if (take_lingering(r)) {
+        run_next(r, NULL);
     } else {
-        r->conn = take_lingering(r->owner, first_place(&r->what));
-        if (r->conn)
-            run_next(r, NULL);
-        else
-            connect_to(r, first_place(&r->what));
+        connect_to(r, first_place(&r->what));
     }
 }
 
@@ -359,6 +358,8 @@ static int actions_pg_start(struct actions *port, const struct action *what, act
     if (what->kind == FX_STOP_RECEIVER)
         call_off_older(a, what);
     r->owner = a;
+    r->control = r->before =
+        (struct control){.kind = &action_kind, .loop = a->loop, .clock = a->clock, .arg = r};
     r->what = *what;
     r->done = done;
     r->arg = arg;

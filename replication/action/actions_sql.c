@@ -162,7 +162,7 @@ enum actions_verdict actions_step_quiet(struct actions_run *r)
              "('track_activities', 'off'), ('pg_stat_statements.track_utility', 'off'), "
              "('pgaudit.log', 'none')) s(n, v) "
              "WHERE pg_catalog.current_setting(n, true) IS NOT NULL AND %s",
-             pgconn_server_version(r->conn) >= 150000
+             r->control.peer.version >= 150000
                  ? "pg_catalog.has_parameter_privilege(n, 'set')"
                  : "pg_catalog.current_setting('is_superuser') = 'on'");
     return STEP_OPTIONAL;

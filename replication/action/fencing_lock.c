@@ -6,14 +6,12 @@
 #include "advisory_lock.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/pg/pgconn.h"
 #include "replication/pg/probe.h"
 
 /* The first key of our locks; the second is the term. Both are int4 for the function and oid, without a sign, in pg_locks. */
 enum { FENCING_LOCK_CLASS = 1952542313 };
 
-static const usec_t PATIENCE = 2 * USEC_PER_SEC; /* for a connection and for an answer */
-static const usec_t BACK_OFF = USEC_PER_SEC;     /* after a connection that failed */
+enum { TIMEOUT = 2 * USEC_PER_SEC };
 
 void fencing_lock_sql(uint32_t term, char *out, size_t cap)
 {
@@ -46,55 +44,33 @@ enum fencing_lock_result fencing_lock_judge(const struct pgresult *r, uint32_t t
 
 /* ---- the lock between two actions ---- */
 
-void fencing_lock_disconnect(struct fencing_lock *o)
+static void log_failure(void *arg, const struct err *e, enum pgconn_fail fail)
 {
-    if (o->conn)
-        pgconn_close(o->conn, NULL, NULL);
-    o->conn = NULL;
-    o->held = false;
-}
-
-void fencing_lock_close(struct fencing_lock *o)
-{
-    o->closed = true;
-    fencing_lock_disconnect(o);
-}
-
-static void fencing_lock_failed(struct fencing_lock *o, const struct err *e)
-{
+    struct fencing_lock *o = arg;
+    (void)fail;
     if (!o->complained)
         LOG_AT(LOG_INFO, "office.failed", LOG_KV({"node", o->node}, {"sqlstate", e->sqlstate}),
                "the fencing lock on %s cannot be taken yet: %s", o->node, e->text);
     o->complained = true;
-    o->not_before = clock_now(o->clock) + BACK_OFF;
-}
-
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
-{
-    struct fencing_lock *o = arg;
-    (void)e;
-    (void)fail;
-    fencing_lock_disconnect(o);
 }
 
 /* Sessions of lower terms that have not gone yet are waited for by the next action. */
-static void on_looked(void *arg, const struct pgresult *r, const struct err *e,
-                      enum pgconn_fail fail)
+static void on_checked(void *arg, const struct pgresult *r, const struct err *e,
+                       enum pgconn_fail fail)
 {
     struct fencing_lock *o = arg;
     struct err why = {0};
-    (void)fail;
     if (!r) {
-        fencing_lock_failed(o, e);
-        if (!pgconn_usable(o->conn))
-            fencing_lock_disconnect(o);
+        log_failure(o, e, fail);
+        if (o->control.state == CONTROL_CLOSED)
+            control_fail(&o->control);
         return;
     }
     if (fencing_lock_judge(r, o->term, &why) != FENCING_LOCK_LOST)
         return;
     LOG_AT(LOG_NOTICE, "office.refused", LOG_KV({"node", o->node}), "%s: %s", o->node, why.text);
     o->lost = true;
-    fencing_lock_disconnect(o);
+    control_close(&o->control);
 }
 
 static void on_locked(void *arg, const struct pgresult *r, const struct err *e,
@@ -102,55 +78,49 @@ static void on_locked(void *arg, const struct pgresult *r, const struct err *e,
 {
     struct fencing_lock *o = arg;
     char sql[FENCING_LOCK_SQL_MAX];
-    (void)fail;
     if (!r) {
-        fencing_lock_failed(o, e);
-        fencing_lock_disconnect(o);
+        log_failure(o, e, fail);
+        control_fail(&o->control);
         return;
     }
-    o->held = true;
     o->complained = false;
     fencing_lock_check_sql(o->term, sql, sizeof(sql));
-    pgconn_query(o->conn, &(struct pgconn_query){.sql = sql, .timeout = PATIENCE}, on_looked, o);
+    control_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_checked);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_connected(void *arg)
 {
     struct fencing_lock *o = arg;
     char sql[FENCING_LOCK_SQL_MAX];
-    if (fail != PGCONN_OK) {
-        fencing_lock_failed(o, e);
-        fencing_lock_disconnect(o);
-        return;
-    }
     fencing_lock_sql(o->term, sql, sizeof(sql));
-    pgconn_query(o->conn, &(struct pgconn_query){.sql = sql, .timeout = PATIENCE}, on_locked, o);
+    control_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_locked);
 }
 
 void fencing_lock_keep(struct fencing_lock *o)
 {
-    struct pgconn_target to;
-    if (!o->term || o->conn || o->lost || o->closed || clock_now(o->clock) < o->not_before ||
-        !probe_place(o->target, &to))
-        return;
-    o->conn = pgconn_new(o->loop, on_lost, o);
-    if (o->conn)
-        pgconn_connect(o->conn, &to, PATIENCE, on_connected, o);
+    const struct pgconn_target to = probe_place(o->target, o->node);
+    if (o->term && !o->lost)
+        (void)control_ensure(&o->control, &to);
 }
 
 void fencing_lock_claim(struct fencing_lock *o, uint32_t term)
 {
     if (term == o->term)
         return;
-    fencing_lock_disconnect(o);
+    control_close(&o->control);
     o->term = term;
     o->lost = o->complained = false;
-    o->not_before = 0;
     fencing_lock_keep(o);
 }
 
 void fencing_lock_init(struct fencing_lock *o, uv_loop_t *loop, const struct clock *clock,
                        const struct probe_target *target, const char *node)
 {
-    *o = (struct fencing_lock){.loop = loop, .clock = clock, .target = target, .node = node};
+    static const struct control_kind kind = {.connect_timeout = TIMEOUT,
+                                             .pause_min = USEC_PER_SEC / 4,
+                                             .pause_max = USEC_PER_SEC,
+                                             .on_connected = on_connected,
+                                             .on_failed = log_failure};
+    *o = (struct fencing_lock){.target = target, .node = node};
+    o->control = (struct control){.kind = &kind, .loop = loop, .clock = clock, .arg = o};
 }

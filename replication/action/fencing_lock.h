@@ -1,13 +1,14 @@
-/* The fencing lock of the decider, as the nodes know it. Several tanists may decide for a cluster, one at a time, each in a term of its
- * own: a number that only grows.
+/* The fencing lock tells a node which tanist is the leader. Each leader has a term of its own, a
+ * number that only grows.
  *
- * Who acts on a node first takes a shared advisory lock there that has the term in its key, and then looks for others:
- *   - there is one of a higher term: the action is refused;
- *   - there are some of lower terms: their sessions are ended, and the action waits until they are gone.
- * Of two that do so at the same time the later look sees the other's lock. So a node never takes an act of a term after one of a
- * higher term, whatever the clocks say and however long somebody stood still. Locks work on a replica and survive its promotion.
+ * An action first takes a shared advisory lock on the node that has the term in its key, and then
+ * checks for other such locks:
+ *   - a lock of a higher term refuses the action;
+ *   - sessions with lower terms are ended, and the action waits until they are gone.
+ * If two leaders do so at once, the later check sees the other's lock. So a node never takes an action
+ * after one of a higher term, whatever the clocks say. Locks work on a replica and survive its promotion.
  *
- * The decider also holds its lock at each node between two actions: struct fencing_lock. Manager's loop only. */
+ * The leader also holds its lock between two actions: struct fencing_lock. Manager's loop only. */
 #ifndef TANIST_FENCING_LOCK_H
 #define TANIST_FENCING_LOCK_H
 
@@ -18,9 +19,8 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "replication/pg/control.h"
 
-struct pgconn;
-struct pgresult;
 struct probe_target;
 
 enum { FENCING_LOCK_SQL_MAX = 1024 };
@@ -31,35 +31,29 @@ void fencing_lock_check_sql(uint32_t term, char *out, size_t cap);
 
 enum fencing_lock_result {
     FENCING_LOCK_OURS = 1,
-    FENCING_LOCK_WAIT, /* sessions of lower terms have been told to end: look again */
+    FENCING_LOCK_WAIT, /* sessions of lower terms have been told to end: check again */
     FENCING_LOCK_LOST  /* e says so */
 };
 enum fencing_lock_result fencing_lock_judge(const struct pgresult *r, uint32_t term, struct err *e);
 
 struct fencing_lock {
-    uv_loop_t *loop;
-    const struct clock *clock;
-    const struct probe_target *target; /* lent until fencing_lock_close */
-    const char *node;                  /* name, for the log; likewise */
-    uint32_t term;                     /* 0: it is not ours */
-    struct pgconn *conn;               /* owned; NULL: none */
-    bool held;                         /* the lock is ours as long as conn lives */
-    bool lost;                         /* a higher term was seen: this one never comes back */
-    bool complained;                   /* a failure is logged once */
-    usec_t not_before;                 /* of the next connection */
-    bool closed;
+    struct control control;
+    const struct probe_target *target;
+    const char *node;
+    /* The term is 0 unless this tanist is the leader. */
+    uint32_t term;
+    /* A higher term was seen, so this one is over. */
+    bool lost;
+    /* The present series of failures has been logged. */
+    bool complained;
 };
 
-/* o is the caller's. */
+/* Borrows target and node. The lock may be freed whenever its term is 0. */
 void fencing_lock_init(struct fencing_lock *o, uv_loop_t *loop, const struct clock *clock,
                        const struct probe_target *target, const char *node);
 /* Takes the node for a term; 0 gives it up. */
 void fencing_lock_claim(struct fencing_lock *o, uint32_t term);
-/* The node answers: time to take again what was lost with a connection. */
+/* Takes the lock again if its session is lost or outdated. Call it after each successful probe. */
 void fencing_lock_keep(struct fencing_lock *o);
-/* The node moved. */
-void fencing_lock_disconnect(struct fencing_lock *o);
-/* The same for good. */
-void fencing_lock_close(struct fencing_lock *o);
 
 #endif

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cluster_state.h"
@@ -13,7 +14,7 @@
 #include "replication/base/str.h"
 #include "replication/core/coordination/coord_text.h"
 
-static const usec_t TIMEOUT = 2 * USEC_PER_SEC, CONNECT_PAUSE = 200 * USEC_PER_MS;
+enum { TIMEOUT = 2 * USEC_PER_SEC, CONNECT_PAUSE = 200 * USEC_PER_MS };
 static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
 
 enum { FILE_PATH_MAX = 1024, PARAMETER_MAX = 32 };
@@ -69,14 +70,6 @@ static void recall(struct cluster *c)
     failsafe_recall(c->coord, &r, found, clock_now(c->clock));
 }
 
-void cluster_failsafe_load(struct cluster *c)
-{
-    if (!c->state_dir[0])
-        return;
-    recall(c);
-    cluster_failsafe_save(c);
-}
-
 void cluster_failsafe_save(struct cluster *c)
 {
     struct cluster_failsafe *s = &c->member_status.failsafe;
@@ -119,10 +112,7 @@ static void void_stale_file(const struct cluster *c)
 
 void cluster_failsafe_close(struct cluster *c)
 {
-    struct cluster_failsafe *s = &c->member_status.failsafe;
-    if (s->conn)
-        pgconn_close(s->conn, NULL, NULL);
-    s->conn = NULL;
+    control_close(&c->member_status.failsafe.control);
 }
 
 /* The session is closed after a failure, because each counter must follow the answer to the one before. */
@@ -132,16 +122,49 @@ static void on_failure(void *arg, const struct err *e, enum pgconn_fail fail)
     struct cluster_failsafe *s = &c->member_status.failsafe;
     (void)fail;
     (void)str_copy(s->trouble, sizeof(s->trouble), e->text);
-    s->connect_at = clock_now(c->clock) + CONNECT_PAUSE;
-    cluster_failsafe_close(c);
+    control_fail(&s->control);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_lost(void *arg, const struct err *e)
 {
-    if (fail != PGCONN_OK)
-        on_failure(arg, e, fail);
-    else
-        cluster_mark_dirty(arg);
+    on_failure(arg, e, PGCONN_CLOSED);
+}
+
+static void on_connected(void *arg)
+{
+    cluster_mark_dirty(arg);
+}
+
+static const struct control_kind session_kind = {.connect_timeout = TIMEOUT,
+                                                 .pause_min = CONNECT_PAUSE,
+                                                 .pause_max = CONNECT_PAUSE,
+                                                 .on_connected = on_connected,
+                                                 .on_failed = on_failure,
+                                                 .on_lost = on_lost};
+static const struct control_kind successor_kind = {
+    .connect_timeout = TIMEOUT, .pause_min = CONNECT_PAUSE, .pause_max = TIMEOUT};
+
+void cluster_failsafe_load(struct cluster *c)
+{
+    struct cluster_failsafe *s = &c->member_status.failsafe;
+    s->control = s->successor =
+        (struct control){.kind = &session_kind, .loop = &c->loop->uv, .clock = c->clock, .arg = c};
+    s->control.successor = &s->successor;
+    s->successor.kind = &successor_kind;
+    if (!c->state_dir[0])
+        return;
+    recall(c);
+    cluster_failsafe_save(c);
+}
+
+/* After a reload the successor takes over just before a query, so the other members hardly miss a
+ * message. They would not see a session of another role, so that has to wait for the next session. */
+static struct control *newest_session(struct cluster_failsafe *s)
+{
+    if (s->successor.state == CONTROL_IDLE &&
+        strcmp(s->successor.peer.role, s->control.peer.role) == 0)
+        control_move(&s->control, &s->successor);
+    return &s->control;
 }
 
 static void on_messages(void *arg, const struct pgresult *r, const struct err *e,
@@ -206,25 +229,13 @@ static void send_query(struct cluster *c, usec_t now)
         .sql = MESSAGE_SQL, .params = params, .n_params = 2, .timeout = TIMEOUT};
     if (failsafe_message(k, now, text)) {
         format_oid(oid, k->failsafe.record.roster.mark);
-        pgconn_query(c->member_status.failsafe.conn, &q, on_messages, c);
+        control_query(newest_session(&c->member_status.failsafe), &q, on_messages);
     } else if (failsafe_revoke(k, now)) {
         format_oid(oid, k->failsafe.revoking.mark);
         snprintf(text, sizeof(text), "%lld ms", (long long)(coord_patience(k) / USEC_PER_MS));
         q.sql = REVOKE_SQL;
-        pgconn_query(c->member_status.failsafe.conn, &q, on_revoked, c);
+        control_query(newest_session(&c->member_status.failsafe), &q, on_revoked);
     }
-}
-
-static void open_session(struct cluster *c, const struct node *n)
-{
-    struct cluster_failsafe *s = &c->member_status.failsafe;
-    struct pgconn_target to;
-    if (clock_now(c->clock) < s->connect_at || !probe_place(&n->address.observed, &to))
-        return;
-    (void)str_copy(s->node, sizeof(s->node), n->conf.name);
-    s->conn = pgconn_new(&c->loop->uv, on_failure, c);
-    if (s->conn)
-        pgconn_connect(s->conn, &to, TIMEOUT, on_connected, c);
 }
 
 static void keep_session(struct cluster *c)
@@ -232,13 +243,13 @@ static void keep_session(struct cluster *c)
     struct cluster_failsafe *s = &c->member_status.failsafe;
     const usec_t now = clock_now(c->clock);
     const int i = failsafe_node(c->coord, &c->view, &c->memory, now);
-    if (s->conn && (i < 0 || !node_owns(c->nodes[i], s->node, s->conn)))
-        cluster_failsafe_close(c);
-    if (i < 0)
+    if (i < 0) {
+        control_close(&s->control);
         s->trouble[0] = '\0';
-    else if (!s->conn)
-        open_session(c, c->nodes[i]);
-    else if (pgconn_usable(s->conn))
+        return;
+    }
+    const struct pgconn_target to = node_target(c->nodes[i]);
+    if (control_ensure(&s->control, &to))
         send_query(c, now);
 }
 
@@ -251,7 +262,7 @@ static void describe_waiting(const struct cluster *c, struct strbuf *b)
     strbuf_adds(b, "failsafe mode cannot renew the write lease: ");
     if (s->trouble[0])
         strbuf_addf(b, "the primary does not take its session (%s)", s->trouble);
-    else if (!s->conn)
+    else if (s->control.state == CONTROL_CLOSED)
         strbuf_addf(b, "%s is not seen as the newest primary", c->coord->failsafe.record.writer);
     else if (missing)
         strbuf_addf(b, "member %s does not confirm the primary; start it, or etcd", missing);

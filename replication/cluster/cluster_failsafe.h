@@ -5,19 +5,17 @@
 
 #include "replication/base/err.h"
 #include "replication/core/coordination/coord.h"
+#include "replication/pg/control.h"
 
 struct cluster;
-struct pgconn;
 
 /* Part of struct cluster. */
 struct cluster_failsafe {
     /* The setting. */
     bool wanted;
-    /* Owned; NULL: there is no session. `node` is the name of the node that it is connected to. */
-    struct pgconn *conn;
-    char node[TOPO_NAME_MAX];
-    /* After a failure: when to connect, and when to write the file, again. */
-    usec_t connect_at, save_at;
+    struct control control, successor;
+    /* When to write the file again after a failure. */
+    usec_t save_at;
     /* Why the last session failed; empty: it did not. */
     char trouble[ERR_TEXT_MAX];
     /* The present state, the last one that was logged, and when the present one began. */

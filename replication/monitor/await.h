@@ -10,32 +10,21 @@
 
 #include "replication/base/clock.h"
 #include "replication/core/topology.h"
-
-struct pgconn;
-struct probe_target;
+#include "replication/pg/control.h"
 
 enum { AWAIT_VERSION_MIN = 190000 };
 
 struct await {
-    uv_loop_t *loop;
-    const struct clock *clock;
-    const struct probe_target *target; /* lent until await_close */
+    struct control control;
     void (*reached)(void *arg);
     void *arg;
-    struct pgconn *conn; /* owned; NULL: none */
-    lsn_t wanted;        /* what to ask for next; 0: nothing */
-    usec_t not_before;   /* of the next connection */
-    bool closed;
+    lsn_t wanted; /* what to ask for next */
 };
 
-/* a is the caller's; reached may ask for the next position at once. */
+/* a is the caller's, who closes a->control; reached may ask for the next position at once. */
 void await_init(struct await *a, uv_loop_t *loop, const struct clock *clock,
-                const struct probe_target *target, void (*reached)(void *arg), void *arg);
+                void (*reached)(void *arg), void *arg);
 /* reached follows when the replica has replayed lsn, or an earlier one that it was asked for before; or never. */
-void await_lsn(struct await *a, lsn_t lsn);
-/* The node moved, or does not answer: its connection is given up. */
-void await_disconnect(struct await *a);
-/* The same for good: no callback comes any more. */
-void await_close(struct await *a);
+void await_lsn(struct await *a, const struct pgconn_target *to, lsn_t lsn);
 
 #endif

@@ -20,10 +20,9 @@ int64_t node_server(const struct node *n)
     return n->address.observed.server;
 }
 
-bool node_owns(const struct node *n, const char *name, const struct pgconn *conn)
+struct pgconn_target node_target(const struct node *n)
 {
-    const int64_t server = pgconn_peer(conn)->server;
-    return strcmp(n->conf.name, name) == 0 && (server == 0 || server == node_server(n));
+    return probe_place(&n->address.observed, n->conf.name);
 }
 
 void node_suspect(struct node *n)
@@ -35,6 +34,9 @@ void node_suspect(struct node *n)
 void node_tick(struct node *n, usec_t timeout, bool follows)
 {
     BUG_ON(n->on_closed);
+    const struct pgconn_target to = node_target(n);
+    control_check(&n->await.control, &to);
+    control_check(&n->fencing_lock.control, &to);
     node_address_tick(&n->address, timeout, follows);
 }
 
@@ -42,10 +44,6 @@ static void tell_addr(struct node *n)
 {
     if (strcmp(n->published_addr, node_addr(n)) == 0 && n->published_server == node_server(n))
         return;
-    if (n->published_server && n->published_server != node_server(n)) {
-        await_disconnect(&n->await);
-        fencing_lock_disconnect(&n->fencing_lock);
-    }
     str_copy(n->published_addr, sizeof(n->published_addr), node_addr(n));
     n->published_server = node_server(n);
     n->sink.on_addr(n->sink.arg, n);
@@ -104,7 +102,7 @@ static const struct probe_result *identify(struct node *n, struct probe *p,
 {
     if (r->obs.outcome != OBSERVE_OK)
         return r;
-    if (node_address_observed(&n->address, p->conn, r->obs.role == ROLE_REPLICA)) {
+    if (node_address_observed(&n->address, &p->control.peer, r->obs.role == ROLE_REPLICA)) {
         tell_addr(n);
         return r;
     }
@@ -298,13 +296,15 @@ static void on_reached(void *arg)
 
 void node_await(struct node *n, lsn_t lsn)
 {
-    await_lsn(&n->await, lsn);
+    const struct pgconn_target to = node_target(n);
+    if (!n->on_closed)
+        await_lsn(&n->await, &to, lsn);
 }
 
 void node_claim(struct node *n, uint32_t term)
 {
     /* No action is ever sent to a found node. */
-    fencing_lock_claim(&n->fencing_lock, n->conf.found_at[0] ? 0 : term);
+    fencing_lock_claim(&n->fencing_lock, n->on_closed || n->conf.found_at[0] ? 0 : term);
 }
 
 static void on_patroni(void *arg)
@@ -340,7 +340,7 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
     probe_init(&n->probe, loop, clock, &n->target, &events);
     probe_init(&n->second, loop, clock, &n->target, &second);
     n->second.config_at = USEC_NEVER;
-    await_init(&n->await, loop, clock, &n->address.observed, on_reached, n);
+    await_init(&n->await, loop, clock, on_reached, n);
     fencing_lock_init(&n->fencing_lock, loop, clock, &n->address.observed, n->conf.name);
     patroni_api_init(&n->patroni, loop, clock, &n->conf, on_patroni, n);
     return n;
@@ -359,8 +359,6 @@ void node_reconfigure(struct node *n, const struct node_conf *conf, const char *
         return;
     probe_disconnect(&n->probe);
     probe_disconnect(&n->second);
-    await_disconnect(&n->await);
-    fencing_lock_disconnect(&n->fencing_lock);
     n->probe_when_resolved = false;
     node_address_configure(&n->address, &n->conf, monitor);
     tell_addr(n);
@@ -377,12 +375,12 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     BUG_ON(n->on_closed);
     n->on_closed = on_closed;
     n->closed_arg = arg;
-    n->closing = 4;
+    n->closing = 2;
     patroni_api_close(&n->patroni);
     node_address_close(&n->address);
-    await_close(&n->await);
-    fencing_lock_close(&n->fencing_lock);
+    control_close(&n->await.control);
+    fencing_lock_claim(&n->fencing_lock, 0);
     uv_close((uv_handle_t *)&n->timer, on_timer_closed);
-    probe_close(&n->probe, closed_one);
-    probe_close(&n->second, closed_one);
+    probe_close(&n->probe);
+    probe_close(&n->second);
 }

@@ -126,8 +126,8 @@ void node_claim(struct node *n, uint32_t term);
 const char *node_addr(const struct node *n);
 /* The server that the probes observe (TOPO_SERVER_SQL); 0 before the first answer. */
 int64_t node_server(const struct node *n);
-/* Returns true if conn, which was opened to the node of this name, belongs to n and to its current server. */
-bool node_owns(const struct node *n, const char *name, const struct pgconn *conn);
+/* Returns the target of a control connection to the node, which borrows from n. */
+struct pgconn_target node_target(const struct node *n);
 /* Reports that a connection to the node has failed: its address may lead to another server. */
 void node_suspect(struct node *n);
 /* Call at every tick of the cluster. With `follows`, another manager may move the address at any time. */

@@ -10,8 +10,6 @@ static const usec_t LOOKUP_INTERVAL = USEC_PER_SEC;
 static const usec_t CHECK_INTERVAL = 2 * USEC_PER_SEC;
 static const usec_t CHECK_INTERVAL_MIN = 250 * USEC_PER_MS;
 
-static void check_connect(struct node_address *a);
-
 /* ---- addresses ---- */
 
 static bool is_numeric(const char *host)
@@ -85,9 +83,9 @@ static struct address_node node_facts(const struct node_address *a)
     };
 }
 
-static struct address_found found_facts(const struct node_address *a, const struct pgconn *conn)
+static struct address_found found_facts(const struct node_address *a,
+                                        const struct pgconn_peer *peer)
 {
-    const struct pgconn_peer *peer = pgconn_peer(conn);
     return (struct address_found){.same_address = strcmp(peer->addr, in_use(a)) == 0,
                                   .same_server = peer->server == a->observed.server,
                                   .replica = peer->in_recovery};
@@ -95,10 +93,11 @@ static struct address_found found_facts(const struct node_address *a, const stru
 
 /* ---- checks ---- */
 
-static void check_stop(struct node_address *a)
+static void check_connect(struct node_address *a)
 {
-    pgconn_close(a->check.conn, NULL, NULL);
-    a->check.conn = NULL;
+    const struct pgconn_target to = probe_place(&a->check.candidates, a->conf->name);
+    if (to.addr[0] || a->observed.is_socket)
+        control_connect(&a->control, &to, a->check_timeout);
 }
 
 static void check_end(struct node_address *a)
@@ -117,21 +116,21 @@ static void check_end(struct node_address *a)
     a->events.on_move(a->events.arg);
 }
 
-static void on_check_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_check_attempt(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct node_address *a = arg;
     struct node_address_check *k = &a->check;
     const struct address_node node = node_facts(a);
     (void)e;
     if (fail == PGCONN_OK) {
-        const struct address_found found = found_facts(a, k->conn);
+        const struct address_found found = found_facts(a, &a->control.peer);
         if (address_rank(&node, &found) > k->rank) {
             k->rank = address_rank(&node, &found);
             k->found = found;
-            str_copy(k->found_at, sizeof(k->found_at), pgconn_peer(k->conn)->addr);
+            str_copy(k->found_at, sizeof(k->found_at), a->control.peer.addr);
         }
     }
-    check_stop(a);
+    control_close(&a->control);
     const bool has_next = k->candidates.at + 1 < k->candidates.n_addrs;
     const bool repeats = fail == PGCONN_OK && --k->attempts_left > 0;
     if ((k->rank > 0 && k->found.same_server) || !(has_next || repeats)) {
@@ -142,14 +141,9 @@ static void on_check_connected(void *arg, const struct err *e, enum pgconn_fail 
     check_connect(a);
 }
 
-static void check_connect(struct node_address *a)
+static void on_check_connected(void *arg)
 {
-    struct pgconn_target to;
-    if (!probe_place(&a->check.candidates, &to))
-        return;
-    a->check.conn = pgconn_new(a->loop, NULL, NULL);
-    if (a->check.conn)
-        pgconn_connect(a->check.conn, &to, a->check_timeout, on_check_connected, a);
+    on_check_attempt(arg, NULL, PGCONN_OK);
 }
 
 /* A working address that is still listed is checked for another server behind it. Otherwise the other addresses are tried. */
@@ -175,7 +169,8 @@ static void check_start(struct node_address *a)
 static void check_if_wanted(struct node_address *a)
 {
     const struct node_address_check *k = &a->check;
-    if (k->wanted && !k->conn && clock_now(a->clock) - k->started_at >= CHECK_INTERVAL_MIN)
+    if (k->wanted && a->control.state == CONTROL_CLOSED &&
+        clock_now(a->clock) - k->started_at >= CHECK_INTERVAL_MIN)
         check_start(a);
 }
 
@@ -234,11 +229,10 @@ void node_address_tick(struct node_address *a, usec_t timeout, bool periodic)
 
 /* ---- probes ---- */
 
-bool node_address_observed(struct node_address *a, const struct pgconn *conn, bool replica)
+bool node_address_observed(struct node_address *a, const struct pgconn_peer *peer, bool replica)
 {
-    const struct pgconn_peer *peer = pgconn_peer(conn);
     const struct address_node node = node_facts(a);
-    const struct address_found found = found_facts(a, conn);
+    const struct address_found found = found_facts(a, peer);
     if (a->observed.server && !address_accepts(&node, &found))
         return false;
     if (a->observed.server && !found.same_address)
@@ -249,7 +243,7 @@ bool node_address_observed(struct node_address *a, const struct pgconn *conn, bo
                found.same_server ? "the same server" : "another server");
     /* A check compares with the node as it was when the check began. */
     if (!found.same_address || !found.same_server)
-        check_stop(a);
+        control_close(&a->control);
     use_address(a, peer->addr);
     a->observed.server = peer->server;
     a->answers = true;
@@ -271,7 +265,9 @@ void node_address_missed(struct node_address *a)
 void node_address_init(struct node_address *a, uv_loop_t *loop, const struct clock *clock,
                        struct probe_target *probes, const struct node_address_events *events)
 {
-    *a = (struct node_address){.loop = loop,
+    static const struct control_kind kind = {.on_connected = on_check_connected,
+                                             .on_failed = on_check_attempt};
+    *a = (struct node_address){.control = {.kind = &kind, .loop = loop, .clock = clock, .arg = a},
                                .clock = clock,
                                .events = *events,
                                .probes = probes,
@@ -286,7 +282,7 @@ void node_address_configure(struct node_address *a, const struct node_conf *conf
     const int64_t server = a->observed.server;
     struct probe_target *t = a->probes;
     resolver_cancel(&a->resolver);
-    check_stop(a);
+    control_close(&a->control);
     *t = (struct probe_target){.port = (uint16_t)conf->port, .is_socket = conf->host[0] == '/'};
     str_copy(t->conninfo, sizeof(t->conninfo), monitor);
     str_copy(t->host, sizeof(t->host), conf->host);
@@ -314,6 +310,6 @@ static void on_resolver_closed(void *arg)
 
 void node_address_close(struct node_address *a)
 {
-    check_stop(a);
+    control_close(&a->control);
     resolver_close(&a->resolver, on_resolver_closed);
 }

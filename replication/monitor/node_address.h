@@ -24,8 +24,6 @@ struct node_address_events {
 };
 
 struct node_address_check {
-    /* NULL: no check is in progress. */
-    struct pgconn *conn;
     /* The addresses to connect to, in turn; `at` is the current one. */
     struct probe_target candidates;
     int attempts_left;
@@ -38,7 +36,6 @@ struct node_address_check {
 };
 
 struct node_address {
-    uv_loop_t *loop;
     const struct clock *clock;
     struct node_address_events events;
     /* Borrowed from the node. */
@@ -59,6 +56,8 @@ struct node_address {
     usec_t unlisted_since;
     bool lookup_failed;
 
+    /* The connection is open while a check is in progress. */
+    struct control control;
     struct node_address_check check;
     usec_t check_timeout;
 };
@@ -75,8 +74,8 @@ void node_address_lookup(struct node_address *a);
 void node_address_tick(struct node_address *a, usec_t timeout, bool periodic);
 /* Requests a check: a connection to the node has failed, or has reached another server. */
 void node_address_suspect(struct node_address *a);
-/* Records a successful probe over conn. Returns false, and records nothing, if that server must not be taken for the node. */
-bool node_address_observed(struct node_address *a, const struct pgconn *conn, bool replica);
+/* Records a successful probe of peer. Returns false, and records nothing, if that server must not be taken for the node. */
+bool node_address_observed(struct node_address *a, const struct pgconn_peer *peer, bool replica);
 /* Records a failed probe. */
 void node_address_missed(struct node_address *a);
 /* events.on_closed follows in a later loop iteration, and no other event. */

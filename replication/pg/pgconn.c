@@ -42,11 +42,8 @@ struct pgconn {
     int handles; /* open uv handles, those of dropped polls included */
     uv_timer_t timer;
     bool unix_socket;
-    bool replication;
     struct pgconn_peer peer;
     int64_t expected_server;
-    /* A hash, because the conninfo may hold a password. */
-    uint64_t conninfo_hash;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
     bool graced;       /* the deadline passed once already: see on_timer */
     usec_t due_at;     /* when the timer should fire */
@@ -67,8 +64,6 @@ struct pgconn {
     pgconn_connect_cb on_connect;
     pgconn_query_cb on_query;
     void *connect_arg, *op_arg;
-    void (*on_closed)(void *arg);
-    void *closed_arg;
 };
 
 static void pgconn_step(struct pgconn *c);
@@ -92,13 +87,8 @@ static void on_notice(void *arg, const PGresult *res)
 
 static void maybe_free(struct pgconn *c)
 {
-    if (c->state != PGCONN_STATE_CLOSING || c->handles > 0)
-        return;
-    void (*done)(void *) = c->on_closed;
-    void *arg = c->closed_arg;
-    free(c);
-    if (done)
-        done(arg);
+    if (c->state == PGCONN_STATE_CLOSING && c->handles == 0)
+        free(c);
 }
 
 static void on_poll_closed(uv_handle_t *h)
@@ -235,8 +225,8 @@ static void pgconn_fail_now(struct pgconn *c, const struct err *e, enum pgconn_f
         c->on_connect(c->connect_arg, e, fail);
     else if (was == PGCONN_STATE_QUERY)
         c->on_query(c->op_arg, NULL, e, fail);
-    else if (was == PGCONN_STATE_IDLE && c->on_lost)
-        c->on_lost(c->lost_arg, e, fail);
+    else if (was == PGCONN_STATE_IDLE)
+        c->on_lost(c->lost_arg, e);
 }
 
 static void fail_closed(struct pgconn *c)
@@ -296,10 +286,9 @@ static void step_connect(struct pgconn *c)
     uv_timer_stop(&c->timer);
     const usec_t left = c->due_at - clock_now(clock_real());
     const struct pgconn_query q = {.sql = PGCONN_IDENTITY_SQL, .timeout = left > 0 ? left : 0};
-    if (c->replication)
-        c->on_connect(c->connect_arg, &e, PGCONN_OK);
-    else
-        pgconn_query(c, &q, on_identified, c);
+    c->peer.version = PQserverVersion(c->pq);
+    str_copy(c->peer.role, sizeof(c->peer.role), PQuser(c->pq));
+    pgconn_query(c, &q, on_identified, c);
 }
 
 void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t timeout,
@@ -307,11 +296,9 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
 {
     BUG_ON(c->state != PGCONN_STATE_NEW);
     c->unix_socket = t->host[0] == '/';
-    c->replication = t->replication;
     c->on_connect = cb;
     c->connect_arg = arg;
     c->expected_server = t->server;
-    c->conninfo_hash = slice_hash(slice_of(t->conninfo));
     str_copy(c->peer.addr, sizeof(c->peer.addr), t->addr ? t->addr : "");
     c->state = PGCONN_STATE_CONNECTING;
     c->pq = pgconn_start(t);
@@ -352,17 +339,16 @@ static void query_done(struct pgconn *c)
     PQclear(r.res);
 }
 
-void pgconn_on_notify(struct pgconn *c, pgconn_notify_cb cb)
+void pgconn_set_arg(struct pgconn *c, void *arg)
 {
-    c->on_notify = cb;
+    c->lost_arg = arg;
 }
 
 static void take_notifications(struct pgconn *c)
 {
     PGnotify *n;
     while (c->pq && (n = PQnotifies(c->pq)) != NULL) {
-        if (c->on_notify)
-            c->on_notify(c->lost_arg, n->relname, n->extra, n->be_pid);
+        c->on_notify(c->lost_arg, n->relname, n->extra, n->be_pid);
         PQfreemem(n);
     }
 }
@@ -471,7 +457,6 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
 void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb, void *arg)
 {
     BUG_ON(c->state != PGCONN_STATE_IDLE);
-    BUG_ON(c->replication && q->n_params > 0);
     const int n_prepared = c->n_repeated;
     c->repeating = q->repeated ? find_repeated(c, q->sql) : NULL;
     c->state = PGCONN_STATE_QUERY;
@@ -520,7 +505,8 @@ static void pgconn_step(struct pgconn *c)
 
 /* ---- life ---- */
 
-struct pgconn *pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, void *arg)
+struct pgconn *pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, pgconn_notify_cb on_notify,
+                          void *arg)
 {
     struct pgconn *c = calloc(1, sizeof(*c));
     if (!c)
@@ -529,6 +515,7 @@ struct pgconn *pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, void *arg)
     c->state = PGCONN_STATE_NEW;
     c->poll_fd = -1;
     c->on_lost = on_lost;
+    c->on_notify = on_notify;
     c->lost_arg = arg;
     BUG_ON(uv_timer_init(loop, &c->timer) != 0);
     c->timer.data = c;
@@ -536,13 +523,10 @@ struct pgconn *pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, void *arg)
     return c;
 }
 
-void pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg)
+void pgconn_close(struct pgconn *c)
 {
-    if (!c || c->state == PGCONN_STATE_CLOSING)
-        return;
+    BUG_ON(c->state == PGCONN_STATE_CLOSING);
     c->state = PGCONN_STATE_CLOSING;
-    c->on_closed = done;
-    c->closed_arg = arg;
     pq_drop(c);
     uv_timer_stop(&c->timer);
     uv_close((uv_handle_t *)&c->timer, on_timer_closed);
@@ -551,27 +535,6 @@ void pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg)
 bool pgconn_usable(const struct pgconn *c)
 {
     return c && c->state == PGCONN_STATE_IDLE;
-}
-
-bool pgconn_busy(const struct pgconn *c)
-{
-    return c && (c->state == PGCONN_STATE_CONNECTING || c->state == PGCONN_STATE_QUERY);
-}
-
-bool pgconn_outdated(const struct pgconn *c, const char *conninfo)
-{
-    BUG_ON(!conninfo);
-    return pgconn_usable(c) && c->conninfo_hash != slice_hash(slice_of(conninfo));
-}
-
-int pgconn_server_version(const struct pgconn *c)
-{
-    return c && c->pq ? PQserverVersion(c->pq) : 0;
-}
-
-int pgconn_backend_pid(const struct pgconn *c)
-{
-    return c && c->pq ? PQbackendPID(c->pq) : 0;
 }
 
 const struct pgconn_peer *pgconn_peer(const struct pgconn *c)

@@ -31,8 +31,6 @@ PGconn *pgconn_start(const struct pgconn_target *t)
     if (t->addr && *t->addr)
         keyword_add(&k, "hostaddr", t->addr);
     keyword_add(&k, "port", port);
-    if (t->replication)
-        keyword_add(&k, "replication", "true");
     keyword_add(&k, "application_name", "tanist");
     keyword_add(&k, "client_encoding", "UTF8");
     if (t->dbname)

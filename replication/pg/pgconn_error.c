@@ -6,22 +6,6 @@
 #include "replication/base/str.h"
 #include "replication/base/login_error.h"
 
-static const char *const fail_names[PGCONN_NR] = {
-    [PGCONN_OK] = "ok",
-    [PGCONN_REFUSED] = "refused",
-    [PGCONN_UNREACHABLE] = "unreachable",
-    [PGCONN_TIMEOUT] = "timeout",
-    [PGCONN_CLOSED] = "closed",
-    [PGCONN_AUTH] = "auth",
-    [PGCONN_SERVER] = "server",
-    [PGCONN_OTHER] = "other",
-};
-
-const char *pgconn_fail_name(enum pgconn_fail f)
-{
-    return f >= PGCONN_OK && f < PGCONN_NR ? fail_names[f] : "?";
-}
-
 void pgconn_one_line(struct err *e)
 {
     char *advice = strstr(e->text, "\n\t");

@@ -16,8 +16,3 @@ const char *pgresult_text(const struct pgresult *r, int row, int col)
         return NULL;
     return PQgetisnull(r->res, row, col) ? NULL : PQgetvalue(r->res, row, col);
 }
-
-int pgresult_col(const struct pgresult *r, const char *name)
-{
-    return PQfnumber(r->res, name);
-}

@@ -39,33 +39,8 @@ static const usec_t CONFIG_EVERY = 1900 * USEC_PER_MS;
 static const usec_t CONFIG_AFTER_FAILURE = 60 * USEC_PER_SEC;
 
 static void probe_connect(struct probe *p);
-static void probe_observe(struct probe *p);
+static void probe_observe(void *arg);
 static void probe_ask(struct probe *p, const char *sql, enum probe_state state, pgconn_query_cb cb);
-
-void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
-                struct probe_target *target, const struct probe_events *events)
-{
-    *p = (struct probe){
-        .loop = loop, .clock = clock, .target = target, .events = *events, .state = PROBE_IDLE};
-}
-
-static void on_conn_closed(void *arg)
-{
-    struct probe *p = arg;
-    p->closing--;
-    if (p->closed && p->closing == 0)
-        p->on_closed(p->events.arg);
-}
-
-static void drop_conn(struct probe *p)
-{
-    if (!p->conn)
-        return;
-    p->closing++;
-    struct pgconn *c = p->conn;
-    p->conn = NULL;
-    pgconn_close(c, on_conn_closed, p);
-}
 
 static enum observe_outcome outcome_of(enum pgconn_fail fail, const struct err *e, bool connecting)
 {
@@ -113,8 +88,6 @@ static void probe_fail(struct probe *p, const struct err *e, enum observe_outcom
     str_copy(o->sqlstate, sizeof(o->sqlstate), e->sqlstate);
     str_copy(o->detail, sizeof(o->detail), e->text);
     p->result.has_peers = false;
-    if (!pgconn_usable(p->conn))
-        drop_conn(p);
     probe_finish(p);
 }
 
@@ -140,7 +113,7 @@ static void end_config(struct probe *p, const struct err *e, enum pgconn_fail fa
     p->config_damaged = fail == PGCONN_SERVER &&
                         login_refusal_classify(e->sqlstate, slice_of(e->text)) == LOGIN_DAMAGE;
     /* The next probe finds out at once why the connection has ended. */
-    p->again = !pgconn_usable(p->conn);
+    p->again = p->control.state == CONTROL_CLOSED;
     p->again_timeout = p->deadline - p->result.obs.sent_at;
     probe_deliver(p);
 }
@@ -184,7 +157,7 @@ static void on_history(void *arg, const struct pgresult *r, const struct err *e,
     struct probe *p = arg;
     struct err pe = {0};
     struct observation *o = &p->result.obs;
-    if (!r && (fail != PGCONN_SERVER || !pgconn_usable(p->conn))) {
+    if (!r && fail != PGCONN_SERVER) {
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
@@ -262,14 +235,14 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
 static void on_beat(void *arg, const struct pgresult *r, const struct err *e, enum pgconn_fail fail)
 {
     struct probe *p = arg;
-    if (!r && (fail != PGCONN_SERVER || !pgconn_usable(p->conn))) {
+    if (!r && fail != PGCONN_SERVER) {
         p->result.obs.flush_due |= fail == PGCONN_TIMEOUT;
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
     if (r && pgresult_rows(r) == 1 && !pgresult_text(r, 0, 0)) {
         const struct pgconn_query q = {.sql = OBSERVE_BEAT_UNDECODED_SQL, .timeout = time_left(p)};
-        pgconn_query(p->conn, &q, on_beat, p);
+        control_query(&p->control, &q, on_beat);
         return;
     }
     p->result.obs.flush_due |= r != NULL;
@@ -284,7 +257,8 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     struct err pe = {0};
     const char *fields[OBSERVE_COLUMNS];
     /* A promotion between two functions of the statement ("recovery is not in progress"): ask again. */
-    if (!r && strcmp(e->sqlstate, "55000") == 0 && pgconn_usable(p->conn) && !p->retried) {
+    if (!r && strcmp(e->sqlstate, "55000") == 0 && p->control.state == CONTROL_IDLE &&
+        !p->retried) {
         p->retried = true;
         probe_observe(p);
         return;
@@ -321,32 +295,26 @@ static void probe_ask(struct probe *p, const char *sql, enum probe_state state, 
     p->state = state;
     const struct pgconn_query q = {
         .sql = sql, .timeout = time_left(p), .repeated = state != PROBE_HISTORY};
-    pgconn_query(p->conn, &q, cb, p);
+    control_query(&p->control, &q, cb);
 }
 
-static void probe_observe(struct probe *p)
+static void probe_observe(void *arg)
 {
+    struct probe *p = arg;
     p->result.obs.sent_at = clock_now(p->clock);
     probe_ask(p, OBSERVE_SQL, PROBE_OBSERVING, on_observed);
 }
 
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_lost(void *arg, const struct err *e)
 {
-    struct probe *p = arg;
-    (void)fail;
-    drop_conn(p);
+    const struct probe *p = arg;
     p->events.on_lost(p->events.arg, e);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct probe *p = arg;
     struct probe_target *t = p->target;
-    if (fail == PGCONN_OK) {
-        probe_observe(p);
-        return;
-    }
-    drop_conn(p);
     /* A name with several addresses ("localhost"): the server may listen on one of them only. */
     const bool nobody = fail == PGCONN_REFUSED || fail == PGCONN_UNREACHABLE;
     if (nobody && ++p->tries < t->n_addrs) {
@@ -357,26 +325,33 @@ static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
     probe_fail(p, e, outcome_of(fail, e, true));
 }
 
-bool probe_place(const struct probe_target *t, struct pgconn_target *out)
+void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
+                struct probe_target *target, const struct probe_events *events)
 {
-    *out = (struct pgconn_target){
-        .conninfo = t->conninfo,
-        .host = t->host,
-        .addr = t->is_socket ? NULL : t->addrs[t->at],
-        .port = t->port,
-        .server = t->server,
-    };
-    return t->is_socket || t->n_addrs > 0;
+    static const struct control_kind kind = {
+        .on_connected = probe_observe, .on_failed = on_failed, .on_lost = on_lost};
+    *p = (struct probe){.clock = clock, .target = target, .events = *events, .state = PROBE_IDLE};
+    p->control = (struct control){.kind = &kind, .loop = loop, .clock = clock, .arg = p};
+}
+
+struct pgconn_target probe_place(const struct probe_target *t, const char *node)
+{
+    return (struct pgconn_target){.node = node,
+                                  .conninfo = t->conninfo,
+                                  .host = t->host,
+                                  .addr = t->n_addrs > 0 ? t->addrs[t->at] : "",
+                                  .port = t->port,
+                                  .server = t->server};
 }
 
 static void probe_connect(struct probe *p)
 {
-    struct pgconn_target to;
+    const struct pgconn_target to = probe_place(p->target, "");
+    BUG_ON(!p->target->is_socket && !to.addr[0]);
     p->state = PROBE_CONNECTING;
     p->history_of = 0;
-    p->conn = pgconn_new(p->loop, on_lost, p);
-    BUG_ON(!p->conn || !probe_place(p->target, &to));
-    pgconn_connect(p->conn, &to, time_left(p), on_connected, p);
+    control_connect(&p->control, &to, time_left(p));
+    BUG_ON(p->control.state != CONTROL_CONNECTING);
 }
 
 void probe_run(struct probe *p, usec_t timeout)
@@ -396,12 +371,10 @@ void probe_run(struct probe *p, usec_t timeout)
     observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
     p->retried = false;
-    if (pgconn_usable(p->conn)) {
+    if (p->control.state == CONTROL_IDLE)
         probe_observe(p);
-        return;
-    }
-    drop_conn(p);
-    probe_connect(p);
+    else
+        probe_connect(p);
 }
 
 static bool take_row(struct probe_sample *s, const struct pgresult *r, bool asked)
@@ -432,8 +405,6 @@ static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
     s->received_at = clock_now(p->clock);
     const bool ok = r && pgresult_rows(r) == 1 && pgresult_cols(r) == (p->asked ? 6 : 5) &&
                     take_row(s, r, p->asked);
-    if (!pgconn_usable(p->conn))
-        drop_conn(p);
     p->events.on_sample(p->events.arg, ok ? s : NULL, fail == PGCONN_TIMEOUT);
     if (p->closed || p->state != PROBE_IDLE || !p->again)
         return;
@@ -458,7 +429,7 @@ static const char *sample_sql(struct probe *p, const struct probe_ask *ask, char
 bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
 {
     char buf[SAMPLE_SQL_MAX];
-    if (p->closed || p->state != PROBE_IDLE || !pgconn_usable(p->conn))
+    if (p->closed || p->state != PROBE_IDLE || p->control.state == CONTROL_CLOSED)
         return false;
     const char *sql = sample_sql(p, ask, buf);
     const struct pgconn_query q = {.sql = sql, .timeout = timeout, .repeated = sql != buf};
@@ -469,7 +440,7 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
                                                .upto = ask->runs->upto,
                                                .known = ask->runs->known,
                                                .replayed = ask->replayed};
-    pgconn_query(p->conn, &q, on_sampled, p);
+    control_query(&p->control, &q, on_sampled);
     return true;
 }
 
@@ -480,20 +451,14 @@ bool probe_busy(const struct probe *p)
 
 void probe_disconnect(struct probe *p)
 {
-    drop_conn(p);
+    control_close(&p->control);
     p->state = PROBE_IDLE;
     p->again = false;
 }
 
-void probe_close(struct probe *p, void (*on_closed)(void *arg))
+void probe_close(struct probe *p)
 {
     BUG_ON(p->closed);
     p->closed = true;
-    p->on_closed = on_closed;
-    p->closing++; /* so that the callback never comes from within */
-    drop_conn(p);
-    /* A connection of nothing but a timer: its close callback comes in a later turn. */
-    struct pgconn *last = pgconn_new(p->loop, NULL, NULL);
-    BUG_ON(!last);
-    pgconn_close(last, on_conn_closed, p);
+    control_close(&p->control);
 }

@@ -14,7 +14,7 @@
 #include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
-#include "pgconn.h"
+#include "control.h"
 
 enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };
 
@@ -73,13 +73,12 @@ enum probe_state {
 };
 
 struct probe {
-    uv_loop_t *loop;
     const struct clock *clock;
     struct probe_target *target; /* lends until probe_close */
     struct probe_events events;
     enum probe_state state;
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
-    struct pgconn *conn;
+    struct control control;
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
     struct timeline_history history; /* timeline 0: we may not read it */
@@ -99,13 +98,11 @@ struct probe {
     usec_t again_timeout;
     struct probe_sample sample;
     struct probe_result result;
-    int closing; /* connections whose close is awaited */
     bool closed;
-    void (*on_closed)(void *arg);
 };
 
-/* Where to connect to, borrowing from t. False: its name is not resolved yet. */
-bool probe_place(const struct probe_target *t, struct pgconn_target *out) MUST_CHECK;
+/* Returns where to connect to, borrowing from both arguments. An unresolved name has no addr. */
+struct pgconn_target probe_place(const struct probe_target *t, const char *node);
 
 void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
                 struct probe_target *target, const struct probe_events *events);
@@ -116,7 +113,7 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask);
 bool probe_busy(const struct probe *p);
 /* Drops the connection (the target changed); the next probe connects anew. */
 void probe_disconnect(struct probe *p);
-/* Calls events.arg's on_closed when every handle is gone; no other callback comes after this call. */
-void probe_close(struct probe *p, void (*on_closed)(void *arg));
+/* No callback comes after this call. */
+void probe_close(struct probe *p);
 
 #endif

@@ -10,13 +10,13 @@
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
 #include "replication/manager_private.h"
-#include "replication/pg/pgconn.h"
+#include "replication/pg/control.h"
 
 enum { RETRY_MS = 100, DBNAME_MAX = 64, BATCH_MAX = 50, BUCKETS = 512 };
+enum { BATCH_SQL_MAX = (BATCH_MAX + 1) * (CHANNELS_NAME_MAX * 2 + 16) };
 
 /* SYNC_MAX: the longest that anybody waits for a connection that does not answer. */
-static const usec_t CONNECT_MAX = 5 * USEC_PER_SEC, COMMAND_MAX = 10 * USEC_PER_SEC,
-                    SYNC_MAX = 5 * USEC_PER_SEC;
+static const usec_t COMMAND_MAX = 10 * USEC_PER_SEC, SYNC_MAX = 5 * USEC_PER_SEC;
 
 /* The longest that a change of the primary waits for the old and for the new connection. */
 static const usec_t FLUSH_MAX = USEC_PER_SEC, MOVE_MAX = 2 * USEC_PER_SEC;
@@ -55,7 +55,8 @@ static const enum publish_delay phase_delays[EAR_PHASE_NR] = {
 struct channel {
     struct list_node link, of_bucket;
     bool wanted, listening;
-    bool asked; /* the command under way turns listening */
+    bool asked;  /* the command under way turns listening */
+    bool copied; /* the successor listens to it too */
     char name[CHANNELS_NAME_MAX];
 };
 
@@ -65,14 +66,15 @@ struct ear {
     struct channels *service;
     int cluster;
     char dbname[DBNAME_MAX];
-    char node[TOPO_NAME_MAX]; /* connected to */
-    struct pgconn *conn;
+    struct control control, successor;
+    /* The channel of a reload's marker, and whether only the old session has received the marker. */
+    char marker[CHANNELS_NAME_MAX];
+    bool muted;
     struct list channels;
     struct list by_name[BUCKETS];
-    bool commanding;    /* LISTEN and UNLISTEN are under way */
-    usec_t sync_since;  /* manager_channels_sync waits; 0: it does not */
-    bool syncing, late; /* its query is under way; the last one has waited too long */
-    usec_t lost_at;     /* what was sent since is lost; 0: nothing */
+    usec_t sync_since; /* manager_channels_sync waits; 0: it does not */
+    bool late;         /* the last one has waited too long */
+    usec_t lost_at;    /* what was sent since is lost; 0: nothing */
     enum ear_phase phase;
     /* Of EAR_FLUSHING and EAR_MOVING. */
     usec_t deadline;
@@ -93,7 +95,7 @@ struct channels {
     void *done_arg;
 };
 
-static void ear_step(struct ear *r);
+static void ear_step(void *arg);
 
 static void tell(struct ear *r, const struct channel *ch, const struct err *e)
 {
@@ -161,11 +163,9 @@ static void channel_free(struct ear *r, struct channel *ch)
 
 static void ear_disconnect(struct ear *r)
 {
-    if (r->conn)
-        pgconn_close(r->conn, NULL, NULL);
-    r->conn = NULL;
-    r->commanding = r->syncing = false;
-    r->node[0] = '\0';
+    if (r->control.state != CONTROL_CLOSED)
+        control_close(&r->control);
+    r->muted = false;
     LIST_FOR_EACH (n, &r->channels) {
         struct channel *ch = LIST_ENTRY(n, struct channel, link);
         if (ch->listening && r->lost_at == 0)
@@ -195,10 +195,9 @@ static void ear_free(struct ear *r)
     free(r);
 }
 
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_lost(void *arg, const struct err *e)
 {
     struct ear *r = arg;
-    (void)fail;
     log_info("channels.lost", "connection that listens in database %s was lost: %s", r->dbname,
              e->text);
     ear_fail(r);
@@ -207,42 +206,136 @@ static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
 static void on_notify(void *arg, const char *channel, const char *payload, int pid)
 {
     struct ear *r = arg;
-    r->service->ops->notified(r->service->arg, r->cluster, r->dbname, channel, payload, pid);
+    if (strcmp(channel, r->marker) == 0)
+        r->muted = !r->muted;
+    else if (!r->muted)
+        r->service->ops->notified(r->service->arg, r->cluster, r->dbname, channel, payload, pid);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct ear *r = arg;
-    if (fail == PGCONN_OK) {
-        ear_step(r);
-        return;
-    }
+    (void)fail;
     const struct err err = *e;
-    cluster_connect_failed(r->service->m->clusters[r->cluster], r->node, e);
+    cluster_connect_failed(r->service->m->clusters[r->cluster], r->control.node, e);
     ear_fail(r);
     LIST_FOR_EACH (n, &r->channels)
         tell(r, LIST_ENTRY(n, struct channel, link), &err);
     synced(r);
 }
 
-static void ear_connect(struct ear *r, int node)
+static const struct control_kind ear_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                             .pause_min = 5 * USEC_PER_MS,
+                                             .pause_max = RETRY_MS * USEC_PER_MS / 2,
+                                             .on_connected = ear_step,
+                                             .on_failed = on_failed,
+                                             .on_lost = on_lost,
+                                             .on_notify = on_notify};
+
+/* ---- a reload ----
+ *
+ * The successor listens to the same channels, and waits in a transaction, where the server holds its
+ * notifications back. The old session then sends a marker. All sessions receive notifications in
+ * the same order, so the old one supplies those before the marker, and the successor the rest. */
+
+static void on_successor_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 {
-    struct action_place at;
-    cluster_place(r->service->m->clusters[r->cluster], node, &at);
-    r->conn = pgconn_new(&r->service->m->loop->uv, on_lost, r);
-    if (!r->conn)
-        return;
-    pgconn_on_notify(r->conn, on_notify);
-    str_copy(r->node, sizeof(r->node), at.name);
-    const struct pgconn_target target = {.conninfo = at.conninfo,
-                                         .host = at.host,
-                                         .addr = at.addr,
-                                         .port = at.port,
-                                         .server = at.server,
-                                         .dbname = r->dbname};
-    pgconn_connect(r->conn, &target, CONNECT_MAX, on_connected, r);
-    memset(&at, 0, sizeof(at));
+    const struct ear *r = arg;
+    (void)fail;
+    log_warning("listen.failed",
+                "the connection that listens in database %s keeps its old settings for now: %s",
+                r->dbname, e->text);
 }
+
+static void on_copied(void *arg, const struct pgresult *res, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct ear *r = arg;
+    if (!res) {
+        control_fail(&r->successor);
+        on_successor_failed(r, e, fail);
+    }
+    ear_step(r);
+}
+
+static void on_successor_connected(void *arg)
+{
+    struct ear *r = arg;
+    char sql[2 * CHANNELS_NAME_MAX];
+    LIST_FOR_EACH (n, &r->channels)
+        LIST_ENTRY(n, struct channel, link)->copied = false;
+    snprintf(r->marker, sizeof(r->marker), "tanist_%llx", (unsigned long long)cluster_random());
+    snprintf(sql, sizeof(sql), "BEGIN; LISTEN %s; COMMIT AND CHAIN", r->marker);
+    control_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
+                  on_copied);
+}
+
+static const struct control_kind successor_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                                   .pause_min = USEC_PER_SEC,
+                                                   .pause_max = 8 * USEC_PER_SEC,
+                                                   .on_connected = on_successor_connected,
+                                                   .on_failed = on_successor_failed};
+
+static void on_switched(void *arg, const struct pgresult *res, const struct err *e,
+                        enum pgconn_fail fail)
+{
+    struct ear *r = arg;
+    (void)fail;
+    if (!res || r->muted)
+        on_lost(r, e);
+    ear_step(r);
+}
+
+static void on_marked(void *arg, const struct pgresult *res, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct ear *r = arg;
+    if (r->muted && r->successor.state == CONTROL_IDLE) {
+        control_move(&r->control, &r->successor);
+        control_query(&r->control, &(struct pgconn_query){.sql = "COMMIT", .timeout = COMMAND_MAX},
+                      on_switched);
+    } else if (r->muted || r->control.state == CONTROL_CLOSED) {
+        on_switched(r, res, e, fail);
+    } else {
+        r->marker[0] = '\0';
+        on_copied(r, NULL, e, fail);
+    }
+}
+
+/* Copies the next channels to the successor, or sends the marker. Both sessions must be idle. */
+static void hand_over(struct ear *r)
+{
+    char sql[BATCH_SQL_MAX];
+    struct strbuf b;
+    int n_copied = 0;
+    strbuf_init(&b, sql, sizeof(sql));
+    LIST_FOR_EACH (n, &r->channels) {
+        struct channel *ch = LIST_ENTRY(n, struct channel, link);
+        if (!ch->listening || ch->copied)
+            continue;
+        ch->copied = true;
+        strbuf_adds(&b, "LISTEN ");
+        strbuf_add_sql_ident(&b, ch->name);
+        strbuf_addc(&b, ';');
+        if (++n_copied == BATCH_MAX)
+            break;
+    }
+    if (n_copied > 0) {
+        strbuf_adds(&b, "COMMIT AND CHAIN");
+        control_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
+                      on_copied);
+        return;
+    }
+    /* Another session holds the lock of NOTIFY for as long as its commit waits for a standby. */
+    strbuf_addf(
+        &b,
+        "SET LOCAL lock_timeout = 200; SET LOCAL synchronous_commit = off; LISTEN %s; NOTIFY %s",
+        r->marker, r->marker);
+    control_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
+                  on_marked);
+}
+
+/* ---- commands ---- */
 
 /* The commands were done, all of them or none. */
 static void on_answer(void *arg, const struct pgresult *res, const struct err *e,
@@ -250,9 +343,8 @@ static void on_answer(void *arg, const struct pgresult *res, const struct err *e
 {
     struct ear *r = arg;
     const struct err err = *e;
-    const bool ok = fail == PGCONN_OK && pgconn_usable(r->conn);
+    const bool ok = fail == PGCONN_OK;
     (void)res;
-    r->commanding = false;
     LIST_FOR_EACH (n, &r->channels) {
         struct channel *ch = LIST_ENTRY(n, struct channel, link);
         if (!ch->asked)
@@ -276,9 +368,9 @@ static void on_sync_answer(void *arg, const struct pgresult *res, const struct e
 {
     struct ear *r = arg;
     (void)res;
-    r->syncing = r->late = false;
-    if (fail != PGCONN_OK || !pgconn_usable(r->conn))
-        on_lost(r, e, fail);
+    r->late = false;
+    if (fail != PGCONN_OK)
+        on_lost(r, e);
     synced(r);
     ear_step(r);
 }
@@ -299,8 +391,8 @@ static void on_snapshot(void *arg, const struct pgresult *res, const struct err 
         r->snapshot = strdup(snapshot);
         r->snapshot_at = now_of(r);
     }
-    if (!pgconn_usable(r->conn))
-        on_lost(r, e, fail);
+    if (fail != PGCONN_OK && fail != PGCONN_SERVER)
+        on_lost(r, e);
     else if (r->phase == EAR_FLUSHING)
         ear_release(r);
     ear_step(r);
@@ -315,8 +407,8 @@ static void on_commits_since(void *arg, const struct pgresult *res, const struct
     if (any && strcmp(any, "f") == 0)
         r->lost_at = 0;
     forget_snapshot(r);
-    if (!pgconn_usable(r->conn))
-        on_lost(r, e, fail);
+    if (fail != PGCONN_OK && fail != PGCONN_SERVER)
+        on_lost(r, e);
     ear_step(r);
 }
 
@@ -334,7 +426,7 @@ static void query_commits_since(struct ear *r)
     const char *const params[] = {r->snapshot, text};
     const struct pgconn_query q = {
         .sql = COMMITS_SINCE_SQL, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
-    pgconn_query(r->conn, &q, on_commits_since, r);
+    control_query(&r->control, &q, on_commits_since);
 }
 
 /* LISTEN and UNLISTEN for some of the channels that need it; 0: none does. */
@@ -359,13 +451,20 @@ static int add_commands(struct ear *r, struct strbuf *b)
 static void ear_ask(struct ear *r)
 {
     struct channels *s = r->service;
-    char sql[BATCH_MAX * (CHANNELS_NAME_MAX * 2 + 16)];
+    char sql[BATCH_SQL_MAX];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
-    if (add_commands(r, &b) > 0) {
+    /* A reload waits until a change of the primary or a gap is dealt with. */
+    if (r->phase != EAR_STEADY || r->lost_at)
+        control_close(&r->successor);
+    if (r->successor.state == CONTROL_IDLE)
+        hand_over(r);
+    if (r->control.state != CONTROL_IDLE)
+        return;
+    /* The set of channels stands still while it is copied. */
+    if (r->successor.state != CONTROL_BUSY && add_commands(r, &b) > 0) {
         const struct pgconn_query q = {.sql = sql, .timeout = COMMAND_MAX};
-        r->commanding = true;
-        pgconn_query(r->conn, &q, on_answer, r);
+        control_query(&r->control, &q, on_answer);
         return;
     }
     if (r->lost_at && r->snapshot) {
@@ -385,11 +484,10 @@ static void ear_ask(struct ear *r)
         const struct pgconn_query q = {.sql = "SELECT pg_catalog.txid_current_snapshot()",
                                        .timeout = COMMAND_MAX};
         r->wants_snapshot = false;
-        pgconn_query(r->conn, &q, on_snapshot, r);
+        control_query(&r->control, &q, on_snapshot);
     } else if (r->sync_since) {
         const struct pgconn_query q = {.sql = "SELECT", .timeout = COMMAND_MAX};
-        r->syncing = true;
-        pgconn_query(r->conn, &q, on_sync_answer, r);
+        control_query(&r->control, &q, on_sync_answer);
     }
 }
 
@@ -397,10 +495,12 @@ static void ear_ask(struct ear *r)
 static bool ear_is_current(const struct ear *r, const struct cluster *c)
 {
     const struct topology *t = &c->topo;
-    const int i = t->writer >= 0 ? t->writer : topology_find(t, r->node);
-    if (i < 0 || i >= c->n_nodes || !node_owns(c->nodes[i], r->node, r->conn))
+    const int i = t->writer >= 0 ? t->writer : topology_find(t, r->control.node);
+    if (i < 0 || i >= c->n_nodes)
         return false;
-    return i == t->writer || (t->nodes[i].unreadable != READ_DOWN && !t->nodes[i].deposed);
+    const struct pgconn_target to = node_target(c->nodes[i]);
+    return control_reaches(&r->control, &to) &&
+           (i == t->writer || (t->nodes[i].unreadable != READ_DOWN && !t->nodes[i].deposed));
 }
 
 static void ear_follow_primary(struct ear *r, const struct topology *t)
@@ -422,27 +522,24 @@ static void ear_follow_primary(struct ear *r, const struct topology *t)
     }
 }
 
-static void ear_step(struct ear *r)
+static void ear_step(void *arg)
 {
+    struct ear *r = arg;
     const struct cluster *c = r->service->m->clusters[r->cluster];
-    const int writer = c->topo.writer;
-    if (r->conn && !ear_is_current(r, c))
+    if (r->control.state != CONTROL_CLOSED && !ear_is_current(r, c))
         ear_disconnect(r);
     ear_follow_primary(r, &c->topo);
-    if ((writer < 0 && !r->conn) || list_empty(&r->channels)) {
+    if (c->topo.writer >= 0 && !list_empty(&r->channels)) {
+        struct pgconn_target to = node_target(c->nodes[c->topo.writer]);
+        to.dbname = r->dbname;
+        (void)control_ensure(&r->control, &to);
+    }
+    if (r->control.state == CONTROL_CLOSED || list_empty(&r->channels)) {
         ear_release(r);
         synced(r);
-        return;
-    }
-    if (r->commanding || pgconn_busy(r->conn))
-        return;
-    if (pgconn_usable(r->conn)) {
+    } else if (r->control.state == CONTROL_IDLE) {
         ear_ask(r);
-        return;
     }
-    ear_disconnect(r);
-    if (writer >= 0)
-        ear_connect(r, writer);
 }
 
 static void on_change(void *arg, int cluster)
@@ -478,10 +575,10 @@ static void on_timer(uv_timer_t *t)
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
         /* Other members and direct clients may commit on the old primary until it is fenced. */
-        r->wants_snapshot |= r->phase == EAR_FLUSHED && !pgconn_busy(r->conn);
+        r->wants_snapshot |= r->phase == EAR_FLUSHED && !control_pending(&r->control);
         ear_step(r);
         give_up_sync(r);
-        if (list_empty(&r->channels) && !pgconn_busy(r->conn))
+        if (list_empty(&r->channels) && !control_pending(&r->control))
             ear_free(r);
     }
     if (list_empty(&s->ears))
@@ -504,6 +601,10 @@ static struct ear *ear_new(struct channels *s, int cluster, const char *dbname)
     if (!r)
         return NULL;
     r->service = s;
+    r->control = r->successor = (struct control){
+        .kind = &ear_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = r};
+    r->control.successor = &r->successor;
+    r->successor.kind = &successor_kind;
     r->cluster = cluster;
     str_copy(r->dbname, sizeof(r->dbname), dbname);
     list_init(&r->channels);

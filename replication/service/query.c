@@ -8,7 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
 #include "replication/manager_private.h"
-#include "replication/pg/pgconn.h"
+#include "replication/pg/control.h"
 
 enum { LINES_MAX = 512, DBNAME_MAX = 64, RETRY_MS = 50, REST_MS = 1000 };
 
@@ -50,8 +50,7 @@ struct line {
     char dbname[DBNAME_MAX];
     /* query_spec.node, or empty. */
     char only[TOPO_NAME_MAX];
-    char node[TOPO_NAME_MAX]; /* connected to */
-    struct pgconn *conn;
+    struct control control;
     usec_t connected_at;
     usec_t crowded_until; /* the writer had no connection left for us */
     struct list waiting;
@@ -180,7 +179,8 @@ static int replica_node(const struct line *l, const struct topology *t)
 {
     struct manager *m = l->service->m;
     const struct request *q = LIST_ENTRY(list_first(&l->waiting), struct request, link);
-    int here = l->conn ? topology_find(t, l->node) : -1, any = -1, has = -1;
+    int here = l->control.state != CONTROL_CLOSED ? topology_find(t, l->control.node) : -1,
+        any = -1, has = -1;
     for (int i = 0; i < t->n_nodes; i++) {
         any = has_replayed(&t->nodes[i], 0) ? i : any;
         has = has_replayed(&t->nodes[i], q->replica_at) ? i : has;
@@ -215,22 +215,6 @@ static int line_node(const struct line *l)
     return l->on_replica ? replica_node(l, t) : t->writer;
 }
 
-static void line_disconnect(struct line *l)
-{
-    if (!l->conn)
-        return;
-    pgconn_close(l->conn, NULL, NULL);
-    l->conn = NULL;
-    l->node[0] = '\0';
-}
-
-static void on_lost(void *arg, const struct err *e, enum pgconn_fail fail)
-{
-    (void)e;
-    (void)fail;
-    line_disconnect(arg);
-}
-
 /* What is given up ends on the server, too: it looks whether we are still there (since version 14), and at the time. Large queries
  * on the catalogs have recursions that are estimated as huge, each ten times the one before: compiling them would take longer than
  * running them, and PostgreSQL 19 makes hash tables of that size, up to gigabytes. The factor came with version 15. */
@@ -248,56 +232,48 @@ static void on_greeted(void *arg, const struct pgresult *r, const struct err *e,
     (void)r;
     (void)fail;
     l->last_error = *e;
-    if (!pgconn_usable(l->conn))
-        line_disconnect(l);
+    if (l->control.state == CONTROL_CLOSED)
+        control_fail(&l->control);
     line_step(l);
 }
 
-static void on_connected(void *arg, const struct err *e, enum pgconn_fail fail)
+static void on_connected(void *arg)
 {
     struct line *l = arg;
-    if (fail == PGCONN_OK) {
-        /* The operators of a user's database must not run as the monitor. In the monitor's own
+    /* The operators of a user's database must not run as the monitor. In the monitor's own
          * database, auth_query may rely on the search_path. */
-        static const char path[] = "SET search_path = pg_catalog;";
-        char sql[sizeof(path) + sizeof(greeting)];
-        snprintf(sql, sizeof(sql), "%s%s", l->has_dbname ? path : "", greeting);
-        const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
-        l->connected_at = clock_now(l->service->m->clock);
-        pgconn_query(l->conn, &q, on_greeted, l);
-        return;
-    }
+    static const char path[] = "SET search_path = pg_catalog;";
+    char sql[sizeof(path) + sizeof(greeting)];
+    snprintf(sql, sizeof(sql), "%s%s", l->has_dbname ? path : "", greeting);
+    const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
+    l->connected_at = clock_now(l->service->m->clock);
+    control_query(&l->control, &q, on_greeted);
+}
+
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    struct line *l = arg;
     l->last_error = *e;
-    cluster_connect_failed(l->service->m->clusters[l->cluster], l->node, e);
-    line_disconnect(l);
+    cluster_connect_failed(l->service->m->clusters[l->cluster], l->control.node, e);
     if (strcmp(e->sqlstate, "53300") == 0)
         l->crowded_until = clock_now(l->service->m->clock) + CROWDED;
     /* A database or a login that the server refuses will not come by waiting; who wants a replica has another choice. */
     const bool final = fail == PGCONN_AUTH || strcmp(e->sqlstate, "3D000") == 0 ||
                        strcmp(e->sqlstate, "42501") == 0 || l->on_replica || l->only[0];
+    /* The next request has its own attempt, without a pause. */
+    if (final)
+        control_close(&l->control);
     while (final && !list_empty(&l->waiting)) {
         struct request *q = request_pop(&l->waiting);
         request_end(l, q, NULL, &l->last_error);
     }
 }
 
-static void line_connect(struct line *l, int node)
-{
-    struct action_place at;
-    cluster_place(l->service->m->clusters[l->cluster], node, &at);
-    l->conn = pgconn_new(&l->service->m->loop->uv, on_lost, l);
-    if (!l->conn)
-        return;
-    str_copy(l->node, sizeof(l->node), at.name);
-    const struct pgconn_target target = {.conninfo = at.conninfo,
-                                         .host = at.host,
-                                         .addr = at.addr,
-                                         .port = at.port,
-                                         .server = at.server,
-                                         .dbname = l->has_dbname ? l->dbname : NULL};
-    pgconn_connect(l->conn, &target, 5 * USEC_PER_SEC, on_connected, l);
-    memset(&at, 0, sizeof(at));
-}
+static const struct control_kind line_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                              .pause_min = 5 * USEC_PER_MS,
+                                              .pause_max = RETRY_MS * USEC_PER_MS / 2,
+                                              .on_connected = on_connected,
+                                              .on_failed = on_failed};
 
 /* A connection to a database of clients may have been ended so that the database can be dropped. */
 static bool line_may_repeat(const struct line *l)
@@ -309,7 +285,7 @@ static bool line_may_repeat(const struct line *l)
 static void line_repeat(struct line *l)
 {
     BUG_ON(!line_may_repeat(l));
-    line_disconnect(l);
+    control_close(&l->control);
     l->current->repeats++;
     list_push_front(&l->waiting, &l->current->link);
     l->current = NULL;
@@ -321,7 +297,7 @@ static void line_leave_down_node(struct line *l)
     if (!line_may_repeat(l))
         return;
     const struct topology *t = &l->service->m->clusters[l->cluster]->topo;
-    const int here = topology_find(t, l->node), next = line_node(l);
+    const int here = topology_find(t, l->control.node), next = line_node(l);
     if (here >= 0 && t->nodes[here].unreadable == READ_DOWN && next >= 0 && next != here)
         line_repeat(l);
 }
@@ -343,39 +319,36 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
         err_set(&err, ERR_LIMIT, "more than %d rows", QUERY_ROWS_MAX);
         r = NULL;
     }
-    if (!pgconn_usable(l->conn))
-        line_disconnect(l);
     request_end(l, q, r, &err);
     if (l->service->closing)
         return;
-    if (l->has_dbname && list_empty(&l->waiting) && !pgconn_busy(l->conn) &&
+    /* DROP DATABASE and a rename wait until other sessions have left. */
+    if (l->has_dbname && list_empty(&l->waiting) && !control_pending(&l->control) &&
         l->used_at >= l->kept_until)
-        line_disconnect(
-            l); /* a database of clients: who drops or renames it waits until others have left */
+        control_close(&l->control);
     line_step(l);
 }
 
 static void line_step(struct line *l)
 {
     const struct cluster *c = l->service->m->clusters[l->cluster];
-    if (pgconn_outdated(l->conn, c->conf.monitor))
-        line_disconnect(l);
-    if (l->current || list_empty(&l->waiting) || pgconn_busy(l->conn))
+    if (control_pending(&l->control))
         return;
-    const int node = line_node(l);
-    if (l->conn && node < 0 && l->on_replica)
+    const bool has_work = !list_empty(&l->waiting);
+    const int node = has_work ? line_node(l) : view_find(&c->view, l->control.node);
+    if (node < 0 && l->on_replica && l->control.state == CONTROL_IDLE)
         return; /* it, or another one, will have the position soon */
-    if (l->conn && (node < 0 || !node_owns(c->nodes[node], l->node, l->conn)))
-        line_disconnect(l);
     if (node < 0) {
+        control_close(&l->control);
         err_set(&l->last_error, ERR_STATE, "cluster %s has no node that can answer", c->conf.name);
         return; /* the timer tries again */
     }
-    if (!pgconn_usable(l->conn)) {
-        line_disconnect(l);
-        line_connect(l, node);
+    struct pgconn_target to = node_target(c->nodes[node]);
+    to.dbname = l->has_dbname ? l->dbname : NULL;
+    if (!has_work)
+        control_check(&l->control, &to);
+    if (!has_work || !control_ensure(&l->control, &to))
         return;
-    }
     l->current = request_pop(&l->waiting);
     const usec_t left = l->current->deadline - clock_now(l->service->m->clock);
     const struct pgconn_query q = {.sql = l->current->sql,
@@ -383,7 +356,7 @@ static void line_step(struct line *l)
                                    .n_params = l->current->n_params,
                                    .timeout = left > USEC_PER_MS ? left : USEC_PER_MS,
                                    .repeated = l->current->prepared};
-    pgconn_query(l->conn, &q, on_answer, l);
+    control_query(&l->control, &q, on_answer);
 }
 
 static void line_expire(struct line *l, usec_t now)
@@ -402,7 +375,7 @@ static void line_expire(struct line *l, usec_t now)
 
 static void line_free(struct line *l)
 {
-    line_disconnect(l);
+    control_close(&l->control);
     list_remove(&l->service->lines, &l->link);
     free(l);
 }
@@ -425,7 +398,7 @@ static void on_timer(uv_timer_t *t)
         line_leave_down_node(l);
         line_expire(l, now);
         line_step(l);
-        if (!l->current && list_empty(&l->waiting) && !pgconn_busy(l->conn) &&
+        if (!l->current && list_empty(&l->waiting) && !control_pending(&l->control) &&
             now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX) && now >= l->kept_until)
             line_free(l);
         else
@@ -460,6 +433,8 @@ static struct line *line_new(struct query_service *s, const struct query_spec *s
         return NULL;
     }
     l->service = s;
+    l->control = (struct control){
+        .kind = &line_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = l};
     l->cluster = spec->cluster;
     l->on_replica = spec->replica_at != 0;
     l->has_dbname = spec->dbname != NULL;
@@ -530,7 +505,7 @@ static void line_cancel(struct line *l, const char *why)
 {
     struct err e;
     err_set(&e, ERR_CANCELED, "%s", why);
-    line_disconnect(l);
+    control_close(&l->control);
     if (l->current) {
         struct request *q = l->current;
         l->current = NULL;

@@ -90,11 +90,13 @@ static void send_request(struct sim_failsafe *f, usec_t timeout)
 }
 
 WRAP(pgconn_new);
-struct pgconn *__wrap_pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost, void *arg)
+struct pgconn *__wrap_pgconn_new(uv_loop_t *loop, pgconn_lost_cb on_lost,
+                                 pgconn_notify_cb on_notify, void *arg)
 {
     struct sim_failsafe *f = &sim_world->store.failsafe[sim_world->who];
     (void)loop;
     (void)on_lost;
+    (void)on_notify;
     (void)arg;
     f->session = sim_id(sim_world);
     f->conn = (struct pgconn){0};
@@ -139,10 +141,8 @@ const struct pgconn_peer *__wrap_pgconn_peer(const struct pgconn *c)
 }
 
 WRAP(pgconn_close);
-void __wrap_pgconn_close(struct pgconn *c, void (*done)(void *arg), void *arg)
+void __wrap_pgconn_close(struct pgconn *c)
 {
-    (void)arg;
-    BUG_ON(done);
     session_of(c)->request = 0;
 }
 

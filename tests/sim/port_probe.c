@@ -52,7 +52,6 @@ void __wrap_probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clo
     struct sim_probe *model = probe_of(NULL);
     __real_probe_init(p, loop, clock, target, events);
     *model = (struct sim_probe){.real = p};
-    p->conn = &model->conn;
 }
 
 WRAP(probe_run);
@@ -63,7 +62,7 @@ void __wrap_probe_run(struct probe *p, usec_t timeout)
         p->again_timeout = timeout;
         return;
     }
-    p->state = p->conn->connected ? PROBE_OBSERVING : PROBE_CONNECTING;
+    p->state = probe_of(p)->conn.connected ? PROBE_OBSERVING : PROBE_CONNECTING;
     p->result.obs.sent_at = clock_now(p->clock);
     send_question(probe_of(p), timeout);
 }
@@ -72,7 +71,7 @@ WRAP(probe_sample);
 bool __wrap_probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
 {
     (void)ask;
-    if (p->state != PROBE_IDLE || !p->conn->connected)
+    if (p->state != PROBE_IDLE || !probe_of(p)->conn.connected)
         return false;
     p->state = PROBE_SAMPLING;
     p->sample.sent_at = clock_now(p->clock);
@@ -84,15 +83,14 @@ WRAP(probe_disconnect);
 void __wrap_probe_disconnect(struct probe *p)
 {
     probe_of(p)->question = 0;
-    p->conn->connected = p->again = false;
+    probe_of(p)->conn.connected = p->again = false;
     p->state = PROBE_IDLE;
 }
 
 WRAP(probe_close);
-void __wrap_probe_close(struct probe *p, void (*on_closed)(void *arg))
+void __wrap_probe_close(struct probe *p)
 {
     *probe_of(p) = (struct sim_probe){0};
-    sim_loop_close_later(sim_current(), on_closed, p->events.arg);
 }
 
 /* ---- at the node ---- */
@@ -177,6 +175,7 @@ static void deliver_answer(struct sim_probe *model, bool timed_out)
             fail_probe(p, OBSERVE_TIMEOUT);
         conn->connected = p->result.obs.outcome == OBSERVE_OK;
         conn->peer.server = p->result.obs.postmaster_start;
+        p->control.peer = conn->peer;
         p->result.obs.received_at = clock_now(p->clock);
         p->events.on_result(p->events.arg, &p->result);
     }
@@ -265,7 +264,8 @@ WRAP(node_address_init);
 void __wrap_node_address_init(struct node_address *a, uv_loop_t *loop, const struct clock *clock,
                               struct probe_target *probes, const struct node_address_events *events)
 {
-    *a = (struct node_address){.loop = loop, .clock = clock, .probes = probes, .events = *events};
+    (void)loop;
+    *a = (struct node_address){.clock = clock, .probes = probes, .events = *events};
 }
 
 WRAP(node_address_configure);
@@ -282,9 +282,10 @@ void __wrap_node_address_configure(struct node_address *a, const struct node_con
 }
 
 WRAP(node_address_observed);
-bool __wrap_node_address_observed(struct node_address *a, const struct pgconn *conn, bool replica)
+bool __wrap_node_address_observed(struct node_address *a, const struct pgconn_peer *peer,
+                                  bool replica)
 {
-    a->observed.server = conn->peer.server;
+    a->observed.server = peer->server;
     a->answers = true;
     a->replica = replica;
     return true;

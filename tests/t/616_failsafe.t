@@ -69,6 +69,23 @@ subtest 'etcd dies' => sub {
     is(join(' ', map {"$_->{failsafe} $_->{may_write} $_->{writer}"} $t[0]->console('SHOW MEMBERS')), join(' ', ('active t pg1') x 3), 'all members write to pg1');
 };
 
+subtest 'a reload changes monitor' => sub {
+    my $sessions = sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE $_[0]") };
+    my $failsafe = q(application_name LIKE 'tanist-fs %');
+    my $young    = sprintf q(backend_start > '%s'), $c->sql('pg1', 'SELECT now()');
+    my $reload   = sub { $_[0]->set('cluster prod', monitor => "'dbname=postgres $_[1]'"); is(($_[0]->reload)[0], 0, 'tanist reload') };
+    my %may_write;
+    $reload->($t[0], 'user=heir password=secret');
+    poll_until(sub { $sessions->("usename = 'heir'") >= 2 });
+    for my $n (1 .. 3) {
+        is($sessions->("$failsafe AND usename = 'heir'"), 0, 'no session has a role that the others would not see');
+        $reload->($t[-$n], 'user=tanist keepalives_count=7 passfile=' . $t[-$n]->dir . '/monitor.pgpass');
+        eventually_ok(sub { $may_write{ own($_)->{may_write} } = 1 for @t; $sessions->("$failsafe AND $young") == $n }, 'the member has a new session');
+    }
+    eventually_ok(sub { $sessions->($failsafe) == 3 }, 'the old sessions end');
+    is(join(' ', keys %may_write), 't', 'no member has lost its write lease');
+};
+
 subtest 'tanist restart' => sub {
     is($t[0]->ended($t[0]->takeover), 0, 'a new process takes over');
     is(insert($wires[0]), undef, 'the old session writes');

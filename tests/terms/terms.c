@@ -41,7 +41,10 @@ static void act(uv_loop_t *loop, const struct action *what)
 
 static void on_keep(uv_timer_t *t)
 {
-    fencing_lock_keep(t->data);
+    struct fencing_lock *o = t->data;
+    /* No probe has named the server that an open session would be compared with. */
+    if (o->control.state == CONTROL_CLOSED)
+        fencing_lock_keep(o);
 }
 
 static void on_input(uv_poll_t *p, int status, int events)
@@ -66,7 +69,7 @@ static void claim(uv_loop_t *loop, const struct probe_target *at, uint32_t term)
     uv_poll_init(loop, &input, 0);
     uv_poll_start(&input, UV_READABLE, on_input);
     uv_run(loop, UV_RUN_DEFAULT);
-    fencing_lock_close(&o);
+    fencing_lock_claim(&o, 0);
     uv_close((uv_handle_t *)&keep, NULL);
     uv_close((uv_handle_t *)&input, NULL);
     uv_run(loop, UV_RUN_DEFAULT);
