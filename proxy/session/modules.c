@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/session/look.h"
 #include "proxy/core/sql/sqllex.h"
@@ -11,6 +12,8 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "session_private.h"
+
+EMBED_SQL(modules_sql_load, SQL_FILE("load_modules"));
 
 static bool has_value(const struct session *ss, struct slice name)
 {
@@ -66,19 +69,14 @@ void modules_add_load(struct session *ss, struct strbuf *sql)
     ss->asks &= ~(unsigned)TOUCH_MODULE;
     uint16_t at = 0;
     const char *prefix;
-    strbuf_adds(sql, ";SELECT pg_catalog.fmgr_c_validator(pg_catalog.min(p.oid)) "
-                     "FROM pg_catalog.pg_proc p, pg_catalog.unnest(ARRAY[");
+    const char *variable = strstr(modules_sql_load, ":prefixes]");
+    BUG_ON(!variable);
+    strbuf_addf(sql, ";%.*s", (int)(variable - modules_sql_load), modules_sql_load);
     for (bool first = true; look_name_next(ss->modules, &at, &prefix); first = false) {
         strbuf_adds(sql, first ? "" : ",");
         strbuf_add_sql_literal(sql, prefix);
     }
-    strbuf_adds(sql,
-                "]::pg_catalog.text[]) m WHERE p.probin IS NOT NULL AND "
-                "(p.probin OPERATOR(pg_catalog.~) pg_catalog.concat('(^|/)',m,'([-_.][^/]*)?$') "
-                "OR p.oid OPERATOR(pg_catalog.=) ANY(SELECT amhandler FROM pg_catalog.pg_am "
-                "WHERE amname OPERATOR(pg_catalog.=) m)) "
-                "AND pg_catalog.has_language_privilege(p.prolang,'usage') "
-                "AND pg_catalog.has_function_privilege(p.oid,'execute') GROUP BY p.probin");
+    strbuf_adds(sql, variable + strlen(":prefixes"));
 }
 
 bool modules_load(struct session *ss)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "proxy/wire/decode.h"
 #include "proxy/core/sql/classify.h"
 #include "settings.h"
@@ -210,6 +211,9 @@ static void add_names(struct strbuf *out, const struct look_ask *ask)
     strbuf_adds(out, "]::pg_catalog.text[]) n");
 }
 
+EMBED_SQL(look_sql_role, SQL_FILE("role"));
+EMBED_SQL(look_sql_statements, SQL_FILE("statements"));
+
 /* What binds a session to its server: the row that tells it, named in the query and in the answer. */
 static const struct {
     unsigned bit;
@@ -228,19 +232,9 @@ static const struct {
      "is_holdable)"},
     {TOUCH_LISTEN, "?listen", "SELECT '?listen',c FROM pg_catalog.pg_listening_channels() c"},
     /* An extension (set_user) can change the role without the settings, so that no other connection can be given it. */
-    {LOOK_ROLE, "?role",
-     "SELECT '?role','' WHERE current_user OPERATOR(pg_catalog.<>) CASE WHEN "
-     "pg_catalog.current_setting('role') OPERATOR(pg_catalog.=) 'none' THEN session_user ELSE "
-     "pg_catalog.current_setting('role')::pg_catalog.name END OR session_user "
-     "OPERATOR(pg_catalog.<>) "
-     "pg_catalog.current_setting('session_authorization')::pg_catalog.name"},
-    /* Those that Parse made have no text there. */
-    {TOUCH_PREPARED, NULL,
-     "SELECT '" LOOK_STATEMENT "' OPERATOR(pg_catalog.||) name,CASE WHEN from_sql THEN statement "
-     "END FROM pg_catalog.pg_prepared_statements WHERE "
-     "pg_catalog.left(name,8) OPERATOR(pg_catalog.<>) 'tanist_~' UNION ALL SELECT '?none','' WHERE "
-     "NOT EXISTS(SELECT FROM pg_catalog.pg_prepared_statements WHERE pg_catalog.left(name,8) "
-     "OPERATOR(pg_catalog.=) 'tanist_~')"},
+    {LOOK_ROLE, "?role", look_sql_role},
+    /* Those that Parse made have no text there. Each name follows LOOK_STATEMENT. */
+    {TOUCH_PREPARED, NULL, look_sql_statements},
 };
 
 static void add_objects(struct strbuf *out, unsigned asked)
