@@ -135,6 +135,8 @@ for my $between ([ 'somebody else in between', \&thief ], [ 'another server in b
         for [ 'used where it is skipped', B('', '') ], [ 'used and closed there', B('', '') . P('', 'EXECUTE s') . B('', '') . H . C('S', 's') . P('', 'EXECUTE s') ];
     $same->('a copy that a batch was to drop and make again, but failed', P('s', 'SELECT 1') . S, E('none') . C('S', 's') . P('s', 'CREATE TABLE x AS EXECUTE s(1)') . B('', 's') . E('') . S, $x,
         B('', 's') . E('') . S);
+    $same->('the unnamed statement outlasts a PREPARE that its server gets again', Q('PREPARE p AS SELECT 1'), $x, P('', 'SELECT nextval(oid) FROM pg_class WHERE false') . B('', '') . E('') . S,
+        P('s', 'EXECUTE p') . B('', 's') . E('') . B('', '') . E('') . S);
     $same->('many', Q(join ';', map { "PREPARE m$_ AS SELECT $_" } 1 .. 60), $x, Q('EXECUTE m60'), Q('EXECUTE m1'), Q('DEALLOCATE m1'), $x, Q('EXECUTE m1'),
         Q('SELECT name FROM pg_prepared_statements ORDER BY 1'));
 }
