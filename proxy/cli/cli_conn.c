@@ -277,9 +277,16 @@ static int cli_conn_collect(struct cli_conn *c, usec_t deadline, struct table **
 int cli_conn_query(struct cli_conn *c, const char *sql, int timeout_s, struct table **out,
                    struct err *e)
 {
+    return cli_conn_query_with(c, sql, NULL, timeout_s, out, e);
+}
+
+int cli_conn_query_with(struct cli_conn *c, const char *sql, const char *param, int timeout_s,
+                        struct table **out, struct err *e)
+{
     *out = NULL;
     c->hint[0] = '\0';
-    if (!PQsendQuery(c->pg, sql))
+    if (!(param ? PQsendQueryParams(c->pg, sql, 1, NULL, &param, NULL, NULL, 0)
+                : PQsendQuery(c->pg, sql)))
         return cli_conn_error(e, ERR_IO, PQerrorMessage(c->pg));
     int rc = cli_conn_collect(c, cli_conn_deadline(timeout_s), out, e);
     if (rc != 0) {

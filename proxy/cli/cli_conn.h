@@ -24,6 +24,9 @@ void cli_conn_close(struct cli_conn *c); /* NULL is fine */
  * detail and hint (if any) are in cli_conn_hint until the next call. ERR_TIMEOUT: no answer in time; the connection is useless. */
 int cli_conn_query(struct cli_conn *c, const char *sql, int timeout_s, struct table **out,
                    struct err *e) MUST_CHECK;
+/* Does the same with a value for $1, unless param is NULL. */
+int cli_conn_query_with(struct cli_conn *c, const char *sql, const char *param, int timeout_s,
+                        struct table **out, struct err *e) MUST_CHECK;
 /* The same for what waits as long as others please (PAUSE): when the time is over or a signal ends the wait, the command is
  * taken back, and its answer says what became of it. *ended: the signal (SIGINT, SIGTERM, SIGHUP), SIGALRM for the time, or 0. */
 int cli_conn_query_waiting(struct cli_conn *c, const char *sql, int timeout_s, int *ended,

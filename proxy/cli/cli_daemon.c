@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
-#include "replication/core/observe/observe_slots.h"
 #include "replication/pg/resolver.h"
 #include "replication/service/node_check.h"
 #include "replication/service/store_check.h"
@@ -210,47 +210,16 @@ static const char *monitor_of(const struct config *c, const struct node_conf *n)
     return "";
 }
 
-/* Role, system identifier, version, whether a replica has its password in a setting, whether pg_rewind can work, ssl, whether
- * pg_authid may be read, hot_standby_feedback, and whether there is a recovery target; one row. */
-static const char live_sql[] =
-    "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'replica' ELSE 'primary' END,"
-    " (SELECT system_identifier FROM pg_catalog.pg_control_system())::text,"
-    " pg_catalog.current_setting('server_version'),"
-    " pg_catalog.current_setting('server_version_num')::int >= 150000,"
-    " pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_settings"
-    " WHERE name = 'primary_conninfo' AND setting ~ '(^|[\\s?&])password\\s*=|://[^@/:]*:[^@/]+@'),"
-    " 'on' IN (pg_catalog.current_setting('wal_log_hints'),"
-    " pg_catalog.current_setting('data_checksums')), pg_catalog.current_setting('ssl'),"
-    " pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'select'),"
-    " pg_catalog.current_setting('hot_standby_feedback'), " OBSERVE_RECOVERY_TARGET_SQL
-    " OR pg_catalog.current_setting('recovery_target_timeline') <> 'latest'";
-
-/* What the monitor's role lacks, as one text. The rights to set a parameter exist since PostgreSQL 15. */
-#define LACKS(more_)                                                                              \
-    "SELECT pg_catalog.concat_ws(', ',"                                                           \
-    " CASE WHEN NOT pg_catalog.pg_has_role(current_user, 'pg_monitor', 'usage')"                  \
-    " THEN 'membership in pg_monitor' END,"                                                       \
-    " CASE WHEN NOT pg_catalog.has_function_privilege('pg_promote(boolean, integer)', 'execute')" \
-    " THEN 'execute on pg_promote' END,"                                                          \
-    " CASE WHEN NOT pg_catalog.has_function_privilege('pg_reload_conf()', 'execute')"             \
-    " THEN 'execute on pg_reload_conf' END,"                                                      \
-    " CASE WHEN NOT pg_catalog.pg_has_role(current_user, 'pg_signal_backend', 'usage')"           \
-    " THEN 'membership in pg_signal_backend' END,"                                                \
-    " CASE WHEN pg_catalog.current_setting('allow_alter_system', true) = 'off'"                   \
-    " THEN 'ALTER SYSTEM, as allow_alter_system is off' END," more_ ")"
-#define LACKS_15(parameters_)                                                             \
-    LACKS(" CASE WHEN NOT pg_catalog.pg_has_role(current_user, 'pg_checkpoint', 'usage')" \
-          " THEN 'membership in pg_checkpoint' END,"                                      \
-          " (SELECT 'alter system for ' || pg_catalog.string_agg(p, ', ')"                \
-          " FROM pg_catalog.unnest(ARRAY['primary_conninfo', 'primary_slot_name',"        \
-          " 'default_transaction_read_only', 'wal_receiver_timeout'" parameters_ "]) p"   \
-          " WHERE NOT pg_catalog.has_parameter_privilege(p, 'alter system'))")
-
-static const char lacks_sql[] =
-    LACKS(" CASE WHEN NOT (SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user)"
-          " THEN 'superuser (for ALTER SYSTEM before PostgreSQL 15)' END");
-static const char lacks_sql_15[] = LACKS_15("");
-static const char lacks_sql_quorum[] = LACKS_15(", 'synchronous_standby_names', 'restore_command'");
+/* clang-format off */
+EMBED_SQL(cli_sql_node_facts, SQL_FILE("node_facts"));
+EMBED_SQL(cli_sql_lacks_13,
+          SQL_TEXT("SELECT pg_catalog.concat_ws(', ', (") SQL_FILE("missing_rights")
+          SQL_TEXT("), (SELECT 'superuser (for ALTER SYSTEM before PostgreSQL 15)'"
+                   " FROM pg_catalog.pg_roles WHERE rolname = current_user AND NOT rolsuper))"));
+EMBED_SQL(cli_sql_lacks_15,
+          SQL_TEXT("SELECT pg_catalog.concat_ws(', ', (") SQL_FILE("missing_rights")
+          SQL_TEXT("), (") SQL_FILE("missing_rights_15") SQL_TEXT("))"));
+/* clang-format on */
 
 static bool may_change(const struct config *c, const struct node_conf *n)
 {
@@ -272,11 +241,12 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
     struct table *lacks = NULL;
     int rc = cli_conn_open_node(monitor_of(c, n), n, timeout_s, &conn, e);
     if (rc == 0)
-        rc = cli_conn_query(conn, live_sql, timeout_s, facts, e);
-    const char *sql = c->repl.failover.synchronous == REPL_QUORUM ? lacks_sql_quorum : lacks_sql_15;
-    if (rc == 0)
-        rc = cli_conn_query(conn, strcmp(table_get(*facts, 0, 3), "t") == 0 ? sql : lacks_sql,
-                            timeout_s, &lacks, e);
+        rc = cli_conn_query(conn, cli_sql_node_facts, timeout_s, facts, e);
+    const char *quorum = c->repl.failover.synchronous == REPL_QUORUM ? "t" : "f";
+    if (rc == 0 && strcmp(table_get(*facts, 0, 3), "t") == 0)
+        rc = cli_conn_query_with(conn, cli_sql_lacks_15, quorum, timeout_s, &lacks, e);
+    else if (rc == 0)
+        rc = cli_conn_query(conn, cli_sql_lacks_13, timeout_s, &lacks, e);
     const char *rights = rc == 0 ? table_get(lacks, 0, 0) : "";
     const bool no_verifiers = rc == 0 && lacks_verifiers(c, *facts);
     if (may_change(c, n) && (*rights || no_verifiers))

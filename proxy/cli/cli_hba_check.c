@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "replication/base/embed_sql.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
@@ -43,16 +44,7 @@ static int connect_to_row(const struct hba_check *k, int row, struct cli_conn **
 
 /* ---- Without rules ------------------------------------------------------------------------------------------------ */
 
-/* The first ten lines that tell addresses apart. One that admits the server's own host protects nothing if all clients are on
- * tanist's host (%s), or if another line admits everybody from everywhere. */
-#define ADDRESS_LINES_SQL                                                                       \
-    "WITH r AS (SELECT *, address = 'all' OR netmask IN ('0.0.0.0', '::') AS anywhere"          \
-    " FROM pg_catalog.pg_hba_file_rules() WHERE type <> 'local')"                               \
-    " SELECT pg_catalog.array_to_string((pg_catalog.array_agg(line_number))[:10], ', ') FROM r" \
-    " WHERE anywhere IS NOT TRUE AND NOT (auth_method <> 'reject'"                              \
-    " AND address IN ('127.0.0.1', '::1', 'localhost', 'samehost') AND (%s OR EXISTS (SELECT"   \
-    " FROM r WHERE anywhere AND auth_method <> 'reject' AND 'all' = ANY (database)"             \
-    " AND 'all' = ANY (user_name))))"
+EMBED_SQL(cli_sql_address_lines, SQL_FILE("address_lines"));
 
 static bool serves_own_host_only(const struct config *c)
 {
@@ -66,13 +58,13 @@ static bool serves_own_host_only(const struct config *c)
 /* Rules that cannot be read get no warning: managed services hide them. */
 static void warn_of_address_rules(const struct hba_check *k, int primary)
 {
-    char sql[sizeof(ADDRESS_LINES_SQL) + 8];
     struct cli_conn *conn = NULL;
     struct table *t = NULL;
     struct err e = {0};
-    snprintf(sql, sizeof(sql), ADDRESS_LINES_SQL, serves_own_host_only(k->conf) ? "true" : "false");
+    const char *local = serves_own_host_only(k->conf) ? "true" : "false";
     if (connect_to_row(k, primary, &conn, &e) == 0 &&
-        cli_conn_query(conn, sql, k->timeout_s, &t, &e) == 0 && table_get(t, 0, 0))
+        cli_conn_query_with(conn, cli_sql_address_lines, local, k->timeout_s, &t, &e) == 0 &&
+        table_get(t, 0, 0))
         fprintf(stderr,
                 "warning: node %s has rules by address that tanist does not apply to its clients "
                 "(pg_hba.conf, line %s): set auth_hba = server in [auth]\n",

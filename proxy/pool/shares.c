@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/pg/control.h"
@@ -14,26 +15,14 @@
 #include "proxy/core/poolpolicy.h"
 #include "limits.h"
 
-enum { TICK_MS = 50, CLAIM_TEXT_MAX = 64 };
+enum { TICK_MS = 50, SQL_MAX = 2048 };
 
 static const usec_t INTERVAL = 500 * USEC_PER_MS;
 static const usec_t INTERVAL_URGENT = 100 * USEC_PER_MS;
 /* The time for a login or an answer, and that for which a limit outlasts failures. */
 enum { TIMEOUT = 3 * USEC_PER_SEC };
 
-/* PostgreSQL shows a query before it runs it, so of two processes that claim at once, at least one
- * sees the other's claim. Only claims of the monitoring role count. A role without pg_monitor does
- * not see the backend_type of others. */
-#define CLAIM_PREFIX "/* tanist share "
-static const char CENSUS_SQL[] =
-    "WITH a AS (SELECT pid, pid = pg_catalog.pg_backend_pid() AS own, usesysid, datid,"
-    " backend_type, state_change, query FROM pg_catalog.pg_stat_get_activity(NULL))"
-    " SELECT own, pg_catalog.split_part(query, ' ', 4), pg_catalog.split_part(query, ' ', 5),"
-    " pg_catalog.split_part(query, ' ', 6), (SELECT pg_catalog.count(*) FROM a WHERE"
-    " coalesce(backend_type = 'client backend', datid IS NOT NULL AND usesysid IS NOT NULL))"
-    " FROM a WHERE usesysid = (SELECT usesysid FROM a WHERE own)"
-    " AND pg_catalog.starts_with(query, '" CLAIM_PREFIX "')"
-    " AND (own OR state_change > pg_catalog.now() - interval '5 s') ORDER BY pid";
+EMBED_SQL(shares_sql_census, SQL_FILE("census"));
 enum { COL_OWN = 0, COL_RESERVED, COL_OPEN, COL_WANTED, COL_BACKENDS };
 
 struct shared_node {
@@ -156,13 +145,15 @@ static void on_census(void *arg, const struct pgresult *r, const struct err *e,
 
 static void announce(struct shared_node *n, bool confirms)
 {
-    char sql[CLAIM_TEXT_MAX + sizeof(CENSUS_SQL)];
+    char sql[SQL_MAX];
     n->confirms = confirms;
     if (!confirms)
         n->asked_at = clock_now(clock_real());
     n->announced = present_claim(n);
-    snprintf(sql, sizeof(sql), CLAIM_PREFIX "%d %d %d */ %s", n->announced.reserved,
-             n->announced.open, n->announced.wanted, CENSUS_SQL);
+    const int length =
+        snprintf(sql, sizeof(sql), "/* tanist share %d %d %d */ %s", n->announced.reserved,
+                 n->announced.open, n->announced.wanted, shares_sql_census);
+    BUG_ON(length >= SQL_MAX);
     control_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census);
 }
 

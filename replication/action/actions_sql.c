@@ -4,6 +4,7 @@
 
 #include "advisory_lock.h"
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
 
@@ -14,6 +15,9 @@ static enum actions_verdict sql(struct actions_run *r, const char *text)
     str_copy(r->sql, sizeof(r->sql), text);
     return STEP_SQL;
 }
+
+EMBED_SQL(actions_sql_end_clients, SQL_FILE("end_clients"));
+EMBED_SQL(actions_sql_quiet, SQL_FILE("quiet"));
 
 static bool is_true(const struct pgresult *res)
 {
@@ -49,12 +53,7 @@ static enum actions_verdict step_fence(struct actions_run *r, const struct pgres
     case 1:
         return sql(r, "SELECT pg_catalog.pg_reload_conf()");
     case 2:
-        return sql(r, "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM "
-                      "pg_catalog.pg_stat_activity a "
-                      "LEFT JOIN pg_catalog.pg_roles u ON u.oid = a.usesysid WHERE a.backend_type "
-                      "= 'client backend' "
-                      "AND a.application_name <> 'tanist' AND a.pid <> pg_catalog.pg_backend_pid() "
-                      "AND u.rolsuper IS NOT TRUE");
+        return sql(r, actions_sql_end_clients);
     case 3:
         sql(r, "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM "
                "pg_catalog.pg_stat_activity a "
@@ -155,13 +154,7 @@ static enum actions_verdict take_lock(struct actions_run *r)
  * changed if the server has it and the role may set it. */
 enum actions_verdict actions_step_quiet(struct actions_run *r)
 {
-    snprintf(r->sql, sizeof(r->sql),
-             "SELECT pg_catalog.set_config(n, v, false) FROM (VALUES ('log_statement', 'none'), "
-             "('log_min_duration_statement', '-1'), ('log_min_duration_sample', '-1'), "
-             "('log_transaction_sample_rate', '0'), ('log_min_error_statement', 'panic'), "
-             "('track_activities', 'off'), ('pg_stat_statements.track_utility', 'off'), "
-             "('pgaudit.log', 'none')) s(n, v) "
-             "WHERE pg_catalog.current_setting(n, true) IS NOT NULL AND %s",
+    snprintf(r->sql, sizeof(r->sql), "%s AND %s", actions_sql_quiet,
              r->control.peer.version >= 150000
                  ? "pg_catalog.has_parameter_privilege(n, 'set')"
                  : "pg_catalog.current_setting('is_superuser') = 'on'");

@@ -9,6 +9,7 @@
 
 #include "cluster_state.h"
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
@@ -19,32 +20,8 @@ static const usec_t SAVE_PAUSE = 10 * USEC_PER_SEC;
 
 enum { FILE_PATH_MAX = 1024, PARAMETER_MAX = 32 };
 
-/* Members may have different monitoring roles while one replaces the other. */
-#define IS_MONITOR(role)                                                                   \
-    "(pg_catalog.pg_get_userbyid(" role ") = SESSION_USER OR pg_catalog.pg_has_role(" role \
-    ", 'pg_monitor', 'MEMBER'))"
-/* A revoked roster is marked by an empty large object with the OID $1. It is durable, and needs neither a table nor a privilege. */
-#define IS_REVOKED                                                                           \
-    "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = $1::pg_catalog.oid " \
-    "AND " IS_MONITOR("lomowner") ")"
-#define IS_MESSAGE "a.application_name LIKE '" FAILSAFE_MESSAGE_PREFIX "%'"
-
-/* Both queries fail on a replica, which has no flush position. This one returns no row if the roster is revoked. Any role may set an
- * application_name, so only sessions of our own role confirm a lease. */
-static const char MESSAGE_SQL[] =
-    "SELECT pg_catalog.pg_current_wal_flush_lsn(), a.pid, a.application_name "
-    "FROM pg_catalog.set_config('application_name', $2, false) "
-    "LEFT JOIN pg_catalog.pg_stat_activity a ON a.usename = SESSION_USER AND " IS_MESSAGE
-    " AND a.pid <> pg_catalog.pg_backend_pid() WHERE NOT " IS_REVOKED;
-#define IS_MEMBER IS_MONITOR("a.usesysid")
-#define MEMBER_IS_ACTIVE                                                                    \
-    "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE " IS_MEMBER " AND " IS_MESSAGE \
-    " AND a.state_change > pg_catalog.now() - $2::pg_catalog.interval)"
-/* The first column is NULL while members send messages: a revocation would stop their writes. */
-static const char REVOKE_SQL[] =
-    "SELECT CASE WHEN " IS_REVOKED " THEN $1 WHEN NOT " MEMBER_IS_ACTIVE
-    " THEN pg_catalog.lo_create($1) END, pg_catalog.pg_current_wal_flush_lsn(), "
-    "pg_catalog.set_config('synchronous_commit', 'local', true)";
+EMBED_SQL(failsafe_sql_message, SQL_FILE("failsafe_message"));
+EMBED_SQL(failsafe_sql_revoke, SQL_FILE("failsafe_revoke"));
 
 /* ---- the file ---- */
 
@@ -226,14 +203,14 @@ static void send_query(struct cluster *c, usec_t now)
     char oid[PARAMETER_MAX], text[FAILSAFE_MESSAGE_MAX];
     const char *params[] = {oid, text};
     struct pgconn_query q = {
-        .sql = MESSAGE_SQL, .params = params, .n_params = 2, .timeout = TIMEOUT};
+        .sql = failsafe_sql_message, .params = params, .n_params = 2, .timeout = TIMEOUT};
     if (failsafe_message(k, now, text)) {
         format_oid(oid, k->failsafe.record.roster.mark);
         control_query(newest_session(&c->member_status.failsafe), &q, on_messages);
     } else if (failsafe_revoke(k, now)) {
         format_oid(oid, k->failsafe.revoking.mark);
         snprintf(text, sizeof(text), "%lld ms", (long long)(coord_patience(k) / USEC_PER_MS));
-        q.sql = REVOKE_SQL;
+        q.sql = failsafe_sql_revoke;
         control_query(newest_session(&c->member_status.failsafe), &q, on_revoked);
     }
 }

@@ -4,33 +4,20 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/login_refusal.h"
 
-/* Cheap enough for every few milliseconds. The inner rows are made first, so that the next transaction id (what the age of
- * the oldest possible one tells) is of a moment behind the position; the snapshot is the statement's, of a moment before.
- * The functions on snapshots are those that every version has. */
-#define SAMPLE_SQL(snapshot, more)                                                   \
-    "SELECT r, a, b, CASE WHEN NOT r THEN pg_catalog.age('3'::pg_catalog.xid) END, " \
-    "CASE WHEN NOT r THEN " snapshot " END" more                                     \
-    " FROM (SELECT r, CASE WHEN r THEN pg_catalog.pg_last_wal_replay_lsn() "         \
-    "ELSE pg_catalog.pg_current_wal_flush_lsn() END AS a, "                          \
-    "CASE WHEN r THEN pg_catalog.pg_last_wal_receive_lsn() "                         \
-    "ELSE pg_catalog.pg_current_wal_insert_lsn() END AS b "                          \
-    "FROM (SELECT pg_catalog.pg_is_in_recovery() AS r OFFSET 0) q OFFSET 0) s"
-#define SNAPSHOT "pg_catalog.txid_current_snapshot()"
-
-static const char SAMPLE_PLAIN[] = SAMPLE_SQL("pg_catalog.txid_snapshot_xmin(" SNAPSHOT ")", "");
-static const char SAMPLE_DETAILS[] = SAMPLE_SQL(SNAPSHOT, "");
-/* Ids that the replica has never heard of must not be asked for; those from the writer's xmax on are a range. */
-#define SAMPLE_ENDED                                                                             \
-    SAMPLE_SQL(SNAPSHOT, ", CASE WHEN r THEN (SELECT pg_catalog.min(x) FROM "                    \
-                         "(SELECT pg_catalog.txid_snapshot_xmax(" SNAPSHOT ") AS m) t, LATERAL " \
-                         "(SELECT pg_catalog.unnest('{%s}'::pg_catalog.int8[]) AS x UNION ALL "  \
-                         "SELECT pg_catalog.generate_series(%llu, least(%llu, m) - 1)) u "       \
-                         "WHERE CASE WHEN x < m THEN pg_catalog.txid_status(x) "                 \
-                         "IS DISTINCT FROM 'in progress' END) END")
-enum { SAMPLE_SQL_MAX = 8192 };
+/* clang-format off */
+EMBED_SQL(probe_sql_details, SQL_FILE("sample"));
+EMBED_SQL(probe_sql_plain,
+          SQL_TEXT("SELECT r, a, b, age, pg_catalog.txid_snapshot_xmin(snapshot) FROM (")
+          SQL_FILE("sample") SQL_TEXT(") s"));
+EMBED_SQL(probe_sql_ended,
+          SQL_TEXT("SELECT s.*, CASE WHEN r THEN (") SQL_FILE("first_ended")
+          SQL_TEXT(") END FROM (") SQL_FILE("sample") SQL_TEXT(") s"));
+/* clang-format on */
+enum { XIDS_TEXT_MAX = 4096 };
 
 /* The slots of a replica change seldom, and a failover probes it many times a second. */
 static const usec_t REPLICA_SLOTS_EVERY = 900 * USEC_PER_MS;
@@ -412,34 +399,28 @@ static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
     probe_run(p, p->again_timeout);
 }
 
-/* Into buf, if it is not one of those that are always the same. */
-static const char *sample_sql(struct probe *p, const struct probe_ask *ask, char *buf)
-{
-    char xids[SAMPLE_SQL_MAX / 2];
-    p->asked = ask->runs && visible_ask(ask->runs, xids, sizeof(xids));
-    if (!p->asked)
-        return ask->details ? SAMPLE_DETAILS : SAMPLE_PLAIN;
-    const int n =
-        snprintf(buf, SAMPLE_SQL_MAX, SAMPLE_ENDED, xids, (unsigned long long)ask->runs->xmax,
-                 (unsigned long long)ask->runs->before);
-    BUG_ON(n >= SAMPLE_SQL_MAX);
-    return buf;
-}
-
 bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
 {
-    char buf[SAMPLE_SQL_MAX];
+    char xids[XIDS_TEXT_MAX], xmax[24], before[24];
+    const char *const params[] = {xids, xmax, before};
     if (p->closed || p->state != PROBE_IDLE || p->control.state == CONTROL_CLOSED)
         return false;
-    const char *sql = sample_sql(p, ask, buf);
-    const struct pgconn_query q = {.sql = sql, .timeout = timeout, .repeated = sql != buf};
+    struct pgconn_query q = {.sql = ask->details ? probe_sql_details : probe_sql_plain,
+                             .timeout = timeout,
+                             .repeated = true};
+    p->asked = ask->runs && visible_ask(ask->runs, xids, sizeof(xids));
     p->state = PROBE_SAMPLING;
     p->sample = (struct probe_sample){.sent_at = clock_now(p->clock)};
-    if (p->asked)
+    if (p->asked) {
+        snprintf(xmax, sizeof(xmax), "%llu", (unsigned long long)ask->runs->xmax);
+        snprintf(before, sizeof(before), "%llu", (unsigned long long)ask->runs->before);
+        q = (struct pgconn_query){
+            .sql = probe_sql_ended, .params = params, .n_params = 3, .timeout = timeout};
         p->sample.said = (struct visible_said){.timeline = ask->runs->timeline,
                                                .upto = ask->runs->upto,
                                                .known = ask->runs->known,
                                                .replayed = ask->replayed};
+    }
     control_query(&p->control, &q, on_sampled);
     return true;
 }

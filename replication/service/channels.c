@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/list.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -21,16 +22,7 @@ static const usec_t COMMAND_MAX = 10 * USEC_PER_SEC, SYNC_MAX = 5 * USEC_PER_SEC
 /* The longest that a change of the primary waits for the old and for the new connection. */
 static const usec_t FLUSH_MAX = USEC_PER_SEC, MOVE_MAX = 2 * USEC_PER_SEC;
 
-/* Has a transaction committed that the snapshot $1 does not see? Each NOTIFY takes a transaction
- * id. Even a switchover drops unflushed transactions that only notified, so ids from $2 on may have
- * been assigned again. A server that lacks other ids of the snapshot counts as yes. */
-static const char COMMITS_SINCE_SQL[] =
-    "SELECT b OPERATOR(pg_catalog.<) a OR EXISTS(SELECT FROM ("
-    "SELECT pg_catalog.txid_snapshot_xip($1) UNION ALL "
-    "SELECT pg_catalog.generate_series(a, b OPERATOR(pg_catalog.-) 1)) x(id) "
-    "WHERE coalesce(pg_catalog.txid_status(id) OPERATOR(pg_catalog.=) 'committed', true)) "
-    "FROM least(pg_catalog.txid_snapshot_xmax($1), $2) a, "
-    "pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) b";
+EMBED_SQL(channels_sql_commits_since, SQL_FILE("commits_since"));
 
 /* The part of a connection in a change of the primary, in this order. */
 enum ear_phase {
@@ -425,7 +417,7 @@ static void query_commits_since(struct ear *r)
     snprintf(text, sizeof(text), "%llu", (unsigned long long)first_reused);
     const char *const params[] = {r->snapshot, text};
     const struct pgconn_query q = {
-        .sql = COMMITS_SINCE_SQL, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
+        .sql = channels_sql_commits_since, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
     control_query(&r->control, &q, on_commits_since);
 }
 

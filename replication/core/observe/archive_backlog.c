@@ -2,18 +2,13 @@
 
 #include <string.h>
 
+#include "replication/base/embed_sql.h"
+
 static const usec_t LATE_AFTER = 15 * USEC_PER_SEC;
 static const usec_t INTERVAL_MIN = 900 * USEC_PER_MS;
 static const usec_t INTERVAL_MAX = 60 * USEC_PER_SEC;
 
-/* Before PostgreSQL 15 a look at pg_stat_archiver makes the statistics collector write a file, so
- * it is left out while nothing waits. */
-const char ARCHIVE_BACKLOG_SQL[] =
-    "SELECT count(*),"
-    " greatest(extract(epoch FROM clock_timestamp() - min(modification)), 0)::bigint,"
-    " CASE WHEN count(*) > 0 THEN (SELECT last_failed_time >"
-    " coalesce(last_archived_time, '-infinity') FROM pg_catalog.pg_stat_archiver) END"
-    " FROM pg_catalog.pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}[.]ready$'";
+EMBED_SQL(ARCHIVE_BACKLOG_SQL, SQL_FILE("archive_backlog"));
 
 struct archive_backlog archive_backlog_parse(const char *const fields[ARCHIVE_BACKLOG_COLUMNS])
 {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/embed_sql.h"
 
 #define VALUE(name)     "current_setting('" name "', true)"
 #define ON_OR_OFF(name) "replace(" VALUE(name) ", 'always', 'on')"
@@ -40,34 +41,10 @@ _Static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE
 
 enum { COL_MAY_READ_HBA = OBSERVE_CONFIG_SETTINGS, COL_ARCHIVES, COL_MISSING, COL_DATABASES };
 
-/* pg_relation_size() asks the file system, not the buffers. It takes a lock, and a probe that waited
- * for one would lose its connection. A name with other bytes than ASCII may be invalid in this
- * session's encoding. */
-/* clang-format off */
-const char OBSERVE_CONFIG_SQL[] =
-    "SELECT " SETTINGS(COLUMN)
-    "has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute'),"
-    " current_setting('archive_mode') <> 'off' AND"
-    " has_function_privilege('pg_catalog.pg_ls_archive_statusdir()', 'execute'),"
-    " CASE WHEN set_config('lock_timeout', '50ms', true) <> '' THEN"
-    " pg_relation_size('pg_catalog.pg_am') = 0 OR pg_relation_size('pg_catalog.pg_database') = 0 END,"
-    " array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database"
-    " WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'"
-    " ORDER BY oid IN (SELECT datid FROM pg_catalog.pg_stat_get_activity(NULL)"
-    " WHERE datid IS NOT NULL) DESC, datistemplate, oid LIMIT 8), chr(10))";
-/* clang-format on */
+EMBED_SQL(OBSERVE_CONFIG_SQL,
+          SQL_TEXT("SELECT " SETTINGS(COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
-
-/* The order of the rules counts, their lines do not. Each node may name the others in its rules
- * for replication, so those count without address and order. Options may hold a password: only the
- * hash leaves the node. */
-const char OBSERVE_HBA_SQL[] =
-    "SELECT hashtextextended(concat("
-    "string_agg(ROW(type, database, user_name, address, netmask, auth_method, options)::text, ''"
-    " ORDER BY ordinality) FILTER (WHERE database IS DISTINCT FROM '{replication}'),"
-    " string_agg(DISTINCT ROW(type, user_name, auth_method)::text, '')"
-    " FILTER (WHERE database = '{replication}')), 0)"
-    " FROM pg_catalog.pg_hba_file_rules() WITH ORDINALITY";
+EMBED_SQL(OBSERVE_HBA_SQL, SQL_FILE("hba_hash"));
 
 static bool is_true(const char *field)
 {

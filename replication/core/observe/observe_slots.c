@@ -3,36 +3,11 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 
-#define SLOTS_SQL(newer_columns)                                                                   \
-    "SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary, s.wal_status = 'lost',"  \
-    " s.xmin IS NOT NULL OR s.catalog_xmin IS NOT NULL, s.restart_lsn,"                            \
-    " pg_catalog.pg_is_in_recovery(), c.checkpoint_lsn, c.redo_lsn,"                               \
-    " pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size')),"                   \
-    " pg_catalog.current_setting('max_replication_slots'),"                                        \
-    " (SELECT rolsuper OR rolreplication FROM pg_catalog.pg_roles WHERE rolname = current_user),"  \
-    " pg_catalog.current_database(), pg_catalog.current_setting('hot_standby_feedback')::boolean," \
-    " " newer_columns                                                                              \
-    ", s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication),"             \
-    " " OBSERVE_RECOVERY_TARGET_SQL                                                                \
-    ", pg_catalog.current_setting('recovery_target_timeline') <> 'latest',"                        \
-    " CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'usage')"                           \
-    " THEN pg_catalog.current_setting('primary_conninfo') ~ '[.]tanist/(.*/)?pgpass' END"          \
-    " FROM pg_catalog.pg_control_checkpoint() c"                                                   \
-    " LEFT JOIN pg_catalog.pg_replication_slots s ON true ORDER BY s.slot_name"
-
-static const char SQL_13[] = SLOTS_SQL("false, false, false, false, NULL");
-/* The last column is NULL if the role may not change the setting. */
-static const char SQL_17[] = SLOTS_SQL(
-    "s.failover, s.synced, pg_catalog.current_setting('sync_replication_slots')::boolean,"
-    " CASE WHEN pg_catalog.current_setting('sync_replication_slots')::boolean"
-    " AND pg_catalog.pg_has_role('pg_read_all_settings', 'usage')"
-    " THEN pg_catalog.current_setting('primary_conninfo')"
-    " !~ '(^|[[:space:]?&])dbname[[:space:]]*=|^postgres(ql)?://[^/?]*/[^?]' END,"
-    " CASE WHEN pg_catalog.has_parameter_privilege('synchronized_standby_slots', 'alter system')"
-    " AND pg_catalog.current_setting('allow_alter_system')::boolean"
-    " THEN pg_catalog.current_setting('synchronized_standby_slots') END");
+EMBED_SQL(observe_slots_sql_13, SQL_FILE("slots_13"));
+EMBED_SQL(observe_slots_sql_17, SQL_FILE("slots_17"));
 
 enum column {
     COL_NAME = 0,
@@ -65,7 +40,8 @@ _Static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL"
 
 const char *observe_slots_sql(int server_version_num)
 {
-    return server_version_num >= OBSERVE_SLOT_SYNC_VERSION ? SQL_17 : SQL_13;
+    return server_version_num >= OBSERVE_SLOT_SYNC_VERSION ? observe_slots_sql_17
+                                                           : observe_slots_sql_13;
 }
 
 void observe_slots_clear(struct observe_slots *s, usec_t asked_at)

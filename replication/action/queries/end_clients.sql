@@ -1,0 +1,5 @@
+-- Ends the sessions of all clients but superusers, whom the monitoring role may be unable to signal.
+SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid))
+FROM pg_catalog.pg_stat_activity a LEFT JOIN pg_catalog.pg_roles u ON u.oid = a.usesysid
+WHERE a.backend_type = 'client backend' AND a.application_name <> 'tanist'
+    AND a.pid <> pg_catalog.pg_backend_pid() AND u.rolsuper IS NOT TRUE

@@ -1,0 +1,13 @@
+-- Returns the columns that follow the settings in the row of observe_config.c.
+SELECT has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute') AS may_read_hba,
+    current_setting('archive_mode') <> 'off'
+        AND has_function_privilege('pg_catalog.pg_ls_archive_statusdir()', 'execute') AS archives,
+    -- The size comes from the file system. A probe that waited for the lock would lose its connection.
+    CASE WHEN set_config('lock_timeout', '50ms', true) <> ''
+        THEN pg_relation_size('pg_catalog.pg_am') = 0 OR pg_relation_size('pg_catalog.pg_database') = 0
+    END AS files_missing,
+    -- A name with other bytes than ASCII may be invalid in this session's encoding.
+    array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database
+        WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'
+        ORDER BY oid IN (SELECT datid FROM pg_catalog.pg_stat_get_activity(NULL)
+            WHERE datid IS NOT NULL) DESC, datistemplate, oid LIMIT 8), chr(10)) AS databases

@@ -1,0 +1,27 @@
+-- Returns the rows of observe_slots.c on PostgreSQL 17 and later. Change slots_13.sql alike.
+SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary, s.wal_status = 'lost',
+    s.xmin IS NOT NULL OR s.catalog_xmin IS NOT NULL, s.restart_lsn,
+    pg_catalog.pg_is_in_recovery(), c.checkpoint_lsn, c.redo_lsn,
+    pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size')),
+    pg_catalog.current_setting('max_replication_slots'),
+    (SELECT rolsuper OR rolreplication FROM pg_catalog.pg_roles WHERE rolname = current_user),
+    pg_catalog.current_database(), pg_catalog.current_setting('hot_standby_feedback')::boolean,
+    s.failover, s.synced, pg_catalog.current_setting('sync_replication_slots')::boolean,
+    CASE WHEN pg_catalog.current_setting('sync_replication_slots')::boolean
+        AND pg_catalog.pg_has_role('pg_read_all_settings', 'usage')
+        THEN pg_catalog.current_setting('primary_conninfo')
+            !~ '(^|[[:space:]?&])dbname[[:space:]]*=|^postgres(ql)?://[^/?]*/[^?]' END,
+    CASE WHEN pg_catalog.has_parameter_privilege('synchronized_standby_slots', 'alter system')
+        AND pg_catalog.current_setting('allow_alter_system')::boolean
+        THEN pg_catalog.current_setting('synchronized_standby_slots') END,
+    s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication),
+    (pg_catalog.current_setting('recovery_target')
+        || pg_catalog.current_setting('recovery_target_lsn')
+        || pg_catalog.current_setting('recovery_target_name')
+        || pg_catalog.current_setting('recovery_target_time')
+        || pg_catalog.current_setting('recovery_target_xid') <> ''),
+    pg_catalog.current_setting('recovery_target_timeline') <> 'latest',
+    CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'usage')
+        THEN pg_catalog.current_setting('primary_conninfo') ~ '[.]tanist/(.*/)?pgpass' END
+FROM pg_catalog.pg_control_checkpoint() c
+LEFT JOIN pg_catalog.pg_replication_slots s ON true ORDER BY s.slot_name
