@@ -78,39 +78,20 @@ void manager_hint(struct manager *m, int cluster, int node)
         wake_manager(m);
 }
 
-static void want(struct manager *m, enum sample_need need, int cluster)
+void manager_want_sample(struct manager *m, int cluster, enum sample_need need)
 {
-    _Atomic uint64_t *wishes = &m->wishes.samples[need];
     if (cluster < 0 || cluster >= REPL_CLUSTERS_MAX)
         return;
     const uint64_t bit = UINT64_C(1) << cluster;
+    if (need == SAMPLE_VISIBLE) {
+        atomic_fetch_or_explicit(&m->wishes.shows, bit, memory_order_acq_rel);
+        need = SAMPLE_AWAITED;
+    }
+    _Atomic uint64_t *wishes = &m->wishes.samples[need];
     if (atomic_load_explicit(wishes, memory_order_relaxed) & bit)
         return; /* the next round answers it */
     if (!(atomic_fetch_or_explicit(wishes, bit, memory_order_acq_rel) & bit))
         wake_manager(m);
-}
-
-void manager_want_sample(struct manager *m, int cluster)
-{
-    want(m, SAMPLE_AWAITED, cluster);
-}
-
-void manager_want_turn(struct manager *m, int cluster)
-{
-    want(m, SAMPLE_TO_TURN, cluster);
-}
-
-void manager_want_shown(struct manager *m, int cluster)
-{
-    if (cluster < 0 || cluster >= REPL_CLUSTERS_MAX)
-        return;
-    atomic_fetch_or_explicit(&m->wishes.shows, UINT64_C(1) << cluster, memory_order_acq_rel);
-    want(m, SAMPLE_AWAITED, cluster);
-}
-
-void manager_use_sample(struct manager *m, int cluster)
-{
-    want(m, SAMPLE_OF_USE, cluster);
 }
 
 static void on_ack(void *arg)

@@ -11,6 +11,7 @@
 #include "replication/publish/publish.h"
 #include "replication/conf/repl_conf.h"
 #include "replication/cluster/manager_cmd.h"
+#include "replication/core/sample_need.h"
 
 struct manager;
 
@@ -35,15 +36,9 @@ void manager_hint_disk_full(struct manager *m, int cluster);
 /* Manager thread, about once a second: runs the checks of service/write_check.c that are due. */
 void manager_check_writes(struct manager *m);
 
-/* Any thread, cheap, coalesced: a session waits for a fresh sample of the writer's position (and of replicas'
- * replay positions); sample soon instead of at the next interval. */
-void manager_want_sample(struct manager *m, int cluster);
-/* The same for sessions that wait to choose another replica (a replica that had all before is not asked). */
-void manager_want_turn(struct manager *m, int cluster);
-/* The same for a session that waits until the writer shows what it saw on a replica (core/observe/visible.h). */
-void manager_want_shown(struct manager *m, int cluster);
-/* The same for a sample that nobody waits for: it will spare somebody a wait if it comes within some ten milliseconds. */
-void manager_use_sample(struct manager *m, int cluster);
+/* Asks for a sample of the WAL positions before the next interval. Any thread may call it often,
+ * because requests are coalesced. */
+void manager_want_sample(struct manager *m, int cluster, enum sample_need need);
 
 /* An operator has paused everything that clients could ask of this cluster, or not any more: its primary may be restarted,
  * and no failover starts by itself. */

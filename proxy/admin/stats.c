@@ -12,6 +12,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/net/tls.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/request/wait_reasons.h"
 
 #define COLS(name, ...)                                    \
     const char *const stats_cols_##name[] = {__VA_ARGS__}; \
@@ -82,7 +83,7 @@ static struct tally tally_pool(const struct pool *p, usec_t now)
     }
     struct list_node *first = list_first(&p->waiters);
     if (first)
-        n.longest = now - LIST_ENTRY(first, struct client, session.lease.node)->session.lease.since;
+        n.longest = now - lease_at(first)->wait.since;
     return n;
 }
 
@@ -122,12 +123,13 @@ static void count_waiting(struct elsewhere *e, const struct pool_group *g, const
                           usec_t now)
 {
     LIST_FOR_EACH (at, l) {
-        const struct client *c = LIST_ENTRY(at, struct client, session.lease.node);
+        const struct client *c = client_of(lease_at(at));
         if (c->group != g)
             continue;
         e->waiting++;
-        e->longest =
-            now - c->session.lease.since > e->longest ? now - c->session.lease.since : e->longest;
+        e->longest = now - c->session.lease.wait.since > e->longest
+                         ? now - c->session.lease.wait.since
+                         : e->longest;
     }
 }
 
@@ -136,9 +138,8 @@ static struct elsewhere elsewhere(const struct pool_group *g, usec_t now)
 {
     const struct worker *w = g->w;
     struct elsewhere e = {0};
-    count_waiting(&e, g, &w->held[g->cluster], now);
-    count_waiting(&e, g, &w->fresh[g->cluster], now);
-    count_waiting(&e, g, &w->spread[g->cluster].room, now);
+    for (int queue = 0; queue < QUEUE_OWN_REPLICA; queue++)
+        count_waiting(&e, g, &w->waits.queues[g->cluster][queue], now);
     count_waiting(&e, g, &g->welcome_waiters, now);
     uint64_t busy = e.waiting;
     for (int i = 0; i < POOL_SLOTS; i++)
@@ -259,14 +260,10 @@ static const struct server *server_of(const struct client *c)
     return c->session.server ? c->session.server : c->relay;
 }
 
-static bool is_waiting(const struct client *c)
-{
-    return c->session.lease.in && c->phase != PHASE_SHARED;
-}
-
 static void cells_client(struct worker *w, struct table *t, const struct client *c, usec_t now)
 {
-    const usec_t wait = is_waiting(c) ? now - c->session.lease.since : 0;
+    const usec_t wait =
+        client_is_waiting(c) && !c->session.server ? now - c->session.lease.wait.since : 0;
     table_cell(t, "C");
     table_cell(t, c->user);
     table_cell(t, c->database);
@@ -298,14 +295,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     cells_client(w, t, c, now);
     table_cell(t, c->session.pin ? pin_name(c->session.pin) : "");
     table_cell(t, server ? server->pool->name : "");
-    if (c->session.lease.at)
-        table_cell(t, pool_waits_for(c->session.lease.at));
-    else if (txn_waits(&c->txn))
-        table_cell(t, route_reason_token(RR_RECENT));
-    else if (client_waits_for_write_lease(c))
-        table_cell(t, route_reason_token(RR_NO_WRITE_LEASE));
-    else
-        table_cell(t, is_waiting(c) ? route_reason_token((enum route_reason)c->wait.reason) : "");
+    table_cell(t, wait_reasons_name(c));
     table_cell(t, client_phase_name(c));
 }
 
@@ -461,8 +451,9 @@ void stats_rows_traffic(struct worker *w, struct table *t)
         table_cell_u64(t, writes);
         table_cell_u64(t, groups[cl].queries);
         table_cell_u64(t, groups[cl].query_time);
-        table_cell_u64(t, groups[cl].waiting + w->held[cl].count + w->fresh[cl].count +
-                              w->spread[cl].room.count);
+        for (int queue = 0; queue < QUEUE_OWN_REPLICA; queue++)
+            groups[cl].waiting += w->waits.queues[cl][queue].count;
+        table_cell_u64(t, groups[cl].waiting);
     }
 }
 

@@ -35,6 +35,7 @@
 #include "proxy/client/recovery/stalls.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/route/rule_limits.h"
 
 enum { SLOTS_MIN = 4096 };
 
@@ -110,7 +111,7 @@ static void granted(struct lease *l, struct server *s)
     BUG_ON(c->session.server != s);
     /* A request may have to give the connection back, so its clock runs until it is sent. */
     if (c->state != CLIENT_READY)
-        lease_stop_clock(l);
+        wait_reset(&l->wait);
     if (UNLIKELY(c->phase == PHASE_DOUBT))
         client_doubt_on_server(c);
     else if (c->state == CLIENT_READY)
@@ -151,11 +152,6 @@ static void refused(struct lease *l, const struct err *e)
         client_fatal(c, code, e->text, "The role's password was set anew. Connect again.");
     else
         client_error(c, code, e->text, NULL);
-}
-
-static void has_room(struct lease *l)
-{
-    client_process(client_of(l));
 }
 
 /* A connection suits if it has the session's currval() or its settings, or needs no reset for it. */
@@ -233,12 +229,10 @@ static void matched(struct session *ss, const struct err *refusal)
 }
 
 static const struct lease_ops lease_ops = {.suits = suits,
-                                           .waits = client_lease_waits,
-                                           .waited = client_lease_waited,
                                            .linked = linked,
                                            .granted = granted,
                                            .refused = refused,
-                                           .has_room = has_room,
+                                           .admitted = client_rules_on_admitted,
                                            .readable = reply_on_bytes,
                                            .writable = writable,
                                            .lost = lost,
@@ -270,8 +264,9 @@ static void bury(struct loop_free *f)
 static bool slots_grow(struct worker *w)
 {
     const uint32_t n = w->n_slots ? w->n_slots * 2 : SLOTS_MIN;
-    struct client **slots =
-        n <= WORKER_CLIENTS_MAX ? realloc(w->slots, n * sizeof(struct client *)) : NULL;
+    if (n > WORKER_CLIENTS_MAX || !waits_reserve(&w->waits, n))
+        return false;
+    struct client **slots = realloc(w->slots, n * sizeof(struct client *));
     if (!slots)
         return false;
     memset(slots + w->n_slots, 0, (n - w->n_slots) * sizeof(struct client *));
@@ -344,6 +339,9 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
         return NULL;
     }
     list_push_back(&w->clients, &c->all);
+    wait_init(&c->session.lease.wait, &w->waits);
+    if (c->deadline)
+        wait_check_at(&c->session.lease.wait, c->deadline);
     admit_connection(c, entry->exempt);
     return c;
 }

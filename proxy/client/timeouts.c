@@ -1,29 +1,23 @@
 #include "timeouts.h"
 
-#include <stdio.h>
-
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/request/cancel_request.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/transaction/replica_wait.h"
 #include "proxy/client/transaction/session_timeouts.h"
 #include "proxy/client/transaction/replica_locks.h"
-#include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/login/login.h"
 #include "proxy/client/own/hangup.h"
 #include "proxy/client/request/idle_move.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/rule_limits.h"
-#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/recovery/termination.h"
@@ -31,52 +25,21 @@
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
-static bool waits_for_room(const struct client *c)
-{
-    return c->session.lease.in && c->session.lease.in == &c->w->spread[c->group->cluster].room;
-}
-
-/* Returns when a request that no node may serve is given up; 0: never. Each new snapshot routes a
- * held read again, and it may then wait for a sample before it is held again. */
-static usec_t hold_deadline(const struct client *c)
-{
-    const struct lease *l = &c->session.lease;
-    const struct worker *w = c->w;
-    const int cluster = c->group->cluster;
-    if (LIKELY(!l->held_at) || (l->in != &w->held[cluster] &&
-                                (l->in != &w->fresh[cluster] || c->wait.kind != AWAITS_FRESH)))
-        return 0;
-    if (c->wait.hold_reason != RR_NO_REPLICA ||
-        (client_route_mode(c) == ROUTE_REPLICA &&
-         w->conf->routing.when_no_replica != NO_REPLICA_WAIT))
-        return l->held_at + w->conf->repl.failover.client_hold;
-    const usec_t timeout = c->group->conf.query_wait_timeout;
-    return timeout ? l->held_at + timeout : 0;
-}
-
 static enum poolpolicy_over judge(const struct client *c, usec_t now)
 {
     const struct pool_conf *f = &c->group->conf;
-    const struct poolpolicy_timeouts t = {.query_wait = f->query_wait_timeout,
-                                          .query_wait_notify = f->query_wait_notify,
-                                          .query =
+    const struct poolpolicy_timeouts t = {.query =
                                               c->rules ? client_rules_timeout(c) : f->query_timeout,
                                           .transaction = f->transaction_timeout,
                                           .idle_transaction = f->idle_transaction_timeout,
                                           .client_idle = f->client_idle_timeout,
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
     const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
-    const bool capped = (c->rules && client_rules_wait(c)) || replica_wait_since(c);
-    const bool queued = c->session.lease.at != NULL || waits_for_room(c);
     const struct poolpolicy_client v = {
-        .waiting = queued,
-        .held = c->session.lease.in != NULL || capped,
-        .notified = c->wait.notified || capped,
+        .waiting = c->session.lease.wait.reason != WAIT_NONE,
         .running = running,
         .commits = client_xid_commits(c),
         .in_transaction = c->session.tx != TX_IDLE,
-        .waited_since = queued ? c->session.lease.asked_at : lease_waits_since(&c->session.lease),
-        .held_until = hold_deadline(c),
         .query_since = c->batch->started,
         .transaction_since = c->tx_since ? c->tx_since
                              : running   ? c->batch->started
@@ -86,68 +49,6 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
         .ready_at = c->ready_at,
     };
     return poolpolicy_client_over(&v, &t, now);
-}
-
-static void on_wait_over(struct client *c)
-{
-    const struct pool *p = c->session.lease.at;
-    char text[200 + ERR_TEXT_MAX], hint[160];
-    if (!p) {
-        client_wait_end(c);
-        client_error(c, ERRRESP_TOO_MANY_CONNECTIONS,
-                     "no node has room for the statement (query_wait_timeout)",
-                     "It waited for: max_in_flight. Raise that limit, or end transactions sooner.");
-        return;
-    }
-    const char *why = pool_waits_for(p);
-    const bool refused = !p->full && p->last_error.code;
-    if (p->group->paused)
-        snprintf(text, sizeof(text), "database \"%s\" is paused (query_wait_timeout)", c->database);
-    else if (refused)
-        snprintf(text, sizeof(text), "no login to node %s succeeded (query_wait_timeout): %s",
-                 p->name, p->last_error.text);
-    else
-        snprintf(text, sizeof(text),
-                 "no server connection to node %s became free in time (query_wait_timeout)",
-                 p->name);
-    snprintf(hint, sizeof(hint), "It waited for: %s. %s", why,
-             p->full ? "Raise that limit, or end transactions sooner."
-                     : "Check the load of the node.");
-    const char *advice = p->group->paused || refused ? NULL : hint;
-    client_wait_end(c);
-    if (c->session.lease.homing == HOMING) {
-        client_wake(c); /* the login goes on without a home */
-        return;
-    }
-    if (c->state < CLIENT_READY || c->replication)
-        client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, text, advice);
-    else
-        client_error(c, ERRRESP_TOO_MANY_CONNECTIONS, text, advice);
-}
-
-static void on_hold_over(struct client *c)
-{
-    client_wait_end(c);
-    client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
-                 c->batch->read ? "no node may serve this read now" : "there is no primary now",
-                 "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on "
-                 "the console.");
-}
-
-static void notify(struct client *c)
-{
-    char text[200];
-    c->wait.notified = true;
-    if (!c->session.lease.at)
-        snprintf(text, sizeof(text), "this request is held: %s",
-                 route_reason_text((enum route_reason)c->wait.reason));
-    else if (c->group->paused)
-        snprintf(text, sizeof(text), "database \"%s\" is paused, this request waits", c->database);
-    else
-        snprintf(text, sizeof(text),
-                 "no server connection to node %s is free, this request waits (%s)",
-                 c->session.lease.at->name, pool_waits_for(c->session.lease.at));
-    client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS, .message = text});
 }
 
 static void on_query_over(struct client *c, usec_t now)
@@ -205,18 +106,6 @@ static void enforce_limits(struct client *c, usec_t now)
     const enum poolpolicy_over own = session_timeouts_judge(c, now);
     const enum poolpolicy_over over = own != POOLPOLICY_OVER_NONE ? own : judge(c, now);
     switch (over) {
-    case POOLPOLICY_OVER_HOLD:
-        on_hold_over(c);
-        return;
-    case POOLPOLICY_OVER_WAIT:
-        on_wait_over(c);
-        return;
-    case POOLPOLICY_OVER_NOTIFY:
-        if (txn_moves_idle(&c->txn)) /* the client has sent no request */
-            c->wait.notified = true;
-        else if (c->state == CLIENT_READY)
-            notify(c);
-        return;
     case POOLPOLICY_OVER_QUERY:
         on_query_over(c, now);
         return;
@@ -234,6 +123,8 @@ static void enforce_limits(struct client *c, usec_t now)
         end_session(c, over, over == own);
         return;
     case POOLPOLICY_OVER_NONE:
+    case POOLPOLICY_OVER_WAIT:
+    case POOLPOLICY_OVER_NOTIFY:
     case POOLPOLICY_OVER_NR:
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
@@ -255,34 +146,26 @@ static void look(struct client *c, usec_t now)
         return;
     if (UNLIKELY(c->hangup.at))
         hangup_tick(c, now);
-    if (c->state == CLIENT_CLOSED)
+    if (c->state == CLIENT_CLOSED || UNLIKELY(c->doubt != NULL))
         return;
-    if (UNLIKELY(c->doubt != NULL)) {
-        client_doubt_tick(c, now);
-        return;
-    }
+    /* A session whose dedicated backend was terminated may be busy elsewhere, and then does not wait. */
     if (UNLIKELY(c->termination.event.at)) {
-        termination_tick(c, now);
-        return;
-    }
-    if (c->state < CLIENT_READY && c->deadline && now > c->deadline) {
-        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "login took longer than client_login_timeout",
-                     NULL);
+        if (c->session.lease.wait.reason != WAIT_TERMINATION)
+            termination_check(c);
         return;
     }
     if (UNLIKELY(c->state == CLIENT_AUTH) && failure_delay_holds(c)) {
         client_startup_resume(c);
         return;
     }
-    if (!c->group || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ||
-        (c->state < CLIENT_READY && !c->session.lease.at))
+    if (c->state != CLIENT_READY)
         return;
-    if (UNLIKELY(c->rules != NULL) && client_rules_tick(c, now))
-        return;
-    if (UNLIKELY(c->lock_request != NULL))
-        replica_locks_tick(c, now);
-    if (!client_woken(c))
-        enforce_limits(c, now);
+    if (UNLIKELY(c->rules != NULL))
+        client_rules_settle(c);
+    /* A batch with DDL may have ended without a server. */
+    if (UNLIKELY(c->lock_request != NULL) && (c->phase == PHASE_IDLE || c->phase == PHASE_LOST))
+        replica_locks_settle(c, c->session.tx == TX_IDLE || !c->session.server);
+    enforce_limits(c, now);
 }
 
 /* By slot, not by the list: closing one client may close any other. Their number is a power of two. */
@@ -298,5 +181,4 @@ void client_timeouts_tick(struct worker *w, usec_t now)
             left--;
         }
     }
-    replica_wait_wake(w);
 }

@@ -1,4 +1,4 @@
-/* Times of clients: login, waiting, queries, transactions, idleness. Nobody has a timer: the worker's janitor looks at a
+/* Times of clients: queries, transactions, idleness (for waits, see context/wait.h). Nobody has a timer: the worker's janitor looks at a
  * bounded number of clients at each tick, in turn. */
 #ifndef TANIST_CLIENT_TIMEOUTS_H
 #define TANIST_CLIENT_TIMEOUTS_H

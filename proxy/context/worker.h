@@ -18,6 +18,7 @@
 #include "proxy/pool/spread.h"
 #include "gates.h"
 #include "proxy.h"
+#include "wait.h"
 #include "worker_parts.h"
 
 struct pool_watch;
@@ -61,15 +62,7 @@ struct worker {
     uint64_t serial; /* of the last client or server; see worker_serial */
     uint32_t barred; /* bit i: a client waits for the write lease of cluster i */
     struct worker_learned learned;
-
-    uv_timer_t room_timer;
-    struct list held[REPL_CLUSTERS_MAX]; /* clients that wait for a primary or for any replica */
-    struct list
-        fresh[REPL_CLUSTERS_MAX]; /* clients that wait for a fresh enough replica (route_wait.c) */
-    struct list replica_waits;    /* client/transaction/replica_wait.h */
-    uv_timer_t fresh_timer;       /* for the first of them to give up; fresh_due 0: not armed */
-    usec_t fresh_due;
-    struct list terminated; /* clients that wait for a decision of termination.h */
+    struct waits waits;
 
     /* Owner: proxy/pool. */
     struct list pools;

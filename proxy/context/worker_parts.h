@@ -31,8 +31,6 @@ struct rule_states {
     struct rule_state **by_index;
     /* Moves with each reload; 0 until there has been a rule. */
     uint32_t generation;
-    /* Clients that wait for a slot and have no server connection. */
-    struct list parked;
 };
 
 /* State of an epoch change for one cluster (drain.c). */
@@ -47,6 +45,7 @@ struct drain {
 struct worker_life {
     struct drain drains[REPL_CLUSTERS_MAX];
     uv_timer_t janitor;
+    struct loop_task end_moved;
     usec_t last_budgets;
     /* This socket leads to the new process, which gets our clients. It is -1 if there is none. */
     int heir;

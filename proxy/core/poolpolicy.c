@@ -110,21 +110,20 @@ static bool over(usec_t limit, usec_t since, usec_t now)
     return limit > 0 && now - since >= limit;
 }
 
+enum poolpolicy_over poolpolicy_wait_over(usec_t deadline, usec_t notice_at, usec_t now)
+{
+    if (now >= deadline)
+        return POOLPOLICY_OVER_WAIT;
+    return now >= notice_at ? POOLPOLICY_OVER_NOTIFY : POOLPOLICY_OVER_NONE;
+}
+
 enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,
                                             const struct poolpolicy_timeouts *t, usec_t now)
 {
-    if (c->waiting && over(t->query_wait, c->waited_since, now))
-        return POOLPOLICY_OVER_WAIT;
-    if (c->held_until && now >= c->held_until)
-        return POOLPOLICY_OVER_HOLD;
     /* Within a transaction a request may wait too, if its server was lost; the transaction's own time goes on. */
     if (c->transaction_since && !c->commits && over(t->transaction, c->transaction_since, now))
         return POOLPOLICY_OVER_TRANSACTION;
-    if (c->waiting || c->held)
-        return !c->notified && over(t->query_wait_notify, c->waited_since, now)
-                   ? POOLPOLICY_OVER_NOTIFY
-                   : POOLPOLICY_OVER_NONE;
-    if (c->commits)
+    if (c->waiting || c->commits)
         return POOLPOLICY_OVER_NONE;
     if (c->running && c->canceled_at && over(t->cancel_grace, c->canceled_at, now))
         return POOLPOLICY_OVER_CANCEL;

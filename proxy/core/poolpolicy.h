@@ -107,8 +107,7 @@ bool poolpolicy_yields(const struct poolpolicy_claim *c);
 
 enum poolpolicy_over {
     POOLPOLICY_OVER_NONE = 0,
-    POOLPOLICY_OVER_WAIT,             /* query_wait_timeout */
-    POOLPOLICY_OVER_HOLD,             /* held_until */
+    POOLPOLICY_OVER_WAIT,             /* the deadline of a wait */
     POOLPOLICY_OVER_NOTIFY,           /* query_wait_notify */
     POOLPOLICY_OVER_TRANSACTION,      /* transaction_timeout */
     POOLPOLICY_OVER_IDLE_TRANSACTION, /* idle_transaction_timeout */
@@ -123,25 +122,30 @@ enum poolpolicy_over {
 enum { POOLPOLICY_CANCEL_AGAIN = 1000 /* ms */ };
 
 struct poolpolicy_timeouts { /* 0: none */
-    usec_t query_wait, query_wait_notify, query, transaction, idle_transaction, client_idle;
+    usec_t query, transaction, idle_transaction, client_idle;
     usec_t cancel_grace;
 };
 
 struct poolpolicy_client {
-    bool waiting;  /* in a pool's queue */
-    bool held;     /* for a primary or a replica: its own time-out rules */
-    bool notified; /* of its wait */
-    bool running;  /* a request was sent and is not answered */
-    bool commits;  /* so far has it got: whoever ended it now could not tell how it ended */
+    bool waiting; /* the limit of its wait applies */
+    bool running; /* a request was sent and is not answered */
+    bool commits; /* so far has it got: whoever ended it now could not tell how it ended */
     bool in_transaction;
-    usec_t waited_since;      /* when waiting or held */
-    usec_t held_until;        /* 0: no hold ends */
     usec_t query_since;       /* when running */
     usec_t transaction_since; /* 0: it is in none */
     usec_t canceled_at;       /* 0: not by us */
     usec_t cancel_sent_at;    /* of the last cancel request for its server */
     usec_t ready_at;          /* when it was last told to go on */
 };
+
+/* Returns when a limit that counts from `since` is reached. A limit of 0 never is. */
+static inline usec_t poolpolicy_deadline(usec_t since, usec_t limit)
+{
+    return limit > 0 ? since + limit : USEC_NEVER;
+}
+
+/* Returns whether a wait must end, or else its client must get a notice. */
+enum poolpolicy_over poolpolicy_wait_over(usec_t deadline, usec_t notice_at, usec_t now);
 
 /* The first that applies. */
 enum poolpolicy_over poolpolicy_client_over(const struct poolpolicy_client *c,

@@ -6,10 +6,9 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/request/requests.h"
+#include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
-#include "proxy/client/route/route_wait.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
@@ -112,24 +111,13 @@ void drain_check(struct worker *w, int cluster, usec_t now)
     publish_ack_drained(w->proxy->publish, w->id, cluster, d->epoch);
 }
 
-static void release_held(struct worker *w, int cluster)
+static void check_waits(struct worker *w, int cluster)
 {
-    struct list *l = &w->held[cluster];
-    /* Each is looked at once; who must wait again joins the end. */
-    for (size_t n = l->count; n > 0 && !list_empty(l); n--) {
-        struct client *c = LIST_ENTRY(list_first(l), struct client, session.lease.node);
-        const usec_t since = c->session.lease.since, waited = c->session.lease.asked_at;
-        const bool notified = c->wait.notified;
-        client_wait_end(c);
-        /* query_wait_timeout begins with the queue of a pool. */
-        lease_stop_queue_clock(&c->session.lease);
-        client_process(c);
-        if (c->session.lease.in != l)
-            continue;
-        c->session.lease.since = since; /* it has been waiting all along */
-        c->session.lease.asked_at = waited;
-        c->wait.notified = notified;
-    }
+    struct list *queues = w->waits.queues[cluster];
+    client_async_look(w, cluster);
+    wait_check_queue(&queues[QUEUE_HELD], SIZE_MAX);
+    wait_check_queue(&queues[QUEUE_OWN_REPLICA], SIZE_MAX);
+    wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);
 }
 
 /* Who waits in a pool of a node that changed chooses again. */
@@ -178,8 +166,7 @@ static void want_welcomes(struct worker *w, int cluster)
 
 void drain_look_again(struct worker *w, int cluster)
 {
-    release_held(w, cluster);
-    client_route_wake(w, cluster);
+    check_waits(w, cluster);
     want_welcomes(w, cluster);
 }
 
@@ -215,9 +202,7 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
     }
     if (changed > 0 || writer_moved)
         reroute(w, cluster, changes);
-    if (changed > 0 || writer_came || !list_empty(&w->held[cluster]))
-        release_held(w, cluster);
-    client_route_wake(w, cluster);
+    check_waits(w, cluster);
     if (changed > 0 || writer_came)
         want_welcomes(w, cluster);
 }

@@ -20,8 +20,7 @@
 #include "proxy/client/own/moves_on.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/own/weak_commits.h"
-#include "proxy/client/request/requests.h"
-#include "proxy/client/route/route_wait.h"
+#include "proxy/client/request/wait_reasons.h"
 #include "proxy/client/timeouts.h"
 #include "proxy/client/state/shared_queue.h"
 #include "drain.h"
@@ -41,16 +40,17 @@ enum { JANITOR_MS = 100 };
 /* -- mailbox ---------------------------------------------------------------------------------------------------------- */
 
 /* Who is in a transaction leaves at its end. Closing one client may close any other, so they are found by slot. */
-static void end_moved_clients(struct worker *w)
+static void end_moved_clients(struct loop_task *task)
 {
+    struct worker *w = CONTAINER_OF(task, struct worker, life.end_moved);
     for (uint32_t i = 0; i < w->n_slots; i++) {
         struct client *c = w->slots[i];
         if (!c || !c->group || !c->group->moved)
             continue;
-        /* A request that is about to run again may finish. */
+        /* A request that is about to run again may finish, so this runs once more behind it. */
         if (client_woken(c))
-            client_process(c);
-        if (c->state != CLIENT_CLOSED)
+            loop_schedule(&w->loop, task);
+        else
             (void)client_leaves_moved(c);
     }
 }
@@ -61,7 +61,7 @@ static void end_moved(struct worker *w)
     HASH_ITER(hh, w->groups, g, tmp)
     if (g->moved)
         pool_group_reconnect(g, worker_now());
-    end_moved_clients(w);
+    end_moved_clients(&w->life.end_moved);
 }
 
 /* A configuration travels with its TLS context, so that no login uses the mode of one and the certificates of another. */
@@ -105,6 +105,7 @@ static void adopt_config(struct worker *w, struct config_mail *m)
     spread_configure(w);
     end_moved(w);
     rule_states_wake(w);
+    wait_reasons_reload(w);
 }
 
 static void on_mail(struct loop *l, int slot, void *item)
@@ -263,19 +264,13 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     prng_init(&w->prng, seed);
     list_init(&w->clients);
     list_init(&w->logins.all);
-    list_init(&w->terminated);
     list_init(&w->pools);
     list_init(&w->idle_closings);
     list_init(&w->cancels);
     list_init(&w->syncing);
     list_init(&w->synced);
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        list_init(&w->held[i]);
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        list_init(&w->fresh[i]);
-    list_init(&w->replica_waits);
-    spread_init(w);
-    rule_states_init(w);
+    w->life.end_moved.run = end_moved_clients;
+    rule_states_configure(w);
     /* Logins that were closed for new ones keep their objects until the loop next waits. */
     slab_init(&w->client_slab, "clients", sizeof(struct client),
               2 * ((size_t)p->conf->tanist.max_client_conn + ADMISSION_LOGINS_EXTRA));
@@ -293,8 +288,7 @@ static void on_start(struct loop *l)
     uv_timer_init(&l->uv, &w->life.janitor);
     w->life.janitor.data = w;
     uv_timer_start(&w->life.janitor, on_janitor, JANITOR_MS, JANITOR_MS);
-    client_route_init(w);
-    spread_start(w);
+    waits_start(&w->waits, l, &wait_reasons_ops);
     shared_start(w);
 }
 
@@ -316,7 +310,7 @@ static void on_leave(struct loop_msg *m, struct loop *on)
     if (first)
         end_moved(w);
     else
-        end_moved_clients(w);
+        end_moved_clients(&w->life.end_moved);
 }
 
 void worker_leave(struct worker *w)
@@ -396,8 +390,7 @@ static void on_stop(struct loop_msg *m, struct loop *on)
     idle_closing_fini(w);
     pool_groups_fini(w);
     uv_close((uv_handle_t *)&w->life.janitor, NULL);
-    client_route_fini(w);
-    spread_stop(w);
+    waits_stop(&w->waits);
     shared_stop(w);
     if (w->life.heir >= 0)
         close(w->life.heir);

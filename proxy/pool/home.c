@@ -96,7 +96,7 @@ bool home_wanted_only(const struct pool *p)
     if (list_empty(&p->waiters)) /* a welcome is wanted */
         return false;
     LIST_FOR_EACH (n, &p->waiters) {
-        const struct lease *l = LIST_ENTRY(n, struct lease, node);
+        const struct lease *l = lease_at(n);
         if (l->homing != HOMING && !(l->home && l->home->pool == p && returns(l->home)))
             return false;
     }
@@ -105,11 +105,11 @@ bool home_wanted_only(const struct pool *p)
 
 struct lease *home_first_waiter(const struct pool *p, const struct server *s)
 {
-    if (s->home_of && s->home_of->in == &p->waiters)
+    if (s->home_of && s->home_of->wait.queue == &p->waiters)
         return s->home_of;
     if (UNLIKELY(s->home_of && !server_usable(s)))
         return NULL;
-    return LIST_ENTRY(list_first(&p->waiters), struct lease, node);
+    return lease_at(list_first(&p->waiters));
 }
 
 bool home_keeps(const struct server *s)

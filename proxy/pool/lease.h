@@ -9,12 +9,14 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/context/wait.h"
 #include "standins.h"
 
 struct err;
 struct lease;
 struct limit;
 struct pool;
+struct rule_state;
 struct server;
 struct writer;
 
@@ -23,16 +25,13 @@ enum { LEASE_UNFIT = 0, LEASE_BEST = 100 };
 
 struct lease_ops {
     int (*suits)(const struct lease *l, const struct server *s);
-    /* It stands in a queue now; it has left it. */
-    void (*waits)(struct lease *l);
-    void (*waited)(struct lease *l);
     /* A connection is its own now: at once, and, behind it, to whoever has waited for it. */
     void (*linked)(struct lease *l, struct server *s);
     void (*granted)(struct lease *l, struct server *s);
     /* It cannot have one there: it chooses again (e NULL), or hears why. */
     void (*refused)(struct lease *l, const struct err *e);
-    /* A node with max_in_flight may have a place: it chooses again before this returns. Called only from a timer. */
-    void (*has_room)(struct lease *l);
+    /* Its wait at a rule's cap has ended, with a slot or because of a reload. */
+    void (*admitted)(struct lease *l);
     /* The start-up packet of a connection that is made for it alone (struct pool_group.replication); else NULL. */
     void (*startup)(const struct lease *l, const struct server *s, struct writer *w);
     /* Bytes of an answer are there; and more can be sent. */
@@ -61,36 +60,24 @@ enum lease_homing { HOMING_NOT_YET = 0, HOMING, HOMING_DONE };
 
 struct lease {
     const struct lease_ops *ops;
-    struct list_node node; /* in the queue `in`; NULL: it does not wait */
-    struct list *in;
-    struct pool *at;     /* whose queue that is; NULL: it waits for something else */
-    usec_t since;        /* it stands there */
-    usec_t asked_at;     /* its request began to wait, on whatever nodes; 0: it does not wait */
+    struct wait wait;
+    struct pool *at;              /* see lease_pool */
+    struct rule_state *rule_slot; /* the rule of whose max_in_flight it holds a slot, or NULL */
     struct limit *place; /* that it has on a node with max_in_flight, until a server has it */
     struct server *home; /* home.h; NULL: none */
     struct server *last; /* that it had, and nobody since; NULL: none */
     enum lease_homing homing;
-    /* When its request first found no node to wait at; 0: never. */
-    usec_t held_at;
 };
 
-void lease_wait(struct lease *l, struct list *queue);
-/* Does nothing if it does not wait. */
-void lease_leave(struct lease *l);
-/* Returns when its request began to wait for anything; 0: it has not waited. */
-static inline usec_t lease_waits_since(const struct lease *l)
+/* Returns the lease of a node in a queue of waits. */
+static inline struct lease *lease_at(struct list_node *n)
 {
-    return l->held_at ? l->held_at : l->asked_at;
+    return LIST_ENTRY(n, struct lease, wait.node);
 }
-/* Ends the time that counts against query_wait_timeout. The next lease_wait begins it anew. */
-static inline void lease_stop_queue_clock(struct lease *l)
+/* Returns the pool in whose queue the lease stands, or NULL. */
+static inline struct pool *lease_pool(const struct lease *l)
 {
-    l->asked_at = 0;
-}
-/* Ends that time and the one that counts against client_hold: the request is sent or answered. */
-static inline void lease_stop_clock(struct lease *l)
-{
-    l->asked_at = l->held_at = 0;
+    return l->wait.reason == WAIT_CONNECTION ? l->at : NULL;
 }
 /* Before it or its last server ends. NULL is fine. */
 void lease_forget_last(struct lease *l);

@@ -146,8 +146,8 @@ void pool_welcome_offered(struct pool_group *g, struct params_ref *welcome, usec
 void pool_welcome_failed(struct pool_group *g, const struct err *e)
 {
     while (!list_empty(&g->welcome_waiters)) {
-        struct lease *l = LIST_ENTRY(list_first(&g->welcome_waiters), struct lease, node);
-        lease_leave(l);
+        struct lease *l = lease_at(list_first(&g->welcome_waiters));
+        wait_end(&l->wait);
         l->ops->refused(l, e);
     }
 }

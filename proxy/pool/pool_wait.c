@@ -44,7 +44,7 @@ size_t pool_demand(const struct pool *p)
 static usec_t first_since(const struct list *l, usec_t now)
 {
     struct list_node *n = list_first(l);
-    return n ? LIST_ENTRY(n, struct lease, node)->asked_at : now;
+    return n ? lease_at(n)->wait.queued_at : now;
 }
 
 usec_t pool_demand_since(const struct pool *p, usec_t now)
@@ -153,7 +153,7 @@ static bool make_way(struct pool *p)
     struct list_node *n = list_first(&p->waiters), *last = list_last(&p->idle);
     if (!n || !last || !list_empty(&p->login))
         return false;
-    const struct lease *l = LIST_ENTRY(n, struct lease, node);
+    const struct lease *l = lease_at(n);
     struct server *s = LIST_ENTRY(last, struct server, node);
     if (s->home_of || suits(l, s) || must_share(p))
         return false;
@@ -174,8 +174,8 @@ static void belongs_to_first(struct server *s)
 {
     struct list_node *first = list_first(&s->pool->waiters);
     BUG_ON(!first);
-    struct lease *l = LIST_ENTRY(first, struct lease, node);
-    lease_leave(l);
+    struct lease *l = lease_at(first);
+    wait_end(&l->wait);
     s->lease = l;
     l->ops->linked(l, s);
 }
@@ -347,8 +347,8 @@ bool pool_checkout(struct pool *p, struct lease *l)
 
 void pool_wait(struct pool *p, struct lease *l)
 {
-    lease_wait(l, &p->waiters);
     l->at = p;
+    wait_begin(&l->wait, WAIT_CONNECTION, &p->waiters);
     pool_grow(p);
 }
 
@@ -394,19 +394,19 @@ void pool_release(struct pool *p, struct server *s)
     }
     struct lease *l = home_first_waiter(p, s);
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
-        worker_now() - l->since > PASSED_OVER && !must_share(p)) {
+        worker_now() - l->wait.since > PASSED_OVER && !must_share(p)) {
         server_close(s, "holds custom settings that the first waiting client must not see");
         return;
     }
     while (UNLIKELY(l && l->home != s && !suits(l, s))) {
-        struct list_node *n = list_next(&p->waiters, &l->node);
-        l = n ? LIST_ENTRY(n, struct lease, node) : NULL;
+        struct list_node *n = list_next(&p->waiters, &l->wait.node);
+        l = n ? lease_at(n) : NULL;
         if (!l && list_empty(&p->login) && !must_share(p))
             server_close(s, "holds custom settings that other sessions must not see");
     }
     if (!l)
         return;
-    lease_leave(l);
+    wait_end(&l->wait);
     if (list_empty(&p->waiters)) {
         pool_want_flag(p, false);
         limit_unclaim(&p->claim);
@@ -417,21 +417,15 @@ void pool_release(struct pool *p, struct server *s)
 
 /* -- failures ------------------------------------------------------------------------------------------------------ */
 
+static void refuse(struct wait *w, const void *error)
+{
+    struct lease *l = lease_at(&w->node);
+    l->ops->refused(l, error);
+}
+
 void pool_refuse_all(struct list *queue, const struct err *e)
 {
-    struct list moved;
-    list_init(&moved);
-    while (!list_empty(queue)) { /* whoever waits again from inside the call is not asked twice */
-        struct lease *l = LIST_ENTRY(list_first(queue), struct lease, node);
-        list_remove(queue, &l->node);
-        list_push_back(&moved, &l->node);
-        l->in = &moved;
-    }
-    while (!list_empty(&moved)) {
-        struct lease *l = LIST_ENTRY(list_first(&moved), struct lease, node);
-        lease_leave(l);
-        l->ops->refused(l, e);
-    }
+    wait_end_all(queue, refuse, e);
 }
 
 uint64_t pool_avoid_now(struct pool_group *g)

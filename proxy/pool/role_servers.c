@@ -123,14 +123,14 @@ static void report_refusal(const struct pool *p)
 static void refuse_unsuited(struct pool *p, usec_t now)
 {
     struct list_node *first = list_first(&p->waiters);
-    struct lease *l = first ? LIST_ENTRY(first, struct lease, node) : NULL;
-    if (!l || now - l->since < HANDOVER_WAIT || !list_empty(&p->busy) || list_empty(&p->idle))
+    struct lease *l = first ? lease_at(first) : NULL;
+    if (!l || now - l->wait.since < HANDOVER_WAIT || !list_empty(&p->busy) || list_empty(&p->idle))
         return;
     LIST_FOR_EACH (n, &p->idle)
         if (l->ops->suits(l, LIST_ENTRY(n, struct server, node)))
             return;
     const struct err e = p->group->welcome_at->last_error;
-    lease_leave(l);
+    wait_end(&l->wait);
     l->ops->refused(l, &e);
 }
 

@@ -4,11 +4,12 @@
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
+#include "lease.h"
 #include "limits.h"
 
 /* -- slots --------------------------------------------------------------------------------------------------------- */
 
-/* in_flight and wanted are sequentially consistent here. A release lowers in_flight and then reads wanted; a claim sets wanted and then
+/* in_flight and wanted are sequentially consistent here. A release lowers in_flight and then reads wanted; a wait sets wanted and then
  * reads in_flight. So one of the two always sees the other. */
 
 struct slot_message {
@@ -25,27 +26,25 @@ static bool take_slot(struct limit *l)
     return false;
 }
 
-static void hold_slot(struct rule_state *s, struct rule_claim *claim)
+static void hold_slot(struct rule_state *s, struct lease *l)
 {
-    BUG_ON(claim->holds != NULL);
-    claim->holds = s;
+    BUG_ON(l->rule_slot != NULL);
+    l->rule_slot = s;
     s->counters[RULE_IN_FLIGHT]++;
 }
 
-static struct rule_claim *pop_claim(struct list *queue)
+static void admit_first(struct rule_state *s)
 {
-    struct list_node *first = list_pop_front(queue);
-    BUG_ON(!first);
-    struct rule_claim *claim = CONTAINER_OF(first, struct rule_claim, node);
-    claim->waits_for = NULL;
-    return claim;
+    BUG_ON(list_empty(&s->queue));
+    struct lease *l = lease_at(list_first(&s->queue));
+    wait_end(&l->wait);
+    l->ops->admitted(l);
 }
 
 static void on_slot(struct loop_msg *msg, struct loop *on)
 {
     struct slot_message *m = CONTAINER_OF(msg, struct slot_message, msg);
     struct worker *w = on->data;
-    struct rule_claim *claim = NULL;
     struct rule_state *s;
     HASH_FIND_STR(w->rules.by_name, m->rule, s);
     BUG_ON(!s);
@@ -53,12 +52,10 @@ static void on_slot(struct loop_msg *msg, struct loop *on)
     if (list_empty(&s->queue)) {
         atomic_fetch_sub(&s->limit->in_flight, 1);
     } else {
-        claim = pop_claim(&s->queue);
-        hold_slot(s, claim);
+        hold_slot(s, lease_at(list_first(&s->queue)));
+        admit_first(s);
     }
     rule_state_offer(w, s);
-    if (claim)
-        claim->on_wake(claim);
 }
 
 /* Sends a slot to the first worker behind w that wants one; w itself comes last. */
@@ -91,31 +88,26 @@ void rule_state_offer(struct worker *w, struct rule_state *s)
     }
 }
 
-bool rule_claim_take(struct rule_state *s, struct rule_claim *claim)
+bool rule_slot_take(struct rule_state *s, struct lease *l)
 {
     if (!list_empty(&s->queue) || !take_slot(s->limit))
         return false;
-    hold_slot(s, claim);
+    hold_slot(s, l);
     return true;
 }
 
-void rule_claim_wait(struct worker *w, struct rule_state *s, struct rule_claim *claim, bool front)
+struct rule_state *rule_awaited(const struct lease *l)
 {
-    BUG_ON(claim->waits_for || claim->holds);
-    if (front)
-        list_push_front(&s->queue, &claim->node);
-    else
-        list_push_back(&s->queue, &claim->node);
-    claim->waits_for = s;
-    rule_state_offer(w, s);
+    const bool waits = l->wait.reason == WAIT_RULE_CAP || l->wait.reason == WAIT_RULE_CAP_LINKED;
+    return waits ? CONTAINER_OF(l->wait.queue, struct rule_state, queue) : NULL;
 }
 
-void rule_claim_release(struct worker *w, struct rule_claim *claim)
+void rule_slot_release(struct worker *w, struct lease *l)
 {
-    struct rule_state *s = claim->holds;
-    if (claim->waits_for)
-        list_remove(&claim->waits_for->queue, &claim->node);
-    claim->waits_for = claim->holds = NULL;
+    struct rule_state *s = l->rule_slot;
+    if (rule_awaited(l))
+        wait_end(&l->wait);
+    l->rule_slot = NULL;
     if (!s)
         return;
     s->counters[RULE_IN_FLIGHT]--;
@@ -142,15 +134,13 @@ static struct rule_state *find_or_add(struct worker *w, const char *name)
     return s;
 }
 
-/* The claims of a rule that still has a cap keep their order, and get the slots that a higher cap has made. */
+/* The waits at a rule that still has a cap keep their order, and get the slots that a higher cap has made. */
 void rule_states_wake(struct worker *w)
 {
     for (struct rule_state *s = w->rules.by_name; s; s = s->hh.next) {
         const bool capped = s->rule && s->rule->max_in_flight > 0 && !*s->rule->refuse;
-        for (size_t n = s->queue.count; !capped && n > 0 && !list_empty(&s->queue); n--) {
-            struct rule_claim *claim = pop_claim(&s->queue);
-            claim->on_wake(claim);
-        }
+        while (!capped && !list_empty(&s->queue))
+            admit_first(s);
         rule_state_offer(w, s);
     }
 }
@@ -173,12 +163,6 @@ void rule_states_configure(struct worker *w)
         s->index = i;
         atomic_store(&s->limit->places, (int)s->rule->max_in_flight);
     }
-}
-
-void rule_states_init(struct worker *w)
-{
-    list_init(&w->rules.parked);
-    rule_states_configure(w);
 }
 
 void rule_states_fini(struct worker *w)

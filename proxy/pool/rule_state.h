@@ -17,6 +17,7 @@
 #include "proxy/core/route/route.h"
 #include "proxy/core/route/rules.h"
 
+struct lease;
 struct limit;
 struct worker;
 
@@ -45,28 +46,20 @@ struct rule_state {
     uint64_t counters[RULE_COUNTER_NR];
 };
 
-/* A request's claim to a slot. Zeroed but for on_wake, it neither waits nor holds one. */
-struct rule_claim {
-    struct list_node node;
-    struct rule_state *waits_for, *holds;
-    /* The wait has ended, with a slot or because of a reload. */
-    void (*on_wake)(struct rule_claim *claim);
-};
-
-void rule_states_init(struct worker *w);
 /* Adopts w->conf. Call it before any client runs with that configuration. */
 void rule_states_configure(struct worker *w);
 /* Ends the waits that the new configuration has no reason for. Call it when the worker has adopted all of it. */
 void rule_states_wake(struct worker *w);
 void rule_states_fini(struct worker *w);
 
-/* Takes a slot if one is free and no claim waits for it. The claim must hold none. */
-bool rule_claim_take(struct rule_state *s, struct rule_claim *claim);
-/* Queues the claim; at the front if it has waited before. on_wake is never called before this returns. */
-void rule_claim_wait(struct worker *w, struct rule_state *s, struct rule_claim *claim, bool front);
+/* Takes a slot if one is free and nobody waits for it. The lease must hold none. */
+bool rule_slot_take(struct rule_state *s, struct lease *l);
+/* Returns the rule in whose queue the lease stands, or NULL. */
+struct rule_state *rule_awaited(const struct lease *l);
 /* Leaves the queue, or gives the slot back. Does nothing if there is neither. */
-void rule_claim_release(struct worker *w, struct rule_claim *claim);
-/* Offers free slots to the claims that wait. The janitor calls it, in case a message between workers could not be sent. */
+void rule_slot_release(struct worker *w, struct lease *l);
+/* Offers free slots to those who wait, by messages. Call it after joining the queue. The janitor
+ * calls it too, in case a message could not be sent. */
 void rule_state_offer(struct worker *w, struct rule_state *s);
 
 #endif

@@ -350,7 +350,7 @@ void server_link(struct server *s, struct lease *l)
 void server_relink(struct server *s, struct lease *to)
 {
     BUG_ON(s->state != SERVER_LINKED);
-    BUG_ON(to->in || to->place);
+    BUG_ON(to->wait.reason || to->place);
     /* The window counts each read by itself, lest a full send pass for a long hold. */
     holds_end(s);
     holds_begin(s, HOLD_SHARED);

@@ -219,8 +219,8 @@ static void on_login_done(struct server *s)
     s->deadline = 0;
     s->last_used = s->ready_at = worker_now();
     s->tx = 'I';
-    manager_want_sample(s->w->proxy->manager,
-                        p->group->cluster); /* for its reads: freshness_knows */
+    manager_want_sample(s->w->proxy->manager, p->group->cluster,
+                        SAMPLE_AWAITED); /* for its reads: freshness_knows */
     list_remove(&p->login, &s->node);
     s->state = SERVER_CANCELING;
     list_push_front(&p->busy, &s->node);

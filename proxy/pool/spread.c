@@ -134,13 +134,32 @@ bool spread_take(struct worker *w, int cluster, int node, struct lease *h)
     return true;
 }
 
-enum { LOOK_MAX = 32 };
-
-static void on_room(uv_timer_t *t);
-
-static void look_soon(struct worker *w)
+bool spread_all_full(const struct worker *w, int cluster)
 {
-    uv_timer_start(&w->room_timer, on_room, 0, 0);
+    const uint64_t limited = w->spread[cluster].limited;
+    return limited && spread_full(w, cluster) == limited;
+}
+
+/* More than the first client is checked, because that may wait for another node. */
+enum { CHECKS_MAX = 32 };
+
+/* Asks to be told of the next free place, and checks the queue if a wanted node has one now. */
+static void watch_places(struct worker *w, int cluster, uint64_t wanted)
+{
+    const struct spread *s = &w->spread[cluster];
+    for (int i = 0; i < TOPO_NODES_MAX && s->limited >> i; i++)
+        if (s->limited >> i & 1)
+            atomic_fetch_or_explicit(&s->limits[i]->wanted, UINT64_C(1) << w->id,
+                                     memory_order_relaxed);
+    if (!s->limited || (wanted & s->limited & ~spread_full(w, cluster)))
+        wait_check_queue(&w->waits.queues[cluster][QUEUE_NODE_CAP], CHECKS_MAX);
+}
+
+static void check_queues(struct worker *w)
+{
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        if (!list_empty(&w->waits.queues[i][QUEUE_NODE_CAP]))
+            watch_places(w, i, UINT64_MAX);
 }
 
 static void on_elsewhere(struct loop_msg *m, struct loop *on)
@@ -148,7 +167,7 @@ static void on_elsewhere(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     free(m);
     if (!w->stopping)
-        look_soon(w);
+        check_queues(w);
 }
 
 /* Whoever waits for a place looks again: here in a turn of its own, on other workers by a message. */
@@ -165,7 +184,7 @@ static void give(struct worker *w, struct limit *l)
         if (!(wanted >> i & 1))
             continue;
         if (to == w) {
-            look_soon(w);
+            check_queues(w);
             continue;
         }
         struct loop_msg *m = calloc(1, sizeof(*m));
@@ -201,61 +220,11 @@ void spread_unlink(struct server *s)
     limit_unref(l);
 }
 
-static void want(struct worker *w, int cluster)
-{
-    const struct spread *s = &w->spread[cluster];
-    for (int i = 0; i < TOPO_NODES_MAX && s->limited >> i; i++)
-        if (s->limited >> i & 1)
-            atomic_fetch_or_explicit(&s->limits[i]->wanted, UINT64_C(1) << w->id,
-                                     memory_order_relaxed);
-}
-
 void spread_wait(struct worker *w, int cluster, struct lease *l, uint64_t wanted)
 {
-    lease_wait(l, &w->spread[cluster].room);
-    want(w, cluster);
-    /* One was given back meanwhile. A place elsewhere is no reason: to look again would find the same, without an end. */
-    if (wanted & w->spread[cluster].limited & ~spread_full(w, cluster))
-        look_soon(w);
-}
-
-/* The first ones go on as long as there are places. Those who must wait again (for another node than the one that has room) keep
- * their turn. */
-static void look(struct worker *w, int cluster)
-{
-    struct spread *s = &w->spread[cluster];
-    struct list again;
-    list_init(&again);
-    for (int n = 0; n < LOOK_MAX; n++) {
-        struct list_node *first = list_first(&s->room);
-        if (!first || (s->limited && spread_full(w, cluster) == s->limited))
-            break;
-        struct lease *l = LIST_ENTRY(first, struct lease, node);
-        const usec_t since = l->since;
-        lease_leave(l);
-        l->ops->has_room(l);
-        if (l->in != &s->room)
-            continue;
-        l->since = since;
-        list_remove(&s->room, &l->node);
-        list_push_front(&again, &l->node);
-        l->in = &again;
-    }
-    for (struct list_node *n; (n = list_pop_front(&again)) != NULL;) {
-        struct lease *l = LIST_ENTRY(n, struct lease, node);
-        list_push_front(&s->room, &l->node);
-        l->in = &s->room;
-    }
-    if (!list_empty(&s->room))
-        want(w, cluster);
-}
-
-static void on_room(uv_timer_t *t)
-{
-    struct worker *w = t->data;
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        if (!list_empty(&w->spread[i].room))
-            look(w, i);
+    wait_begin(&l->wait, WAIT_NODE_CAP, &w->waits.queues[cluster][QUEUE_NODE_CAP]);
+    /* A place on another node causes no check, which would end here again. */
+    watch_places(w, cluster, wanted);
 }
 
 /* -- time ---------------------------------------------------------------------------------------------------------- */
@@ -278,24 +247,6 @@ void spread_tick(struct worker *w)
             if (!(s->measured >> k & 1))
                 s->latency[k] = balance_forget(s->latency[k]);
         s->measured = 0;
-        if (!list_empty(&s->room))
-            look(w, i);
     }
-}
-
-void spread_init(struct worker *w)
-{
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
-        list_init(&w->spread[i].room);
-}
-
-void spread_start(struct worker *w)
-{
-    uv_timer_init(&w->loop.uv, &w->room_timer);
-    w->room_timer.data = w;
-}
-
-void spread_stop(struct worker *w)
-{
-    uv_close((uv_handle_t *)&w->room_timer, NULL);
+    check_queues(w);
 }

@@ -10,7 +10,6 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
-#include "replication/base/list.h"
 #include "replication/core/topology.h"
 #include "replication/conf/repl_conf.h"
 #include "proxy/core/route/rules.h"
@@ -31,7 +30,6 @@ struct spread { /* of a cluster */
     struct limit *limits[TOPO_NODES_MAX];
     /* Bit i: node i is in that group. */
     uint64_t group_nodes[RULE_GROUPS_MAX];
-    struct list room; /* clients that wait for a place */
     struct turns turns;
     uint32_t generation; /* moves when nodes change their indexes */
 };
@@ -42,10 +40,6 @@ static inline uint64_t spread_reserved(const struct spread *s)
     return ~s->group_nodes[RULE_GROUP_DEFAULT];
 }
 
-void spread_init(struct worker *w);  /* the lists */
-void spread_start(struct worker *w); /* on its loop */
-void spread_stop(struct worker *w);
-
 /* The configuration changed, or the nodes of a cluster did (NULL before the first snapshot). */
 void spread_configure(struct worker *w);
 void spread_adopt(struct worker *w, int cluster, const struct topology *old);
@@ -54,6 +48,8 @@ void spread_group(struct pool_group *g);
 
 /* Bit i: node i has no place. */
 uint64_t spread_full(const struct worker *w, int cluster);
+/* Returns true if there are nodes with a max_in_flight, and none of them has a place. */
+bool spread_all_full(const struct worker *w, int cluster);
 /* False: there is none (any more). */
 bool spread_take(struct worker *w, int cluster, int node, struct lease *l);
 void spread_give(struct worker *w, struct lease *l);

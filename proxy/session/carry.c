@@ -11,9 +11,9 @@
 
 bool session_rests(const struct session *ss)
 {
-    return ss->tx == TX_IDLE && !ss->server && !ss->lease.in && !ss->deferred && !ss->awaiting &&
-           !ss->sync_in && !ss->pinned && !ss->touches && !ss->releases && !ss->names &&
-           !ss->unlisten && !ss->told_listening && ss->unnamed == ss->unnamed_done;
+    return ss->tx == TX_IDLE && !ss->server && !ss->lease.wait.reason && !ss->deferred &&
+           !ss->awaiting && !ss->sync_in && !ss->pinned && !ss->touches && !ss->releases &&
+           !ss->names && !ss->unlisten && !ss->told_listening && ss->unnamed == ss->unnamed_done;
 }
 
 /* -- written ------------------------------------------------------------------------------------------------------------ */

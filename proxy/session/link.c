@@ -23,6 +23,7 @@ static struct server *unlink_server(struct session *ss)
 {
     struct server *s = ss->server;
     BUG_ON(!s);
+    wait_end(&ss->lease.wait);
     ss->server = NULL;
     ss->synced = NULL;
     return s;

@@ -24,6 +24,7 @@
 #include "replication/core/observe/term.h"
 #include "replication/monitor/node.h"
 #include "replication/publish/publish.h"
+#include "replication/core/sample_need.h"
 #include "manager_cmd.h"
 
 enum {
@@ -100,13 +101,6 @@ struct cluster_run {
 
 /* Wishes for samples, bit i: of cluster i. Set by any thread (fetch_or acq_rel), which then wakes the manager; cleared by the
  * manager when a round begins, so that one wake serves all that wish before it. */
-enum sample_need {
-    SAMPLE_NONE = 0,
-    SAMPLE_OF_USE,  /* nobody waits, but it would spare somebody the wait */
-    SAMPLE_TO_TURN, /* somebody waits to choose another replica */
-    SAMPLE_AWAITED, /* somebody waits for what it wrote or saw */
-    SAMPLE_NR
-};
 struct cluster_wishes {
     _Atomic uint64_t samples[SAMPLE_NR];
     _Atomic uint64_t shows; /* somebody waits for what the writer shows (core/observe/visible.h) */

@@ -283,10 +283,7 @@ struct table *__wrap_status_members(struct manager *m)
 }
 
 /* clang-format off */
-WRAP(manager_want_sample); void __wrap_manager_want_sample(struct manager *m, int cluster) { manager.sample_wanted = true; }
-WRAP(manager_want_turn); void __wrap_manager_want_turn(struct manager *m, int cluster) { manager.sample_wanted = true; }
-WRAP(manager_want_shown); void __wrap_manager_want_shown(struct manager *m, int cluster) { manager.sample_wanted = true; }
-WRAP(manager_use_sample); void __wrap_manager_use_sample(struct manager *m, int cluster) { manager.sample_wanted = true; }
+WRAP(manager_want_sample); void __wrap_manager_want_sample(struct manager *m, int cluster, enum sample_need need) { manager.sample_wanted = true; }
 
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}

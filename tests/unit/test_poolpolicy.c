@@ -232,12 +232,33 @@ static void test_yields_settle(void **state)
         }
 }
 
+static void test_wait_over(void **state)
+{
+    (void)state;
+    /* All times are in seconds. A client that has had its notice has no limit for another. */
+    static const struct {
+        usec_t since, limit, notify, now;
+        enum poolpolicy_over over;
+    } rows[] = {
+        {0, 30, 5, 4, POOLPOLICY_OVER_NONE},  {0, 30, 5, 5, POOLPOLICY_OVER_NOTIFY},
+        {0, 30, 0, 29, POOLPOLICY_OVER_NONE}, {0, 30, 0, 30, POOLPOLICY_OVER_WAIT},
+        {0, 30, 5, 30, POOLPOLICY_OVER_WAIT}, {10, 30, 5, 30, POOLPOLICY_OVER_NOTIFY},
+        {0, 0, 5, 5, POOLPOLICY_OVER_NOTIFY}, {0, 0, 0, 1000, POOLPOLICY_OVER_NONE},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const usec_t since = rows[i].since * SEC, now = rows[i].now * SEC;
+        const usec_t deadline = poolpolicy_deadline(since, rows[i].limit * SEC);
+        const usec_t notice_at = poolpolicy_deadline(since, rows[i].notify * SEC);
+        const usec_t off = poolpolicy_deadline(since, 0);
+        assert_int_equal(poolpolicy_wait_over(deadline, notice_at, now), rows[i].over);
+        assert_int_equal(poolpolicy_wait_over(off, off, now), POOLPOLICY_OVER_NONE);
+    }
+}
+
 static void test_client_over(void **state)
 {
     (void)state;
-    static const struct poolpolicy_timeouts all = {.query_wait = 30 * SEC,
-                                                   .query_wait_notify = 5 * SEC,
-                                                   .query = 10 * SEC,
+    static const struct poolpolicy_timeouts all = {.query = 10 * SEC,
                                                    .transaction = 60 * SEC,
                                                    .idle_transaction = 20 * SEC,
                                                    .client_idle = 100 * SEC,
@@ -248,14 +269,8 @@ static void test_client_over(void **state)
         usec_t now; /* seconds */
         enum poolpolicy_over over;
     } rows[] = {
-        {{.waiting = true}, 4, POOLPOLICY_OVER_NONE},
-        {{.waiting = true}, 5, POOLPOLICY_OVER_NOTIFY},
-        {{.waiting = true, .notified = true}, 29, POOLPOLICY_OVER_NONE},
-        {{.waiting = true, .notified = true}, 30, POOLPOLICY_OVER_WAIT},
-        {{.waiting = true}, 30, POOLPOLICY_OVER_WAIT},
-        {{.waiting = true, .waited_since = 10 * SEC}, 30, POOLPOLICY_OVER_NOTIFY},
-        {{.held = true}, 5, POOLPOLICY_OVER_NOTIFY},
-        {{.held = true, .notified = true}, 1000, POOLPOLICY_OVER_NONE}, /* client_hold's */
+        {{.waiting = true}, 1000, POOLPOLICY_OVER_NONE},
+        {{.waiting = true, .transaction_since = 1}, 61, POOLPOLICY_OVER_TRANSACTION},
         {{.running = true}, 9, POOLPOLICY_OVER_NONE},
         {{.running = true}, 10, POOLPOLICY_OVER_QUERY},
         {{.running = true, .canceled_at = 10 * SEC, .cancel_sent_at = 11 * SEC + 1},
@@ -326,8 +341,8 @@ int main(void)
         cmocka_unit_test(test_stuck),         cmocka_unit_test(test_capacity),
         cmocka_unit_test(test_node_budget),   cmocka_unit_test(test_lifetime),
         cmocka_unit_test(test_server),        cmocka_unit_test(test_yields),
-        cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_client_over),
-        cmocka_unit_test(test_clean),
+        cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_wait_over),
+        cmocka_unit_test(test_client_over),   cmocka_unit_test(test_clean),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -248,7 +248,7 @@ static void verify_params(struct client *c)
     c->state = CLIENT_VERIFYING;
     struct pool *p = pool_of_any(c->group);
     if (!p) {
-        client_wait_in(c, &c->group->welcome_waiters);
+        wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
         return;
     }
     if (pool_checkout(p, &c->session.lease))
@@ -268,7 +268,7 @@ static void go_on_arrived(struct client *c)
         return;
     c->state = CLIENT_READY;
     c->ready_at = worker_now();
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     if (listen_any(&c->session)) /* what came in between is lost */
         client_on_missed(&c->session, 0);
     client_wake(c);
@@ -278,16 +278,16 @@ void client_login_welcome(struct client *c)
 {
     struct pool_group *g = c->group;
     if (!roles_known(g)) { /* it may have become another role's name meanwhile */
-        client_wait_in(c, &g->welcome_waiters);
+        wait_begin(&c->session.lease.wait, WAIT_STARTUP, &g->welcome_waiters);
         return;
     }
     if (!g->welcome) {
-        client_wait_in(c, &g->welcome_waiters);
+        wait_begin(&c->session.lease.wait, WAIT_STARTUP, &g->welcome_waiters);
         pool_want_welcome(g);
         return;
     }
     if (UNLIKELY(awaits_catalog(g))) {
-        client_wait_in(c, &g->welcome_waiters);
+        wait_begin(&c->session.lease.wait, WAIT_STARTUP, &g->welcome_waiters);
         return;
     }
     if (c->state == CLIENT_ARRIVING) {
@@ -324,7 +324,7 @@ void client_login_welcome(struct client *c)
     if (c->role == 0)
         c->role = g->role.now.role;
     c->deadline = 0;
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     c->ready_at = worker_now();
     client_login_send(c, &w);
     if (c->w->conf->tanist.log_connections)
@@ -354,7 +354,7 @@ void client_login_on_woken(struct client *c)
     if (c->state == CLIENT_VERIFYING) {
         if (c->session.server && !session_awaits(&c->session))
             send_params(c);
-    } else if (c->session.lease.homing == HOMING && !c->session.lease.in) {
+    } else if (c->session.lease.homing == HOMING && !wait_is_unlinked(&c->session.lease.wait)) {
         if (c->session.server)
             home_found(c);
         c->session.lease.homing = HOMING_DONE;

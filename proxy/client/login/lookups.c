@@ -71,9 +71,8 @@ static bool is_role(const struct lookup *what)
 void lookups_wake(struct list *waiters)
 {
     while (!list_empty(waiters)) {
-        struct client *c = LIST_ENTRY(list_first(waiters), struct client, session.lease.node);
-        client_wait_end(c);
-        lease_stop_clock(&c->session.lease);
+        struct client *c = client_of(lease_at(list_first(waiters)));
+        wait_end(&c->session.lease.wait);
         client_wake(c);
     }
 }
@@ -281,7 +280,7 @@ const struct looked_up *lookups_get(struct client *c, const struct lookup *what,
         return NULL;
     }
     if (entry && (entry->asking || send_question(c->w, entry, what)))
-        client_wait_in(c, &entry->waiters);
+        wait_begin(&c->session.lease.wait, WAIT_LOGIN_RULES, &entry->waiters);
     else
         err_set(e, ERR_LIMIT, "too many lookups are under way");
     return NULL;

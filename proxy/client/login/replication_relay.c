@@ -40,7 +40,7 @@ static struct pool *choose(struct client *c)
 static void linked(struct lease *l, struct server *s)
 {
     struct client *c = client_of(l);
-    l->asked_at = 0;
+    wait_reset(&l->wait);
     c->relay = s;
 }
 
@@ -180,9 +180,7 @@ static void writable(struct lease *l, struct server *s)
     stream_resume(&client_of(l)->st);
 }
 
-static const struct lease_ops ops = {.waits = client_lease_waits,
-                                     .waited = client_lease_waited,
-                                     .linked = linked,
+static const struct lease_ops ops = {.linked = linked,
                                      .startup = startup,
                                      .granted = granted,
                                      .refused = refused,

@@ -107,7 +107,7 @@ const struct hba *server_hba_of(struct client *c, int cluster, const char **hint
     struct copy *copy = copy_of(c->w, cluster);
     *hint = copy->offer.hint[0] ? copy->offer.hint : NULL;
     if (!copy->offer.rules && !*hint)
-        client_wait_in(c, &copy->waiters);
+        wait_begin(&c->session.lease.wait, WAIT_LOGIN_RULES, &copy->waiters);
     return copy->offer.rules;
 }
 

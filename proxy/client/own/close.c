@@ -49,7 +49,7 @@ void client_close(struct client *c, const char *why)
     if (w->conf->tanist.log_connections)
         LOG_AT(LOG_INFO, "client.closed",
                LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", why);
-    client_wait_end(c);
+    wait_fini(&c->session.lease.wait);
     spread_give(c->w, &c->session.lease);
     if (gather_to(&w->gather, &c->st))
         gather_drop(&w->gather);

@@ -43,7 +43,8 @@ static bool has_effects_to_send(const struct client *c)
 {
     const struct unsent u = find_unsent(c);
     const struct server *s = c->session.server;
-    const bool read_waits = c->session.lease.in && c->batch->read && !batch_opened(c->batch);
+    const bool read_waits =
+        wait_is_unlinked(&c->session.lease.wait) && c->batch->read && !batch_opened(c->batch);
     return u.unread || u.requests > (read_waits ? 1U : 0U) || (s && stream_kept(&s->st) > 0);
 }
 

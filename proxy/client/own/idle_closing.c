@@ -258,7 +258,7 @@ static void look(struct worker *w, struct idle_closing *v, usec_t now)
     } else if (v->state == IDLE_CLOSING_STALE) {
         if (is_known_to_all(worker_topo(w, v->cluster), v->done_at) || now - v->done_at > STALE_MAX)
             v->state = IDLE_CLOSING_OVER; /* behind this last time */
-        manager_want_sample(w->proxy->manager, v->cluster);
+        manager_want_sample(w->proxy->manager, v->cluster, SAMPLE_AWAITED);
         ask(w, v, LAP_STALES);
     } else { /* there was no memory to ask */
         settle(w, v);

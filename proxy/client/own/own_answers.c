@@ -164,11 +164,11 @@ void client_error(struct client *c, int code, const char *message, const char *h
 {
     BUG_ON(c->session.server != NULL);
     spread_give(c->w, &c->session.lease);
+    wait_reset(&c->session.lease.wait);
     if (UNLIKELY(client_replay_runs(c))) {
         client_replay_fail(c);
         return;
     }
-    lease_stop_clock(&c->session.lease);
     /* A cancel is meant for the request that waits behind the move. */
     if (UNLIKELY(txn_moves_idle(&c->txn)) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
         table_locks_uncount(c);

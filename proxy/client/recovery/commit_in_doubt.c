@@ -5,7 +5,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/manager.h"
 #include "proxy/core/commit/doubt.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -18,12 +17,8 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
-#include "proxy/client/route/route_wait.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/transaction.h"
-
-/* Between two questions while the transaction is still in progress, or nobody can be asked. */
-static const usec_t DOUBT_PAUSE = 50 * USEC_PER_MS;
 
 /* -- what is owed --------------------------------------------------------------------------------------------------- */
 
@@ -139,11 +134,11 @@ static void end_on_server(struct client *c, const struct doubt *d, enum doubt_ve
 static void end(struct client *c, enum doubt_verdict v)
 {
     const struct doubt d = *c->doubt;
-    client_wait_end(c);
+    wait_end(&c->session.lease.wait);
     free(c->doubt);
     c->doubt = NULL;
     phase_move(c, c->session.server ? PHASE_SETTLING : PHASE_READ);
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     if (c->session.server) {
         end_on_server(c, &d, v);
         return;
@@ -172,6 +167,7 @@ static bool make(struct client *c)
     memcpy(d->held, c->batch->held, c->batch->held_n);
     c->batch->held_n = 0;
     c->doubt = d;
+    wait_check_at(&c->session.lease.wait, d->deadline);
     phase_move(c, PHASE_DOUBT);
     return true;
 }
@@ -255,9 +251,13 @@ void client_doubt_on_server(struct client *c)
     }
 }
 
-static void pause_for(struct client *c)
+bool client_doubt_pauses(struct client *c, usec_t now)
 {
-    client_route_pause(c, worker_now() + DOUBT_PAUSE);
+    BUG_ON(!c->doubt);
+    const struct doubt_case *f = &c->doubt->fact;
+    return now - c->session.lease.wait.since < DOUBT_PAUSE &&
+           (f->status == DOUBT_NOT_ASKED || f->status == DOUBT_IN_PROGRESS ||
+            doubt_judge(f, worker_topo(c->w, c->group->cluster)) == DOUBT_WAIT);
 }
 
 void client_doubt_retry(struct client *c)
@@ -268,7 +268,7 @@ void client_doubt_retry(struct client *c)
     if (worker_now() >= d->deadline)
         end(c, DOUBT_IS_UNKNOWN);
     else
-        pause_for(c);
+        client_wait(c, WAIT_COMMIT, QUEUE_SAMPLE);
 }
 
 /* An id that the writer has not assigned yet is an error to pg_xact_status. */
@@ -318,7 +318,7 @@ void client_doubt_step(struct client *c)
 {
     struct doubt *d = c->doubt;
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (c->session.lease.in || c->session.server)
+    if (wait_is_unlinked(&c->session.lease.wait) || c->session.server)
         return;
     if (worker_now() >= d->deadline) {
         end(c, DOUBT_IS_UNKNOWN);
@@ -329,17 +329,16 @@ void client_doubt_step(struct client *c)
     if (v == DOUBT_ASK && !barred)
         ask(c, t);
     else if (barred || (v == DOUBT_WAIT && (!t || t->writer < 0)))
-        client_wait_in(c, &c->w->held[c->group->cluster]);
+        client_wait(c, WAIT_NODE, QUEUE_HELD);
     else if (v == DOUBT_WAIT)
-        pause_for(c);
+        client_wait(c, WAIT_COMMIT, QUEUE_SAMPLE);
     else
         end(c, v);
 }
 
-void client_doubt_tick(struct client *c, usec_t now)
+void client_doubt_expire(struct client *c, int error)
 {
-    if (now < c->doubt->deadline)
-        return;
+    BUG_ON(!c->doubt);
     struct server *s = c->session.server;
     const bool bound = s && c->doubt->on_server &&
                        (session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION);
@@ -347,8 +346,7 @@ void client_doubt_tick(struct client *c, usec_t now)
         s->close_after = true; /* it stands in a commit of its own */
     if (bound) {
         c->group->stats.in_doubt++;
-        client_fatal(c, ERRRESP_RESOLUTION_UNKNOWN, "the commit is not known to be on the replicas",
-                     NULL);
+        client_fatal(c, error, "the commit is not known to be on the replicas", NULL);
         return;
     }
     if (s)

@@ -19,6 +19,9 @@
 struct client;
 struct server;
 
+/* The primary is asked again after this time if the transaction was in progress, or no answer came. */
+#define DOUBT_PAUSE (50 * USEC_PER_MS)
+
 void client_doubt_owed(const struct server *s, struct doubt_owed *out);
 
 /* The server is lost within a commit. wrote: its transaction had before. False: nobody can find out; nothing was done. */
@@ -31,7 +34,9 @@ void client_doubt_step(struct client *c);
 /* A server is linked to ask; none can be had now; the one that was asked is lost. */
 void client_doubt_on_server(struct client *c);
 void client_doubt_retry(struct client *c);
-/* Gives up when its time is over. */
-void client_doubt_tick(struct client *c, usec_t now);
+/* Returns true while a client in WAIT_COMMIT has no reason to take the next step. */
+bool client_doubt_pauses(struct client *c, usec_t now);
+/* Gives up on the commit of a client in PHASE_DOUBT. A bound session ends with this error. */
+void client_doubt_expire(struct client *c, int error);
 
 #endif

@@ -105,7 +105,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     }
     if (c->state == CLIENT_VERIFYING) {
         c->state = CLIENT_WELCOME;
-        client_wait_in(c, &c->group->welcome_waiters);
+        wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
         pool_want_welcome(c->group);
         return;
     }

@@ -49,8 +49,9 @@ void termination_of_home(struct server *s)
         return;
     struct client *c = client_of(s->home_of);
     record(c, s, true);
-    if (c->termination.event.at && !c->session.server && !c->session.lease.in && !c->doubt)
-        client_wait_in(c, &c->w->terminated);
+    if (c->termination.event.at && !c->session.server &&
+        !wait_is_unlinked(&c->session.lease.wait) && !c->doubt)
+        client_wait(c, WAIT_TERMINATION, QUEUE_OTHER);
 }
 
 bool termination_awaits(struct client *c, bool aborted)
@@ -59,24 +60,23 @@ bool termination_awaits(struct client *c, bool aborted)
     if (LIKELY(c->termination.event.at == 0) || c->doubt)
         return false;
     c->termination.loss = aborted ? TERMINATION_ABORTED : TERMINATION_LOST;
-    client_wait_in(c, &c->w->terminated);
+    client_wait(c, WAIT_TERMINATION, QUEUE_OTHER);
     return true;
 }
 
-void termination_tick(struct client *c, usec_t now)
+void termination_check(struct client *c)
 {
     const struct termination was = c->termination;
     const int cluster = c->group->cluster;
     BUG_ON(was.event.at == 0);
     const enum terminated_verdict verdict =
-        terminated_judge(&was.event, worker_topo(c->w, cluster), now);
+        terminated_judge(&was.event, worker_topo(c->w, cluster), worker_now());
     if (verdict == TERMINATED_WAIT) {
-        manager_want_sample(c->w->proxy->manager, cluster);
+        manager_want_sample(c->w->proxy->manager, cluster, SAMPLE_AWAITED);
         return;
     }
-    const bool waits = c->session.lease.in == &c->w->terminated;
-    if (waits)
-        client_wait_end(c);
+    const bool waits = c->session.lease.wait.reason == WAIT_TERMINATION;
+    wait_end_if(&c->session.lease.wait, WAIT_TERMINATION);
     if (verdict == TERMINATED_ENDS) {
         client_fatal(c, ERRRESP_ADMIN_SHUTDOWN, message, NULL);
         return;

@@ -22,7 +22,7 @@ void termination_of_home(struct server *s);
 /* The client has lost its server connection. True: it waits for the decision, and client_on_server_lost follows if it goes on. */
 bool termination_awaits(struct client *c, bool aborted) MUST_CHECK;
 
-/* From the janitor, while termination.event.at is set. May close the client. */
-void termination_tick(struct client *c, usec_t now);
+/* Decides if that is possible by now. Call it while termination.event.at is set. May close the client. */
+void termination_check(struct client *c);
 
 #endif

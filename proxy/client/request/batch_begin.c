@@ -14,7 +14,6 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
-#include "proxy/client/route/route_wait.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/server_lease.h"
 #include "shared_reads.h"
@@ -48,15 +47,6 @@ bool client_batch_reads(const struct client *c)
         return true;
     return (bits & CLASS_TX_BEGIN) && (bits & ~(unsigned)(CLASS_TX_BEGIN | CLASS_READ)) == 0 &&
            client_begin_reads(c);
-}
-
-static void hold(struct client *c, const struct route_out *r)
-{
-    c->wait.reason = c->wait.hold_reason = (uint8_t)r->reason;
-    c->group->stats.held++;
-    client_wait_in(c, &c->w->held[c->group->cluster]);
-    if (!c->session.lease.held_at)
-        c->session.lease.held_at = c->session.lease.since;
 }
 
 /* PostgreSQL treats statements differently once a pipeline has executed one: it refuses VACUUM, and since version 18 a Query does
@@ -114,7 +104,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         c->batch->retained_for_setup = scanned.flush;
     session_batch_begins(&c->session);
     c->request_at = c->batch->started = now;
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)
         n->reads++;
@@ -152,10 +142,8 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
 
     c->batch->read = client_batch_reads(c);
     const struct route_out r = client_route(c);
-    if (r.kind == ROUTE_WAIT) {
-        client_route_wait(c, r.reason);
+    if (r.kind == ROUTE_WAIT)
         return STEP_QUEUED;
-    }
     client_route_note(c, &r);
     if (r.kind == ROUTE_REFUSE) {
         if (r.reason == RR_ZONE)
@@ -169,12 +157,9 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
                          "SHOW LAG shows why each replica is not eligible.");
         return STEP_RESTART;
     }
-    if (r.kind == ROUTE_HOLD) {
-        hold(c, &r);
+    if (r.kind == ROUTE_HOLD)
         return STEP_QUEUED;
-    }
     if (r.kind == ROUTE_QUEUE || !spread_take(c->w, c->group->cluster, r.node, &c->session.lease)) {
-        c->wait.reason = RR_FULL;
         spread_wait(c->w, c->group->cluster, &c->session.lease,
                     r.kind == ROUTE_QUEUE ? r.wanted : UINT64_MAX);
         return STEP_QUEUED;
@@ -185,7 +170,6 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
         return STEP_CLOSED;
     }
-    c->wait.reason = (uint8_t)r.reason;
     if (shared_reads_join(c, p, scanned.end))
         return STEP_QUEUED;
     return pool_checkout(p, &c->session.lease) ? link_ready(c, scanned) : STEP_QUEUED;

@@ -6,22 +6,18 @@
 #include "proxy/pool/server.h"
 #include "proxy/context/console_ops.h"
 #include "proxy/context/worker.h"
-#include "proxy/wire/errresp.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/route/transaction_node.h"
-#include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "members.h"
-#include "proxy/client/own/own_answers.h"
-#include "requests.h"
-#include "proxy/client/route/rule_limits.h"
+#include "wait_reasons.h"
 #include "proxy/client/state/shared_queue.h"
 
 struct forward {
     struct loop_msg msg;
+    struct loop_task task;
     uint32_t pid;
-    bool found, passed_on; /* passed_on: by another tanist */
+    bool passed_on; /* by another tanist */
     struct cancel_key key;
     int worker;          /* where it is going */
     struct worker *from; /* where the canceller waits for its connection to end */
@@ -68,33 +64,17 @@ void cancel_batch(struct client *c)
     cancel_server(s);
 }
 
-/* False: nobody here has that key. */
-static bool cancel_here(struct worker *w, uint32_t pid, const struct cancel_key *k)
+static void cancel_client(struct client *c)
 {
-    struct client *c = pid ? find(w, pid, k) : NULL;
-    if (!c)
-        return false;
-    /* A woken request neither waits nor runs yet, and the cancel would miss it. */
-    if (client_woken(c))
-        client_process(c);
     if (c->state == CLIENT_RELAY)
         cancel_server(c->relay);
     if (c->state == CLIENT_CONSOLE)
-        w->proxy->console_ops->cancel(c);
-    if (c->state != CLIENT_READY)
-        return true;
-    if ((c->rules && client_rules_cancel(c)) || (c->lock_request && replica_locks_cancel(c)))
-        return true;
-    if (txn_cancel_wait(c))
-        return true;
+        c->w->proxy->console_ops->cancel(c);
+    if (c->state != CLIENT_READY || wait_reasons_cancel(c))
+        return;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
-    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c))) {
+    if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))
         cancel_batch(c);
-    } else if (phase_queued(c->phase) && !c->termination.event.at) {
-        client_wait_end(c);
-        client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
-    }
-    return true;
 }
 
 /* Back on the worker that took the request: only now may the canceller believe that it was delivered. */
@@ -129,15 +109,23 @@ static void on_elsewhere(struct loop_msg *m, struct loop *on)
                    go_back, f);
 }
 
-static void on_forward(struct loop_msg *m, struct loop *on)
+static void deliver(struct loop_task *task)
 {
-    struct forward *f = CONTAINER_OF(m, struct forward, msg);
+    struct forward *f = CONTAINER_OF(task, struct forward, task);
     struct proxy *p = f->from->proxy;
+    struct worker *w = p->workers[f->worker];
+    struct client *c = f->pid ? find(w, f->pid, &f->key) : NULL;
     struct loop *next = &p->loop;
-    f->found |= cancel_here(on->data, f->pid, &f->key);
-    if (f->pid < KEY_PID_VIRTUAL && !f->found && f->worker + 1 < p->n_workers)
+    /* A woken request neither waits nor runs yet, so the cancel goes behind it. */
+    if (c && client_woken(c)) {
+        loop_schedule(&w->loop, task);
+        return;
+    }
+    if (c)
+        cancel_client(c);
+    if (f->pid < KEY_PID_VIRTUAL && !c && f->worker + 1 < p->n_workers)
         next = &p->workers[++f->worker]->loop;
-    else if (!f->found && ((!f->passed_on && p->member) || p->takeover))
+    else if (!c && ((!f->passed_on && p->member) || p->takeover))
         f->msg.run = on_elsewhere;
     else
         next = NULL;
@@ -145,6 +133,12 @@ static void on_forward(struct loop_msg *m, struct loop *on)
         go_back(f);
     else if (!loop_post(next, &f->msg))
         free(f);
+}
+
+static void on_forward(struct loop_msg *m, struct loop *on)
+{
+    (void)on;
+    deliver(&CONTAINER_OF(m, struct forward, msg)->task);
 }
 
 bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_key *key)
@@ -162,6 +156,7 @@ bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_
                           .from_slot = canceller->slot,
                           .from_serial = canceller->session.serial};
     f->msg.run = on_forward;
+    f->task.run = deliver;
     if (loop_post(&w->proxy->workers[worker]->loop, &f->msg))
         return false;
     free(f);

@@ -21,7 +21,8 @@ static void move_if_idle(struct client *c)
         table_locks_uncount(c);
     txn_release_replica(c);
     if (c->session.tx != TX_OPEN || !c->session.deferred || c->session.server ||
-        c->session.lease.in || c->in.n > 0 || c->skip != SKIP_NOTHING || txn_moves_idle(&c->txn))
+        wait_is_unlinked(&c->session.lease.wait) || c->in.n > 0 || c->skip != SKIP_NOTHING ||
+        txn_moves_idle(&c->txn))
         return;
     txn_begin_idle_move(c);
     client_wake(c);

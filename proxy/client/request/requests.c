@@ -172,7 +172,7 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
     c->batch->started = now;
     if (c->session.tx == TX_IDLE)
         c->request_at = now;
-    c->wait.reason = RR_GOES_ON;
+    c->route_reason = RR_GOES_ON;
     c->batch->facts |= c->tx_implicit ? BATCH_COMMITS : 0U;
     client_aim(c);
     return STEP_GOES_ON;

@@ -78,7 +78,7 @@ static void on_collected(struct loop_task *task)
         return;
     }
     struct lease *l = &c->session.lease;
-    client_wait_end(c);
+    wait_end(&c->session.lease.wait);
     c->shared = q;
     q->state = SHARED_LINKING;
     if (pool_checkout(p, l))
@@ -103,7 +103,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
 {
     const struct pool_conf *conf = &c->group->conf;
     struct share_request request;
-    BUG_ON(c->session.server || c->session.lease.in);
+    BUG_ON(c->session.server || wait_is_unlinked(&c->session.lease.wait));
 
     /* A client that has the pool to itself has nobody to share with. */
     if (list_empty(&p->busy) || !conf->share_reads || conf->server_reset_query_always ||
@@ -169,7 +169,7 @@ void shared_reads_send(struct client *head)
     struct shared_queue *q = head->shared;
     struct server *s = head->session.server;
     BUG_ON(!q);
-    if (q->state != SHARED_LINKING || head->session.lease.at)
+    if (q->state != SHARED_LINKING || lease_pool(&head->session.lease))
         return;
     if (!s || !can_lead(head)) {
         shared_abandon(head);
@@ -184,8 +184,8 @@ void shared_reads_send(struct client *head)
             continue;
         }
         /* Its wait for a connection ends here. It goes to the end of the list, which keeps the order. */
-        client_wait_end(c);
-        client_wait_in(c, &q->followers);
+        wait_end(&c->session.lease.wait);
+        wait_begin(&c->session.lease.wait, WAIT_SHARED_READ, &q->followers);
         phase_move(c, PHASE_SHARED);
         q->owed++;
     }
@@ -210,7 +210,7 @@ static void account_request(struct client *c, usec_t sent_at)
     const struct inbuf request = client_retain_input(c);
     session_batch_begins(&c->session);
     c->request_at = c->batch->started = sent_at;
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     c->inspected = 0;
     c->batch->sent = BATCH_OPEN;
     phase_move(c, PHASE_SENT);
@@ -243,7 +243,7 @@ void shared_reads_pass_on(struct client *head, usec_t now)
     q->head_since = now;
     head->shared = NULL;
     next->shared = q;
-    client_wait_end(next);
+    wait_end(&next->session.lease.wait);
     session_pass_on(&head->session, &next->session.lease);
     stream_resume(&s->st);
     account_request(next, q->since);

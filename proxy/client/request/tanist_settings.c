@@ -16,7 +16,6 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
-#include "proxy/client/route/route_wait.h"
 #include "proxy/client/own/setting_values.h"
 
 static const usec_t FLOOR_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
@@ -253,14 +252,17 @@ static bool must_settle(struct client *c, const struct settings_command *k)
         return false;
     freshness_update(&c->session.floor, t, now);
     if (c->session.server) { /* it cannot wait with one, but the next time may be soon */
-        manager_want_sample(c->w->proxy->manager, c->group->cluster);
+        manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
         return false;
     }
-    if (freshness_settled(&c->session.floor) || (c->wait.until && now >= c->wait.until)) {
-        c->wait.until = 0;
+    struct wait *w = &c->session.lease.wait;
+    if (freshness_settled(&c->session.floor) || (w->until && now >= w->until)) {
+        wait_reset(w);
         return false;
     }
-    client_route_settling(c, c->wait.until ? c->wait.until : now + FLOOR_WAIT);
+    if (!w->until)
+        wait_set_until(w, now + FLOOR_WAIT);
+    client_wait(c, WAIT_POSITION, QUEUE_SAMPLE);
     return true;
 }
 

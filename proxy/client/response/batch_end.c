@@ -42,7 +42,7 @@ static void settle_batch(struct client *c, uint8_t status)
     struct worker *w = c->w;
     struct server *s = c->session.server;
     const usec_t now = worker_now();
-    if (c->wait.reason == RR_GOES_ON)
+    if (c->route_reason == RR_GOES_ON)
         client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
                                                  .reason = RR_GOES_ON,
                                                  .node = s->pool->node});

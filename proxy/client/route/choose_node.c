@@ -16,7 +16,6 @@
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
-#include "route_wait.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/track_writes.h"
@@ -26,6 +25,12 @@ static const usec_t PRIMARY_USED_LATELY = 10 * USEC_PER_SEC;
 
 /* A read that only replicas may serve asks again for a sample after this time. */
 static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
+
+/* A session spends at most a twentieth of its time on waiting to rebalance (core/route/turns.h). */
+static const usec_t REBALANCE_WAIT = TURNS_GAP / 20;
+
+/* So many reads of a worker and cluster may wait for samples. Further ones use the primary. */
+enum { ROUTE_WAITERS_MAX = 10000 };
 
 /* -- the inputs of the three steps ----------------------------------------------------------- */
 
@@ -74,10 +79,11 @@ static struct route_time time_left(const struct client *c, usec_t now)
 {
     const int cluster = c->group->cluster;
     const usec_t monotonic_wait = c->w->conf->routing.monotonic_wait;
-    const bool has_room = c->w->fresh[cluster].count < ROUTE_WAITERS_MAX;
-    const bool in_time = now < c->wait.until, awaits_primary = c->wait.kind == AWAITS_SHOWN;
+    const bool has_room = c->w->waits.queues[cluster][QUEUE_SAMPLE].count < ROUTE_WAITERS_MAX;
+    const usec_t until = c->session.lease.wait.until;
+    const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
     return (struct route_time){
-        .for_replica = c->wait.until ? in_time && !awaits_primary : has_room && c->reads.wait > 0,
+        .for_replica = until ? in_time && !awaits_primary : has_room && c->reads.wait > 0,
         .wait = c->reads.wait,
         .monotonic = monotonic_wait > 0,
         .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
@@ -132,7 +138,7 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
         .state = &w->balance[c->group->cluster],
         .prng = &w->prng,
         .sticky = sticky ? route_bit(c->reads.home - 1) : 0,
-        .rebalance = c->wait.kind == AWAITS_TURN ? REBALANCE_WAITING : due,
+        .rebalance = c->session.lease.wait.reason == WAIT_REBALANCE ? REBALANCE_WAITING : due,
         .reads = c->reads.kept};
 }
 
@@ -143,17 +149,14 @@ static void record_rebalance(struct client *c, const struct route_out *out, usec
 {
     struct turns *turns = &c->w->spread[c->group->cluster].turns;
     const bool due = turns_may(turns, c->reads.turned_at, now);
-    const bool waited = c->wait.kind == AWAITS_TURN;
-    if (out->rebalances && !waited)
+    if (out->rebalances)
         turns_take(turns, now);
-    if (!out->rebalances && (out->chose || waited || due)) {
+    if (!out->rebalances && (out->chose || due)) {
         c->reads.turned_at = now;
         c->reads.kept = 0;
     }
     if (out->reason == RR_READ && !out->chose && !due)
         c->reads.kept++;
-    if (out->rebalances != waited)
-        c->wait.kind = out->rebalances ? AWAITS_TURN : AWAITS_FRESH;
 }
 
 static void record_sticky_node(struct client *c, const struct route_out *out)
@@ -166,16 +169,50 @@ static void record_sticky_node(struct client *c, const struct route_out *out)
     }
 }
 
-static void request_sample(const struct client *c, const struct route_out *out)
+/* A batch that waits again keeps its deadline, unless it now begins to wait for the primary. */
+static void wait_for_sample(struct client *c, const struct route_out *out)
 {
-    if (out->reason == RR_SHOWN)
-        manager_want_shown(c->w->proxy->manager, c->group->cluster);
-    else if (out->rebalances)
-        manager_want_turn(c->w->proxy->manager, c->group->cluster);
-    else if (out->kind != ROUTE_TO_NODE)
-        manager_want_sample(c->w->proxy->manager, c->group->cluster);
-    else
-        manager_use_sample(c->w->proxy->manager, c->group->cluster);
+    struct wait *w = &c->session.lease.wait;
+    enum wait_reason reason = WAIT_FRESH;
+    usec_t most = c->reads.wait;
+    if (out->reason == RR_SHOWN) {
+        reason = WAIT_VISIBLE;
+        most = c->w->conf->routing.monotonic_wait;
+    } else if (out->rebalances) {
+        reason = WAIT_REBALANCE;
+        most = most < REBALANCE_WAIT ? most : REBALANCE_WAIT;
+    }
+    if (!w->until || reason == WAIT_VISIBLE)
+        wait_set_until(w, c->reads.began + most);
+    client_wait(c, reason, QUEUE_SAMPLE);
+}
+
+/* A session that is confined to replicas is held for one as others are for the primary, unless
+ * when_no_replica asks for the wait. */
+static void hold(struct client *c)
+{
+    const bool asked = client_route_mode(c) != ROUTE_REPLICA ||
+                       c->w->conf->routing.when_no_replica == NO_REPLICA_WAIT;
+    c->group->stats.held++;
+    client_wait(c, c->route_reason == RR_NO_REPLICA && asked ? WAIT_REPLICA : WAIT_NODE,
+                QUEUE_HELD);
+}
+
+/* Begins the wait that a decision asks for, if any, and returns the decision. */
+static struct route_out conclude(struct client *c, struct route_out out)
+{
+    c->route_reason = (uint8_t)out.reason;
+    if (out.kind == ROUTE_WAIT) {
+        wait_for_sample(c, &out);
+        return out;
+    }
+    wait_set_until(&c->session.lease.wait, 0);
+    if (out.want_sample)
+        manager_want_sample(c->w->proxy->manager, c->group->cluster,
+                            out.kind == ROUTE_TO_NODE ? SAMPLE_OF_USE : SAMPLE_AWAITED);
+    if (UNLIKELY(out.kind == ROUTE_HOLD))
+        hold(c);
+    return out;
 }
 
 /* Warns the client that the new primary lacks the session's minimum LSN or its last transaction. */
@@ -234,7 +271,8 @@ static void begin_routing(struct client *c, usec_t now)
     const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
                                       .catch_up = c->w->conf->routing.catch_up_wait};
     /* A read that is held until a replica has a write must not chase later writes. */
-    const usec_t asked_at = c->wait.reason == RR_RECENT ? lease_waits_since(&c->session.lease) : 0;
+    const usec_t asked_at =
+        c->route_reason == RR_RECENT ? wait_request_since(&c->session.lease.wait) : 0;
     c->reads.began = now;
     c->reads.need = c->batch->read ? need_of(c, asked_at ? asked_at : now) : (struct route_need){0};
     c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);
@@ -279,11 +317,12 @@ struct route_out client_route(struct client *c)
 {
     BUG_ON(c->session.server != NULL);
     const usec_t now = worker_now();
-    if (!c->wait.until)
+    if (!c->session.lease.wait.until)
         begin_routing(c, now);
     const struct eligible_in nodes = eligible_input(c, now);
     if (!nodes.topo)
-        return (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1};
+        return conclude(c,
+                        (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1});
     struct demand_in batch = demand_input(c, nodes.topo);
     batch.locked = batch.read && replica_locks_divert(c);
     uint32_t load[TOPO_NODES_MAX];
@@ -298,16 +337,10 @@ struct route_out client_route(struct client *c)
         warn_of_loss(c);
     if (UNLIKELY(out.reason == RR_BACK))
         record_wait_in_vain(c);
-    if (out.want_sample)
-        request_sample(c, &out);
     record_rebalance(c, &out, now);
     record_sticky_node(c, &out);
     route_note_behind(&out, &c->reads.behind_since, now);
-    if (out.kind != ROUTE_WAIT) {
-        c->wait.until = 0;
-        c->wait.kind = AWAITS_FRESH;
-    }
-    return out;
+    return conclude(c, out);
 }
 
 void client_route_note(const struct client *c, const struct route_out *r)
@@ -348,25 +381,23 @@ bool client_route_enter(struct client *c, const struct server *s)
 enum step_stop client_route_linked(struct client *c)
 {
     BUG_ON(!c->session.server);
-    if (client_route_enter(c, c->session.server)) {
-        c->wait.until = 0;
+    if (client_route_enter(c, c->session.server))
         return STEP_GOES_ON;
-    }
     /* The first sample is part of connecting. After this time the read is routed anew, so it waits
      * for as long as the replica stays eligible, as it does for the login. */
     const usec_t wait =
         client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;
-    manager_want_sample(c->w->proxy->manager, c->group->cluster);
+    manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
     client_let_go(c);
     if (c->state == CLIENT_CLOSED)
         return STEP_CLOSED;
     if (wait > 0) {
-        c->wait.until = worker_now() + wait;
-        client_route_wait(c, RR_NEW);
+        c->route_reason = RR_NEW;
+        wait_set_until(&c->session.lease.wait, worker_now() + wait);
+        client_wait(c, WAIT_FRESH, QUEUE_SAMPLE);
         return STEP_QUEUED;
     }
     c->batch->retry = true;
-    c->wait.until = 0;
     return STEP_RESTART;
 }
 
@@ -397,5 +428,5 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
     c->own.node = (int16_t)(node + 1);
     if (t && t->n_nodes > 1 && needs_sample(c, now))
-        manager_use_sample(c->w->proxy->manager, c->group->cluster);
+        manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_OF_USE);
 }

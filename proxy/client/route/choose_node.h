@@ -13,8 +13,8 @@
 struct client;
 struct server;
 
-/* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT, call
- * client_route_wait. */
+/* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT and
+ * ROUTE_HOLD the client waits. */
 struct route_out client_route(struct client *c);
 /* Counts the decision and, with log_routes, logs it without any SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);

@@ -27,23 +27,16 @@
 static void describe_failure(const struct batch_rules *b, struct rule_error *out)
 {
     const struct rule_state *s = b->failing.rule;
-    struct errresp e = {.severity = ERRRESP_SEV_ERROR, .message = out->text};
-    switch (b->failure) {
-    case FAILURE_REFUSED:
-        e.code = ERRRESP_INSUFFICIENT_PRIVILEGE;
+    struct errresp e = {.code = b->failure, .severity = ERRRESP_SEV_ERROR, .message = out->text};
+    if (e.code == ERRRESP_INSUFFICIENT_PRIVILEGE) {
         snprintf(out->text, sizeof(out->text), "statement refused by rule \"%s\": %s", s->name,
                  s->rule ? s->rule->refuse : "");
-        break;
-    case FAILURE_CAP:
-        e.code = ERRRESP_CONFIGURATION_LIMIT;
+    } else if (e.code == ERRRESP_CONFIGURATION_LIMIT) {
         e.hint = "Run it again later, or raise max_in_flight or max_in_flight_wait of the rule.";
         snprintf(out->text, sizeof(out->text), "too many statements at once for rule \"%s\"",
                  s->name);
-        break;
-    case FAILURE_CANCELED:
-        e.code = ERRRESP_QUERY_CANCELED;
+    } else {
         e.message = "canceling statement due to user request";
-        break;
     }
     out->e = e;
 }
@@ -57,8 +50,8 @@ static void forget_wait(struct client_rules *r)
 static void count_failure(struct client_rules *r)
 {
     uint64_t *counters = r->batch.failing.rule->counters;
-    counters[RULE_REFUSED] += r->batch.failure == FAILURE_REFUSED;
-    counters[RULE_REJECTED] += r->batch.failure == FAILURE_CAP;
+    counters[RULE_REFUSED] += r->batch.failure == ERRRESP_INSUFFICIENT_PRIVILEGE;
+    counters[RULE_REJECTED] += r->batch.failure == ERRRESP_CONFIGURATION_LIMIT;
     forget_wait(r);
 }
 
@@ -117,7 +110,7 @@ static struct rule_state *cap_of(const struct client *c)
     return rule && rule->max_in_flight > 0 ? b->capped.rule : NULL;
 }
 
-static void fail_capped(struct client *c, enum rule_failure failure)
+static void fail_capped(struct client *c, enum errresp_code failure)
 {
     c->rules->batch.failing = c->rules->batch.capped;
     c->rules->batch.failure = c->rules->failed_wait = failure;
@@ -126,33 +119,24 @@ static void fail_capped(struct client *c, enum rule_failure failure)
 /* Returns true if the batch has a slot now, or needs none. */
 static bool take_slot(struct client *c)
 {
-    struct rule_claim *claim = &c->rules->claim;
+    struct lease *l = &c->session.lease;
     struct rule_state *cap = cap_of(c);
-    if (cap && (claim->holds == cap || claim->waits_for == cap))
-        return claim->holds == cap;
-    rule_claim_release(c->w, claim);
-    return !cap || rule_claim_take(cap, claim);
+    if (cap && (l->rule_slot == cap || rule_awaited(l) == cap))
+        return l->rule_slot == cap;
+    rule_slot_release(c->w, l);
+    return !cap || rule_slot_take(cap, l);
 }
 
-static bool is_parked(const struct client *c)
+void client_rules_on_admitted(struct lease *l)
 {
-    return c->session.lease.in == &c->w->rules.parked;
-}
-
-static void on_slot(struct rule_claim *claim)
-{
-    struct client_rules *r = CONTAINER_OF(claim, struct client_rules, claim);
-    struct client *c = r->client;
+    struct client *c = client_of(l);
+    struct client_rules *r = c->rules;
     const struct rule *rule = c->batch->ruled ? rule_of(r->batch.capped.rule) : NULL;
-    if (is_parked(c)) {
-        client_wait_end(c);
-        /* query_wait_timeout begins with the queue of a pool. */
-        lease_stop_queue_clock(&c->session.lease);
-    } else {
+    if (c->session.server) {
         /* Its message is not inspected again. */
         r->batch.waited += worker_now() - r->waits_since;
         if (rule && *rule->refuse)
-            fail_capped(c, FAILURE_REFUSED);
+            fail_capped(c, ERRRESP_INSUFFICIENT_PRIVILEGE);
     }
     client_wake(c);
 }
@@ -164,18 +148,21 @@ static bool wait_for_slot(struct client *c)
     struct rule_state *cap = cap_of(c);
     const bool again = r->waits_since != 0;
     BUG_ON(!cap);
-    if (r->claim.waits_for)
+    if (rule_awaited(&c->session.lease))
         return true;
     if (cap->rule->max_in_flight_wait == 0) {
-        fail_capped(c, FAILURE_CAP);
+        fail_capped(c, ERRRESP_CONFIGURATION_LIMIT);
         return false;
     }
     if (!again) {
         r->waits_since = worker_now();
         cap->counters[RULE_WAITED]++;
     }
-    r->claim.on_wake = on_slot;
-    rule_claim_wait(c->w, cap, &r->claim, again);
+    wait_begin(&c->session.lease.wait, c->session.server ? WAIT_RULE_CAP_LINKED : WAIT_RULE_CAP,
+               &cap->queue);
+    if (again)
+        wait_go_first(&c->session.lease.wait);
+    rule_state_offer(c->w, cap);
     return true;
 }
 
@@ -184,11 +171,8 @@ bool client_rules_admit(struct client *c)
     client_rules_keep_stricter(c);
     if (!c->rules->batch.failing.rule && take_slot(c))
         return true;
-    if (!c->rules->batch.failing.rule && wait_for_slot(c)) {
-        c->wait.reason = RR_FULL;
-        client_wait_in(c, &c->w->rules.parked);
+    if (!c->rules->batch.failing.rule && wait_for_slot(c))
         return false;
-    }
     /* A server makes a transaction fail, so that its savepoints hold. */
     if (c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN))
         return true;
@@ -219,7 +203,7 @@ void client_rules_done(struct client *c)
         counters[RULE_TIMEOUTS] += c->batch->canceled_at != 0;
     }
     forget_wait(r);
-    rule_claim_release(c->w, &r->claim);
+    rule_slot_release(c->w, &c->session.lease);
 }
 
 /* A slot is kept through short waits only. In a full pool or node it would be kept from transactions that occupy those. */
@@ -228,54 +212,35 @@ static bool needs_slot(const struct client *c)
     const struct lease *l = &c->session.lease;
     if (!c->batch->ruled || !c->rules->batch.capped.rule)
         return false;
-    if (l->at)
-        return !l->at->full && !c->group->paused;
-    return c->session.server || is_parked(c) || l->in == &c->w->fresh[c->group->cluster];
+    if (lease_pool(l))
+        return !lease_pool(l)->full && !c->group->paused;
+    return c->session.server || rule_awaited(l) ||
+           l->wait.queue == &c->w->waits.queues[c->group->cluster][QUEUE_SAMPLE];
 }
 
 void client_rules_settle(struct client *c)
 {
+    struct rule_state *awaited = rule_awaited(&c->session.lease);
+    if (awaited)
+        rule_state_offer(c->w, awaited);
     if (needs_slot(c))
         return;
-    rule_claim_release(c->w, &c->rules->claim);
-    if (!c->session.lease.in)
+    rule_slot_release(c->w, &c->session.lease);
+    if (!wait_is_unlinked(&c->session.lease.wait))
         forget_wait(c->rules);
 }
 
-bool client_rules_wait(const struct client *c)
+void client_rules_fail(struct client *c, int error)
 {
-    return c->rules->claim.waits_for != NULL;
-}
-
-static void end_wait(struct client *c, enum rule_failure failure)
-{
-    rule_claim_release(c->w, &c->rules->claim);
-    fail_capped(c, failure);
-    if (is_parked(c)) {
-        client_wait_end(c);
-        lease_stop_clock(&c->session.lease);
-    }
+    BUG_ON(!rule_awaited(&c->session.lease));
+    wait_end(&c->session.lease.wait);
+    wait_reset(&c->session.lease.wait);
+    fail_capped(c, (enum errresp_code)error);
     client_wake(c);
 }
 
 bool client_rules_cancel(struct client *c)
 {
-    if (!client_rules_wait(c))
-        return false;
-    end_wait(c, FAILURE_CANCELED);
-    return true;
-}
-
-bool client_rules_tick(struct client *c, usec_t now)
-{
-    client_rules_settle(c);
-    struct rule_state *s = c->rules->claim.waits_for;
-    if (!s)
-        return false;
-    if (s->rule && now - c->rules->waits_since < s->rule->max_in_flight_wait) {
-        rule_state_offer(c->w, s);
-        return false;
-    }
-    end_wait(c, FAILURE_CAP);
+    client_rules_fail(c, ERRRESP_QUERY_CANCELED);
     return true;
 }

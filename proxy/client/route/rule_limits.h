@@ -9,6 +9,7 @@
 
 struct client;
 struct frame;
+struct lease;
 
 /* e.message may point into text. */
 struct rule_error {
@@ -35,11 +36,10 @@ void client_rules_done(struct client *c);
 /* Releases a slot or a place in the queue that the client no longer needs. Call it after requests were processed. */
 void client_rules_settle(struct client *c);
 
-/* Returns true while a statement waits for its cap. */
-bool client_rules_wait(const struct client *c);
-/* Ends such a wait with 57014. Returns false if there is none. */
+/* Continues a client whose wait for a slot has just ended (lease_ops.admitted). */
+void client_rules_on_admitted(struct lease *l);
+/* Both end the wait of a client at its cap, and make the statement fail. The second returns true. */
+void client_rules_fail(struct client *c, int error);
 bool client_rules_cancel(struct client *c);
-/* From the janitor. Returns true if it has ended a wait, which may have closed the client. */
-bool client_rules_tick(struct client *c, usec_t now);
 
 #endif

@@ -13,7 +13,7 @@
 #include "proxy/client/own/forward.h"
 #include "inspect.h"
 #include "proxy/client/state/kept_request.h"
-#include "proxy/client/transaction/replica_wait.h"
+#include "proxy/client/transaction/session_timeouts.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
@@ -67,6 +67,27 @@ static struct txnode_in input(const struct client *c, unsigned before)
     return in;
 }
 
+/* Returns when the batch began to wait for the replica of its transaction, or 0. */
+static usec_t replica_wait_since(const struct client *c)
+{
+    const struct wait *w = &c->session.lease.wait;
+    return w->reason == WAIT_OWN_REPLICA ? w->since : 0;
+}
+
+/* Returns which limit that wait has reached. */
+static enum txnode_waited replica_wait_judge(const struct client *c, usec_t now)
+{
+    const usec_t since = replica_wait_since(c), waited = since ? now - since : 0;
+    const usec_t idle = session_timeouts_of(c).idle;
+    /* The replica takes the wait for idle time, and must not end the session for it. */
+    if (idle && since && 2 * waited >= c->ready_at + idle - since)
+        return TXNODE_WAITED_LONG;
+    if (waited < c->w->conf->routing.read_only_wait)
+        return TXNODE_PATIENT;
+    return waited < c->w->conf->repl.failover.client_hold ? TXNODE_WAITED_SHORT
+                                                          : TXNODE_WAITED_LONG;
+}
+
 /* -- refusals ---------------------------------------------------------------------------------- */
 
 /* For a while such transactions begin on the primary. */
@@ -82,7 +103,7 @@ static void note_stranded(struct client *c)
  * (await_setup.h), and keeps its savepoints. */
 static enum step_stop fail_batch(struct client *c, const struct errresp *e)
 {
-    replica_wait_end(c);
+    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     if (!c->session.server || batch_opened(c->batch)) {
         client_refuse(c, (int)e->code, e->message, e->hint);
         return STEP_RESTART;
@@ -110,8 +131,7 @@ bool txn_refuses_unlinked(struct client *c)
 
 bool txn_cancel_wait(struct client *c)
 {
-    if (!replica_wait_since(c))
-        return false;
+    BUG_ON(!replica_wait_since(c));
     c->batch->cancel_sent = true;
     client_wake(c);
     return true;
@@ -206,9 +226,9 @@ static enum txnode decide_batch(struct client *c, struct txnode_in *in)
         }
     }
     if (verdict == TXNODE_WAIT)
-        replica_wait(c, now);
+        client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
     else if (verdict != TXNODE_REFUSE)
-        replica_wait_end(c);
+        wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     c->batch->facts |= verdict == TXNODE_STAY_TIED ? BATCH_TIES : 0U;
     return verdict;
 }
@@ -297,7 +317,7 @@ enum txnode txn_look_amid(struct client *c, unsigned before)
 {
     BUG_ON(!c->session.server || !batch_opened(c->batch));
     if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {
-        replica_wait_end(c);
+        wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
         return TXNODE_STAY;
     }
     if (before & ENDS)
@@ -314,7 +334,7 @@ enum txnode txn_look_amid(struct client *c, unsigned before)
         /* The error must follow the answers to the messages before it. */
         client_aim(c);
         forward_flush(c);
-        replica_wait(c, worker_now());
+        client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
         return TXNODE_WAIT;
     }
     if (verdict == TXNODE_REFUSE) {

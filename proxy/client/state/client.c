@@ -6,6 +6,7 @@
 
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
+#include "proxy/pool/pool.h"
 
 const char *client_state_name(const struct client *c)
 {
@@ -13,7 +14,7 @@ const char *client_state_name(const struct client *c)
         return "login";
     if (c->phase == PHASE_SHARED)
         return "active";
-    if (c->session.lease.in || txn_waits(&c->txn))
+    if (client_is_waiting(c))
         return "waiting";
     return c->session.server || c->state == CLIENT_CONSOLE || c->state == CLIENT_RELAY ? "active"
                                                                                        : "idle";
@@ -29,6 +30,12 @@ bool client_waits_for_write_lease(const struct client *c)
 {
     const struct server *s = c->session.server;
     return s && (batch_opened(c->batch) || c->in.n > 0) && !server_has_write_lease(s);
+}
+
+void client_wait(struct client *c, enum wait_reason reason, enum wait_queue queue)
+{
+    BUG_ON(!c->group);
+    wait_begin(&c->session.lease.wait, reason, &c->w->waits.queues[c->group->cluster][queue]);
 }
 
 void client_wake(struct client *c)

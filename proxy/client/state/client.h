@@ -60,24 +60,6 @@ enum {
         64 * 1024 * 1024, /* a Parse is read as a whole, because it may be needed again */
 };
 
-/* What a client in the list worker.fresh waits to learn of the nodes. */
-enum client_awaits {
-    AWAITS_FRESH = 0, /* that a replica has what its read needs */
-    AWAITS_SHOWN,     /* that the primary shows what the session has seen on replicas */
-    AWAITS_TURN,      /* any sample: to choose its replica anew */
-    AWAITS_FLOOR      /* which position its last write has: SHOW tanist.floor */
-};
-
-/* What it waits for; the queue that it stands in is its lease's. */
-struct wait {
-    usec_t until;            /* in worker.fresh: it gives up then; 0: it does not wait there */
-    enum client_awaits kind; /* the same */
-    uint8_t reason;          /* enum route_reason, of the wait or of the node that was chosen */
-    bool notified;           /* query_wait_notify */
-    /* The reason of its last hold, which decides how long it may last. */
-    uint8_t hold_reason;
-};
-
 /* Where its reads went, for choose_node.c. */
 struct reads {
     usec_t began;        /* the batch came to be routed */
@@ -139,8 +121,6 @@ struct client {
     struct client_rules *rules;  /* rules.h; NULL: there are none */
     struct shared_queue *shared; /* the queue of shared reads whose head it is, or NULL */
 
-    struct wait wait;
-
     /* Owner: proxy/session. */
     struct session session;
 
@@ -156,6 +136,7 @@ struct client {
 
     /* Owner: proxy/client/route. */
     struct reads reads;
+    uint8_t route_reason; /* enum route_reason: why its batch got its node, or none */
     bool on_replica;
 
     /* Owner: proxy/client/request. The next message continues a pipeline whose first statements a
@@ -246,14 +227,16 @@ static inline bool client_woken(const struct client *c)
     return loop_scheduled(&c->task);
 }
 
-static inline void client_wait_in(struct client *c, struct list *l)
+/* Begins a wait in one of the worker's queues, as wait_begin does. The client must have a pool. */
+void client_wait(struct client *c, enum wait_reason reason, enum wait_queue queue);
+
+/* Returns true if the console shows the client as waiting, and its time counts as such. */
+static inline bool client_is_waiting(const struct client *c)
 {
-    lease_wait(&c->session.lease, l);
+    const struct wait *w = &c->session.lease.wait;
+    return wait_is_unlinked(w) ? c->phase != PHASE_SHARED : w->reason == WAIT_OWN_REPLICA;
 }
-static inline void client_wait_end(struct client *c)
-{
-    lease_leave(&c->session.lease);
-}
+
 /* Of a message that goes nowhere, so many bytes have not come yet. */
 static inline void client_drop_rest(struct client *c, uint32_t left)
 {

@@ -60,10 +60,12 @@ void client_request_end(struct client *c)
 
 void client_request_rest(struct client *c)
 {
-    if (c->phase == PHASE_READ && c->in.n == 0 && !c->batch->started)
+    if (c->phase == PHASE_READ && c->in.n == 0 && !c->batch->started) {
         phase_move(c, PHASE_IDLE);
-    if (!c->session.server && !c->session.lease.in && !c->doubt && !c->replay && c->in.n == 0 &&
-        c->forward_left == 0 && !batch_opened(c->batch))
+        wait_reset(&c->session.lease.wait);
+    }
+    if (!c->session.server && !wait_is_unlinked(&c->session.lease.wait) && !c->doubt &&
+        !c->replay && c->in.n == 0 && c->forward_left == 0 && !batch_opened(c->batch))
         client_request_end(c);
 }
 

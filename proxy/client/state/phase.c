@@ -80,8 +80,8 @@ static const char *violation(const struct client *c)
     const struct server *s = c->session.server;
     if ((p == PHASE_DOUBT) != (c->doubt != NULL))
         return c->doubt ? "a commit is in doubt" : "no commit is in doubt";
-    if (p != PHASE_DOUBT && phase_queued(p) != (c->session.lease.in != NULL))
-        return c->session.lease.in ? "it stands in a queue" : "it stands in no queue";
+    if (p != PHASE_DOUBT && phase_queued(p) != wait_is_unlinked(&c->session.lease.wait))
+        return !phase_queued(p) ? "it stands in a queue" : "it stands in no queue";
     if (phases[p].query == (session_awaits(&c->session) ? NEVER : ALWAYS))
         return session_awaits(&c->session) ? "it awaits an answer" : "it awaits no answer";
     if (p == PHASE_LOST && c->session.tx != TX_FAILED)

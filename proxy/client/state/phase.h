@@ -12,7 +12,7 @@ enum client_phase {
     PHASE_IDLE = 0,
     /* Its input is being worked on, or is incomplete. No server has any of the batch. */
     PHASE_READ,
-    /* It stands in a queue (lease.in): for a server connection, a primary, a WAL position. */
+    /* It stands in a queue (context/wait.h): for a server connection, a primary, a WAL position. */
     PHASE_QUEUED,
     /* Its read was sent behind another client's, whose answer comes first (shared_reads.h). It still stands in a queue. */
     PHASE_SHARED,

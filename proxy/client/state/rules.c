@@ -48,8 +48,8 @@ bool client_rules_refresh(struct client *c)
 {
     if (!c->rules && c->w->conf->rules.n == 0)
         return true;
-    if (!c->rules && (c->rules = calloc(1, sizeof(*c->rules))) != NULL)
-        *c->rules = (struct client_rules){.client = c};
+    if (!c->rules)
+        c->rules = calloc(1, sizeof(*c->rules));
     struct client_rules *r = c->rules;
     if (!r)
         return false;
@@ -69,7 +69,7 @@ bool client_rules_refresh(struct client *c)
 
 void client_rules_free(struct client *c)
 {
-    rule_claim_release(c->w, &c->rules->claim);
+    rule_slot_release(c->w, &c->session.lease);
     free(c->rules->candidates);
     free(c->rules);
     c->rules = NULL;
@@ -128,7 +128,7 @@ static void add_actions(struct client *c, struct rule_state *s, size_t at)
         b->first = s;
     if (*rule->refuse && !b->failing.rule) {
         b->failing = (struct ruled_statement){s, at};
-        b->failure = FAILURE_REFUSED;
+        b->failure = ERRRESP_INSUFFICIENT_PRIVILEGE;
     }
     if (rule->max_in_flight > 0 && !b->capped.rule)
         b->capped = (struct ruled_statement){s, at};

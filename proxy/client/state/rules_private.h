@@ -3,9 +3,8 @@
 #define TANIST_CLIENT_RULES_PRIVATE_H
 
 #include "proxy/pool/rule_state.h"
+#include "proxy/wire/errresp.h"
 #include "rules.h"
-
-enum rule_failure { FAILURE_REFUSED = 1, FAILURE_CAP, FAILURE_CANCELED };
 
 /* A statement of the batch, by its rule and the offset of its message. rule is NULL if there is no such statement. */
 struct ruled_statement {
@@ -22,7 +21,7 @@ struct batch_rules {
     /* One of the rules asks for more than the session's rule gives. */
     bool stricter;
     struct ruled_statement capped, failing;
-    enum rule_failure failure;
+    enum errresp_code failure;
     /* The shortest query_timeout of the rules; 0: off; -1: none sets it. */
     usec_t timeout;
     /* Time in the queue, with a server connection. */
@@ -30,7 +29,6 @@ struct batch_rules {
 };
 
 struct client_rules {
-    struct client *client;
     /* What the session was matched with: rule_states.generation, the hashes of its reported settings and of its application_name. */
     uint32_t generation;
     uint64_t settings, application;
@@ -39,11 +37,10 @@ struct client_rules {
     uint64_t *candidates;
     /* Valid only while batch->ruled. */
     struct batch_rules batch;
-    struct rule_claim claim;
     /* The request began to wait for its cap then; 0: it has not. */
     usec_t waits_since;
     /* Why that wait has failed; 0: it has not. The batch may be inspected again before the client gets the error. */
-    enum rule_failure failed_wait;
+    enum errresp_code failed_wait;
 };
 
 static inline const struct rule *rule_of(const struct rule_state *s)

@@ -1,45 +1,10 @@
-/* A client as the holder of a server connection: how it waits for one, and in what state it gives it back. */
+/* A client as the holder of a server connection: in what state it gives it back. */
 #include "server_lease.h"
 
 #include "replication/base/bug.h"
-#include "replication/publish/publish.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "shared_queue.h"
-
-void client_lease_waits(struct lease *l)
-{
-    struct client *c = client_of(l);
-    if (lease_waits_since(l) == 0)
-        c->wait.notified = false;
-    if (c->state == CLIENT_READY && c->phase != PHASE_DOUBT)
-        phase_move(c, PHASE_QUEUED);
-    stream_pause(&c->st);
-}
-
-void client_lease_waited(struct lease *l)
-{
-    struct client *c = client_of(l);
-    const bool sent = c->phase == PHASE_SHARED;
-    if (phase_queued(c->phase)) {
-        phase_move(c, PHASE_READ);
-        phase_rewind(c);
-    }
-    stream_resume(&c->st);
-    if (sent)
-        return;
-    c->wait.until = 0;
-    c->wait.kind = AWAITS_FRESH;
-    if (c->group)
-        c->group->stats.wait_time += (uint64_t)(worker_now() - l->since);
-    time_count(&c->w->stats.waits, worker_now() - l->since);
-    if (c->batch->started) /* not at login */
-        c->batch->waited += worker_now() - l->since;
-    /* A request that was held for a primary waits again for its connection there. */
-    if (c->group)
-        publish_waited(c->w->proxy->publish, c->w->id, c->group->cluster,
-                       worker_now() - (c->batch->started ? c->batch->started : l->since));
-}
 
 bool client_lends(const struct client *c, usec_t now)
 {

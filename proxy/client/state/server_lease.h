@@ -7,10 +7,6 @@
 #include "proxy/pool/server.h"
 #include "client.h"
 
-/* lease_ops.waits and lease_ops.waited, for replication clients too. They enter and leave PHASE_QUEUED. */
-void client_lease_waits(struct lease *l);
-void client_lease_waited(struct lease *l);
-
 /* It has its server only in case it asks for its currval(), and others may have that now; it gives it to them. */
 bool client_lends(const struct client *c, usec_t now);
 void client_lend(struct lease *l);

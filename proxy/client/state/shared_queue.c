@@ -98,7 +98,7 @@ void shared_queue_add(struct shared_queue *q, struct client *c)
     uv_timer_t *timer = &q->w->shared.timer;
     BUG_ON(q->state >= SHARED_SENT || q->room == 0);
     q->room--;
-    client_wait_in(c, &q->followers);
+    wait_begin(&c->session.lease.wait, WAIT_SHARED_READ, &q->followers);
     if (UNLIKELY(!uv_is_active((uv_handle_t *)timer)))
         uv_timer_start(timer, on_check, CHECK_MS, CHECK_MS);
 }
@@ -106,7 +106,7 @@ void shared_queue_add(struct shared_queue *q, struct client *c)
 struct client *shared_first_follower(const struct shared_queue *q)
 {
     BUG_ON(list_empty(&q->followers));
-    return client_of(LIST_ENTRY(list_first(&q->followers), struct lease, node));
+    return client_of(lease_at(list_first(&q->followers)));
 }
 
 void shared_queue_sent(struct shared_queue *q, struct server *s, usec_t now)
@@ -131,10 +131,10 @@ void shared_queue_free(struct shared_queue *q)
 
 void shared_release(struct client *follower)
 {
-    BUG_ON(!follower->session.lease.in);
+    BUG_ON(!wait_is_unlinked(&follower->session.lease.wait));
     follower->group->stats.shared_repeats += follower->phase == PHASE_SHARED;
     follower->runs_alone = true;
-    client_wait_end(follower);
+    wait_end(&follower->session.lease.wait);
     client_wake(follower);
 }
 

@@ -84,7 +84,7 @@ static void log_slow(const struct client *c, usec_t took)
            LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
                   {"node", t && node < t->n_nodes ? t->nodes[node].name : NULL}, {"ms", ms},
                   {"wait_ms", waited}, {"rows", rows},
-                  {"reason", route_reason_token((enum route_reason)c->wait.reason)}),
+                  {"reason", route_reason_token((enum route_reason)c->route_reason)}),
            "%s",
            b->values ? b->values
            : row     ? row->text
@@ -114,7 +114,7 @@ void cost_end(struct client *c, usec_t now)
     const usec_t took = now - b->started, most = c->group->conf.log_slower_than;
     struct primary_call why = {0};
     if (!c->on_replica)
-        why = (struct primary_call){.route = c->wait.reason,
+        why = (struct primary_call){.route = c->route_reason,
                                     .context = (uint8_t)context_of(c),
                                     .pin = (uint8_t)c->session.pin};
     statements_count(&c->w->costs, b->cost,

@@ -13,7 +13,6 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
 #include "local_statements.h"
-#include "replica_wait.h"
 #include "table_locks.h"
 #include "transaction.h"
 
@@ -42,7 +41,7 @@ static void advance(struct txn *t, enum txn_progress to)
 
 void txn_forget(struct client *c)
 {
-    replica_wait_end(c);
+    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     table_locks_release(c);
     if (c->txn.kept)
         slab_put(&c->w->begin_slab, c->txn.kept);
@@ -237,7 +236,7 @@ void txn_begin_again(struct client *c, enum txnode verdict)
 {
     struct txn *t = &c->txn;
     BUG_ON(verdict != TXNODE_REROUTE && verdict != TXNODE_MOVE);
-    replica_wait_end(c);
+    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     if (t->read_only && t->progress >= TXN_QUERIED)
         advance(t, TXN_TIME_LOST);
     move_to(c, verdict == TXNODE_MOVE ? TXN_MOVING : TXN_DEFERRED);
@@ -245,7 +244,7 @@ void txn_begin_again(struct client *c, enum txnode verdict)
 
 void txn_on_server_gone(struct client *c)
 {
-    replica_wait_end(c);
+    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     if (c->session.tx == TX_IDLE || c->session.deferred)
         return;
     const struct txnode_in in = txn_describe(c, TXNODE_LOST);
@@ -343,7 +342,7 @@ void txn_settle(struct client *c, uint8_t status)
             txn_forget(c);
         return;
     }
-    replica_wait_end(c);
+    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     const bool renewed =
         (b->each & ENDS) && (status == TX_OPEN || ((b->first & ENDS) && b->completed > 0));
     if (UNLIKELY(renewed)) {

@@ -42,10 +42,6 @@ struct txn_kept {
     /* The first names_held bytes of names are of reads that were sent to a replica. */
     uint16_t names_held;
     struct table_names names;
-    /* replica_wait.h: since when the batch waits; 0: it does not. */
-    usec_t waits_since;
-    struct list_node waiting;
-    struct client *waiter;
     /* The BEGIN, and the statements behind it that have changed the modes. */
     char sql[BEGIN_TEXT_MAX];
 };
@@ -82,11 +78,6 @@ static inline bool txn_moves_idle(const struct txn *t)
 static inline bool txn_lost_time(const struct txn *t)
 {
     return t->progress == TXN_TIME_LOST;
-}
-/* Returns true if a batch waits for the replica (replica_wait.h). */
-static inline bool txn_waits(const struct txn *t)
-{
-    return t->kept && t->kept->waits_since;
 }
 /* Returns true if each read may get another node. */
 static inline bool txn_routes_each_read(const struct txn *t)

@@ -103,6 +103,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
 static void let_run(struct client *c)
 {
     c->lock_request->state = LOCKS_RUNNING;
+    wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     client_wake(c);
 }
 
@@ -119,17 +120,20 @@ bool replica_locks_admit(struct client *c)
     struct lock_request *r = c->lock_request;
     BUG_ON(!r || !c->session.server);
     if (r->state == LOCKS_NOTED && !c->on_replica) {
+        wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
         r->asked_at = worker_now();
         const struct standins_asker asker = {c->slot, c->session.serial, r->asked_at, on_standins};
         r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
     }
+    if (r->state == LOCKS_ASKED)
+        client_wait(c, WAIT_STANDINS, QUEUE_OTHER);
     return r->state != LOCKS_ASKED;
 }
 
 bool replica_locks_cancel(struct client *c)
 {
     BUG_ON(!c->lock_request);
-    if (c->lock_request->state != LOCKS_ASKED || !c->session.server || batch_opened(c->batch))
+    if (batch_opened(c->batch))
         return false;
     /* await_setup reports the error, and fails the transaction. */
     c->batch->cancel_sent = true;
@@ -137,25 +141,21 @@ bool replica_locks_cancel(struct client *c)
     return true;
 }
 
-void replica_locks_tick(struct client *c, usec_t now)
+void replica_locks_expire(struct client *c, int error)
 {
-    const struct lock_request *r = c->lock_request;
-    BUG_ON(!r);
-    if (c->phase == PHASE_IDLE || c->phase == PHASE_LOST) {
-        replica_locks_settle(c, c->session.tx == TX_IDLE || !c->session.server);
-    } else if (r->state == LOCKS_ASKED &&
-               now - r->asked_at >= c->w->conf->routing.table_lock_wait) {
-        LOG_AT(LOG_WARNING, "locks.failed", LOG_KV({"database", c->group->dbname}),
-               "DDL may not wait for readers on replicas: a node did not answer within "
-               "table_lock_wait");
-        let_run(c);
-    }
+    (void)error;
+    BUG_ON(!c->lock_request);
+    LOG_AT(
+        LOG_WARNING, "locks.failed", LOG_KV({"database", c->group->dbname}),
+        "DDL may not wait for readers on replicas: a node did not answer within table_lock_wait");
+    let_run(c);
 }
 
 void replica_locks_settle(struct client *c, bool transaction_ends)
 {
     struct lock_request *r = c->lock_request;
     BUG_ON(!r);
+    wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     r->state = LOCKS_SETTLED;
     r->reindexed[0] = '\0';
     if (!transaction_ends)

@@ -26,14 +26,14 @@ struct standins_part replica_locks_part(const struct lease *l);
 
 /* The following functions need client.lock_request. */
 
-/* Returns true if the next message may go to the linked connection. Else the client is woken. */
+/* Returns true if the next message may go to the linked connection. Else the client waits. */
 bool replica_locks_admit(struct client *c);
 
-/* Returns true if it has taken a cancel request for a batch that is held back. */
+/* Returns true if it has taken a cancel request for a batch in WAIT_STANDINS. */
 bool replica_locks_cancel(struct client *c);
 
-/* Ends a wait after table_lock_wait, and a request whose batch has ended without a server. */
-void replica_locks_tick(struct client *c, usec_t now);
+/* Ends WAIT_STANDINS at its deadline. The statement is sent anyway, so there is no error. */
+void replica_locks_expire(struct client *c, int error);
 
 /* Takes in the end of a batch. The end of the transaction frees the request. */
 void replica_locks_settle(struct client *c, bool transaction_ends);

@@ -40,9 +40,9 @@ void txn_end_lost(struct client *c)
 void txn_stop_idle_move(struct client *c)
 {
     BUG_ON(!txn_moves_idle(&c->txn) || c->session.server);
-    client_wait_end(c);
+    wait_end(&c->session.lease.wait);
     spread_give(c->w, &c->session.lease);
-    lease_stop_clock(&c->session.lease);
+    wait_reset(&c->session.lease.wait);
     txn_end_idle_move(c);
     client_batch_reset(c, false);
     client_wake(c);
