@@ -12,7 +12,7 @@ enum { WRITES = CLASS_WRITE | CLASS_UNKNOWN };
 static const char *const statements[] = {
     [DISCARD_SEQUENCES] = "DISCARD SEQUENCES",
     [DISCARD_PLANS] = "DISCARD PLANS",
-    [DISCARD_SEQUENCES | DISCARD_PLANS] = "DISCARD SEQUENCES;DISCARD PLANS",
+    [DISCARD_BOTH] = "DISCARD SEQUENCES;DISCARD PLANS",
 };
 
 static const struct catalog *catalog_of(const struct session *ss)
@@ -144,6 +144,29 @@ void discards_add_setup(struct session *ss, unsigned due, struct strbuf *sql)
     mark_discarded(ss, due);
 }
 
+static void on_sequences_ended(struct server *s, const struct pl_entry *e)
+{
+    s->numbers.mixed |= e->fate != PL_DONE;
+}
+
+static void on_plans_ended(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate != PL_DONE)
+        s->plans.folded_by = CACHE_SEVERAL;
+}
+
+static void on_both_ended(struct server *s, const struct pl_entry *e)
+{
+    on_sequences_ended(s, e);
+    on_plans_ended(s, e);
+}
+
+static const struct internal queries[] = {
+    [DISCARD_SEQUENCES].answer = {.ended = on_sequences_ended, .error = ANSWER_ERROR_FAILS_SETUP},
+    [DISCARD_PLANS].answer = {.ended = on_plans_ended, .error = ANSWER_ERROR_FAILS_SETUP},
+    [DISCARD_BOTH].answer = {.ended = on_both_ended, .error = ANSWER_ERROR_FAILS_SETUP},
+};
+
 bool discards_precede(struct session *ss, bool simple)
 {
     struct discards *d = &ss->discards;
@@ -153,9 +176,8 @@ bool discards_precede(struct session *ss, bool simple)
      * and go on. Only a foreign number is worth that. */
     if (UNLIKELY(session_failed(ss)))
         due &= ss->asks & TOUCH_SEQUENCE ? DISCARD_SEQUENCES : 0U;
-    if (UNLIKELY(due) && !internal_send(ss->server, &internal_setup, statements[due]))
+    if (UNLIKELY(due) && !internal_send(ss->server, &queries[due], statements[due]))
         return false;
-    d->sent = (uint8_t)due;
     mark_discarded(ss, due);
     if ((simple && d->uses) || UNLIKELY(ss->sql->naming || ss->made.all))
         discards_add_plans(ss);
@@ -168,17 +190,6 @@ static bool must_come_first(const struct session *ss, const struct classificatio
     return k->reason == REASON_UTILITY && ss->tx == TX_IDLE && ss->batch->asked == 0 &&
            !(k->touches & TOUCH_SEQUENCE) && !(k->facts & FACT_FOLDS_SESSION) &&
            !slice_ieq(k->token, "call") && !slice_ieq(k->token, "do");
-}
-
-static void on_sequences_ended(struct server *s, const struct pl_entry *e)
-{
-    s->numbers.mixed |= e->fate != PL_DONE;
-}
-
-static void on_plans_ended(struct server *s, const struct pl_entry *e)
-{
-    if (e->fate != PL_DONE)
-        s->plans.folded_by = CACHE_SEVERAL;
 }
 
 static NOINLINE bool discard_within(struct session *ss, unsigned due)
@@ -203,15 +214,6 @@ bool discards_before_bind(struct session *ss, const struct classification *k)
     }
     discards_add_plans(ss);
     return true;
-}
-
-void discards_interrupted(struct session *ss)
-{
-    BUG_ON(!ss->server);
-    if (ss->discards.sent & DISCARD_SEQUENCES)
-        ss->server->numbers.mixed = true;
-    if (ss->discards.sent & DISCARD_PLANS)
-        ss->server->plans.folded_by = CACHE_SEVERAL;
 }
 
 bool discards_allow_sharing(const struct session *ss, const struct server *s)

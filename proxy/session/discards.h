@@ -16,11 +16,11 @@ struct server;
 struct session;
 struct strbuf;
 
-enum discard { DISCARD_SEQUENCES = 1, DISCARD_PLANS = 2 };
+enum discard { DISCARD_SEQUENCES = 1, DISCARD_PLANS = 2, DISCARD_BOTH = 3 };
 
 struct discards {
-    /* The batch uses these caches, and a Query was sent to discard those: enum discard. */
-    uint8_t uses, sent;
+    /* The batch uses these caches: enum discard. */
+    uint8_t uses;
     /* The batch is sent by its own session, and not among shared reads. */
     bool alone;
     /* The transaction has changed a setting that plans depend on. */
@@ -45,8 +45,6 @@ bool discards_precede(struct session *ss, bool simple) MUST_CHECK;
 bool discards_before_bind(struct session *ss, const struct classification *k) MUST_CHECK;
 /* Records that the linked connection analyses or plans statements for the session. */
 void discards_add_plans(struct session *ss);
-/* Takes in that the Query of discards_precede may not have run. */
-void discards_interrupted(struct session *ss);
 /* Returns true if the inspected batch may run on s between the reads of other sessions. */
 bool discards_allow_sharing(const struct session *ss, const struct server *s);
 /* Returns true if s may have compiled function bodies as the session would not. No DISCARD helps. */

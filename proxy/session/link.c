@@ -31,7 +31,6 @@ static struct server *unlink_server(struct session *ss)
 
 void session_give_back(struct session *ss, struct server_left left, usec_t now)
 {
-    discards_interrupted(ss);
     struct server *s = unlink_server(ss);
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;

@@ -47,7 +47,6 @@ void setup_on_failed(struct session *ss)
 {
     session_set_status(ss, ss->server->tx);
     ss->matched = false;
-    discards_interrupted(ss);
     if (ss->tx == TX_IDLE)
         ss->replayed = REPLAYED_NOT;
 }

@@ -24,7 +24,7 @@ void session_use_batch(struct session *ss, const struct batch *b, struct batch_n
 void session_batch_reset(struct session *ss)
 {
     ss->asks = 0;
-    ss->discards.uses = ss->discards.sent = 0;
+    ss->discards.uses = 0;
     ss->discards.alone = ss->in_long_query = false;
     session_names_reset(ss);
 }

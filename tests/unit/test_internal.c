@@ -161,10 +161,11 @@ static void test_awaited(void **state)
     swallow("TDCZTD");
     assert_int_equal(take('D', 2), PL_SWALLOW);
     answer_take_rest(&server, (const uint8_t *)"cd", 2);
-    swallow("CZ");
+    assert_int_equal(pipeline_error(&server.pl), PL_SWALLOW);
+    swallow("Z");
     err_set(&server.refused, ERR_STATE, "no");
     answer_continue(&server, &awaited.answer);
-    assert_string_equal(calls, "row(abcd) row() done then(no) ");
+    assert_string_equal(calls, "row(abcd) row() failed then(no) ");
 }
 
 static void test_client_has_gone(void **state)

@@ -38,7 +38,6 @@ static inline void pop(struct pipeline *p, struct pl_entry *out)
 {
     BUG_ON(p->n == 0);
     *out = *pipeline_at(p, 0);
-    out->fate = PL_DONE;
     if (ends_turn(out->kind))
         p->turns--;
     p->head = (p->head + 1) & (p->cap - 1);
@@ -191,8 +190,10 @@ enum pl_plain pipeline_reply_plain(struct pipeline *p, uint8_t type, struct pl_e
 
 enum pl_verdict pipeline_error(struct pipeline *p)
 {
-    if (p->n > 0 && pipeline_at(p, 0)->kind == PL_HIDDEN_QUERY)
+    if (p->n > 0 && pipeline_at(p, 0)->kind == PL_HIDDEN_QUERY) {
+        pipeline_at(p, 0)->fate = PL_FAILED;
         return PL_SWALLOW;
+    }
     if (p->n > 0 && is_quiet(pipeline_at(p, 0)->kind)) { /* nothing is behind it that is skipped */
         p->failing = true;
         return PL_SWALLOW;
