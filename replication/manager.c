@@ -13,7 +13,7 @@
 #include "replication/cluster/cluster_observe.h"
 #include "replication/cluster/cluster_retire.h"
 #include "replication/conf/repl_conf_discover.h"
-#include "manager_private.h"
+#include "replication/service/manager_private.h"
 #include "replication/etcd/store.h"
 
 static struct cluster_env env_of(struct manager *m)

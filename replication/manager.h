@@ -12,6 +12,7 @@
 #include "replication/conf/repl_conf.h"
 #include "replication/cluster/manager_cmd.h"
 #include "replication/core/sample_need.h"
+#include "replication/service/write_check.h"
 
 struct manager;
 
@@ -31,10 +32,6 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
 /* Any thread, cheap, coalesced: the data path saw an error of a node's connection; probe it now. It is a hint, never a
  * verdict. */
 void manager_hint(struct manager *m, int cluster, int node);
-/* Any thread: a node sent an error that a full disk may have caused. The next manager_check_writes() finds out more. */
-void manager_hint_disk_full(struct manager *m, int cluster);
-/* Manager thread, about once a second: runs the checks of service/write_check.c that are due. */
-void manager_check_writes(struct manager *m);
 
 /* Asks for a sample of the WAL positions before the next interval. Any thread may call it often,
  * because requests are coalesced. */

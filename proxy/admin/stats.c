@@ -272,7 +272,7 @@ static void cells_client(struct worker *w, struct table *t, const struct client 
     cells_address(t, c->peer);
     cells_local(t, &c->st);
     cells_time(t, c->connected_at, now);
-    cells_time(t, c->request_at, now);
+    cells_time(t, c->activity.request_at, now);
     table_cell_i64(t, wait / USEC_PER_SEC);
     table_cell_i64(t, wait % USEC_PER_SEC);
     table_cell_u64(t, 0);
@@ -284,7 +284,7 @@ static void cells_client(struct worker *w, struct table *t, const struct client 
         table_cell(t, "");
     table_cell_u64(t, 0);
     table_cell(t, c->st.tls ? tls_version_name(c->st.tls) : "");
-    table_cell(t, c->application_name);
+    table_cell(t, c->id.application_name);
     table_cell_u64(t, HASH_COUNT(c->session.named.all));
     table_cell_u64(t, c->session.serial);
 }
@@ -331,7 +331,7 @@ static void cells_server(struct worker *w, struct table *t, const struct server 
         table_cell(t, "");
     table_cell_u64(t, s->pid);
     table_cell(t, s->st.tls ? tls_version_name(s->st.tls) : "");
-    table_cell(t, c ? c->application_name : "");
+    table_cell(t, c ? c->id.application_name : "");
     table_cell_u64(t, s->prepared.lru.count);
     table_cell_u64(t, s->id);
 }

@@ -46,9 +46,9 @@ static bool join(struct client *c, const struct carried *k)
 
 static void take_rest(struct client *c, const struct carried *k)
 {
-    memcpy(c->key, k->key, sizeof(c->key));
-    c->key_len = k->key_len;
-    c->key_pid = k->pid;
+    memcpy(c->id.key, k->key, sizeof(c->id.key));
+    c->id.key_len = k->key_len;
+    c->id.key_pid = k->pid;
     c->id.minor = k->minor;
     c->route_mode = k->route_mode;
     c->role = k->role;

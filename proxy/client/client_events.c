@@ -89,7 +89,7 @@ static const struct stream_ops stream_ops = {.on_ready = on_stream_ready,
 
 static void on_woken(struct loop_task *t)
 {
-    struct client *c = CONTAINER_OF(t, struct client, task);
+    struct client *c = CONTAINER_OF(t, struct client, links.task);
     if (c->state >= CLIENT_READY) {
         client_process(c);
     } else if (c->state == CLIENT_RULES) {
@@ -169,13 +169,6 @@ static int suits(const struct lease *l, const struct server *s)
     return score >= most ? LEASE_BEST : score;
 }
 
-static void linked(struct lease *l, struct server *s)
-{
-    struct client *c = client_of(l);
-    session_link(&c->session, s);
-    c->received_at_link = s->st.received;
-}
-
 static void writable(struct lease *l, struct server *s)
 {
     (void)s;
@@ -229,7 +222,7 @@ static void matched(struct session *ss, const struct err *refusal)
 }
 
 static const struct lease_ops lease_ops = {.suits = suits,
-                                           .linked = linked,
+                                           .linked = reply_on_linked,
                                            .granted = granted,
                                            .refused = refused,
                                            .admitted = client_rules_on_admitted,
@@ -255,9 +248,9 @@ static const struct session_ops session_ops = {.matched = matched,
 
 static void bury(struct loop_free *f)
 {
-    struct client *c = CONTAINER_OF(f, struct client, grave);
+    struct client *c = CONTAINER_OF(f, struct client, links.deferred_free);
     client_login_free(c);
-    free(c->names);
+    free(c->id.names);
     slab_put(&c->w->client_slab, c);
 }
 
@@ -295,7 +288,7 @@ static void unmake(struct client *c)
     if (w->slots && w->slots[c->slot] == c)
         w->slots[c->slot] = NULL;
     client_request_end(c);
-    free(c->names);
+    free(c->id.names);
     slab_put(&w->client_slab, c);
 }
 
@@ -309,16 +302,16 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
         return NULL;
     }
     c->w = w;
-    c->task.run = on_woken;
-    c->grave.free = bury;
-    c->tls_ctx = entry->tls;
+    c->links.task.run = on_woken;
+    c->links.deferred_free.free = bury;
+    c->entry.tls = entry->tls;
     c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
-    c->needs_tls = entry->needs_tls;
-    c->offers_binding = entry->offers_binding;
+    c->entry.needs_tls = entry->needs_tls;
+    c->entry.offers_binding = entry->offers_binding;
     c->route_mode = entry->route_mode;
     c->state = entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP;
     c->session.lease.ops = &lease_ops;
-    c->key_len = STARTUP_KEY_MIN;
+    c->id.key_len = STARTUP_KEY_MIN;
     session_init(&c->session, w, &session_ops);
     c->connected_at = worker_now();
     c->deadline = w->conf->tanist.client_login_timeout
@@ -328,12 +321,12 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
     c->peer = peer;
     client_request_init(c);
     if (!client_set_names(c, "", "", "") || !client_request_take(c) || !slot_take(w, c) ||
-        crypto_random(c->key, sizeof(c->key)) < 0) {
+        crypto_random(c->id.key, sizeof(c->id.key)) < 0) {
         close(fd);
         unmake(c);
         return NULL;
     }
-    c->key_pid = cancel_pid(w->proxy->member, w->id, c->slot);
+    c->id.key_pid = cancel_pid(w->proxy->member, w->id, c->slot);
     if (stream_open(&c->st, &stream_ops, &w->loop, fd, &e) < 0) {
         unmake(c);
         return NULL;

@@ -41,7 +41,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
         .commits = client_xid_commits(c),
         .in_transaction = c->session.tx != TX_IDLE,
         .query_since = c->batch->started,
-        .transaction_since = c->tx_since ? c->tx_since
+        .transaction_since = c->tx.since ? c->tx.since
                              : running   ? c->batch->started
                                          : 0,
         .canceled_at = c->batch->canceled_at,
@@ -163,7 +163,7 @@ static void look(struct client *c, usec_t now)
     if (UNLIKELY(c->rules != NULL))
         client_rules_settle(c);
     /* A batch with DDL may have ended without a server. */
-    if (UNLIKELY(c->lock_request != NULL) && (c->phase == PHASE_IDLE || c->phase == PHASE_LOST))
+    if (UNLIKELY(c->tx.lock_request != NULL) && (c->phase == PHASE_IDLE || c->phase == PHASE_LOST))
         replica_locks_settle(c, c->session.tx == TX_IDLE || !c->session.server);
     enforce_limits(c, now);
 }

@@ -13,7 +13,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/wire/crypto.h"
 #include "proxy/metadata/failed_checks.h"
-#include "proxy/pool/read_locks.h"
+#include "read_locks.h"
 #include "console_ops.h"
 #include "stop_state.h"
 

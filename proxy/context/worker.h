@@ -15,7 +15,6 @@
 #include "proxy/core/route/statements.h"
 #include "proxy/core/commit/doubt.h"
 #include "proxy/net/gather.h"
-#include "proxy/pool/spread.h"
 #include "gates.h"
 #include "proxy.h"
 #include "wait.h"
@@ -106,7 +105,6 @@ struct worker {
     struct gather gather;
     uint8_t buf[WORKER_BUF];
 
-    struct balance_state balance[REPL_CLUSTERS_MAX];
     uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
     struct list cancels;
     struct client **slots;
@@ -116,11 +114,8 @@ struct worker {
     struct slab client_slab;
     struct slab begin_slab;
     struct pool_group *groups;
-    struct topic *topics;
-    uint64_t topics_ended;
     struct list syncing;
     struct list synced;
-    uint64_t sync_asked;
     bool stopping;
 };
 
@@ -144,6 +139,14 @@ static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
     if (worker_has_write_lease(w, cluster, now))
         return false;
     w->barred |= 1U << cluster;
+    return true;
+}
+/* Returns true if the write lease is back. The caller must then wake those that wait for it. */
+static inline bool worker_unbars(struct worker *w, int cluster, usec_t now)
+{
+    if (!worker_has_write_lease(w, cluster, now))
+        return false;
+    w->barred &= ~(1U << cluster);
     return true;
 }
 static inline const struct topology *worker_topo(const struct worker *w, int cluster)

@@ -102,6 +102,7 @@ struct worker_transactions {
 
 struct worker_routing {
     struct balance_state balance[REPL_CLUSTERS_MAX];
+    struct turns turns[REPL_CLUSTERS_MAX];
     struct classify_memo memo;
 };
 
@@ -121,6 +122,18 @@ struct worker_listen {
     /* Sessions wait in `syncing` for earlier notifications, and in `synced` to be woken. */
     struct list syncing, synced;
     uint64_t sync_asked;
+};
+
+struct spread { /* of a cluster */
+    uint8_t tier[TOPO_NODES_MAX];
+    usec_t latency[TOPO_NODES_MAX]; /* smoothed; 0: not known */
+    uint64_t measured;              /* bit i: node i was, since the last tick */
+    uint64_t limited;               /* bit i: node i has a max_in_flight */
+    /* References, which keep the entries of every node of the snapshot. */
+    struct limit *limits[TOPO_NODES_MAX];
+    /* Bit i: node i is in that group. */
+    uint64_t group_nodes[RULE_GROUPS_MAX];
+    uint32_t generation; /* moves when nodes change their indexes */
 };
 
 #endif

@@ -13,6 +13,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/route/choose_node.h"
 
 static const usec_t REST = 200 * USEC_PER_MS;
 
@@ -196,7 +197,7 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
             (struct drain){.active = true,
                            .epoch = s->topo.epoch,
                            .deadline = now + w->conf->repl.failover.drain_timeout};
-        memset(&w->balance[cluster], 0, sizeof(w->balance[cluster]));
+        client_route_new_epoch(w, cluster);
         publish_ack_adopted(w->proxy->publish, w->id, cluster, s->topo.epoch);
         drain_check(w, cluster, now);
     }

@@ -34,8 +34,7 @@ void write_lease_tick(struct worker *w, int cluster, usec_t now)
     const uint32_t bit = 1U << cluster;
     if (LIKELY(!(w->barred & bit)))
         return;
-    if (worker_has_write_lease(w, cluster, now)) {
-        w->barred &= ~bit;
+    if (worker_unbars(w, cluster, now)) {
         each_with_server(w, cluster, go_on);
         drain_look_again(w, cluster);
     } else if (now - publish_write_lease_until(w->proxy->publish, cluster) >=

@@ -16,6 +16,18 @@ struct inbuf {
 
 /* Room for `more` bytes behind the n; NULL without memory. */
 uint8_t *inbuf_room(struct inbuf *b, size_t more) MUST_CHECK;
+/* Adds n bytes that were written into that room. */
+static inline void inbuf_wrote(struct inbuf *b, size_t n)
+{
+    b->n += n;
+}
+/* Returns the content, which the caller then owns, and leaves the buffer empty. */
+static inline struct inbuf inbuf_take(struct inbuf *b)
+{
+    const struct inbuf content = *b;
+    *b = (struct inbuf){0};
+    return content;
+}
 /* Replaces the content by p[n], which may lie inside the buffer; n == 0 frees it. */
 bool inbuf_keep(struct inbuf *b, const uint8_t *p, size_t n) MUST_CHECK;
 /* Puts p[n] in front. */

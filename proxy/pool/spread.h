@@ -13,26 +13,13 @@
 #include "replication/core/topology.h"
 #include "replication/conf/repl_conf.h"
 #include "proxy/core/route/rules.h"
-#include "proxy/core/route/turns.h"
+#include "proxy/context/worker_parts.h"
 
 struct lease;
 struct limit;
 struct pool_group;
 struct server;
 struct worker;
-
-struct spread { /* of a cluster */
-    uint8_t tier[TOPO_NODES_MAX];
-    usec_t latency[TOPO_NODES_MAX]; /* smoothed; 0: not known */
-    uint64_t measured;              /* bit i: node i was, since the last tick */
-    uint64_t limited;               /* bit i: node i has a max_in_flight */
-    /* References, which keep the entries of every node of the snapshot. */
-    struct limit *limits[TOPO_NODES_MAX];
-    /* Bit i: node i is in that group. */
-    uint64_t group_nodes[RULE_GROUPS_MAX];
-    struct turns turns;
-    uint32_t generation; /* moves when nodes change their indexes */
-};
 
 /* Bit i: node i is outside of the default group, so as a replica it serves only the reads that a rule sends there. */
 static inline uint64_t spread_reserved(const struct spread *s)

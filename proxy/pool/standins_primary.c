@@ -9,7 +9,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/mentions.h"
 #include "locks_sql.h"
-#include "read_locks.h"
+#include "proxy/context/read_locks.h"
 
 enum { SQL_MAX = 11 * STANDIN_RELATIONS_MAX + STANDINS_NAMES_MAX + 4096 };
 

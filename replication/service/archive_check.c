@@ -1,6 +1,6 @@
 #include "archive_check.h"
 
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "query.h"
 
 static const usec_t TIMEOUT = 30 * USEC_PER_SEC;

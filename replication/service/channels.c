@@ -10,7 +10,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "replication/pg/control.h"
 
 enum { RETRY_MS = 100, DBNAME_MAX = 64, BATCH_MAX = 50, BUCKETS = 512 };

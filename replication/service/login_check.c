@@ -2,7 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "query.h"
 
 static const usec_t TIMEOUT = 5 * USEC_PER_SEC;

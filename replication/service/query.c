@@ -7,7 +7,7 @@
 #include "replication/base/list.h"
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "replication/pg/control.h"
 
 enum { LINES_MAX = 512, DBNAME_MAX = 64, RETRY_MS = 50, REST_MS = 1000 };

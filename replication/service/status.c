@@ -9,7 +9,7 @@
 #include "replication/core/decide/history.h"
 #include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_readiness.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "status_warnings.h"
 
 static void cell_ms(struct table *t, usec_t v)

@@ -1,6 +1,6 @@
 #include "replication/cluster/cluster_agree.h"
 #include "replication/core/coordination/member_status.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "status.h"
 #include "replication/etcd/store.h"
 

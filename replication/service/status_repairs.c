@@ -2,7 +2,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/cluster/cluster_node_repair.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 
 /* Only the leader knows what node_command does. */
 static bool is_for_leader(const struct cluster *c, int i)

@@ -1,6 +1,6 @@
 #include "replication/cluster/cluster_slots.h"
 #include "replication/core/decide/slots_advice.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "status.h"
 
 /* The replication slots of all nodes that answer. */

@@ -3,7 +3,7 @@
 #include "cold_start.h"
 #include "replication/cluster/cluster_warnings.h"
 #include "replication/core/decide/split_brain.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "status.h"
 
 /* Appends the text as a cell, NULL if it is empty, and empties it. */

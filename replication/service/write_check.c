@@ -4,6 +4,8 @@
  *
  * manager.h declares the two entry points. The periodic one also drives the other checks of this
  * folder. */
+#include "write_check.h"
+
 #include <string.h>
 
 #include "archive_check.h"
@@ -11,7 +13,7 @@
 #include "login_check.h"
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster_readiness.h"
-#include "replication/manager_private.h"
+#include "manager_private.h"
 #include "query.h"
 
 static const usec_t TIMEOUT = 5 * USEC_PER_SEC;

@@ -35,7 +35,7 @@ void home_found(struct client *c)
         home_make(s, &c->session.lease);
         c->id.home_limit = limit_ref(s->limit);
         atomic_fetch_add_explicit(&s->limit->homes, 1, memory_order_relaxed);
-        c->key_pid = s->pid;
+        c->id.key_pid = s->pid;
     }
     client_let_go(c);
     c->session.lease.homing = HOMING_DONE;

@@ -68,14 +68,14 @@ static void granted(struct lease *l, struct server *s)
     uint8_t out[REPORTS_ROOM + STARTUP_KEY_MAX + 64];
     struct writer w = writer_of(out, sizeof(out));
     if (s->pool->group->conf.backend_pid == PID_SERVER && s->pid > 0 && s->pid < KEY_PID_VIRTUAL)
-        c->key_pid = s->pid;
+        c->id.key_pid = s->pid;
     encode_auth(&w, AUTH_OK, (struct slice){0});
     reports_write(&w, &s->reports->p);
     client_write_key(c, &w);
     encode_ready(&w, TX_IDLE);
     BUG_ON(w.bad);
     c->state = CLIENT_RELAY;
-    c->request_at = worker_now();
+    c->activity.request_at = worker_now();
     stream_send(&c->st, out, w.n);
     if (c->in.n > 0)
         stream_send(&s->st, c->in.p, c->in.n);

@@ -28,7 +28,7 @@ void client_sasl_begin(struct client *c)
     uint8_t out[64];
     struct writer w = writer_of(out, sizeof(out));
     struct scram_binding binding = {0};
-    if (c->st.tls && c->offers_binding)
+    if (c->st.tls && c->entry.offers_binding)
         binding.n = tls_server_end_point(c->st.tls, binding.hash);
     scram_server_init(&c->login->scram, &c->login->verifier, c->login->mock);
     scram_server_offer_binding(&c->login->scram, &binding);

@@ -73,7 +73,7 @@ static void on_startup(struct client *c, const struct startup *s)
                *replication = startup_get(s, "replication");
     if (!admit_check(c))
         return;
-    if (c->needs_tls && !c->st.tls) {
+    if (c->entry.needs_tls && !c->st.tls) {
         client_fatal(c, ERRRESP_INVALID_AUTHORIZATION, "this port requires TLS",
                      "Connect with sslmode=require.");
         return;
@@ -107,7 +107,7 @@ static void on_startup(struct client *c, const struct startup *s)
         return;
     c->id.minor = (uint8_t)(s->minor < STARTUP_MINOR ? s->minor : STARTUP_MINOR);
     if (c->id.minor >= 2)
-        c->key_len = CLIENT_KEY_MAX;
+        c->id.key_len = CLIENT_KEY_MAX;
     if (startup_needs_negotiation(s, STARTUP_MINOR)) {
         uint8_t out[OUT_MAX];
         struct writer o = writer_of(out, sizeof(out));
@@ -120,7 +120,7 @@ static void on_startup(struct client *c, const struct startup *s)
 
 static void begin_tls(struct client *c, bool direct)
 {
-    struct tls *t = tls_accept_new(c->tls_ctx, c->st.fd);
+    struct tls *t = tls_accept_new(c->entry.tls, c->st.fd);
     if (!t || stream_kept(&c->st) > 0) {
         tls_free(t);
         client_close(c, "cannot begin TLS");
@@ -134,7 +134,7 @@ static void begin_tls(struct client *c, bool direct)
 
 static void on_ssl_request(struct client *c)
 {
-    const uint8_t answer = c->tls_ctx && !c->st.tls ? 'S' : 'N';
+    const uint8_t answer = c->entry.tls && !c->st.tls ? 'S' : 'N';
     stream_send(&c->st, &answer, 1);
     if (answer != 'S')
         return;
@@ -146,7 +146,7 @@ static bool is_direct_tls(const struct client *c)
 {
     uint8_t first = 0;
     struct startup s;
-    return c->state == CLIENT_STARTUP && c->tls_ctx && !c->st.tls && c->in.n == 0 &&
+    return c->state == CLIENT_STARTUP && c->entry.tls && !c->st.tls && c->in.n == 0 &&
            c->id.encryption_asked == 0 && recv(c->st.fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 1 &&
            startup_parse(&first, 1, &s) == STARTUP_DIRECT_TLS;
 }
@@ -282,7 +282,7 @@ static void use_input(struct client *c, size_t got)
     if (had > 0) {
         memcpy(buf, c->in.p, had);
         crypto_wipe(c->in.p, had);
-        c->in.n = 0;
+        inbuf_free(&c->in);
     }
     const size_t n = had + got, used = use_messages(c, buf, n);
     const bool kept = c->state == CLIENT_CLOSED || inbuf_keep(&c->in, buf + used, n - used);

@@ -65,11 +65,11 @@ void client_close(struct client *c, const char *why)
     close_relay(c);
     lease_forget_last(&c->session.lease);
     c->state = CLIENT_CLOSED;
-    loop_unschedule(&w->loop, &c->task);
+    loop_unschedule(&w->loop, &c->links.task);
     stream_close(&c->st);
-    tls_ctx_unref(c->tls_ctx);
+    tls_ctx_unref(c->entry.tls);
     client_request_end(c);
-    inbuf_free(&c->notes);
+    inbuf_free(&c->answers.notes);
     session_free(&c->session);
     /* The input of a login may hold a password. */
     if (c->login && c->in.n > 0)
@@ -81,7 +81,7 @@ void client_close(struct client *c, const char *why)
     client_replay_free(c);
     if (c->rules)
         client_rules_free(c);
-    if (c->lock_request)
+    if (c->tx.lock_request)
         replica_locks_settle(c, true);
     client_async_end(c);
     if (c->group) {
@@ -96,5 +96,5 @@ void client_close(struct client *c, const char *why)
     else
         atomic_fetch_sub_explicit(&w->proxy->n_sessions, 1, memory_order_relaxed);
     proxy_count_client(w->proxy, -1);
-    loop_defer_free(&w->loop, &c->grave);
+    loop_defer_free(&w->loop, &c->links.deferred_free);
 }

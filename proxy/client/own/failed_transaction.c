@@ -18,8 +18,7 @@ static void refuse(struct client *c)
         .code = ERRRESP_IN_FAILED_TRANSACTION,
         .message =
             "current transaction is aborted, commands ignored until end of transaction block"};
-    client_say(c, c->tx_end == TX_LOST_TOLD ? &failed : &client_lost_transaction);
-    c->tx_end = TX_LOST_TOLD;
+    client_say(c, txn_report_loss(c) ? &client_lost_transaction : &failed);
 }
 
 static enum client_parsed end_of(const struct classification *k)
@@ -62,7 +61,7 @@ static void on_query(struct client *c, const uint8_t *body, size_t n)
     }
     classify(c, sql, &k);
     const enum client_parsed end = end_of(&k);
-    if (end == PARSED_COMMIT && c->tx_end == TX_LOST) {
+    if (end == PARSED_COMMIT && c->tx.end == TX_LOST) {
         refuse_commit(c);
     } else if (end != PARSED_OTHER) {
         end_transaction(c);
@@ -77,7 +76,7 @@ static void on_query(struct client *c, const uint8_t *body, size_t n)
 static void skip(struct client *c)
 {
     refuse(c);
-    c->skip = SKIP_TO_SYNC;
+    c->answers.skip = SKIP_TO_SYNC;
 }
 
 static int on_parse(struct client *c, const uint8_t *body, size_t n)
@@ -155,9 +154,9 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
     case 'C':
         return on_close(c, body, f->body_len);
     case 'E':
-        if (c->answers.parsed == PARSED_COMMIT && c->tx_end == TX_LOST) {
+        if (c->answers.parsed == PARSED_COMMIT && c->tx.end == TX_LOST) {
             refuse_commit(c);
-            c->skip = SKIP_TO_SYNC;
+            c->answers.skip = SKIP_TO_SYNC;
         } else if (c->answers.parsed != PARSED_OTHER)
             end_transaction(c);
         else
@@ -175,23 +174,23 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
 /* The Query that the error answered already. */
 static struct step drop_query(struct client *c, const struct frame *f, size_t n)
 {
-    c->skip = SKIP_NOTHING;
-    client_drop_rest(c, f->total > n ? f->total - (uint32_t)n : 0);
+    c->answers.skip = SKIP_NOTHING;
+    input_drop_rest(&c->input, f->total > n ? f->total - (uint32_t)n : 0);
     client_send_ready(c);
     return step_used(f->total > n ? n : f->total);
 }
 
 struct step client_lost_request(struct client *c, const struct frame *f)
 {
-    const size_t n = c->view_n;
-    if (c->skip == SKIP_QUERY)
+    const size_t n = c->input.view_n;
+    if (c->answers.skip == SKIP_QUERY)
         return drop_query(c, f, n);
-    const bool skipping = c->skip == SKIP_TO_SYNC && f->type != MSG_F_SYNC;
+    const bool skipping = c->answers.skip == SKIP_TO_SYNC && f->type != MSG_F_SYNC;
     if (f->total > n) {
         /* A longer message is not a ROLLBACK. */
         if (!skipping && f->total <= CLIENT_INSPECT_MAX)
             return step_stops(STEP_NEEDS_INPUT);
-        client_drop_rest(c, f->total - (uint32_t)n);
+        input_drop_rest(&c->input, f->total - (uint32_t)n);
         if (f->type == MSG_F_QUERY && !skipping) {
             refuse(c);
             client_send_ready(c);
@@ -203,11 +202,11 @@ struct step client_lost_request(struct client *c, const struct frame *f)
     if (skipping)
         return step_used(f->total);
     if (f->type == MSG_F_SYNC) {
-        c->skip = SKIP_NOTHING;
+        c->answers.skip = SKIP_NOTHING;
         client_send_ready(c);
     } else if (f->type == MSG_F_QUERY) {
-        on_query(c, c->view + FRAME_HEADER, f->body_len);
-    } else if (on_extended(c, f, c->view + FRAME_HEADER) < 0) {
+        on_query(c, c->input.view + FRAME_HEADER, f->body_len);
+    } else if (on_extended(c, f, c->input.view + FRAME_HEADER) < 0) {
         skip(c);
     }
     return step_used(f->total);

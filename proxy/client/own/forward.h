@@ -28,9 +28,9 @@ static inline bool client_copies_in(const struct client *c)
 /* Forwards the message at the head of the view unchanged, by reference. What has not arrived follows as it comes. */
 static inline struct step forward_message(struct client *c, const struct frame *f)
 {
-    const size_t n = f->total < c->view_n ? f->total : c->view_n;
-    gather_ref(&c->w->gather, c->view, n);
-    c->forward_left = f->total - (uint32_t)n;
+    const size_t n = f->total < c->input.view_n ? f->total : c->input.view_n;
+    gather_ref(&c->w->gather, c->input.view, n);
+    input_forward_rest(&c->input, f->total - (uint32_t)n);
     return step_used(n);
 }
 

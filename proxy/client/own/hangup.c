@@ -25,7 +25,7 @@ static struct unsent find_unsent(const struct client *c)
 {
     struct unsent u = {0};
     struct frame f = {0};
-    for (size_t at = c->forward_left; at < c->in.n; at += f.total) {
+    for (size_t at = c->input.forward_left; at < c->in.n; at += f.total) {
         if (frame_next(c->in.p + at, c->in.n - at, FRAME_FRONTEND, &f) != FRAME_OK ||
             f.total > c->in.n - at)
             break;
@@ -59,7 +59,7 @@ static bool is_owed_answers(const struct client *c, usec_t now)
         return false;
     if (phase_waits(c->phase) || client_woken(c))
         return true;
-    if (!s || client_copies_in(c) || c->forward_left > 0)
+    if (!s || client_copies_in(c) || c->input.forward_left > 0)
         return false;
     /* Without a Sync, the server may never answer. */
     return c->batch->sent == BATCH_WHOLE || (!pipeline_empty(&s->pl) && now - c->hangup.at < GRACE);
@@ -107,7 +107,7 @@ static void probe(struct client *c, usec_t now)
 void hangup_notice(struct client *c, const char *why)
 {
     const usec_t now = worker_now();
-    BUG_ON(c->view != NULL);
+    BUG_ON(c->input.view != NULL);
     if (c->hangup.at == 0)
         c->hangup.at = now;
     if (!has_work(c, now))

@@ -22,21 +22,21 @@ enum { ROOM = 16 * 1024 }; /* for most sessions */
 
 static bool may_go(const struct client *c)
 {
-    return c->state == CLIENT_READY && !c->view && !c->st.tls && !c->st.dead &&
-           stream_kept(&c->st) == 0 && c->in.n == 0 && c->forward_left == 0 &&
-           !batch_opened(c->batch) && !c->batch->started && c->skip == SKIP_NOTHING &&
-           c->tx_end == TX_KEPT && !c->doubt && !c->replay && !c->replication &&
-           !c->termination.event.at && c->notes.n == 0 && c->batch->held_n == 0;
+    return c->state == CLIENT_READY && !c->input.view && !c->st.tls && !c->st.dead &&
+           stream_kept(&c->st) == 0 && c->in.n == 0 && c->input.forward_left == 0 &&
+           !batch_opened(c->batch) && !c->batch->started && c->answers.skip == SKIP_NOTHING &&
+           c->tx.end == TX_KEPT && !c->doubt && !c->tx.replay && !c->replication &&
+           !c->termination.event.at && c->answers.notes.n == 0 && c->batch->held_n == 0;
 }
 
 static void fill(const struct client *c, const struct carried_key *key, struct carried *k)
 {
     *k = (struct carried){.user = slice_of(c->user),
                           .database = slice_of(c->database),
-                          .application = slice_of(c->application_name),
+                          .application = slice_of(c->id.application_name),
                           .peer = slice_of(c->peer),
-                          .pid = c->key_pid,
-                          .key_len = c->key_len,
+                          .pid = c->id.key_pid,
+                          .key_len = c->id.key_len,
                           .minor = c->id.minor,
                           .route_mode = (uint8_t)c->route_mode,
                           .role = c->role,
@@ -45,8 +45,8 @@ static void fill(const struct client *c, const struct carried_key *key, struct c
                           .route = (uint8_t)c->own.route,
                           .has_max_lag = c->own.has_max_lag,
                           .max_lag = c->own.max_lag};
-    memcpy(k->key, c->key, sizeof(k->key));
-    static_assert(sizeof(c->key) == sizeof(k->key), "keys have the same length");
+    memcpy(k->key, c->id.key, sizeof(k->key));
+    static_assert(sizeof(c->id.key) == sizeof(k->key), "keys have the same length");
     if (!c->group->key_given)
         k->secret = (struct slice){(const char *)key, sizeof(*key)};
 }

@@ -30,7 +30,7 @@ static bool may_hear(const struct client *c)
 
 static uint8_t *note_room(struct client *c, size_t n)
 {
-    struct inbuf *b = &c->notes;
+    struct inbuf *b = &c->answers.notes;
     return b->n + n <= NOTES_MAX && stream_kept(&c->st) <= NOTES_MAX ? inbuf_room(b, n) : NULL;
 }
 
@@ -41,7 +41,7 @@ static uint32_t pid_for(const struct client *c, uint32_t pid)
     const struct server *s = c->session.server;
     if (!s || s->pid != pid || s->noted_by != c->session.serial || c->on_replica)
         return pid;
-    return c->key_pid;
+    return c->id.key_pid;
 }
 
 void client_on_notified(struct session *ss, const char *channel, const char *payload, int pid)
@@ -61,7 +61,7 @@ void client_on_notified(struct session *ss, const char *channel, const char *pay
     write_u32(&w, pid_for(c, (uint32_t)pid));
     write_cstr(&w, channel);
     write_cstr(&w, payload);
-    c->notes.n += w.n;
+    c->answers.notes.n += w.n;
     client_tell_notes(c);
 }
 
@@ -70,7 +70,7 @@ void client_on_missed(struct session *ss, unsigned ms)
     struct client *c = client_with(ss);
     char detail[120];
     if (c->w->conf->repl.failover.missed_notifications == MISSED_DISCONNECT) {
-        c->missed_notifications = true;
+        c->answers.missed_notifications = true;
         client_tell_notes(c);
         return;
     }
@@ -89,13 +89,13 @@ void client_on_missed(struct session *ss, unsigned ms)
                                         .message = "notifications may have been missed",
                                         .detail = detail,
                                         .hint = "Read the data that they would have announced."});
-    c->notes.n += w.n;
+    c->answers.notes.n += w.n;
     client_tell_notes(c);
 }
 
 void client_drop_unlistened(struct client *c)
 {
-    struct inbuf *b = &c->notes;
+    struct inbuf *b = &c->answers.notes;
     size_t kept = 0;
     BUG_ON(!c->session.server || c->session.server->tx != TX_IDLE);
     for (size_t at = 0, n; at < b->n; at += n) {
@@ -105,7 +105,7 @@ void client_drop_unlistened(struct client *c)
         if (b->p[at] == 'A' &&
             decode_notification(b->p + at + FRAME_HEADER, n - FRAME_HEADER, &m) == 0 &&
             !listen_has(&c->session, m.channel) &&
-            (m.pid == c->key_pid || c->session.tx != TX_IDLE))
+            (m.pid == c->id.key_pid || c->session.tx != TX_IDLE))
             continue;
         memmove(b->p + kept, b->p + at, n);
         kept += n;
@@ -119,9 +119,9 @@ void client_tell_notes(struct client *c)
 {
     if (!may_hear(c))
         return;
-    if (c->notes.n > 0)
+    if (c->answers.notes.n > 0)
         client_send_notes(c);
-    if (c->missed_notifications)
+    if (c->answers.missed_notifications)
         client_fatal(c, ERRRESP_CONNECTION_FAILURE,
                      "terminating connection because notifications may have been missed",
                      "Connect again, LISTEN, and read the data that they would have announced.");
@@ -134,7 +134,7 @@ bool client_hears(struct client *c, struct slice channel, uint32_t *pid)
         return false; /* it comes from the hub */
     const bool own = *pid == c->session.server->pid, bound = (ss->pinned & TOUCH_LISTEN) != 0;
     if (own)
-        *pid = c->key_pid;
+        *pid = c->id.key_pid;
     freshness_notified(&c->session.floor, worker_now());
     /* Its LISTEN has not been answered yet: what others send counts from then on, its own from the commit. */
     return own || bound || ss->told_listening || c->group->conf.pool_mode == POOL_SESSION ||

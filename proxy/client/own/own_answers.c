@@ -61,12 +61,12 @@ static void send_error(struct client *c, int code, enum errresp_severity sev, co
 
 void client_write_key(const struct client *c, struct writer *w)
 {
-    encode_key_data(w, c->key_pid, c->key, c->key_len);
+    encode_key_data(w, c->id.key_pid, c->id.key, c->id.key_len);
 }
 
 void client_send_notes(struct client *c)
 {
-    struct inbuf *b = &c->notes;
+    struct inbuf *b = &c->answers.notes;
     freshness_notified(&c->session.floor, worker_now());
     stream_send(&c->st, b->p, b->n);
     inbuf_free(b);
@@ -74,7 +74,7 @@ void client_send_notes(struct client *c)
 
 void client_say_ready(struct client *c, enum tx_status status)
 {
-    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE)
+    if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
     uint8_t out[8];
     struct writer w = writer_of(out, sizeof(out));
@@ -120,18 +120,18 @@ static void answer_and_skip(struct client *c)
         return;
     }
     /* The rest up to Sync is still to come, or waits in c->in. */
-    c->skip = SKIP_TO_SYNC;
+    c->answers.skip = SKIP_TO_SYNC;
     client_batch_reset(c, false);
 }
 
 void client_skip_request(struct client *c)
 {
-    const uint8_t *next = c->view_n > 0 ? c->view : c->in.n > 0 ? c->in.p : NULL;
+    const uint8_t *next = c->input.view_n > 0 ? c->input.view : c->in.n > 0 ? c->in.p : NULL;
     track_writes_finish(c, c->session.tx);
     if (next && (*next == MSG_F_QUERY || *next == MSG_F_FUNCTION_CALL))
-        c->skip = SKIP_QUERY;
+        c->answers.skip = SKIP_QUERY;
     else
-        c->skip = SKIP_TO_SYNC;
+        c->answers.skip = SKIP_TO_SYNC;
 }
 
 void client_tell(struct client *c, int code, const char *message, const char *hint)
@@ -155,7 +155,7 @@ void client_say_in_doubt(struct client *c)
 
 void client_told(struct client *c)
 {
-    c->lost_runs = 0;
+    c->activity.lost_runs = 0;
     answer_and_skip(c);
     client_wake(c);
 }

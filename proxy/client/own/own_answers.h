@@ -20,6 +20,11 @@ void client_refuse(struct client *c, int code, const char *message, const char *
 
 /* Drops a request that got an error before any of it was used: one Query, or extended messages up to Sync. */
 void client_skip_request(struct client *c);
+/* Drops the rest of a batch that got an error before its Sync was used. */
+static inline void client_skip_to_sync(struct client *c)
+{
+    c->answers.skip = SKIP_TO_SYNC;
+}
 
 /* BackendKeyData: what cancels the client's statements. */
 void client_write_key(const struct client *c, struct writer *w);

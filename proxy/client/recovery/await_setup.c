@@ -73,7 +73,7 @@ static void retry_request(struct client *c, const struct err *e)
     if (!batch_opened(c->batch)) {
         client_batch_reset(c, c->batch->retry);
         client_wake(c);
-    } else if (!c->replay || !client_replay_lost(c, true)) {
+    } else if (!c->tx.replay || !client_replay_lost(c, true)) {
         client_run_again(c, c->batch->retry);
     }
 }
@@ -99,7 +99,7 @@ static void report_error(struct client *c, const struct errresp *e)
     if (c->batch->setup == BATCH_SETUP_FAILED)
         return;
     c->batch->setup = BATCH_SETUP_FAILED;
-    if (c->replay)
+    if (c->tx.replay)
         client_replay_spoilt(c);
     if (!client_replay_runs(c))
         client_tell(c, (int)e->code, e->message, e->hint);
@@ -123,7 +123,7 @@ static void end_failed_request(struct client *c)
         return;
     }
     setup_on_failed(ss);
-    c->inspected = 0;
+    input_inspect_anew(&c->input);
     c->ready_at = worker_now();
     client_batch_reset(c, false);
     client_skip_request(c);

@@ -17,12 +17,13 @@
 #include "retry.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/machine.h"
 
 static enum loss_verdict judge(const struct client *c, bool aborted)
 {
     return loss_judge(&(struct loss){.batch = c->batch,
                                      .tx = c->session.tx,
-                                     .runs = c->lost_runs,
+                                     .runs = c->activity.lost_runs,
                                      .deferred = c->session.deferred,
                                      .retained = client_request(c)->retained.n > 0,
                                      .on_replica = c->on_replica,
@@ -94,11 +95,10 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
-        c->lost_runs++;
+        c->activity.lost_runs++;
     if (UNLIKELY(c->session.defines) && c->session.reads_state)
         client_tell_defined(c);
-    session_forget(&c->session);
-    c->tx_implicit = false;
+    txn_undo_session(c);
     if (UNLIKELY(c->doubt != NULL) && !pinned) {
         client_doubt_retry(c);
         return;
@@ -117,7 +117,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->peer}), "%s", why);
     freshness_primary(&c->session.floor, false,
                       worker_now()); /* whatever became of it, later reads must not be older */
-    if (UNLIKELY(c->replay != NULL) &&
+    if (UNLIKELY(c->tx.replay != NULL) &&
         client_replay_lost(c, a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred)))
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)

@@ -40,7 +40,7 @@ void termination_of_server(struct client *c, bool began)
         return;
     const bool long_ago =
         c->batch->started && worker_now() - c->batch->started > IDLE_ERROR_DELAY_MAX;
-    record(c, c->session.server, began || long_ago || c->lost_runs > 0);
+    record(c, c->session.server, began || long_ago || c->activity.lost_runs > 0);
 }
 
 void termination_of_home(struct server *s)

@@ -4,6 +4,7 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -19,6 +20,7 @@
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
+#include "proxy/client/transaction/machine.h"
 
 /* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
 static bool role_is_serializable(const struct client *c)
@@ -103,7 +105,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
     session_batch_begins(&c->session);
-    c->request_at = c->batch->started = now;
+    c->activity.request_at = c->batch->started = now;
     wait_reset(&c->session.lease.wait);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)

@@ -29,10 +29,10 @@ struct forward {
 static bool same_key(const struct client *c, const struct cancel_key *k)
 {
     uint8_t diff = 0;
-    if (k->len != c->key_len)
+    if (k->len != c->id.key_len)
         return false;
     for (uint32_t i = 0; i < k->len; i++)
-        diff |= (uint8_t)(k->bytes[i] ^ c->key[i]);
+        diff |= (uint8_t)(k->bytes[i] ^ c->id.key[i]);
     return diff == 0;
 }
 
@@ -41,12 +41,12 @@ static struct client *find(const struct worker *w, uint32_t pid, const struct ca
     if (pid >= KEY_PID_VIRTUAL) {
         const uint32_t slot = pid & ((1U << KEY_SLOT_BITS) - 1);
         struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
-        if (c && c->key_pid == pid && same_key(c, k))
+        if (c && c->id.key_pid == pid && same_key(c, k))
             return c; /* else one that got its key from the process before this one */
     }
     LIST_FOR_EACH (n, &w->clients) {
         struct client *c = LIST_ENTRY(n, struct client, all);
-        if (c->key_pid == pid && same_key(c, k))
+        if (c->id.key_pid == pid && same_key(c, k))
             return c;
     }
     return NULL;

@@ -33,7 +33,7 @@ struct step client_copy_forward(struct client *c, const struct frame *f)
         return forward_message(c, f);
     case MSG_F_SYNC:
     case MSG_F_FLUSH:
-        return f->total <= c->view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
+        return f->total <= c->input.view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
     default:
         return refuse(c, f->type);
     }

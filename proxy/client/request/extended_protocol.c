@@ -37,16 +37,16 @@ struct step extended_forward(struct client *c, const struct frame *f, const uint
     }
     if (UNLIKELY(session_names_may_vanish(ss)) && await_answers(c))
         return step_stops(STEP_AWAITS_SERVER);
-    switch (session_rewrite(ss, f, body, have, c->tx_session)) {
+    switch (session_rewrite(ss, f, body, have, c->tx.changed_settings)) {
     case REWRITE_AS_IS:
         return forward_message(c, f);
     case REWRITE_RENAMED:
-        c->forward_left = f->body_len - (uint32_t)have;
+        input_forward_rest(&c->input, f->body_len - (uint32_t)have);
         return step_used(FRAME_HEADER + have);
     case REWRITE_REPLACED:
         if (UNLIKELY(ss->sql->irreversible))
             client_retain_end(c);
-        client_drop_rest(c, f->body_len - (uint32_t)have);
+        input_drop_rest(&c->input, f->body_len - (uint32_t)have);
         return step_used(FRAME_HEADER + have);
     case REWRITE_INCOMPLETE:
         return step_stops(STEP_NEEDS_INPUT);

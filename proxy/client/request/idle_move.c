@@ -21,8 +21,8 @@ static void move_if_idle(struct client *c)
         table_locks_uncount(c);
     txn_release_replica(c);
     if (c->session.tx != TX_OPEN || !c->session.deferred || c->session.server ||
-        wait_is_unlinked(&c->session.lease.wait) || c->in.n > 0 || c->skip != SKIP_NOTHING ||
-        txn_moves_idle(&c->txn))
+        wait_is_unlinked(&c->session.lease.wait) || c->in.n > 0 ||
+        c->answers.skip != SKIP_NOTHING || txn_moves_idle(&c->txn))
         return;
     txn_begin_idle_move(c);
     client_wake(c);
@@ -42,12 +42,11 @@ void idle_move_tick(struct client *c)
 static enum step_stop send_setup(struct client *c)
 {
     static const uint8_t sync[] = {MSG_F_SYNC, 0, 0, 0, 4};
-    const uint8_t *const view = c->view;
-    const size_t view_n = c->view_n;
+    const uint8_t *const view = c->input.view;
+    const size_t view_n = c->input.view_n;
     const bool linked = c->session.server != NULL;
     struct scanned scanned = {0};
-    c->view = sync;
-    c->view_n = sizeof(sync);
+    input_view(&c->input, sync, sizeof(sync));
     enum step_stop stop = linked ? client_batch_resume(c) : client_batch_scan(c, &scanned);
     if (!stop && !linked)
         stop = client_batch_link(c, scanned);
@@ -57,9 +56,8 @@ static enum step_stop send_setup(struct client *c)
         if (stop == STEP_CLOSED)
             client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to move the transaction", NULL);
     }
-    c->view = view;
-    c->view_n = view_n;
-    c->inspected = 0;
+    input_view(&c->input, view, view_n);
+    input_inspect_anew(&c->input);
     return stop;
 }
 

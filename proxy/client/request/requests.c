@@ -40,6 +40,7 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/weak_commits.h"
 
 /* -- leaving a replica in the middle of a batch ------------------------------------------------------------------------ */
@@ -78,7 +79,7 @@ static void on_left(struct server *s, const struct err *refused)
     (void)refused;
     const bool errored = c->batch->error != BATCH_FINE;
     session_batch_cut(&c->session);
-    c->inspected = 0;
+    input_inspect_anew(&c->input);
     c->continues_pipeline &= c->batch->completed > 0;
     if (c->session.tx != TX_IDLE)
         client_route_settle(c, c->session.server, worker_now());
@@ -88,7 +89,8 @@ static void on_left(struct server *s, const struct err *refused)
         client_let_go(c);
     if (c->state == CLIENT_CLOSED)
         return;
-    c->skip = errored ? SKIP_TO_SYNC : SKIP_NOTHING; /* the client has not sent its Sync yet */
+    if (errored)
+        client_skip_to_sync(c);
     client_wake(c);
 }
 
@@ -137,7 +139,7 @@ static enum step_stop hold_back(struct client *c, const struct frame *f)
     /* A cancel request that is under way was meant for the batch before, and must not hit this one. */
     if (s->cancels > 0 && c->phase != PHASE_SENT)
         return STEP_AWAITS_SERVER;
-    if (f->total <= c->view_n || !needs_whole(f))
+    if (f->total <= c->input.view_n || !needs_whole(f))
         return STEP_GOES_ON;
     if (f->total <= CLIENT_PARSE_MAX)
         return STEP_NEEDS_INPUT;
@@ -157,8 +159,8 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
 {
     enum step_stop stop =
         UNLIKELY(c->on_replica || txn_lost_time(&c->txn)) ? client_begin_look(c) : STEP_GOES_ON;
-    if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->inspected == 0 && f->type != MSG_F_QUERY &&
-        f->type != MSG_F_FUNCTION_CALL) {
+    if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->input.inspected == 0 &&
+        f->type != MSG_F_QUERY && f->type != MSG_F_FUNCTION_CALL) {
         struct scanned scanned;
         client_batch_reset(c, false);
         stop = client_scan(c, &scanned);
@@ -171,9 +173,9 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
     session_batch_begins(&c->session);
     c->batch->started = now;
     if (c->session.tx == TX_IDLE)
-        c->request_at = now;
+        c->activity.request_at = now;
     c->route_reason = RR_GOES_ON;
-    c->batch->facts |= c->tx_implicit ? BATCH_COMMITS : 0U;
+    c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
     client_aim(c);
     return STEP_GOES_ON;
 }
@@ -181,19 +183,16 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
 /* Adds f to the batch's account, unless that has it already. */
 static enum step_stop inspect(struct client *c, const struct frame *f)
 {
-    if (c->inspected >= f->total) {
-        c->inspected -= f->total;
+    if (input_use_inspected(&c->input, f->total))
         return STEP_GOES_ON;
-    }
-    c->inspected = 0;
     if (UNLIKELY(client_server_skips(c, f->type)))
         return STEP_GOES_ON;
-    if (f->total > c->view_n && f->type != MSG_F_BIND) {
+    if (f->total > c->input.view_n && f->type != MSG_F_BIND) {
         client_inspect_nothing(c, f->type);
         return STEP_GOES_ON;
     }
-    const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
-    const int rc = client_inspect(c, f, c->view + FRAME_HEADER, have);
+    const size_t have = (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
+    const int rc = client_inspect(c, f, c->input.view + FRAME_HEADER, have);
     if (rc >= 0)
         return STEP_GOES_ON;
     if (rc == ERR_AGAIN)
@@ -220,7 +219,7 @@ static struct step send_inspected(struct client *c, const struct frame *f, enum 
 {
     const struct step result = stop ? step_stops(stop) : client_send_message(c, f);
     if (result.stop)
-        c->inspected += f->total;
+        input_add_inspected(&c->input, f->total);
     return result;
 }
 
@@ -233,7 +232,7 @@ static struct step step_linked(struct client *c, const struct frame *f)
     if (c->batch->sent == BATCH_WHOLE && !(msg_is_copy(f->type) && s->copy != COPY_NOT)) {
         if (!msg_is_copy(f->type) || s->pl.turns > 0)
             return step_stops(STEP_AWAITS_SERVER);
-        return f->total <= c->view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
+        return f->total <= c->input.view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
     }
     enum step_stop stop = hold_back(c, f);
     if (!stop && c->phase == PHASE_READ && c->batch->started == 0)
@@ -261,7 +260,7 @@ static struct step step_linked(struct client *c, const struct frame *f)
     }
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
-    if (UNLIKELY(c->lock_request != NULL) && !replica_locks_admit(c))
+    if (UNLIKELY(c->tx.lock_request != NULL) && !replica_locks_admit(c))
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
     if (!c->on_replica)
         track_writes_send(c);
@@ -274,11 +273,11 @@ static struct step step_linked(struct client *c, const struct frame *f)
 static struct step step_unlinked(struct client *c, const struct frame *f)
 {
     /* Data of a COPY that has failed is dropped as it comes. */
-    if (f->total > c->view_n && f->type == MSG_F_COPY_DATA) {
-        client_drop_rest(c, f->total - (uint32_t)c->view_n);
-        return step_used(c->view_n);
+    if (f->total > c->input.view_n && f->type == MSG_F_COPY_DATA) {
+        input_drop_rest(&c->input, f->total - (uint32_t)c->input.view_n);
+        return step_used(c->input.view_n);
     }
-    if (f->total <= c->view_n &&
+    if (f->total <= c->input.view_n &&
         (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH || msg_is_copy(f->type))) {
         if (f->type == MSG_F_SYNC)
             client_send_ready(c);
@@ -296,14 +295,14 @@ static struct step step_unlinked(struct client *c, const struct frame *f)
 /* The rest of a message whose head was dealt with. It is dropped if its server was lost. */
 static struct step step_rest(struct client *c)
 {
-    const size_t n = c->forward_left < c->view_n ? c->forward_left : c->view_n;
-    if (c->session.server && !c->forward_drop) {
+    const size_t n =
+        c->input.forward_left < c->input.view_n ? c->input.forward_left : c->input.view_n;
+    if (c->session.server && !c->input.forward_drop) {
         client_aim(c);
-        gather_ref(&c->w->gather, c->view, n);
-        named_settings_feed(&c->session, (struct slice){(const char *)c->view, n});
+        gather_ref(&c->w->gather, c->input.view, n);
+        named_settings_feed(&c->session, (struct slice){(const char *)c->input.view, n});
     }
-    c->forward_left -= (uint32_t)n;
-    c->forward_drop = c->forward_drop && c->forward_left > 0;
+    input_use_rest(&c->input, (uint32_t)n);
     return step_used(n);
 }
 
@@ -319,8 +318,8 @@ static enum step_stop on_terminate(struct client *c)
 static bool deallocates(struct client *c, const struct frame *f)
 {
     struct slice sql;
-    if (f->type != MSG_F_QUERY || f->total > c->view_n || c->replay ||
-        decode_string(c->view + FRAME_HEADER, f->body_len, &sql) < 0 ||
+    if (f->type != MSG_F_QUERY || f->total > c->input.view_n || c->tx.replay ||
+        decode_string(c->input.view + FRAME_HEADER, f->body_len, &sql) < 0 ||
         !session_deallocates(&c->session, sql))
         return false;
     client_say_done(c, "DEALLOCATE");
@@ -344,12 +343,12 @@ static enum step_stop may_step(struct client *c)
     if (phase_queued(c->phase))
         return STEP_QUEUED;
     if (phase_waits(c->phase))
-        return c->view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
+        return c->input.view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
     if (UNLIKELY(txn_moves_idle(&c->txn)))
         return idle_move_step(c);
     if (UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
         return STEP_AWAITS_CLIENT;
-    if (c->view_n > 0)
+    if (c->input.view_n > 0)
         return STEP_GOES_ON;
     return s && stream_kept(&s->st) > STREAM_HIGH ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
 }
@@ -361,16 +360,16 @@ static struct step step(struct client *c)
     enum step_stop stop = may_step(c);
     if (stop)
         return step_stops(stop);
-    if (c->forward_left > 0)
+    if (c->input.forward_left > 0)
         return step_rest(c);
-    const enum frame_result r = frame_next(c->view, c->view_n, FRAME_FRONTEND, &f);
+    const enum frame_result r = frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, &f);
     if (r == FRAME_BAD)
-        client_breaks_protocol(c, frame_bad_reason(c->view, c->view_n, FRAME_FRONTEND));
+        client_breaks_protocol(c, frame_bad_reason(c->input.view, c->input.view_n, FRAME_FRONTEND));
     if (r != FRAME_OK)
         return step_stops(r == FRAME_BAD ? STEP_CLOSED : STEP_NEEDS_INPUT);
     if (f.type == MSG_F_TERMINATE)
         return step_stops(on_terminate(c));
-    if (c->phase == PHASE_LOST || c->skip != SKIP_NOTHING)
+    if (c->phase == PHASE_LOST || c->answers.skip != SKIP_NOTHING)
         return client_lost_request(c, &f);
     if (at_boundary(c) && client_settings(c, &f, &answered))
         return answered;
@@ -390,10 +389,10 @@ static bool follows_on(struct client *c, struct frame *f)
 {
     if (c->phase != PHASE_SENT || c->batch->sent != BATCH_OPEN ||
         c->session.server->pl.n >= PL_HIGH ||
-        frame_next(c->view, c->view_n, FRAME_FRONTEND, f) != FRAME_OK || f->total > c->inspected ||
-        f->total > c->view_n)
+        frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, f) != FRAME_OK ||
+        f->total > c->input.inspected || f->total > c->input.view_n)
         return false;
-    c->inspected -= f->total;
+    (void)input_use_inspected(&c->input, f->total);
     client_aim(c);
     return true;
 }
@@ -403,19 +402,18 @@ static enum step_stop step_all(struct client *c)
 {
     struct frame f = {0};
     for (bool amid = false;;) {
-        const size_t inspected = c->batch->sent == BATCH_OPEN ? c->inspected : 0;
+        const size_t inspected = c->batch->sent == BATCH_OPEN ? c->input.inspected : 0;
         const struct step s =
             amid && follows_on(c, &f) ? send_inspected(c, &f, STEP_GOES_ON) : step(c);
         if (s.stop)
             return s.stop;
-        BUG_ON(s.used == 0 || s.used > c->view_n);
-        if (UNLIKELY(c->replay != NULL))
-            client_replay_used(c, c->view, s.used);
-        c->view += s.used;
-        c->view_n -= s.used;
+        BUG_ON(s.used == 0 || s.used > c->input.view_n);
+        if (UNLIKELY(c->tx.replay != NULL))
+            client_replay_used(c, c->input.view, s.used);
+        input_advance(&c->input, s.used);
         c->batch->used += s.used;
         c->continues_pipeline = false;
-        amid = c->inspected + s.used == inspected;
+        amid = c->input.inspected + s.used == inspected;
     }
 }
 
@@ -429,19 +427,18 @@ static bool is_overfull(const struct inbuf *in)
 /* Works on n bytes at p, which are client.in or the worker's buffer, and keeps the rest in client.in. */
 static void run(struct client *c, const uint8_t *p, size_t n)
 {
-    BUG_ON(c->view != NULL);
+    BUG_ON(c->input.view != NULL);
     if (!client_request_take(c) || (UNLIKELY(c->w->rules.generation) && !client_rules_refresh(c))) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
     }
     if (c->phase == PHASE_IDLE)
         phase_move(c, PHASE_READ);
-    c->view = p;
-    c->view_n = n;
+    input_view(&c->input, p, n);
     enum step_stop stop;
     /* A step may wake its own client: a pool can refuse it within pool_checkout. */
     do {
-        loop_unschedule(&c->w->loop, &c->task);
+        loop_unschedule(&c->w->loop, &c->links.task);
         stop = step_all(c);
     } while (stop == STEP_RESTART || client_woken(c));
     if (c->shared)
@@ -451,9 +448,8 @@ static void run(struct client *c, const uint8_t *p, size_t n)
     if (c->state == CLIENT_CLOSED)
         return;
 
-    const bool kept = inbuf_keep(&c->in, c->view, c->view_n);
-    c->view = NULL;
-    c->view_n = 0;
+    const bool kept = inbuf_keep(&c->in, c->input.view, c->input.view_n);
+    input_view(&c->input, NULL, 0);
     if (!kept) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the request", NULL);
         return;
@@ -466,7 +462,7 @@ static void run(struct client *c, const uint8_t *p, size_t n)
         client_rules_settle(c);
     client_request_rest(c);
     client_check(c);
-    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
+    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
         client_tell_notes(c);
 }
 
@@ -504,7 +500,7 @@ void client_on_readable(struct stream *st)
     if (c->group)
         c->group->stats.received += (uint64_t)got;
     if (c->in.n > 0) {
-        c->in.n += (size_t)got;
+        inbuf_wrote(&c->in, (size_t)got);
         client_process(c);
         return;
     }

@@ -29,9 +29,10 @@ static struct step send_simple(struct client *c, const struct frame *f)
     if (refused)
         return client_rules_fail_instead(c, f);
     if (UNLIKELY(f->total > CLIENT_INSPECT_MAX)) {
-        const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
+        const size_t have =
+            (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
         named_settings_feed(&c->session,
-                            (struct slice){(const char *)c->view + FRAME_HEADER, have});
+                            (struct slice){(const char *)c->input.view + FRAME_HEADER, have});
     }
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
@@ -41,8 +42,8 @@ static struct step send_simple(struct client *c, const struct frame *f)
 
 static struct step send_extended(struct client *c, const struct frame *f)
 {
-    const size_t have = (f->total < c->view_n ? f->total : c->view_n) - FRAME_HEADER;
-    return extended_forward(c, f, c->view + FRAME_HEADER, have);
+    const size_t have = (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
+    return extended_forward(c, f, c->input.view + FRAME_HEADER, have);
 }
 
 /* In PostgreSQL 18 a Sync directly behind a Query within a pipeline reports the end of the transaction but does not commit it, and
@@ -72,7 +73,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
     case MSG_F_EXECUTE:
         return send_extended(c, f);
     case MSG_F_SYNC:
-        if (!client_xid_before_sync(c) || (UNLIKELY(c->tx_implicit) && !make_sync_commit(c)))
+        if (!client_xid_before_sync(c) || (UNLIKELY(c->tx.implicit) && !make_sync_commit(c)))
             return forward_no_room(c);
         c->batch->sent = BATCH_WHOLE;
         return forward_expecting(c, f, PL_SYNC);

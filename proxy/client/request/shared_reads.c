@@ -35,7 +35,7 @@ void shared_reads_note(struct client *c, usec_t now)
     const struct batch *b = c->batch;
     struct share_history *h = is_lone_read(c) ? statements_sharing(&c->w->costs, b->cost) : NULL;
     const usec_t due_since = c->shared ? c->shared->head_since : b->started;
-    c->runs_alone = false;
+    shared_may_rejoin(c);
     if (h)
         share_history_add(h, &(struct share_call){.took = now - b->started,
                                                   .own = now - due_since,
@@ -50,7 +50,7 @@ static bool needs_nothing(const struct client *c)
     const struct session *ss = &c->session;
     return !(ss->touches | ss->releases | ss->asks) && ss->subs.count == 0 && !ss->sql->naming &&
            !ss->lease.home && !ss->lease.place && !client_rules_matched(c) &&
-           !c->continues_pipeline && !c->replay;
+           !c->continues_pipeline && !c->tx.replay;
 }
 
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
@@ -79,8 +79,7 @@ static void on_collected(struct loop_task *task)
     }
     struct lease *l = &c->session.lease;
     wait_end(&c->session.lease.wait);
-    c->shared = q;
-    q->state = SHARED_LINKING;
+    shared_queue_lead(q, c);
     if (pool_checkout(p, l))
         l->ops->granted(l, c->session.server);
 }
@@ -109,11 +108,12 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     if (list_empty(&p->busy) || !conf->share_reads || conf->server_reset_query_always ||
         conf->pool_mode == POOL_SESSION)
         return false;
-    if (c->runs_alone || c->shared || end != c->view_n || !is_lone_read(c) || !needs_nothing(c))
+    if (c->activity.runs_alone || c->shared || end != c->input.view_n || !is_lone_read(c) ||
+        !needs_nothing(c))
         return false;
     const struct share_history *h = statements_sharing(&c->w->costs, c->batch->cost);
     if (!h || !(share_history_allows(h) || UNLIKELY(c->w->proxy->shares_at_once)) ||
-        !share_request_read(c->view, end, &request))
+        !share_request_read(c->input.view, end, &request))
         return false;
     /* Without a check of the database's code, each change of session needs a reset. The demand for checks is counted
      * when the read is sent, or here if it cannot be. */
@@ -137,9 +137,9 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
 static bool can_lead(const struct client *head)
 {
     const struct server *s = head->session.server;
-    return head->phase == PHASE_SENT && head->batch->sent == BATCH_WHOLE && head->view_n == 0 &&
-           is_lone_read(head) && needs_nothing(head) && s->setups == 0 && s->pl.turns == 1 &&
-           s->cancels == 0 && s->pool->node == head->shared->node_index &&
+    return head->phase == PHASE_SENT && head->batch->sent == BATCH_WHOLE &&
+           head->input.view_n == 0 && is_lone_read(head) && needs_nothing(head) && s->setups == 0 &&
+           s->pl.turns == 1 && s->cancels == 0 && s->pool->node == head->shared->node_index &&
            head->group->catalog == head->shared->catalog && session_can_share(&head->session, s);
 }
 
@@ -209,22 +209,23 @@ static void account_request(struct client *c, usec_t sent_at)
     struct frame f = {0};
     const struct inbuf request = client_retain_input(c);
     session_batch_begins(&c->session);
-    c->request_at = c->batch->started = sent_at;
+    c->activity.request_at = c->batch->started = sent_at;
     wait_reset(&c->session.lease.wait);
-    c->inspected = 0;
+    input_inspect_anew(&c->input);
     c->batch->sent = BATCH_OPEN;
     phase_move(c, PHASE_SENT);
     client_aim(c);
-    for (c->view = request.p, c->view_n = request.n; c->view_n > 0; c->view += f.total) {
-        BUG_ON(frame_next(c->view, c->view_n, FRAME_FRONTEND, &f) != FRAME_OK);
+    input_view(&c->input, request.p, request.n);
+    while (c->input.view_n > 0) {
+        BUG_ON(frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, &f) != FRAME_OK);
         /* Only memory can be lacking, and the client is closed then. */
         if (client_send_message(c, &f).stop)
             break;
-        c->view_n -= f.total;
+        input_advance(&c->input, f.total);
     }
-    c->view = NULL;
     gather_drop(&c->w->gather);
-    BUG_ON(c->state != CLIENT_CLOSED && c->view_n > 0);
+    BUG_ON(c->state != CLIENT_CLOSED && c->input.view_n > 0);
+    input_view(&c->input, NULL, 0);
 }
 
 void shared_reads_pass_on(struct client *head, usec_t now)
@@ -239,10 +240,7 @@ void shared_reads_pass_on(struct client *head, usec_t now)
         client_let_go_at(head, now);
         return;
     }
-    q->owed--;
-    q->head_since = now;
-    head->shared = NULL;
-    next->shared = q;
+    shared_queue_advance(head, next, now);
     wait_end(&next->session.lease.wait);
     session_pass_on(&head->session, &next->session.lease);
     stream_resume(&s->st);

@@ -78,8 +78,9 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
         return;
     case SETTINGS_NODE:
         str_copy(out, cap,
-                 t && c->own.node > 0 && c->own.node <= t->n_nodes ? t->nodes[c->own.node - 1].name
-                                                                   : "");
+                 t && c->reads.last_node > 0 && c->reads.last_node <= t->n_nodes
+                     ? t->nodes[c->reads.last_node - 1].name
+                     : "");
         return;
     case SETTINGS_PIN:
         str_copy(out, cap, c->session.pin == PIN_NONE ? "" : pin_name(c->session.pin));
@@ -187,14 +188,15 @@ static bool is_alone(const struct client *c, struct request *r, size_t *end)
     struct frame f = {0};
     *end = 0;
     for (size_t at = 0;; at += f.total) {
-        if (frame_next(c->view + at, c->view_n - at, FRAME_FRONTEND, &f) != FRAME_OK ||
-            f.total > c->view_n - at)
-            return c->view_n < BATCH_MAX;
+        if (frame_next(c->input.view + at, c->input.view_n - at, FRAME_FRONTEND, &f) != FRAME_OK ||
+            f.total > c->input.view_n - at)
+            return c->input.view_n < BATCH_MAX;
         if (f.type == MSG_F_SYNC || f.type == MSG_F_FLUSH || f.type == MSG_F_QUERY) {
             *end = f.type == MSG_F_QUERY ? at : at + f.total;
             return !r->bound;
         }
-        if ((at > 0 || f.type != MSG_F_PARSE) && !belongs_to(r, &f, c->view + at + FRAME_HEADER))
+        if ((at > 0 || f.type != MSG_F_PARSE) &&
+            !belongs_to(r, &f, c->input.view + at + FRAME_HEADER))
             return false;
     }
 }
@@ -220,7 +222,7 @@ static void answer_batch(struct client *c, const struct request *r, size_t end)
     struct frame f = {0};
     bool failed = false;
     for (size_t at = 0; at < end; at += f.total) {
-        (void)frame_next(c->view + at, c->view_n - at, FRAME_FRONTEND, &f);
+        (void)frame_next(c->input.view + at, c->input.view_n - at, FRAME_FRONTEND, &f);
         if (f.type == MSG_F_SYNC) {
             client_send_ready(c);
             return;
@@ -230,7 +232,7 @@ static void answer_batch(struct client *c, const struct request *r, size_t end)
         if (f.type == MSG_F_PARSE) {
             failed = !prepare(c, &r->parse);
         } else if (f.type == MSG_F_DESCRIBE) {
-            if (c->view[at + FRAME_HEADER] == 'S')
+            if (c->input.view[at + FRAME_HEADER] == 'S')
                 client_say_no_parameters(c);
             failed = !run(c, &r->command, PART_DESCRIBE);
         } else if (f.type == MSG_F_EXECUTE) {
@@ -240,7 +242,7 @@ static void answer_batch(struct client *c, const struct request *r, size_t end)
         }
     }
     if (failed)
-        c->skip = SKIP_TO_SYNC;
+        client_skip_to_sync(c);
 }
 
 /* SHOW tanist.floor waits until what the session did has a position. */
@@ -286,7 +288,7 @@ static bool may_prepare(const struct client *c, const struct msg_parse *m)
     const struct session *ss = &c->session;
     const int64_t clients = atomic_load_explicit(&c->w->n_clients, memory_order_relaxed);
     return m->name.n == 0 ||
-           (m->n_types == 0 && ss->tx != TX_FAILED && !c->replay &&
+           (m->n_types == 0 && ss->tx != TX_FAILED && !c->tx.replay &&
             !(ss->touches & TOUCH_PREPARED) && !named_find(&ss->named, m->name) &&
             !named_find(&ss->made, m->name) &&
             pstmt_has_room(&c->w->pstmts, &ss->named, m->sql.n,
@@ -296,7 +298,7 @@ static bool may_prepare(const struct client *c, const struct msg_parse *m)
 /* Returns true if the message is a Bind or Describe of one of these statements. */
 static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f, struct request *r)
 {
-    const uint8_t *body = c->view + FRAME_HEADER;
+    const uint8_t *body = c->input.view + FRAME_HEADER;
     struct msg_bind bind;
     struct msg_target target;
     if (f->type == MSG_F_BIND && decode_bind(body, f->body_len, f->body_len, &bind) == 0)
@@ -311,7 +313,7 @@ static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f
 
 static bool read_request(const struct client *c, const struct frame *f, struct request *r)
 {
-    const uint8_t *body = c->view + FRAME_HEADER;
+    const uint8_t *body = c->input.view + FRAME_HEADER;
     const bool backslash = params_backslash(c->session.told);
     struct slice sql;
     if (f->type == MSG_F_QUERY)
@@ -331,7 +333,7 @@ bool client_settings(struct client *c, const struct frame *f, struct step *out)
 {
     struct request r;
     size_t end = f->total;
-    if (f->total > c->view_n || LIKELY(!read_request(c, f, &r)))
+    if (f->total > c->input.view_n || LIKELY(!read_request(c, f, &r)))
         return false;
     r.bound = false;
     r.portal = (struct slice){0};

@@ -42,13 +42,7 @@ static void settle_batch(struct client *c, uint8_t status)
     struct worker *w = c->w;
     struct server *s = c->session.server;
     const usec_t now = worker_now();
-    if (c->route_reason == RR_GOES_ON)
-        client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
-                                                 .reason = RR_GOES_ON,
-                                                 .node = s->pool->node});
-    /* A batch that only prepares has seen the catalog. */
-    c->tx_saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
-                      (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
+    client_route_answered(c, s);
     if (UNLIKELY(w->weak))
         client_weak_settle(c, status);
     struct group_stats *st = &c->group->stats;
@@ -57,23 +51,16 @@ static void settle_batch(struct client *c, uint8_t status)
     cost_end(c, now);
     if (UNLIKELY(c->batch->ruled))
         client_rules_done(c);
-    if (UNLIKELY(c->lock_request != NULL))
+    if (UNLIKELY(c->tx.lock_request != NULL))
         replica_locks_settle(c, status == TX_IDLE);
-    c->tx_session = status != TX_IDLE && (c->tx_session || (c->batch->bits & CLASS_SESSION));
-    /* set_config() is a volatile function too. */
-    c->tx.has_written = status != TX_IDLE &&
-                        (c->tx.has_written || (c->batch->each & CLASS_WRITE) ||
-                         ((c->batch->each & CLASS_UNKNOWN) && !(c->batch->facts & FACT_BY_VALUE)));
-    c->tx_implicit =
-        status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
-        (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx_implicit);
+    txn_note_batch(c, status);
     c->ready_at = now;
     if (!c->on_replica)
         publish_heard(w->proxy->publish, w->id, c->group->cluster, now);
     if (status == TX_IDLE) {
         st->xacts++;
-        st->xact_time += (uint64_t)(now - c->request_at);
-        time_count(&w->stats.transactions, now - c->request_at);
+        st->xact_time += (uint64_t)(now - c->activity.request_at);
+        time_count(&w->stats.transactions, now - c->activity.request_at);
         client_route_settle(c, s, now);
         shared_reads_note(c, now);
         if (c->batch->read)
@@ -123,9 +110,9 @@ void client_on_looked(struct session *ss)
     if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
         client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
-    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE && !(ss->pinned & TOUCH_LISTEN))
+    if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE && !(ss->pinned & TOUCH_LISTEN))
         client_drop_unlistened(c);
-    if (UNLIKELY(c->notes.n > 0) && status == TX_IDLE)
+    if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
     if (ss->told != ss->server->reports)
         client_tell_reports(c, &w);
@@ -139,9 +126,9 @@ void client_on_ready(struct client *c, uint8_t status)
 {
     struct server *s = c->session.server;
     session_batch_ends(&c->session, status);
-    c->lost_runs = 0;
+    c->activity.lost_runs = 0;
     settle_batch(c, status);
-    if (UNLIKELY(c->replay != NULL) && !client_replay_on_ready(c, status))
+    if (UNLIKELY(c->tx.replay != NULL) && !client_replay_on_ready(c, status))
         return;
     /* A reload may have made it session mode while the client read on a replica. */
     const bool keeps = c->group->conf.pool_mode == POOL_SESSION && !discards(c, status) &&
@@ -163,7 +150,7 @@ void client_on_ready(struct client *c, uint8_t status)
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->ready_at))
         client_lend(&c->session.lease);
-    if (UNLIKELY(c->notes.n > 0 || c->missed_notifications))
+    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
         client_tell_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
         return;

@@ -112,7 +112,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         return;
     }
     /* Once the client knows that its DDL has ended, no other worker may divert a read for it. */
-    if (UNLIKELY(k->c->lock_request != NULL) && status == TX_IDLE && !reply_moves(k))
+    if (UNLIKELY(k->c->tx.lock_request != NULL) && status == TX_IDLE && !reply_moves(k))
         replica_locks_settle(k->c, true);
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
@@ -152,7 +152,7 @@ static void on_notification(struct chunk *k, const struct frame *f, const uint8_
 static void on_copy_in(struct chunk *k)
 {
     k->s->copy = COPY_IN;
-    if (UNLIKELY(k->c->replay != NULL))
+    if (UNLIKELY(k->c->tx.replay != NULL))
         client_replay_spoilt(k->c);
     if (k->s->pl.turns == 0) /* its Sync was ignored; another one follows the data */
         k->c->batch->sent = BATCH_OPEN;
@@ -422,4 +422,11 @@ void reply_on_bytes(struct lease *l, struct server *s)
     }
     if (left > 0 && s->state == SERVER_CLEANING)
         server_rest_consume(s, end - left, left);
+}
+
+void reply_on_linked(struct lease *l, struct server *s)
+{
+    struct client *c = client_of(l);
+    session_link(&c->session, s);
+    c->received_at_link = s->st.received;
 }

@@ -8,4 +8,7 @@ struct server;
 /* Bytes arrived: lease_ops.readable. */
 void reply_on_bytes(struct lease *l, struct server *s);
 
+/* Makes s the server connection of the lease's client, which must have none. */
+void reply_on_linked(struct lease *l, struct server *s);
+
 #endif

@@ -42,7 +42,7 @@ static inline void reply_pass(struct chunk *k, const uint8_t *p, size_t n)
 {
     if (k->c->batch->error >= BATCH_MUTED)
         return;
-    if (UNLIKELY(k->c->replay != NULL) && client_replay_hears(k->c, p, n))
+    if (UNLIKELY(k->c->tx.replay != NULL) && client_replay_hears(k->c, p, n))
         return;
     gather_ref(k->g, p, n);
 }

@@ -229,7 +229,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     }
     s->copy = COPY_NOT;
     batch_failed(k->c->batch);
-    if (UNLIKELY(k->c->replay != NULL))
+    if (UNLIKELY(k->c->tx.replay != NULL))
         client_replay_spoilt(k->c);
     if (client_replay_runs(k->c))
         ; /* it is not told */

@@ -8,12 +8,14 @@
 #include "proxy/core/route/choice.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/pool/spread.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
@@ -123,7 +125,9 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
     const struct spread *s = &w->spread[c->group->cluster];
     const bool sticky = c->reads.home && c->reads.generation == s->generation;
     const enum rebalance due =
-        turns_may(&s->turns, c->reads.turned_at, nodes->now) ? REBALANCE_DUE : REBALANCE_NOT_DUE;
+        turns_may(&c->w->routing.turns[c->group->cluster], c->reads.turned_at, nodes->now)
+            ? REBALANCE_DUE
+            : REBALANCE_NOT_DUE;
     if (e->basis != ELIGIBLE_PRIMARY)
         count_load(c, nodes->topo->n_nodes, load);
     return (struct choice_in){
@@ -135,7 +139,7 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
         .in_flight = load,
         .latency = s->latency,
         .tier = s->tier,
-        .state = &w->balance[c->group->cluster],
+        .state = &w->routing.balance[c->group->cluster],
         .prng = &w->prng,
         .sticky = sticky ? route_bit(c->reads.home - 1) : 0,
         .rebalance = c->session.lease.wait.reason == WAIT_REBALANCE ? REBALANCE_WAITING : due,
@@ -147,7 +151,7 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
 /* Records when the session last had a choice of replicas, and counts its reads since then. */
 static void record_rebalance(struct client *c, const struct route_out *out, usec_t now)
 {
-    struct turns *turns = &c->w->spread[c->group->cluster].turns;
+    struct turns *turns = &c->w->routing.turns[c->group->cluster];
     const bool due = turns_may(turns, c->reads.turned_at, now);
     if (out->rebalances)
         turns_take(turns, now);
@@ -413,6 +417,17 @@ static bool needs_sample(const struct client *c, usec_t now)
            (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY);
 }
 
+void client_route_answered(struct client *c, const struct server *s)
+{
+    if (c->route_reason == RR_GOES_ON)
+        client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
+                                                 .reason = RR_GOES_ON,
+                                                 .node = s->pool->node});
+    /* A batch that only prepares has seen the catalog. */
+    c->reads.saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
+                         (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
+}
+
 void client_route_settle(struct client *c, const struct server *s, usec_t now)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
@@ -421,12 +436,17 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
     if (same && c->on_replica && node != t->writer)
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
-    else if (c->tx_saw_data)
+    else if (c->reads.saw_data)
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
-    c->tx_saw_data = false;
+    c->reads.saw_data = false;
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
-    c->own.node = (int16_t)(node + 1);
+    c->reads.last_node = (int16_t)(node + 1);
     if (t && t->n_nodes > 1 && needs_sample(c, now))
         manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_OF_USE);
+}
+
+void client_route_new_epoch(struct worker *w, int cluster)
+{
+    w->routing.balance[cluster] = (struct balance_state){0};
 }

@@ -12,6 +12,7 @@
 
 struct client;
 struct server;
+struct worker;
 
 /* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT and
  * ROUTE_HOLD the client waits. */
@@ -32,5 +33,10 @@ enum step_stop client_route_linked(struct client *c);
 
 /* Records what the session may have written or seen on s. Call it when a transaction has ended. */
 void client_route_settle(struct client *c, const struct server *s, usec_t now);
+/* Records a batch that the linked connection s has answered. It precedes client_route_settle. */
+void client_route_answered(struct client *c, const struct server *s);
+
+/* Forgets how the worker's reads were balanced in the cluster's last epoch. */
+void client_route_new_epoch(struct worker *w, int cluster);
 
 #endif

@@ -38,7 +38,7 @@ static void answer(struct client *c, const struct lone_command *command, const c
             encode_empty(&w, MSG_B_NO_DATA);
     }
     encode_command_complete(&w, tag);
-    if (UNLIKELY(c->notes.n > 0) && tx == TX_IDLE) {
+    if (UNLIKELY(c->answers.notes.n > 0) && tx == TX_IDLE) {
         stream_send(&c->st, out, w.n);
         client_send_notes(c);
         w = writer_of(out, sizeof(out));
@@ -90,7 +90,8 @@ static bool end_deferred(struct client *c, const struct lone_command *command)
  * blocks all of its connections (pgbench -M prepared), and must not wait for a server that only they can free. */
 static bool read_command(const struct client *c, size_t end, struct lone_command *command)
 {
-    if (!c->batch->stmt || c->batch->stmt->n_types > 0 || !lone_command_read(c->view, end, command))
+    if (!c->batch->stmt || c->batch->stmt->n_types > 0 ||
+        !lone_command_read(c->input.view, end, command))
         return false;
     if (command->name.n == 0)
         return true;
@@ -111,8 +112,8 @@ bool client_begin_answers(struct client *c, size_t end)
 
     struct lone_command extended;
     const struct lone_command *command = NULL;
-    struct slice sql = {(const char *)c->view + FRAME_HEADER, end - FRAME_HEADER};
-    if (c->view[0] != MSG_F_QUERY) {
+    struct slice sql = {(const char *)c->input.view + FRAME_HEADER, end - FRAME_HEADER};
+    if (c->input.view[0] != MSG_F_QUERY) {
         if (c->continues_pipeline || !read_command(c, end, &extended))
             return false;
         command = &extended;

@@ -480,7 +480,7 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
         return ERR_PROTO;
     const int rc = inspect(c, f, body, have);
     if (UNLIKELY(c->rules != NULL) && rc == 0)
-        client_rules_match(c, f->type, (size_t)(body - c->view) - FRAME_HEADER);
+        client_rules_match(c, f->type, (size_t)(body - c->input.view) - FRAME_HEADER);
     return rc == ERR_PROTO ? 0 : rc;
 }
 
@@ -511,13 +511,13 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
 {
     size_t at = 0;
     *out = (struct scanned){0};
-    c->inspected = 0;
-    while (at < c->view_n) {
+    input_inspect_anew(&c->input);
+    while (at < c->input.view_n) {
         struct frame f = {0};
-        const size_t left = c->view_n - at;
-        const enum frame_result r = frame_next(c->view + at, left, FRAME_FRONTEND, &f);
+        const size_t left = c->input.view_n - at;
+        const enum frame_result r = frame_next(c->input.view + at, left, FRAME_FRONTEND, &f);
         if (r == FRAME_BAD) {
-            client_breaks_protocol(c, frame_bad_reason(c->view + at, left, FRAME_FRONTEND));
+            client_breaks_protocol(c, frame_bad_reason(c->input.view + at, left, FRAME_FRONTEND));
             return STEP_CLOSED;
         }
         if (r == FRAME_MORE)
@@ -527,17 +527,17 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
             return STEP_CLOSED;
         }
         if (f.total > left) {
-            if (f.total <= CLIENT_INSPECT_MAX && c->view_n <= CLIENT_INSPECT_MAX)
+            if (f.total <= CLIENT_INSPECT_MAX && c->input.view_n <= CLIENT_INSPECT_MAX)
                 break;
             batch_unknown(c); /* too long to look at: it streams to the primary */
             return STEP_GOES_ON;
         }
-        if (client_inspect(c, &f, c->view + at + FRAME_HEADER, f.body_len) < 0) {
+        if (client_inspect(c, &f, c->input.view + at + FRAME_HEADER, f.body_len) < 0) {
             client_breaks_protocol(c, "invalid message format");
             return STEP_CLOSED;
         }
         at += f.total;
-        c->inspected = at;
+        input_add_inspected(&c->input, f.total);
         if (f.type == 'Q' || f.type == 'F' || f.type == 'S' || f.type == 'H') {
             out->end = at;
             out->flush = f.type == 'H';
@@ -549,12 +549,12 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
             return STEP_GOES_ON;
         }
     }
-    if (at > 0 && c->view_n == c->links.stands_at) {
+    if (at > 0 && c->input.view_n == c->links.stands_at) {
         out->flush = true;
         end_with_flush(c);
         return STEP_GOES_ON;
     }
-    if (c->view_n < BATCH_WAIT_MAX)
+    if (c->input.view_n < BATCH_WAIT_MAX)
         return STEP_NEEDS_INPUT;
     batch_unknown(c);
     return STEP_GOES_ON;

@@ -84,8 +84,8 @@ struct step client_rules_fail_instead(struct client *c, const struct frame *f)
         encode_describe(&w, 'S', REFUSED_NAME);
     gather_wrote(&c->w->gather, &w);
     count_failure(c->rules);
-    const size_t n = f->total < c->view_n ? f->total : c->view_n;
-    client_drop_rest(c, f->total - (uint32_t)n);
+    const size_t n = f->total < c->input.view_n ? f->total : c->input.view_n;
+    input_drop_rest(&c->input, f->total - (uint32_t)n);
     return step_used(n);
 }
 

@@ -19,6 +19,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/machine.h"
 
 enum {
     ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK,
@@ -295,8 +296,8 @@ enum step_stop client_begin_look(struct client *c)
 /* True if the message that was just inspected begins a statement that the routing of its batch has not seen. */
 static bool follows_flush(const struct client *c)
 {
-    return (c->batch->facts & BATCH_FLUSH) && c->inspected == 0 &&
-           (c->view[0] == MSG_F_BIND || c->view[0] == MSG_F_QUERY);
+    return (c->batch->facts & BATCH_FLUSH) && c->input.inspected == 0 &&
+           (c->input.view[0] == MSG_F_BIND || c->input.view[0] == MSG_F_QUERY);
 }
 
 static bool may_leave(const struct client *c)

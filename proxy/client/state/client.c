@@ -41,7 +41,7 @@ void client_wait(struct client *c, enum wait_reason reason, enum wait_queue queu
 void client_wake(struct client *c)
 {
     if (c->state != CLIENT_CLOSED)
-        loop_schedule(&c->w->loop, &c->task);
+        loop_schedule(&c->w->loop, &c->links.task);
 }
 
 bool client_set_names(struct client *c, const char *user, const char *database,
@@ -49,7 +49,7 @@ bool client_set_names(struct client *c, const char *user, const char *database,
 {
     enum { NAME_ROOM = 64 };
     const char *const from[] = {c->peer, user, database, application_name};
-    const char **const to[] = {&c->peer, &c->user, &c->database, &c->application_name};
+    const char **const to[] = {&c->peer, &c->user, &c->database, &c->id.application_name};
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(from); i++)
         n += strnlen(from[i], NAME_ROOM - 1) + 1;
@@ -63,7 +63,7 @@ bool client_set_names(struct client *c, const char *user, const char *database,
         *to[i] = at;
         at += len + 1;
     }
-    free(c->names);
-    c->names = names;
+    free(c->id.names);
+    c->id.names = names;
     return true;
 }

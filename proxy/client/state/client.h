@@ -19,11 +19,12 @@
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
 #include "proxy/session/session.h"
-#include "proxy/client/transaction/machine.h"
 #include "phase.h"
 #include "step.h"
 #include "track_writes.h"
 #include "client_parts.h"
+#include "txn.h"
+#include "input.h"
 
 struct batch;
 struct client_rules;
@@ -73,18 +74,10 @@ struct reads {
     usec_t wait;
     /* See route_note_behind. */
     usec_t behind_since;
-};
-
-/* How far the request loop has come in a client's input. */
-struct client_input {
-    /* The view is the rest of client.in or of the worker's buffer. Outside the loop it is NULL. */
-    const uint8_t *view;
-    size_t view_n;
-    /* The batch accounts for this many bytes of the view already. */
-    size_t inspected;
-    /* This many bytes of a message are still to come. They follow its head, or are dropped. */
-    uint32_t forward_left;
-    bool forward_drop;
+    /* The index + 1 of the node that served the last statement, or 0. */
+    int16_t last_node;
+    /* A statement since client_route_settle may have shown or made a commit. */
+    bool saw_data;
 };
 
 /* What is remembered of a client from one batch to the next. */
@@ -161,46 +154,17 @@ struct client {
     /* Owner: proxy/admin. */
     struct client_console console;
 
-    struct loop_task task;
-    const uint8_t *view;
-    size_t view_n;
-    size_t inspected;
-    uint32_t forward_left;
-    bool forward_drop;
-    uint8_t skip;
-    uint8_t lost_runs;
-    bool runs_alone;
-    bool inconsistent;
-    bool missed_notifications;
-    bool tx_implicit;
-    bool tx_saw_data;
-    bool tx_session;
-    uint8_t tx_end;
-    struct lock_request *lock_request;
-    struct replay *replay;
-    struct inbuf notes;
-    usec_t tx_since;
-    usec_t request_at;
     usec_t ready_at;
     int route_mode;
     enum client_rights rights;
     uint32_t slot;
     uint32_t role;
-    uint32_t key_pid;
-    uint8_t key[CLIENT_KEY_MAX];
-    uint8_t key_len;
     uint8_t replication;
-    bool needs_tls;
-    bool offers_binding;
-    char *names;
     const char *peer;
     const char *user;
     const char *database;
-    const char *application_name;
     usec_t connected_at;
-    struct tls_ctx *tls_ctx;
     struct list_node all;
-    struct loop_free grave;
 };
 
 static inline struct client *client_with(struct session *ss)
@@ -224,7 +188,7 @@ void client_wake(struct client *c);
 
 static inline bool client_woken(const struct client *c)
 {
-    return loop_scheduled(&c->task);
+    return loop_scheduled(&c->links.task);
 }
 
 /* Begins a wait in one of the worker's queues, as wait_begin does. The client must have a pool. */
@@ -237,17 +201,10 @@ static inline bool client_is_waiting(const struct client *c)
     return wait_is_unlinked(w) ? c->phase != PHASE_SHARED : w->reason == WAIT_OWN_REPLICA;
 }
 
-/* Of a message that goes nowhere, so many bytes have not come yet. */
-static inline void client_drop_rest(struct client *c, uint32_t left)
-{
-    c->forward_left = left;
-    c->forward_drop = left > 0;
-}
-
 /* What is to be sent next, as far as it is there. */
 static inline struct slice client_next(const struct client *c)
 {
-    return (struct slice){(const char *)c->view, c->view_n};
+    return (struct slice){(const char *)c->input.view, c->input.view_n};
 }
 
 /* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */

@@ -29,7 +29,6 @@ struct own_settings {
     uint8_t answered;
     /* The session has prepared such a statement, so a batch that begins with Bind may be one. */
     bool has_prepared;
-    int16_t node; /* index + 1 of the node that served the last statement; 0: none yet */
 };
 
 /* What the session had on the terminated server connection. */
@@ -112,8 +111,6 @@ struct client_tx {
     /* It has no BEGIN, so the next Sync commits it. PostgreSQL 18 reports a Query within a pipeline
      * that way. */
     bool implicit;
-    /* A statement of it may have shown or made a commit. */
-    bool saw_data;
     /* It has run more than reads and settings. */
     bool has_written;
     bool changed_settings;

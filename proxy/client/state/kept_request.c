@@ -65,7 +65,7 @@ void client_request_rest(struct client *c)
         wait_reset(&c->session.lease.wait);
     }
     if (!c->session.server && !wait_is_unlinked(&c->session.lease.wait) && !c->doubt &&
-        !c->replay && c->in.n == 0 && c->forward_left == 0 && !batch_opened(c->batch))
+        !c->tx.replay && c->in.n == 0 && c->input.forward_left == 0 && !batch_opened(c->batch))
         client_request_end(c);
 }
 
@@ -94,9 +94,8 @@ void client_input_reserve(struct client *c)
 struct inbuf client_retain_input(struct client *c)
 {
     struct inbuf *kept = &client_request(c)->retained;
-    BUG_ON(kept->p || c->view);
-    *kept = c->in;
-    c->in = (struct inbuf){0};
+    BUG_ON(kept->p || c->input.view);
+    *kept = inbuf_take(&c->in);
     session_mark_batch(&c->session);
     return *kept;
 }
@@ -107,7 +106,7 @@ bool client_retain(struct client *c, size_t n)
     if (n > RETAINED_MAX)
         return false;
     take_spare(c->w, kept);
-    if (!inbuf_keep(kept, c->view, n))
+    if (!inbuf_keep(kept, c->input.view, n))
         return false;
     session_mark_batch(&c->session);
     return true;

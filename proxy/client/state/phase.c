@@ -33,10 +33,10 @@ static const struct {
 
 static COLD void report(struct client *c, const char *what, const char *detail)
 {
-    if (!c->inconsistent && c->state != CLIENT_CLOSED)
+    if (!c->activity.inconsistent && c->state != CLIENT_CLOSED)
         log_error("client.inconsistent", "client %s is in phase %s, but %s%s", c->peer,
                   phases[c->phase].shown, what, detail);
-    c->inconsistent = true;
+    c->activity.inconsistent = true;
 }
 
 void phase_move(struct client *c, enum client_phase to)
@@ -54,7 +54,7 @@ void phase_resume(struct client *c, enum client_phase to)
 
 void phase_rewind(struct client *c)
 {
-    const enum client_phase to = c->tx_end != TX_KEPT     ? PHASE_LOST
+    const enum client_phase to = c->tx.end != TX_KEPT     ? PHASE_LOST
                                  : c->phase == PHASE_IDLE ? PHASE_IDLE
                                                           : PHASE_READ;
     if (c->phase != to && !phase_queued(c->phase) && c->phase != PHASE_DOUBT)

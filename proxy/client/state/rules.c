@@ -58,7 +58,7 @@ bool client_rules_refresh(struct client *c)
     if (LIKELY(!reloaded && r->settings == told->hash))
         return true;
     const char *reported = params_get(told, "application_name");
-    const char *application = reported ? reported : c->application_name;
+    const char *application = reported ? reported : c->id.application_name;
     const uint64_t hash = slice_hash(slice_of(application));
     const bool renamed = hash != r->application;
     r->generation = c->w->rules.generation;

@@ -27,7 +27,7 @@ bool client_rules_matched(const struct client *c);
 /* Frees client.rules, which must not be NULL. */
 void client_rules_free(struct client *c);
 
-/* Matches the statement of a message that has just been inspected. `at` is the message's offset in c->view. */
+/* Matches the statement of a message that has just been inspected. `at` is the message's offset in c->input.view. */
 void client_rules_match(struct client *c, uint8_t type, size_t at);
 
 /* Returns the level and lag thresholds of the present batch, before the session's own settings. */

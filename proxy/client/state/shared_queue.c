@@ -109,6 +109,23 @@ struct client *shared_first_follower(const struct shared_queue *q)
     return client_of(lease_at(list_first(&q->followers)));
 }
 
+void shared_queue_lead(struct shared_queue *q, struct client *head)
+{
+    BUG_ON(q->state != SHARED_COLLECTING);
+    head->shared = q;
+    q->state = SHARED_LINKING;
+}
+
+void shared_queue_advance(struct client *head, struct client *next, usec_t now)
+{
+    struct shared_queue *q = head->shared;
+    BUG_ON(q->state < SHARED_SENT);
+    q->owed--;
+    q->head_since = now;
+    head->shared = NULL;
+    next->shared = q;
+}
+
 void shared_queue_sent(struct shared_queue *q, struct server *s, usec_t now)
 {
     BUG_ON(q->state != SHARED_LINKING);
@@ -133,9 +150,14 @@ void shared_release(struct client *follower)
 {
     BUG_ON(!wait_is_unlinked(&follower->session.lease.wait));
     follower->group->stats.shared_repeats += follower->phase == PHASE_SHARED;
-    follower->runs_alone = true;
+    follower->activity.runs_alone = true;
     wait_end(&follower->session.lease.wait);
     client_wake(follower);
+}
+
+void shared_may_rejoin(struct client *c)
+{
+    c->activity.runs_alone = false;
 }
 
 void shared_release_all(struct shared_queue *q)

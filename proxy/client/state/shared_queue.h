@@ -66,6 +66,10 @@ struct shared_queue *shared_queue_new(struct worker *w, usec_t now) MUST_CHECK;
 void shared_queue_add(struct shared_queue *q, struct client *c);
 /* Returns the follower whose turn is next. The queue must have one. */
 struct client *shared_first_follower(const struct shared_queue *q);
+/* Gives a queue in SHARED_COLLECTING its head, and moves it to SHARED_LINKING. */
+void shared_queue_lead(struct shared_queue *q, struct client *head);
+/* Makes the first follower the head of a queue that was sent. */
+void shared_queue_advance(struct client *head, struct client *next, usec_t now);
 /* Moves the queue to SHARED_SENT. */
 void shared_queue_sent(struct shared_queue *q, struct server *s, usec_t now);
 /* Releases the followers and frees the queue. No client may be its head. */
@@ -75,6 +79,8 @@ void shared_queue_free(struct shared_queue *q);
 void shared_release(struct client *follower);
 /* The same for all followers. Their answers, if any are owed, are never used. */
 void shared_release_all(struct shared_queue *q);
+/* Lets a client that may have been released join queues again. Its request must be over. */
+void shared_may_rejoin(struct client *c);
 
 /* Releases the followers of all queues that were not sent, because the topology that routed them has changed. */
 void shared_reroute(struct worker *w);

@@ -62,9 +62,9 @@ static void read_at_once(struct client *c, int least)
 static bool is_whole(const struct client *c)
 {
     static const uint8_t sync[] = {MSG_F_SYNC, 0, 0, 0, 4};
-    return c->view[0] == MSG_F_QUERY ||
-           (c->view_n >= sizeof(sync) &&
-            !memcmp(c->view + c->view_n - sizeof(sync), sync, sizeof(sync)));
+    return c->input.view[0] == MSG_F_QUERY ||
+           (c->input.view_n >= sizeof(sync) &&
+            !memcmp(c->input.view + c->input.view_n - sizeof(sync), sync, sizeof(sync)));
 }
 
 bool client_xid_precede(struct client *c)
@@ -155,15 +155,15 @@ bool client_xid_converts(const struct client *c, const struct frame *f)
     return f->type == 'Q' && c->session.tx == TX_IDLE && b->reason == REASON_DML &&
            !c->continues_pipeline && b->n_statements == 1 &&
            !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
-           wanted(c, RESOLVE_ALL) && f->total <= c->view_n &&
-           is_plain(c, (const char *)c->view + FRAME_HEADER, f->body_len);
+           wanted(c, RESOLVE_ALL) && f->total <= c->input.view_n &&
+           is_plain(c, (const char *)c->input.view + FRAME_HEADER, f->body_len);
 }
 
 bool client_xid_convert(struct client *c, const struct frame *f)
 {
     struct gather *g = &c->w->gather;
     struct server *s = c->session.server;
-    const struct slice sql = {(const char *)c->view + FRAME_HEADER, f->body_len};
+    const struct slice sql = {(const char *)c->input.view + FRAME_HEADER, f->body_len};
     struct writer w = gather_writer(g, 16);
     encode_header(&w, 'P', (uint32_t)(1 + sql.n + 2)); /* its NUL is the text's end */
     write_cstr(&w, "");

@@ -15,6 +15,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
+#include "machine.h"
 
 enum {
     /* Of a transaction. PostgREST passes the request's headers and the claims of its token. */
@@ -71,7 +72,7 @@ static bool note(struct client *c, struct slice sql, const struct pstmt *st, str
 static const struct classification *for_routing(struct client *c, const struct classification *k,
                                                 bool selects, struct classification *copy)
 {
-    c->tx_session |= (k->each & CLASS_SESSION) != 0;
+    c->tx.changed_settings |= (k->each & CLASS_SESSION) != 0;
     *copy = *k;
     copy->bits = copy->each = selects ? CLASS_READ : 0;
     copy->reason = REASON_NONE;
@@ -132,10 +133,10 @@ const struct classification *local_note_bind(struct client *c, const struct pstm
     struct msg_bind_rest values;
     if (!may_note(c, k) || k->n_statements != 1)
         return k;
-    BUG_ON(from < c->view || next > c->view + c->view_n);
+    BUG_ON(from < c->input.view || next > c->input.view + c->input.view_n);
     if (decode_bind(from, body.n, body.n, &bind) < 0 || bind.portal.n > 0 ||
         decode_bind_rest(from + bind.rest_off, bind.rest_len, &values) < 0 ||
-        !is_executed(next, (size_t)(c->view + c->view_n - next)))
+        !is_executed(next, (size_t)(c->input.view + c->input.view_n - next)))
         return k;
 
     struct lexer lx;

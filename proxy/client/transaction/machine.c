@@ -193,7 +193,7 @@ static bool must_fail(const struct client *c)
 {
     const struct batch *b = c->batch;
     return c->session.tx == TX_FAILED &&
-           (c->view[0] != MSG_F_QUERY || b->first != CLASS_TX_ROLLBACK ||
+           (c->input.view[0] != MSG_F_QUERY || b->first != CLASS_TX_ROLLBACK ||
             (b->facts & BATCH_CHAINS));
 }
 
@@ -348,7 +348,7 @@ void txn_settle(struct client *c, uint8_t status)
     if (UNLIKELY(renewed)) {
         table_locks_release(c);
         t->progress = TXN_UNREAD;
-        c->tx_since = worker_now();
+        c->tx.since = worker_now();
     }
     if (!c->on_replica) {
         if (UNLIKELY(t->read_only) && (b->facts & FACT_NODAL))

@@ -11,7 +11,7 @@
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/read_locks.h"
+#include "proxy/context/read_locks.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
@@ -21,7 +21,7 @@ struct lock_request {
     enum { LOCKS_NOTED = 1, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
     usec_t asked_at;
     uint32_t database;
-    /* The tables that the transaction has announced (pool/read_locks.h). */
+    /* The tables that the transaction has announced (context/read_locks.h). */
     struct slotset tables;
     char reindexed[STANDINS_NAMES_MAX];
 };
@@ -48,7 +48,7 @@ static bool names_private_tables(const struct client *c, const struct slotset *n
 static void announce_tables(struct client *c, struct slice sql, const struct footprint *footprint,
                             bool backslash)
 {
-    struct lock_request *r = c->lock_request;
+    struct lock_request *r = c->tx.lock_request;
     struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
     exclusive_locks_add(&locks, sql, backslash);
     if (slotset_empty(&locks.tables) || names_private_tables(c, &locks.tables, footprint))
@@ -84,25 +84,25 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     char reindexed[STANDINS_NAMES_MAX];
     struct strbuf names;
     strbuf_init(&names, reindexed, sizeof(reindexed));
-    strbuf_adds(&names, c->lock_request ? c->lock_request->reindexed : "");
+    strbuf_adds(&names, c->tx.lock_request ? c->tx.lock_request->reindexed : "");
     if (!t || t->n_nodes < 2 || c->w->conf->routing.table_lock_wait == 0 ||
         !(lock_commands_find(sql, backslash, &names) || by_code))
         return;
-    if (!c->lock_request) {
-        c->lock_request = calloc(1, sizeof(*c->lock_request));
-        if (!c->lock_request)
+    if (!c->tx.lock_request) {
+        c->tx.lock_request = calloc(1, sizeof(*c->tx.lock_request));
+        if (!c->tx.lock_request)
             return;
-        c->lock_request->database = read_locks_database(c->group->cluster, c->group->dbname);
+        c->tx.lock_request->database = read_locks_database(c->group->cluster, c->group->dbname);
     }
-    c->lock_request->state = LOCKS_NOTED;
-    (void)str_copy(c->lock_request->reindexed, sizeof(reindexed),
+    c->tx.lock_request->state = LOCKS_NOTED;
+    (void)str_copy(c->tx.lock_request->reindexed, sizeof(reindexed),
                    names.truncated ? LOCK_COMMANDS_ALL : reindexed);
     announce_tables(c, sql, &k->footprint, backslash);
 }
 
 static void let_run(struct client *c)
 {
-    c->lock_request->state = LOCKS_RUNNING;
+    c->tx.lock_request->state = LOCKS_RUNNING;
     wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     client_wake(c);
 }
@@ -110,14 +110,14 @@ static void let_run(struct client *c)
 static void on_standins(struct worker *w, const struct standins_asker *asker)
 {
     struct client *c = client_find(w, asker->slot, asker->serial);
-    const struct lock_request *r = c ? c->lock_request : NULL;
+    const struct lock_request *r = c ? c->tx.lock_request : NULL;
     if (r && r->state == LOCKS_ASKED && r->asked_at == asker->asked_at)
         let_run(c);
 }
 
 bool replica_locks_admit(struct client *c)
 {
-    struct lock_request *r = c->lock_request;
+    struct lock_request *r = c->tx.lock_request;
     BUG_ON(!r || !c->session.server);
     if (r->state == LOCKS_NOTED && !c->on_replica) {
         wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
@@ -132,7 +132,7 @@ bool replica_locks_admit(struct client *c)
 
 bool replica_locks_cancel(struct client *c)
 {
-    BUG_ON(!c->lock_request);
+    BUG_ON(!c->tx.lock_request);
     if (batch_opened(c->batch))
         return false;
     /* await_setup reports the error, and fails the transaction. */
@@ -144,7 +144,7 @@ bool replica_locks_cancel(struct client *c)
 void replica_locks_expire(struct client *c, int error)
 {
     (void)error;
-    BUG_ON(!c->lock_request);
+    BUG_ON(!c->tx.lock_request);
     LOG_AT(
         LOG_WARNING, "locks.failed", LOG_KV({"database", c->group->dbname}),
         "DDL may not wait for readers on replicas: a node did not answer within table_lock_wait");
@@ -153,7 +153,7 @@ void replica_locks_expire(struct client *c, int error)
 
 void replica_locks_settle(struct client *c, bool transaction_ends)
 {
-    struct lock_request *r = c->lock_request;
+    struct lock_request *r = c->tx.lock_request;
     BUG_ON(!r);
     wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     r->state = LOCKS_SETTLED;
@@ -162,7 +162,7 @@ void replica_locks_settle(struct client *c, bool transaction_ends)
         return;
     read_locks_announce(&c->w->proxy->read_locks, r->database, &r->tables, -1);
     free(r);
-    c->lock_request = NULL;
+    c->tx.lock_request = NULL;
 }
 
 /* -- readers ----------------------------------------------------------------------------------- */
@@ -189,7 +189,7 @@ bool replica_locks_divert(const struct client *c)
 struct standins_part replica_locks_part(const struct lease *l)
 {
     const struct client *c = client_of(l);
-    const struct lock_request *r = c->lock_request;
+    const struct lock_request *r = c->tx.lock_request;
     if (!c->on_replica)
         return (struct standins_part){.reindexed =
                                           r && r->state != LOCKS_SETTLED ? r->reindexed : NULL};
@@ -197,5 +197,5 @@ struct standins_part replica_locks_part(const struct lease *l)
      * behind the DDL that waits for it. */
     if (is_in_block(c) && !c->txn.read_only && client_route_mode(c) != ROUTE_REPLICA)
         return (struct standins_part){0};
-    return (struct standins_part){.reads_since = c->tx_since ? c->tx_since : c->batch->started};
+    return (struct standins_part){.reads_since = c->tx.since ? c->tx.since : c->batch->started};
 }

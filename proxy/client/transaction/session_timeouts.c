@@ -24,7 +24,7 @@ static bool limits_are_known(const struct client *c)
     if (!txn_is_kept(&c->txn) || ss->pin != PIN_NONE ||
         c->group->conf.pool_mode != POOL_TRANSACTION || (c->batch->each & ~(unsigned)CLASS_READ))
         return false;
-    return c->txn.place == TXN_MOVABLE || !(c->tx_session || ss->tx_wrote || ss->touches);
+    return c->txn.place == TXN_MOVABLE || !(c->tx.changed_settings || ss->tx_wrote || ss->touches);
 }
 
 enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now)
@@ -33,8 +33,8 @@ enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now)
         return POOLPOLICY_OVER_NONE;
     const struct txlimits limits = session_timeouts_of(c);
     const bool idle = (c->phase == PHASE_IDLE || c->phase == PHASE_LOST) && c->in.n == 0;
-    if (limits.total && c->session.tx == TX_OPEN && c->tx_since &&
-        now - c->tx_since >= limits.total)
+    if (limits.total && c->session.tx == TX_OPEN && c->tx.since &&
+        now - c->tx.since >= limits.total)
         return POOLPOLICY_OVER_TRANSACTION;
     if (limits.idle && idle && now - c->ready_at >= limits.idle && !stream_has_unread(&c->st))
         return POOLPOLICY_OVER_IDLE_TRANSACTION;

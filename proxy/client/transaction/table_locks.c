@@ -4,7 +4,7 @@
 #include "proxy/core/sql/exclusive_locks.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/read_locks.h"
+#include "proxy/context/read_locks.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
 #include "proxy/context/proxy.h"
@@ -17,6 +17,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
+#include "machine.h"
 
 /* After the statement's end, replicas have replayed its lock by then. */
 static const usec_t WANTED_FOR = USEC_PER_SEC;
@@ -167,9 +168,9 @@ static struct exclusive_locks locks_of(const struct client *c)
     struct slice sql;
     if (st)
         exclusive_locks_add(&locks, (struct slice){st->sql, st->sql_len}, st->backslash);
-    else if (frame_next(c->view, c->view_n, FRAME_FRONTEND, &f) == FRAME_OK &&
-             f.type == MSG_F_QUERY && f.total <= c->view_n && f.total <= CLIENT_INSPECT_MAX &&
-             decode_string(c->view + FRAME_HEADER, f.body_len, &sql) == 0)
+    else if (frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, &f) == FRAME_OK &&
+             f.type == MSG_F_QUERY && f.total <= c->input.view_n && f.total <= CLIENT_INSPECT_MAX &&
+             decode_string(c->input.view + FRAME_HEADER, f.body_len, &sql) == 0)
         exclusive_locks_add(&locks, sql, params_backslash(c->session.told));
     return locks;
 }

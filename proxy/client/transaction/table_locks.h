@@ -1,6 +1,6 @@
 /* A transaction that has read a table on a replica and may still write holds that table as it would on one server. Worker's thread.
  *
- * While it is on replicas, it is only counted (pool/read_locks.h). When it begins again on the primary, it takes real locks there.
+ * While it is on replicas, it is only counted (context/read_locks.h). When it begins again on the primary, it takes real locks there.
  * ALTER TABLE and the like ask the counted transactions to do that at once, wait until they have, and are then sent. So the waiting
  * for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's. A transaction cannot move in the middle of a statement;
  * table_lock_wait bounds the wait for that. */

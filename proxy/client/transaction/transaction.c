@@ -15,9 +15,29 @@ void txn_set_status(struct client *c, enum tx_status status, usec_t began)
 {
     session_set_status(&c->session, status);
     if (status == TX_IDLE)
-        c->tx_since = 0;
-    else if (c->tx_since == 0)
-        c->tx_since = began;
+        c->tx.since = 0;
+    else if (c->tx.since == 0)
+        c->tx.since = began;
+}
+
+void txn_note_batch(struct client *c, uint8_t status)
+{
+    c->tx.changed_settings =
+        status != TX_IDLE && (c->tx.changed_settings || (c->batch->bits & CLASS_SESSION));
+    /* set_config() is a volatile function too. */
+    c->tx.has_written = status != TX_IDLE &&
+                        (c->tx.has_written || (c->batch->each & CLASS_WRITE) ||
+                         ((c->batch->each & CLASS_UNKNOWN) && !(c->batch->facts & FACT_BY_VALUE)));
+    c->tx.implicit =
+        status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
+        (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx.implicit);
+}
+
+void txn_undo_session(struct client *c)
+{
+    BUG_ON(c->session.server != NULL);
+    session_forget(&c->session);
+    c->tx.implicit = false;
 }
 
 void client_lose_transaction(struct client *c, enum client_tx_end end)
@@ -25,14 +45,21 @@ void client_lose_transaction(struct client *c, enum client_tx_end end)
     track_writes_finish(c, TX_IDLE);
     txn_forget(c);
     client_replay_free(c);
-    c->tx_end = (uint8_t)end;
+    c->tx.end = (uint8_t)end;
     txn_set_status(c, TX_FAILED, 0);
     phase_rewind(c);
 }
 
+bool txn_report_loss(struct client *c)
+{
+    const bool first = c->tx.end != TX_LOST_TOLD;
+    c->tx.end = TX_LOST_TOLD;
+    return first;
+}
+
 void txn_end_lost(struct client *c)
 {
-    c->tx_end = TX_KEPT;
+    c->tx.end = TX_KEPT;
     txn_set_status(c, TX_IDLE, 0);
     phase_rewind(c);
 }

@@ -7,8 +7,17 @@
 /* Sets the status that the client is told. began: the start of the transaction, if it is a new one; 0: not known. */
 void txn_set_status(struct client *c, enum tx_status status, usec_t began);
 
+/* Adds an answered batch to client.tx. The session must still have its status from before. */
+void txn_note_batch(struct client *c, uint8_t status);
+
+/* Undoes what the transaction did to the session. Its server connection must be gone. */
+void txn_undo_session(struct client *c);
+
 /* Fails the transaction, which has no server any more, and enters PHASE_LOST. */
 void client_lose_transaction(struct client *c, enum client_tx_end end);
+
+/* Records that a client in PHASE_LOST gets an error. Returns true if it is the first. */
+bool txn_report_loss(struct client *c);
 
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);

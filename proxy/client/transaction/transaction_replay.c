@@ -37,10 +37,10 @@ static const struct failover_conf *conf_of(const struct client *c)
 
 void client_replay_free(struct client *c)
 {
-    struct replay *r = c->replay;
+    struct replay *r = c->tx.replay;
     if (LIKELY(!r))
         return;
-    c->replay = NULL;
+    c->tx.replay = NULL;
     pstmt_unref(r->unnamed);
     inbuf_free(&r->log);
     free(r);
@@ -60,14 +60,14 @@ void client_replay_begin(struct client *c)
     r->unnamed = session_statement(&c->session, (struct slice){0});
     if (r->unnamed)
         pstmt_ref(r->unnamed);
-    c->replay = r;
+    c->tx.replay = r;
 }
 
 /* -- keeping -------------------------------------------------------------------------------------------------------- */
 
 void client_replay_used(struct client *c, const uint8_t *p, size_t n)
 {
-    struct replay *r = c->replay;
+    struct replay *r = c->tx.replay;
     if (r->left > 0) { /* batches end where the log does */
         BUG_ON(n > r->left);
         r->left -= n;
@@ -89,22 +89,22 @@ void client_replay_used(struct client *c, const uint8_t *p, size_t n)
 
 bool client_replay_hears(struct client *c, const uint8_t *p, size_t n)
 {
-    struct replay *r = c->replay;
+    struct replay *r = c->tx.replay;
     txsum_add(r->runs ? &r->again : &r->told, p, n);
     return r->runs;
 }
 
 void client_replay_spoilt(struct client *c)
 {
-    if (c->replay->runs)
-        c->replay->spoilt = true;
+    if (c->tx.replay->runs)
+        c->tx.replay->spoilt = true;
     else
         client_replay_free(c);
 }
 
 bool client_replay_runs(const struct client *c)
 {
-    return c->replay && c->replay->runs;
+    return c->tx.replay && c->tx.replay->runs;
 }
 
 /* -- again ---------------------------------------------------------------------------------------------------------- */
@@ -120,12 +120,11 @@ static void note(const struct client *c, const char *outcome)
 /* What is left of the log in front of the client's own requests. */
 static void forget_rest(struct client *c)
 {
-    const size_t left = c->replay->left;
-    c->replay->left = 0;
-    if (c->view) { /* they are in the view */
-        BUG_ON(left > c->view_n);
-        c->view += left;
-        c->view_n -= left;
+    const size_t left = c->tx.replay->left;
+    c->tx.replay->left = 0;
+    if (c->input.view) { /* they are in the view */
+        BUG_ON(left > c->input.view_n);
+        input_advance(&c->input, left);
     } else {
         BUG_ON(left > c->in.n);
         if (left && !inbuf_keep(&c->in, c->in.p + left, c->in.n - left))
@@ -135,7 +134,7 @@ static void forget_rest(struct client *c)
 
 bool client_replay_lost(struct client *c, bool lost)
 {
-    struct replay *r = c->replay;
+    struct replay *r = c->tx.replay;
     /* A transaction that has only read on a replica begins again without a replay, and its batch is logged anew. */
     if (c->on_replica && c->session.deferred && !r->runs) {
         r->log.n = r->done;
@@ -149,7 +148,7 @@ bool client_replay_lost(struct client *c, bool lost)
                                  .at_batch = &r->at_batch,
                                  .attempts = r->attempts,
                                  .attempts_max = REPLAY_ATTEMPTS_MAX,
-                                 .age = c->tx_since ? now - c->tx_since : 0,
+                                 .age = c->tx.since ? now - c->tx.since : 0,
                                  .age_max = conf_of(c)->transaction_replay_time};
     if (!txsum_may_run_again(&k) || (!r->runs && r->log.n == 0)) {
         if (!r->runs) {
@@ -168,8 +167,7 @@ bool client_replay_lost(struct client *c, bool lost)
     r->runs = r->done > 0;
     r->attempts++;
     txsum_init(&r->again);
-    c->forward_left = 0; /* the rest of a message comes behind its beginning again */
-    c->forward_drop = false;
+    input_drop_rest(&c->input, 0); /* the rest of a message comes behind its beginning again */
     /* The log has all that followed the BEGIN, local statements too. */
     txn_rewind(c);
     session_undo_since(&c->session, r->first_batch, r->unnamed);
@@ -181,7 +179,7 @@ bool client_replay_lost(struct client *c, bool lost)
 
 bool client_replay_on_ready(struct client *c, uint8_t status)
 {
-    struct replay *r = c->replay;
+    struct replay *r = c->tx.replay;
     if (!r->runs) {
         txsum_batch(&r->told);
         r->at_batch = r->told;

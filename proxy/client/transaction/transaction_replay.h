@@ -15,17 +15,17 @@ struct client;
 
 /* A BEGIN was answered. */
 void client_replay_begin(struct client *c);
-/* Requests of the client that were used. Call only if c->replay. */
+/* Requests of the client that were used. Call only if c->tx.replay. */
 void client_replay_used(struct client *c, const uint8_t *p, size_t n);
-/* Something is about to be told. True: it is not to be. Only if c->replay. */
+/* Something is about to be told. True: it is not to be. Only if c->tx.replay. */
 bool client_replay_hears(struct client *c, const uint8_t *p, size_t n);
-/* An error, or a COPY. Only if c->replay. */
+/* An error, or a COPY. Only if c->tx.replay. */
 void client_replay_spoilt(struct client *c);
 /* Nothing must be told at this moment: what is answered was told before. */
 bool client_replay_runs(const struct client *c);
-/* ReadyForQuery of a batch. False: it has ended badly, and the client goes on without it. Only if c->replay. */
+/* ReadyForQuery of a batch. False: it has ended badly, and the client goes on without it. Only if c->tx.replay. */
 bool client_replay_on_ready(struct client *c, uint8_t status);
-/* Its server is lost. lost: with the whole transaction. True: it runs again. Only if c->replay. */
+/* Its server is lost. lost: with the whole transaction. True: it runs again. Only if c->tx.replay. */
 bool client_replay_lost(struct client *c, bool lost);
 /* It cannot go on: the client's transaction has failed. */
 void client_replay_fail(struct client *c);

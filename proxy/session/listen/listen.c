@@ -57,7 +57,7 @@ static struct topic *topic_find(const struct worker *w, const struct pool_group 
     char key[LISTEN_KEY_MAX];
     struct topic *t = NULL;
     listen_key(key, g->cluster, g->dbname, channel);
-    HASH_FIND_STR(w->topics, key, t);
+    HASH_FIND_STR(w->listen.topics, key, t);
     return t;
 }
 
@@ -78,7 +78,7 @@ static struct topic *topic_get(struct worker *w, const struct pool_group *g, con
         free(t);
         return NULL;
     }
-    HASH_ADD_STR(w->topics, key, t);
+    HASH_ADD_STR(w->listen.topics, key, t);
     return t;
 }
 
@@ -95,8 +95,8 @@ static void sub_free(struct sub *s)
     if (!list_empty(&t->subs))
         return;
     (void)ask_for(w, HUB_DROP, t);
-    w->topics_ended++;
-    HASH_DEL(w->topics, t);
+    w->listen.topics_ended++;
+    HASH_DEL(w->listen.topics, t);
     free(t);
 }
 
@@ -251,10 +251,10 @@ bool listen_sync(struct session *ss)
     struct worker *w = ss->w;
     struct hub_msg *m = listen_msg(HUB_SYNC, ss->group->cluster, ss->group->dbname, "", "");
     if (m)
-        m->number = w->sync_asked + 1;
+        m->number = w->listen.sync_asked + 1;
     if (!ask_hub(w, m))
         return false;
-    ss->sync_no = ++w->sync_asked;
+    ss->sync_no = ++w->listen.sync_asked;
     sync_move(ss, &w->syncing);
     return true;
 }
@@ -296,7 +296,7 @@ static void on_note(struct worker *w, const struct hub_msg *m)
     char key[LISTEN_KEY_MAX];
     struct topic *t = NULL;
     listen_key(key, m->cluster, m->dbname, m->channel);
-    HASH_FIND_STR(w->topics, key, t);
+    HASH_FIND_STR(w->listen.topics, key, t);
     if (t && m->word == HUB_HEARD)
         t->heard = true;
     if (m->word != HUB_NOTE)
@@ -308,11 +308,11 @@ static void on_note(struct worker *w, const struct hub_msg *m)
             break;
         list_push_back(&t->subs, n);
         const struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
-        const uint64_t ended = w->topics_ended;
+        const uint64_t ended = w->listen.topics_ended;
         if (s->live)
             s->session->ops->notified(s->session, m->channel, m->payload, m->pid);
-        if (ended != w->topics_ended)
-            HASH_FIND_STR(w->topics, key, t);
+        if (ended != w->listen.topics_ended)
+            HASH_FIND_STR(w->listen.topics, key, t);
     }
 }
 
@@ -323,7 +323,7 @@ static void on_gap(const struct worker *w, const struct hub_msg *m)
     const struct topic *t, *next;
     struct list due;
     list_init(&due);
-    HASH_ITER(hh, w->topics, t, next)
+    HASH_ITER(hh, w->listen.topics, t, next)
     {
         if (t->cluster != m->cluster || strcmp(t->dbname, m->dbname) != 0)
             continue;

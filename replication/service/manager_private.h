@@ -4,11 +4,10 @@
 
 #include <stdatomic.h>
 
-#include "replication/service/channels_private.h"
+#include "channels_private.h"
 #include "replication/cluster/cluster_state.h"
-#include "replication/service/events.h"
-#include "manager.h"
-#include "replication/service/query_private.h"
+#include "events.h"
+#include "query_private.h"
 
 /* Wakes the manager's loop for hints and wishes; one is under way at a time. */
 struct manager_wake {

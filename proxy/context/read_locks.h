@@ -1,8 +1,8 @@
 /* Which tables DDL is about to lock, and how many transactions that may write have read each on a
  * replica. All workers share one table, without a lock. Tables that share an entry only cause a
  * needless move to the primary. */
-#ifndef TANIST_POOL_READ_LOCKS_H
-#define TANIST_POOL_READ_LOCKS_H
+#ifndef TANIST_CONTEXT_READ_LOCKS_H
+#define TANIST_CONTEXT_READ_LOCKS_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
