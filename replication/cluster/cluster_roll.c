@@ -404,7 +404,9 @@ static void on_limits(struct cluster *c, const struct cluster_sql *q, const stru
 {
     if (!c->roll || c->roll->serial != q->serial)
         return;
-    roll_plan_parse_limits(e->code ? "" : q->answer, &c->roll->limits[q->node]);
+    /* A role that may not read the files has to do with pending_restart. */
+    if (!e->code || strcmp(e->sqlstate, "42501") == 0)
+        roll_plan_parse_limits(e->code ? "" : q->answer, &c->roll->limits[q->node]);
     limits_read(c);
 }
 
@@ -429,6 +431,7 @@ void cluster_roll_start(struct cluster *c, bool dry_run, manager_done_cb done, v
     c->roll = r;
     for (int i = 0; i < r->n_names; i++) {
         str_copy(r->names[i], sizeof(r->names[i]), cluster_node_name(c, i));
+        r->limits[i].unanswered = true;
         if (c->view.nodes[i].health.verdict != HEALTH_OK)
             continue;
         r->reading++;

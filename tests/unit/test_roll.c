@@ -89,6 +89,8 @@ static void limits_that_differ(void **state)
     assert_string_equal(order(), "231>3");
     str_copy(v.nodes[2].obs.pending_restart, OBSERVE_TEXT_MAX, "max_wal_senders, port");
     assert_has(order(), "pg_file_settings");
+    limits[2].unanswered = true;
+    assert_has(order(), "run the roll again");
 }
 
 static void any_number_of_nodes(void **state)

@@ -76,6 +76,9 @@ static int check_node(const struct roll_facts *f, int i, struct err *e)
     if (!n->seen || n->health.verdict != HEALTH_OK)
         return err_set(e, ERR_REFUSED, "%s does not answer: start it, or drain it to leave it out",
                        n->name);
+    if (f->limits[i].unanswered)
+        return err_set(e, ERR_REFUSED, "%s has not told its new settings: run the roll again",
+                       n->name);
     if (!f->limits[i].known && roll_plan_limit_is_pending(&n->obs))
         return err_set(e, ERR_REFUSED,
                        "the new settings of %s cannot be read: grant the monitoring role SELECT on "

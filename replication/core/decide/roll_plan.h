@@ -16,6 +16,8 @@ extern const char ROLL_LIMITS_SQL[];
 
 struct roll_limits {
     bool known;
+    /* The query has not reached the node, or its answer was lost. */
+    bool unanswered;
     uint32_t next[OBSERVE_LIMITS];
 };
 
