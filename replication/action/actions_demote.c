@@ -1,5 +1,7 @@
 #include "actions_pg_private.h"
 
+#include <string.h>
+
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
 
@@ -45,20 +47,35 @@ static void assign(struct strbuf *b, const char *name, const char *value)
     strbuf_adds(b, "'; ");
 }
 
+/* A standby would remove the WAL that the shutdown could not archive. The server needs no segment before that of its last
+ * checkpoint, so these are moved, which takes neither time nor space. $0 has the programs, and $1 the data. */
+static const char KEEP_UNARCHIVED[] =
+    "\"$0/pg_ctl\" stop -s -w -t 3600 -m fast -D \"$1\"; (export LC_ALL=C; "
+    "redo=$(\"$0/pg_controldata\" \"$1\" | sed -n \"s/.*REDO WAL file: *//p\"); "
+    "cd \"$1/pg_wal/archive_status\" && for r in *.ready; do f=${r%.ready}; "
+    "test -f \"../$f\" || continue; mkdir -p ../unarchived; how=cp; "
+    "test ${#f} = 24 && test \"$f\" \\< \"$redo\" && how=mv; "
+    "$how \"../$f\" ../unarchived/ && sync \"../unarchived/$f\" ../unarchived .. || exit; "
+    "if test $how = mv; then rm \"$r\"; else mv \"$r\" \"$f.done\"; fi; "
+    "echo \"tanist: $f is not archived, and is kept in pg_wal/unarchived\"; done) || exit; ";
+
 /* pg_ctl must outlive the server that starts it, so it leaves the server's process group, to which signals go. What it and
  * the next postmaster have to say goes where the server's messages went. standby.signal comes first: whoever starts the
  * server from then on starts a replica. Source: signal_child in postmaster.c. */
-int actions_demote_sql(const char *bindir, const char *datadir, char *out, size_t cap)
+int actions_demote_sql(const char *bindir, const char *datadir, bool archives, char *out,
+                       size_t cap)
 {
     static const char script[] =
         "cat >/dev/null; command -v setsid >/dev/null && test -x \"$bin/pg_ctl\" && "
         ": >\"$data/standby.signal\" && "
-        "{ setsid \"$bin/pg_ctl\" restart -s -w -t 3600 -m fast -D \"$data\" </dev/null >&2 & }";
+        "{ setsid sh -c \"$first\"'exec \"$0/pg_ctl\" restart -s -w -t 3600 -m fast -D \"$1\"' "
+        "\"$bin\" \"$data\" </dev/null >&2 & }";
     char program[SQL_MAX / 2];
     struct strbuf b;
     strbuf_init(&b, program, sizeof(program));
     assign(&b, "bin", bindir);
     assign(&b, "data", datadir);
+    assign(&b, "first", archives ? KEEP_UNARCHIVED : "");
     strbuf_adds(&b, script);
     if (b.truncated)
         return ERR_LIMIT;
@@ -72,7 +89,9 @@ static enum actions_verdict restart(struct actions_run *r, const struct pgresult
 {
     const char *bin = pgresult_rows(prev) == 1 ? pgresult_text(prev, 0, 0) : NULL;
     const char *data = bin ? pgresult_text(prev, 0, 1) : NULL;
-    if (!data || actions_demote_sql(bin, data, r->sql, sizeof(r->sql)) != 0) {
+    const char *mode = data ? pgresult_text(prev, 0, 2) : NULL;
+    if (!mode ||
+        actions_demote_sql(bin, data, strcmp(mode, "on") == 0, r->sql, sizeof(r->sql)) != 0) {
         err_set(&r->err, ERR_SERVER, "where %s has its programs and its data cannot be read",
                 r->what.node.name);
         return STEP_FAIL;
@@ -105,7 +124,8 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
         return STEP_SQL;
     case 6:
         str_copy(r->sql, sizeof(r->sql),
-                 "SELECT setting, pg_catalog.current_setting('data_directory') "
+                 "SELECT setting, pg_catalog.current_setting('data_directory'), "
+                 "pg_catalog.current_setting('archive_mode') "
                  "FROM pg_catalog.pg_config WHERE name = 'BINDIR'");
         return STEP_SQL;
     case 7:

@@ -3,6 +3,7 @@
 #include "cluster_failover.h"
 #include "cluster_node_command.h"
 #include "cluster_sql.h"
+#include "cluster_warnings.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -12,6 +13,16 @@
 static const usec_t PROBE_GAP = 20 * USEC_PER_MS;
 static const usec_t CHECKPOINT_TIMEOUT = 600 * USEC_PER_SEC;
 static const usec_t STATUS_TIMEOUT = 30 * USEC_PER_SEC;
+
+static const char KEPT_WAL[] = "WAL that the old primary cannot archive before its restart is "
+                               "moved to pg_wal/unarchived there: archive it by hand";
+
+static bool restart_keeps_wal(const struct cluster *c)
+{
+    const struct archive_backlog *backlog = cluster_warnings_archive(c);
+    return c->failover_policy.step_down == STEP_DOWN_SQL && backlog &&
+           archive_backlog_is_late(backlog);
+}
 
 static const char *fate_of_old_primary(const struct cluster *c)
 {
@@ -26,6 +37,8 @@ static const char *fate_of_old_primary(const struct cluster *c)
 void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b)
 {
     strbuf_addf(b, "the old primary would be %s\n", fate_of_old_primary(c));
+    if (restart_keeps_wal(c))
+        strbuf_addf(b, "%s\n", KEPT_WAL);
     if (writer < 0 || next < 0)
         return;
     if (c->failover_policy.step_down && roll_plan_limit_is_pending(&c->view.nodes[writer].obs))
@@ -143,6 +156,10 @@ int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
               LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
               "waiting for %s to replay what %s has; writes go on",
               p->named[0] ? p->named : "a replica", p->writer);
+    if (restart_keeps_wal(c))
+        log_event(LOG_WARNING, "node.warning",
+                  LOG_KV({"cluster", c->conf.name}, {"node", p->writer}, {"action", "restart"}), 3,
+                  "%s", KEPT_WAL);
     if (c->failover_policy.step_down == STEP_DOWN_STOP)
         checkpoint(c);
     else

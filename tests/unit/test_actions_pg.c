@@ -15,9 +15,10 @@ static void demote(void **state)
 {
     (void)state;
     char sql[1024], small[64];
-    assert_int_equal(actions_demote_sql("/usr/bin", "/o'k/data", sql, sizeof(sql)), 0);
+    assert_int_equal(actions_demote_sql("/usr/bin", "/o'k/data", false, sql, sizeof(sql)), 0);
     assert_non_null(strstr(sql, "TO PROGRAM E'bin=''/usr/bin''; data=''/o''\\\\''''k/data''; "));
-    assert_int_equal(actions_demote_sql("/usr/bin", "/data", small, sizeof(small)), ERR_LIMIT);
+    assert_int_equal(actions_demote_sql("/usr/bin", "/data", false, small, sizeof(small)),
+                     ERR_LIMIT);
 }
 
 /* The key of a lock has a sign, the term has none. */
