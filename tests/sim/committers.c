@@ -379,14 +379,18 @@ static void on_end(struct sim *s, struct sim_daemon *d, const struct sim_event *
     struct sim_committer *k = &d->workers[ev->a].committers[ev->b];
     if (k->conn != ev->id)
         return;
-    if (!sim_proxy_has_write_lease(s, d)) {
+    /* A worker that has drained a primary has closed its connections to it. */
+    const struct sim_worker *x = &d->workers[ev->a];
+    if (!sim_proxy_has_write_lease(s, d) || (x->writer != k->node && !x->draining)) {
         lose(s, d, k);
         return;
     }
     k->conn = 0;
     k->fact = (struct doubt_case){.xid = k->xid, .node = ev->c};
     k->tx = ev->id;
-    if (ev->lsn)
+    /* Another manager may have replaced the node's data while the answer was on its way. */
+    const bool replaced = s->mode == FAILOVER_FOLLOW && s->nodes[ev->c].recovery;
+    if (ev->lsn && !replaced)
         told_committed(s, k);
 }
 
