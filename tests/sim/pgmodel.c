@@ -273,6 +273,7 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
 {
     o->receive_lsn = n->receive;
     o->replay_lsn = n->replay;
+    o->unread_wal = !n->receive && n->replay < n->flush;
     o->replay_paused = sim_cond_paused(n);
     o->has_primary_conninfo = n->upstream >= 0 || n->detached;
     if (n->upstream < 0 && n->detached)

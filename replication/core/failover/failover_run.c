@@ -377,6 +377,7 @@ uint64_t failover_run_known(const struct failover_ctx *c)
     uint64_t bits = 0;
     for (int i = 0; i < c->in->view->n_nodes; i++)
         if ((c->f->revoked & BIT(i)) && failover_run_ready(c, i) &&
+            !failover_run_node(c, i)->obs.unread_wal &&
             failover_run_node(c, i)->obs.sent_at >= c->f->revoked_at[i])
             bits |= BIT(i);
     return bits;
@@ -401,6 +402,17 @@ bool failover_run_proven(const struct failover_ctx *c, uint64_t known)
     return true;
 }
 
+/* A replica that has just restarted may turn out to be the most advanced one. */
+static bool any_position_grows(const struct failover_ctx *c)
+{
+    for (int i = 0; i < c->in->view->n_nodes && c->f->kind == FAILOVER_UNPLANNED; i++) {
+        const struct observation *o = &failover_run_node(c, i)->obs;
+        if (failover_run_ready(c, i) && o->unread_wal && !o->delayed && !o->replay_paused)
+            return true;
+    }
+    return false;
+}
+
 static bool step_choosing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -414,7 +426,7 @@ static bool step_choosing(const struct failover_ctx *c)
         failover_run_ask(c, -1);
         f->phase = 1;
     }
-    if (!failover_run_all_asked(c, f->since) && !failover_run_late(c)) {
+    if ((!failover_run_all_asked(c, f->since) || any_position_grows(c)) && !failover_run_late(c)) {
         failover_run_ask_again(c, -1);
         return false;
     }

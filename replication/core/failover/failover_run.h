@@ -38,7 +38,7 @@ void failover_run_abort(const struct failover_ctx *c, const char *reason);
 void failover_run_journal(const struct failover_ctx *c, int step);
 /* Quorum mode, and the operator has not accepted a loss. */
 bool failover_run_strict(const struct failover_ctx *c);
-/* Revoked nodes whose position was asked since: it cannot move any more. */
+/* Returns the detached replicas that have told since then how much WAL they have. That cannot grow any more. */
 uint64_t failover_run_known(const struct failover_ctx *c);
 bool failover_run_proven(const struct failover_ctx *c, uint64_t known);
 /* An operator's command; absorbed into hook_pending and hook_failed. */

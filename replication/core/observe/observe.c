@@ -74,12 +74,14 @@ const char OBSERVE_SQL[] =
     " p.pending, pg_size_bytes(current_setting('wal_segment_size')),"
     " CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.checkpoint_lsn END,"
     " CASE WHEN NOT r.rec THEN y.lsn END,"
+    " r.rec AND y.unasked AND a.idle IS NOT TRUE,"
     " current_setting('max_connections'), current_setting('max_worker_processes'),"
     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
     " current_setting('max_locks_per_transaction')"
     " FROM (SELECT pg_is_in_recovery() AS rec) r"
     /* Read before what was received, which is never less then. */
-    " CROSS JOIN (SELECT pg_last_wal_replay_lsn() AS lsn OFFSET 0) y"
+    " CROSS JOIN (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS "
+    "lsn OFFSET 0) y"
     " CROSS JOIN pg_control_system() s"
     " CROSS JOIN pg_control_checkpoint() c"
     " CROSS JOIN pg_control_recovery() m"
@@ -89,7 +91,8 @@ const char OBSERVE_SQL[] =
     " count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')"
     " AND source = 'command line') AS others FROM pg_catalog.pg_settings) p"
     " CROSS JOIN (SELECT max(backend_start) FILTER (WHERE backend_type = 'checkpointer')"
-    " AS backend_start, bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing"
+    " AS backend_start, bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing,"
+    " bool_or(wait_event = 'RecoveryRetrieveRetryInterval') AS idle"
     " FROM pg_catalog.pg_stat_get_activity(NULL)) a";
 
 /* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
@@ -152,6 +155,7 @@ enum column {
     COL_SEGMENT_SIZE,
     COL_START_CHECKPOINT,
     COL_RECOVERED,
+    COL_UNREAD_WAL,
     COL_LIMITS,
     COL_NR = COL_LIMITS + OBSERVE_LIMITS
 };
@@ -286,6 +290,7 @@ static void parse_settings(struct row *r, struct observation *o)
     o->postmaster_start = row_i64(r, COL_START);
     o->start_checkpoint = row_lsn(r, COL_START_CHECKPOINT);
     o->recovered_lsn = row_lsn(r, COL_RECOVERED);
+    o->unread_wal = row_bool(r, COL_UNREAD_WAL);
     o->clock = row_i64(r, COL_CLOCK);
     o->server_version_num = (int)row_u64(r, COL_VERSION, 10000000);
     o->commit_flushes = row_bool(r, COL_FLUSHES);

@@ -48,6 +48,8 @@ struct observation {
     bool timeline_received;        /* replica: from the live wal receiver */
     lsn_t flush_lsn, insert_lsn;   /* primary */
     lsn_t receive_lsn, replay_lsn; /* replica; receive is 0 if it never streamed since its start */
+    /* Replica: it still replays the WAL that it found at its start, so it may have more than these positions. */
+    bool unread_wal;
     /* wal_segment_size; 0: not known. */
     uint32_t segment_size;
     bool replay_paused;
@@ -105,7 +107,7 @@ struct observation {
 /* One row for a node. observe_parse takes these columns in this order. Whoever may not call a function of it gets nothing at
  * all, also where a CASE would leave it out: these are for every member of pg_monitor. */
 extern const char OBSERVE_SQL[];
-enum { OBSERVE_COLUMNS = 46 };
+enum { OBSERVE_COLUMNS = 47 };
 
 /* fields[i] is NULL for SQL NULL. Fills all of *out but outcome, times and detail on error; sets outcome OK. */
 int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)
