@@ -301,7 +301,7 @@ static void rejoin(struct cluster *c, int i, int w)
     const bool asked = c->view.lineage.timeline == c->topo.timeline;
     const bool command = c->failover_conf.rejoin_command[0] != '\0';
     const struct node_repair *r = &c->nodes[i]->repair;
-    if (n->history == HISTORY_DIVERGED || n->history == HISTORY_UNVERIFIED)
+    if (view_is_protected(n))
         return;
     if ((c->repairing & BIT(i)) || now < c->rejoin_at[i] || node_repair_running(r) ||
         node_repair_rebuilding(r) || (c->failover_conf.node_command[0] && !command))

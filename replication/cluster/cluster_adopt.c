@@ -34,8 +34,9 @@ static void report_choice(const struct cluster *c, const struct decide_memory *n
                           struct strbuf *b)
 {
     const struct history_mark *own = history_mark_of(&c->memory, next->writer);
-    const lsn_t kept =
-        own && own->lsn ? own->lsn : history_shared(&c->view, node, c->memory.timeline);
+    const lsn_t kept = own && own->history == HISTORY_DIVERGED
+                           ? own->lsn
+                           : history_shared(&c->view, node, c->memory.timeline);
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     char from[24], to[24];
     strbuf_addf(b, "primary: %s, timeline %u\n", next->writer, next->timeline);

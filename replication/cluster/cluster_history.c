@@ -154,9 +154,14 @@ static void show_marks(struct cluster *c)
     for (int i = 0; i < c->view.n_nodes; i++)
         was[i] = c->view.nodes[i].history;
     history_mark_nodes(&c->view, &c->memory);
-    for (int i = 0; i < c->view.n_nodes; i++)
-        if (c->view.nodes[i].history != was[i] && c->view.nodes[i].history != HISTORY_SHARED)
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        const enum node_history is = c->view.nodes[i].history;
+        /* Every restart of the primary sets this mark, and the next answer mostly ends it. */
+        if (is != was[i] && is == HISTORY_UNCOMPARED)
+            node_probe(c->nodes[i], c->health_policy.check_timeout);
+        else if (is != was[i] && is != HISTORY_SHARED)
             log_mark(c, i);
+    }
 }
 
 void cluster_history_judge(struct cluster *c, const struct decide_policy *policy)
@@ -225,14 +230,20 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
     }
     c->history.announced_start = n->obs.postmaster_start;
     c->history.announced_timeline = n->timeline;
-    if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW)
-        log_loss(c, writer, history_shared(&c->view, writer, m->timeline),
-                 history_acknowledged(&c->view, m));
+    if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW) {
+        const lsn_t from = history_shared(&c->view, writer, m->timeline);
+        const lsn_t to = history_acknowledged(&c->view, m);
+        log_loss(c, writer, from, to);
+        /* A switchover loses no commit, and neither does a promotion that the quorum has proven. */
+        if (from && from < to && !policy->deliberate && !m->quorum.n &&
+            m->kind != FAILOVER_SWITCHOVER)
+            cluster_loss_record(c, from, to);
+    }
     /* The members of a restored primary's quorum have another history. */
     if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, writer))
         m->quorum.n = 0;
     if (strcmp(n->name, m->target) == 0 || (policy->deliberate && m->writer[0]))
-        history_set_mark(m, n->name, HISTORY_SHARED, 0);
+        history_admit(m, n->name);
     else
         history_protect(m, &c->view, policy, writer);
     show_marks(c);

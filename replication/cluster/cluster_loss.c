@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cluster_state.h"
+#include "replication/base/bug.h"
 #include "replication/base/statefile.h"
 
 enum { LOSS_PATH_MAX = 1024 };
@@ -44,26 +45,31 @@ static bool run_lost_commits(const struct cluster *c)
            (!c->quorum_policy.k || c->failover.accept_loss);
 }
 
+void cluster_loss_record(struct cluster *c, lsn_t from, lsn_t to)
+{
+    BUG_ON(from >= to);
+    struct lost_commits *last = &c->readiness.loss.last;
+    /* The clock of an earlier leader may have been ahead. */
+    const usec_t wall = clock_wall();
+    *last =
+        (struct lost_commits){.at = wall > last->at ? wall : last->at + 1, .from = from, .to = to};
+    store_loss(c, last);
+}
+
 void cluster_loss_update(struct cluster *c)
 {
     struct cluster_loss *s = &c->readiness.loss;
-    if (!s->loaded)
+    if (!s->loaded && !s->last.at)
         s->last = load_loss(c);
     s->loaded = true;
-    struct lost_commits newest = s->last;
-    if (c->coord && c->coord->lost.at > newest.at)
-        newest = c->coord->lost;
-    if (s->run != c->run.detected_at && run_lost_commits(c)) {
-        /* The clock of an earlier leader may have been ahead. */
-        const usec_t wall = clock_wall();
-        s->run = c->run.detected_at;
-        newest = (struct lost_commits){.at = wall > newest.at ? wall : newest.at + 1,
-                                       .from = c->run.lost_from,
-                                       .to = c->run.lost_to};
+    if (c->coord && c->coord->lost.at > s->last.at) {
+        s->last = c->coord->lost;
+        store_loss(c, &s->last);
     }
-    if (newest.at != s->last.at)
-        store_loss(c, &newest);
-    s->last = newest;
+    if (s->run != c->run.detected_at && run_lost_commits(c)) {
+        s->run = c->run.detected_at;
+        cluster_loss_record(c, c->run.lost_from, c->run.lost_to);
+    }
     if (c->coord)
-        c->coord->lost = newest;
+        c->coord->lost = s->last;
 }

@@ -16,6 +16,8 @@ struct cluster_loss {
     usec_t run;
 };
 
+/* Records that a new primary lacks the WAL between two positions, which must not be empty. */
+void cluster_loss_record(struct cluster *c, lsn_t from, lsn_t to);
 /* Takes the loss of a failover that has just promoted, or a newer one from the leader. Call it after
  * each decision. */
 void cluster_loss_update(struct cluster *c);

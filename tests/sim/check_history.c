@@ -11,8 +11,8 @@
 /* Beside the run's state: too large to be wiped for each. */
 static struct acknowledged_commit {
     uint32_t branch;
-    /* It was reported as lost; it is on either side of a snapshot that has served undetected. */
-    bool given_up, undetected;
+    /* It was reported as lost. */
+    bool given_up;
     lsn_t lsn;
 } acks[SIM_COMMITS_MAX];
 
@@ -29,36 +29,12 @@ static void give_up_after(struct sim *s, const struct sim_node *primary, lsn_t f
             acks[k].given_up = true;
 }
 
-/* Returns the primary of a branch that began with a snapshot, if no daemon could find that out; else -1. Its WAL and the WAL that it has
- * lost have the same timeline and the same positions, so tanist can neither protect nor report either (doc/guarantees.md). */
-static int undetected_snapshot(const struct sim *s, uint32_t branch)
-{
-    int node = -1;
-    if (!s->history.obscured || branch >= SIM_BRANCHES_MAX || !s->history.snapshot_branches[branch])
-        return -1;
-    for (int i = 0; i < s->n_nodes; i++)
-        node = s->nodes[i].branch == branch && !s->nodes[i].recovery ? i : node;
-    for (int k = 0; node >= 0 && k < s->n_daemons; k++) {
-        const struct view *v = &s->daemons[k].cluster->view;
-        if (s->daemons[k].alive &&
-            (v->acknowledged.state == ACKNOWLEDGED_SET_BACK || view_is_refused(&v->nodes[node])))
-            return -1;
-    }
-    return node;
-}
-
 void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
 {
     struct sim_history *h = &s->history;
-    const int node = undetected_snapshot(s, branch);
     BUG_ON(h->n_acks == SIM_COMMITS_MAX);
-    if (node >= 0 && h->undetected != branch) {
-        h->undetected = branch;
-        for (int k = 0; k < h->n_acks; k++)
-            acks[k].undetected |= !has_commit(&s->nodes[node], &acks[k]);
-    }
-    acks[h->n_acks++] =
-        (struct acknowledged_commit){.branch = branch, .lsn = lsn, .undetected = node >= 0};
+    h->snapshot_served |= branch < SIM_BRANCHES_MAX && h->snapshot_branches[branch];
+    acks[h->n_acks++] = (struct acknowledged_commit){.branch = branch, .lsn = lsn};
 }
 
 void sim_history_give_up(struct sim *s, int node)
@@ -95,10 +71,9 @@ static bool is_elsewhere(const struct sim *s, int but, const struct acknowledged
 }
 
 /* A rebuild that the operator has ordered is the operator's choice. */
-void sim_history_check_removal(struct sim *s, int i, int primary)
+void sim_history_check_removal(struct sim *s, int i)
 {
-    const struct sim_node *n = &s->nodes[i], *p = &s->nodes[primary];
-    const bool visibly_ahead = n->timeline == p->timeline && n->replay > p->flush;
+    const struct sim_node *n = &s->nodes[i];
     const bool ordered = (s->history.rebuilds & BIT(i)) != 0;
     bool removes = false;
     s->history.rebuilds &= ~BIT(i);
@@ -107,7 +82,7 @@ void sim_history_check_removal(struct sim *s, int i, int primary)
         if (!has_commit(n, c) || is_elsewhere(s, i, c))
             continue;
         removes = true;
-        if (!c->given_up && (!c->undetected || visibly_ahead))
+        if (!c->given_up)
             sim_check_fail(
                 s, "I10: the last copy of an acknowledged commit is removed only after a report",
                 "node %d has branch %u lsn %llu", i, c->branch, (unsigned long long)c->lsn);
@@ -146,6 +121,14 @@ void __wrap_cluster_history_announce(struct cluster *c, const struct decide_poli
 {
     if (sim_world->bug != SIM_BUG_TRUSTS_COPY)
         __real_cluster_history_announce(c, policy, writer);
+}
+
+WRAP(acknowledged_before_start);
+lsn_t __wrap_acknowledged_before_start(const struct observation *o)
+{
+    const bool trusts =
+        sim_world->bug == SIM_BUG_TRUSTS_SNAPSHOT || sim_world->bug == SIM_BUG_TRUSTS_RESTART;
+    return trusts ? UINT64_MAX : __real_acknowledged_before_start(o);
 }
 
 WRAP(acknowledged_watch);

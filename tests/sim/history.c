@@ -167,8 +167,7 @@ static void begin_fault(struct sim *s, struct sim_history *h)
         (primary + 1 + (int)prng_below(&h->prng, (uint32_t)s->n_nodes - 1)) % s->n_nodes;
     h->fault = (enum sim_history_fault)(1 + prng_below(&h->prng, HISTORY_FAULT_NR - 1));
     if (s->bug)
-        h->fault =
-            s->bug == SIM_BUG_TRUSTS_SNAPSHOT ? HISTORY_FAULT_SNAPSHOT : HISTORY_FAULT_PROMOTION;
+        h->fault = s->bug == SIM_BUG_TRUSTS_COPY ? HISTORY_FAULT_PROMOTION : HISTORY_FAULT_SNAPSHOT;
     const bool of_replica = h->fault == HISTORY_FAULT_PROMOTION ||
                             (h->fault == HISTORY_FAULT_SNAPSHOT && chance(s, 25));
     h->node = of_replica ? other : primary;

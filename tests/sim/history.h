@@ -48,8 +48,8 @@ struct sim_history {
     long faults[HISTORY_FAULT_NR];
     /* Rewinds and rebuilds that took WAL away, and the operator's choices of a history. */
     long removals, choices;
-    /* The branch of a snapshot that has served because no daemon could find it out; 0: none. */
-    uint32_t undetected;
+    /* A primary from a snapshot has acknowledged a commit. */
+    bool snapshot_served;
 };
 
 /* history.c */
@@ -72,7 +72,7 @@ void sim_history_logged(struct sim *s, const char *event, const struct log_kv *k
 /* The operator gives up all that the node lacks. */
 void sim_history_give_up(struct sim *s, int node);
 /* node_command is about to replace the WAL of node i by the primary's. */
-void sim_history_check_removal(struct sim *s, int i, int primary);
+void sim_history_check_removal(struct sim *s, int i);
 /* The run is over, and `writer` is the primary. */
 void sim_history_check_end(struct sim *s, int writer);
 

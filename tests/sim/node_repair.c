@@ -117,7 +117,7 @@ static enum node_result rewind_node(struct sim *s, int i, int primary)
     make_standby(s, i);
     if (n->timeline == p->timeline || goes_wrong(s, 15))
         return NODE_RESULT_NEEDS_COPY;
-    sim_history_check_removal(s, i, primary);
+    sim_history_check_removal(s, i);
     sim_pg_rebuild(s, i, primary);
     return NODE_RESULT_DONE;
 }
@@ -133,7 +133,7 @@ static enum node_result clone_node(struct sim *s, int i, const struct node_comma
         sim_check_fail(s, "a new copy has all that the node has confirmed", "node %d", i);
     if (j->overtaken)
         return NODE_RESULT_FAILED;
-    sim_history_check_removal(s, i, j->primary);
+    sim_history_check_removal(s, i);
     sim_pg_rebuild(s, i, j->primary);
     n->flush = n->replay = j->lsn;
     return NODE_RESULT_DONE;

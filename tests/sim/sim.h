@@ -160,6 +160,7 @@ enum sim_bug {
     SIM_BUG_TRUSTS_FOUND,     /* a node that was found by a name counts as a configured one */
     SIM_BUG_TRUSTS_COPY, /* a primary on a newer timeline is judged by its position, not by its fork point */
     SIM_BUG_TRUSTS_SNAPSHOT, /* a primary that has restarted is not compared with what it had */
+    SIM_BUG_TRUSTS_RESTART, /* replicas that were away at that time are not compared with it later */
 
     /* of several daemons */
     SIM_BUG_LATE_WRITE_LEASE,   /* a write lease is counted from the answer */

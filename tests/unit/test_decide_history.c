@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "coreview.h"
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/cluster/journal.h"
 #include "replication/core/decide/adopt.h"
@@ -276,6 +277,64 @@ static void protection(void **state)
     assert_int_equal(history_mark_of(&m, "pg2")->history, HISTORY_UNVERIFIED);
 }
 
+/* pg2 and pg3 are away while the primary starts again at 10 MB. */
+static void restart_unwatched(void)
+{
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    m.writer_start = v.nodes[0].obs.postmaster_start;
+    restart_primary(10 * MB, 20 * MB);
+    v.nodes[0].incarnation_since = now + SEC;
+    coreview_down(&v, 1, SEC);
+    coreview_down(&v, 2, SEC);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    m.writer_start = v.nodes[0].obs.postmaster_start;
+    assert_int_equal(m.n_marks, 2);
+}
+
+static void replica_is_compared_after_a_restart(void **state)
+{
+    static const struct {
+        lsn_t received, replayed;
+        bool unread, extended;
+        enum node_history history;
+    } rows[] = {
+        {10 * MB, 10 * MB, false, false, HISTORY_SHARED},
+        {0, 9 * MB, true, false, HISTORY_UNCOMPARED},
+        {11 * MB, 9 * MB, false, false, HISTORY_UNCOMPARED},
+        {20 * MB, 11 * MB, false, false, HISTORY_UNCOMPARED},
+        {20 * MB, 11 * MB, false, true, HISTORY_SHARED},
+        {20 * MB, 20 * MB, false, false, HISTORY_SHARED},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        assert_int_equal(setup(state), 0);
+        restart_unwatched();
+        coreview_replica(&v, 1, 0, rows[k].received, rows[k].replayed);
+        coreview_ok(&v, 1, now);
+        v.nodes[1].obs.unread_wal = rows[k].unread;
+        v.nodes[1].extended_after = rows[k].extended ? now : SEC;
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, rows[k].history);
+        assert_int_equal(v.nodes[2].history, HISTORY_UNCOMPARED);
+    }
+}
+
+static void promotion_before_the_comparison(void **state)
+{
+    for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
+        assert_int_equal(setup(state), 0);
+        restart_unwatched();
+        coreview_down(&v, 0, SEC);
+        promote(1, fork);
+        coreview_ok(&v, 1, now);
+        (void)str_copy(m.writer, sizeof(m.writer), "pg2");
+        m.timeline = 2;
+        m.writer_start = v.nodes[1].obs.postmaster_start;
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, HISTORY_SHARED);
+        assert_int_equal(view_is_protected(&v.nodes[0]), fork > 10 * MB);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +351,8 @@ int main(void)
         cmocka_unit_test_setup(followers_share_the_refusal, setup),
         cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
         cmocka_unit_test_setup(protection, setup),
+        cmocka_unit_test(replica_is_compared_after_a_restart),
+        cmocka_unit_test(promotion_before_the_comparison),
     };
     return cmocka_run_group_tests_name("decide_history", tests, NULL, NULL);
 }

@@ -2,6 +2,8 @@
 #ifndef TANIST_CORE_DECIDE_PRIVATE_H
 #define TANIST_CORE_DECIDE_PRIVATE_H
 
+#include <string.h>
+
 #include "decide.h"
 
 /* What the rules look at, gathered once. */
@@ -18,6 +20,12 @@ struct scene {
 static inline bool decide_answers(const struct view_node *n)
 {
     return n->health.verdict == HEALTH_OK || n->health.verdict == HEALTH_SUSPECT;
+}
+
+/* Returns true if the node was sent a promotion whose result is unknown. */
+static inline bool decide_is_target(const struct decide_memory *m, const struct view_node *n)
+{
+    return m->step >= FAILOVER_PROMOTING && strcmp(m->target, n->name) == 0;
 }
 
 /* Returns the scene, which borrows v and m. */

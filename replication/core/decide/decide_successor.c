@@ -7,12 +7,6 @@
 #include "replication/base/bug.h"
 #include "replication/core/observe/manager_signs.h"
 
-/* The node was sent a promotion whose result is unknown. */
-static bool is_target(const struct scene *s, int i)
-{
-    return s->m->step >= FAILOVER_PROMOTING && !strcmp(s->m->target, s->v->nodes[i].name);
-}
-
 int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
 {
     int best = -1;
@@ -22,10 +16,10 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
                        most = best < 0 ? above : s->v->nodes[best].timeline;
         if (!(claims & BIT(i)) || at <= above)
             continue;
-        if (at > most || (at == most && is_target(s, i))) {
+        if (at > most || (at == most && decide_is_target(s->m, &s->v->nodes[i]))) {
             best = i;
             tie = false;
-        } else if (at == most && !is_target(s, best)) {
+        } else if (at == most && !decide_is_target(s->m, &s->v->nodes[best])) {
             tie = true;
         }
     }
@@ -35,7 +29,7 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
 /* Quorum mode: only a node that tanist has promoted is known to have every acknowledged commit. */
 static bool titled(const struct scene *s, const struct decide_policy *p, int i)
 {
-    return !p->quorum.k || !s->m->quorum.n || is_target(s, i);
+    return !p->quorum.k || !s->m->quorum.n || decide_is_target(s->m, &s->v->nodes[i]);
 }
 
 /* A refused node is accepted beside the announced one only if the operator has moved every replica to it. */
@@ -57,7 +51,7 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
     int w = decide_newest_claim(s, claims, than);
     if (w < 0 || s->v->nodes[w].health.verdict != HEALTH_OK)
         return -1;
-    if (is_target(s, w) || s->v->nodes[w].patroni_leader)
+    if (decide_is_target(s->m, &s->v->nodes[w]) || s->v->nodes[w].patroni_leader)
         return w;
     const struct view_node *n = &s->v->nodes[w];
     if (manager_is_service(n->obs.manager) && p->mode == FAILOVER_FOLLOW)
@@ -79,15 +73,15 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
 static bool forked_off(const struct scene *s, const struct decide_policy *p, int i)
 {
     const struct view_node *n = &s->v->nodes[i], *a = &s->v->nodes[s->announced];
-    if (view_is_refused(n) && !is_target(s, i))
+    if (view_is_refused(n) && !decide_is_target(s->m, &s->v->nodes[i]))
         return true;
     if (p->mode == FAILOVER_FOLLOW)
         return false;
     /* The old primary of an interrupted switchover answers beside the target, but is fenced. */
-    if (!is_target(s, i) && n->primary_since && a->health.last_ok > n->primary_since &&
-        a->obs.role == ROLE_PRIMARY)
+    if (!decide_is_target(s->m, &s->v->nodes[i]) && n->primary_since &&
+        a->health.last_ok > n->primary_since && a->obs.role == ROLE_PRIMARY)
         return true;
-    if (!is_target(s, i) && !p->deliberate)
+    if (!decide_is_target(s->m, &s->v->nodes[i]) && !p->deliberate)
         return n->timeline > s->m->timeline && !history_suffices(s->v, s->m, p, i);
     return n->obs.flush_lsn < s->m->writer_lsn &&
            s->m->writer_lsn - n->obs.flush_lsn > p->failover_max_lag;

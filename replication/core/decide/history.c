@@ -90,6 +90,19 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
         m->marks[m->n_marks++] = mark;
 }
 
+/* HISTORY_UNCOMPARED says only that a comparison is due, so any finding replaces it. */
+static bool is_judged(const struct decide_memory *m, const char *node)
+{
+    const struct history_mark *mark = history_mark_of(m, node);
+    return mark && mark->history != HISTORY_UNCOMPARED;
+}
+
+void history_admit(struct decide_memory *m, const char *node)
+{
+    if (is_judged(m, node))
+        history_set_mark(m, node, HISTORY_SHARED, 0);
+}
+
 void history_mark_nodes(struct view *v, const struct decide_memory *m)
 {
     for (int i = 0; i < v->n_nodes; i++) {
@@ -117,7 +130,7 @@ static bool replays_from(const struct view *v, int i, int primary, lsn_t end)
 static bool is_expendable(const struct view *v, int i, int primary, uint64_t allowed)
 {
     const struct view_node *n = &v->nodes[i], *w = &v->nodes[primary];
-    if (!n->seen)
+    if (!n->seen || n->obs.unread_wal)
         return false;
     if (n->obs.system_identifier != w->obs.system_identifier || alias_of(v, i, primary))
         return true;
@@ -131,7 +144,7 @@ void history_protect(struct decide_memory *m, const struct view *v, const struct
                      int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);
-    history_set_mark(m, v->nodes[primary].name, HISTORY_SHARED, 0);
+    history_admit(m, v->nodes[primary].name);
     for (int i = 0; i < v->n_nodes && p->mode != FAILOVER_FOLLOW; i++) {
         const struct view_node *n = &v->nodes[i];
         if (i != primary && !n->found && !history_mark_of(m, n->name) &&
@@ -171,6 +184,63 @@ struct trial {
     bool all_asked;
 };
 
+/* Returns true if replica i is known to have none of the WAL that a primary lost when it started again at `start`. */
+static bool is_compared(const struct trial *t, int i, lsn_t start)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    if (!n->seen || n->obs.sent_at < a->incarnation_since)
+        return false;
+    if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced))
+        return true;
+    if (n->obs.role != ROLE_REPLICA || n->obs.unread_wal)
+        return false;
+    if (view_position(t->v, i) <= start)
+        return true;
+    const int source = view_upstream(t->v, i);
+    if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
+        return false;
+    const bool extended = n->extended_after && n->extended_after >= a->incarnation_since;
+    return replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
+}
+
+/* Marks each node of `timeline` that may have other WAL after `start` than the announced primary has. */
+static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t start)
+{
+    const int before = t->m->n_marks;
+    for (int i = 0; i < t->v->n_nodes && t->p->mode != FAILOVER_FOLLOW; i++) {
+        const struct view_node *n = &t->v->nodes[i];
+        if (i != t->announced && !n->found && n->timeline >= timeline &&
+            !history_mark_of(t->m, n->name) && !is_compared(t, i, start))
+            history_set_mark(t->m, n->name, HISTORY_UNCOMPARED, start);
+    }
+    return t->m->n_marks != before;
+}
+
+/* A snapshot looks like any restart if only the nodes that are away know better. */
+static bool judge_restart(const struct trial *t)
+{
+    const struct observation *o = &t->v->nodes[t->announced].obs;
+    if (!t->rightful || !t->m->writer_start || t->m->writer_start == o->postmaster_start)
+        return false;
+    const lsn_t start = acknowledged_before_start(o);
+    return mark_uncompared(t, t->m->timeline, start ? start : t->m->writer_lsn);
+}
+
+/* A replica was promoted before it was compared. Now it is the other nodes that may have what the primary lacks. */
+static bool pass_mark_on(const struct trial *t)
+{
+    const struct view_node *a = &t->v->nodes[t->announced];
+    const struct history_mark *own = history_mark_of(t->m, a->name);
+    if (!own || own->history != HISTORY_UNCOMPARED || !answers_as_primary(a, t->m))
+        return false;
+    const lsn_t start = own->lsn;
+    const lsn_t fork = history_shared(t->v, t->announced, t->m->timeline - 1);
+    history_set_mark(t->m, a->name, HISTORY_SHARED, 0);
+    if (!fork || fork > start)
+        (void)mark_uncompared(t, 0, start);
+    return true;
+}
+
 static bool has_ended(const struct trial *t, const struct history_mark *mark)
 {
     const int i = view_find(t->v, mark->node);
@@ -180,6 +250,8 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     if (i == t->announced)
         return mark->history != HISTORY_DIVERGED && answers_as_primary(n, t->m) &&
                n->timeline == t->m->timeline;
+    if (mark->history == HISTORY_UNCOMPARED)
+        return is_compared(t, i, mark->lsn);
     if (!t->rightful)
         return false;
     if (mark->history == HISTORY_UNVERIFIED)
@@ -189,11 +261,6 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     if (source >= 0 && source != t->announced && view_is_refused(&t->v->nodes[source]))
         return false;
     return replays_from(t->v, i, t->announced, mark->lsn) && n->obs.replay_lsn >= t->m->writer_lsn;
-}
-
-static bool is_target(const struct trial *t, const struct view_node *n)
-{
-    return t->m->step >= FAILOVER_PROMOTING && strcmp(t->m->target, n->name) == 0;
 }
 
 /* Patroni compares the nodes itself, and holds a lease for the one that it has chosen. */
@@ -207,7 +274,7 @@ static bool is_patronis(const struct trial *t, const struct view_node *n)
 static bool is_copy(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    if (is_target(t, n))
+    if (decide_is_target(t->m, n))
         return false;
     const bool beside = t->rightful && n->primary_since && a->obs.sent_at > n->primary_since;
     if (t->p->mode == FAILOVER_FOLLOW)
@@ -232,7 +299,7 @@ static bool judge_replica(const struct trial *t, int i)
     const int source = view_upstream(t->v, i);
     const struct history_mark *of =
         source < 0 ? NULL : history_mark_of(t->m, t->v->nodes[source].name);
-    if (!of || t->v->nodes[source].obs.role != ROLE_PRIMARY || history_mark_of(t->m, n->name))
+    if (!of || t->v->nodes[source].obs.role != ROLE_PRIMARY || is_judged(t->m, n->name))
         return false;
     if (of->history == HISTORY_PROMOTED && n->timeline > t->m->timeline)
         history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
@@ -240,7 +307,7 @@ static bool judge_replica(const struct trial *t, int i)
              n->obs.replay_lsn != t->m->writer_lsn &&
              replays_from(t->v, i, source, t->m->writer_lsn))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
-    return history_mark_of(t->m, n->name) != NULL;
+    return is_judged(t->m, n->name);
 }
 
 /* A replica that was away when the primary was admitted has replayed more than the primary has, although that was asked later. */
@@ -257,17 +324,17 @@ static bool is_ahead(const struct trial *t, const struct view_node *n)
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    if (is_ahead(t, n) && !history_mark_of(t->m, n->name)) {
+    if (is_ahead(t, n) && !is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }
-    if (!answers_as_primary(n, t->m) || history_mark_of(t->m, n->name))
+    if (!answers_as_primary(n, t->m) || is_judged(t->m, n->name))
         return false;
     if (n->timeline > t->m->timeline && is_copy(t, i))
         history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
     else if (n->timeline < t->m->timeline && is_former_set_back(t, i))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.flush_lsn);
-    return history_mark_of(t->m, n->name) != NULL;
+    return is_judged(t->m, n->name);
 }
 
 static bool judge_announced(const struct trial *t)
@@ -319,9 +386,11 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         return HISTORY_NO_NEWS;
     const struct view_node *a = &v->nodes[s.announced];
     struct trial t = {.m = m, .v = v, .p = p, .announced = s.announced, .all_asked = s.all_asked};
-    bool changed = judge_announced(&t);
+    bool changed = pass_mark_on(&t);
+    changed |= judge_announced(&t);
     const struct history_mark *own = history_mark_of(m, a->name);
     if (own && own->history == HISTORY_DIVERGED && may_stay_set_back(&t, own->lsn)) {
+        (void)mark_uncompared(&t, m->timeline, own->lsn);
         history_set_mark(m, a->name, HISTORY_SHARED, 0);
         m->writer_lsn = a->obs.flush_lsn;
         return HISTORY_SET_BACK_ACCEPTED;
@@ -336,5 +405,6 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
     }
     for (int i = 0; i < v->n_nodes; i++)
         changed |= i != s.announced && (judge_other(&t, i) || judge_replica(&t, i));
+    changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_NO_NEWS;
 }

@@ -40,6 +40,9 @@ const struct history_mark *history_mark_of(const struct decide_memory *m, const 
 void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
                       lsn_t lsn);
 
+/* The node is about to be announced as the primary, so no finding against it holds any more. */
+void history_admit(struct decide_memory *m, const char *node);
+
 /* The second guard. Node `primary` is about to be announced without a failover or a command, so nothing records what the other nodes
  * may lose. Marks those that may have more than the allowed loss as HISTORY_UNVERIFIED. */
 void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,

@@ -8,10 +8,9 @@
 #include "replication/base/str.h"
 
 static const char *const names[HISTORY_NR] = {
-    [HISTORY_SHARED] = "shared",
-    [HISTORY_PROMOTED] = "promoted",
-    [HISTORY_DIVERGED] = "diverged",
-    [HISTORY_UNVERIFIED] = "unverified",
+    [HISTORY_SHARED] = "shared",         [HISTORY_PROMOTED] = "promoted",
+    [HISTORY_DIVERGED] = "diverged",     [HISTORY_UNVERIFIED] = "unverified",
+    [HISTORY_UNCOMPARED] = "uncompared",
 };
 
 const char *history_name(enum node_history h)

@@ -177,11 +177,14 @@ static enum node_need need_of_other(const struct node_repair *r, const struct no
                                                                          : NODE_NEED_REWIND;
 }
 
-/* A node that was never seen is started if it is a replica, because only then can its WAL be compared. */
+/* A stopped replica is started, because only then can its WAL be compared. */
 static enum node_need need_of_unverified(const struct node_repair *r,
                                          const struct node_need_scene *s)
 {
-    return !s->n->seen && start_may_help(r, s) ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
+    const bool stopped =
+        s->n->history == HISTORY_UNCOMPARED && s->n->obs.role == ROLE_REPLICA && is_down(s);
+    return (!s->n->seen || stopped) && start_may_help(r, s) ? NODE_NEED_START_REPLICA
+                                                            : NODE_NEED_OPERATOR;
 }
 
 enum node_need node_need_of(const struct node_repair *r, const struct node_need_scene *s,
@@ -191,12 +194,11 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     if (s->node == s->announced)
         return need_of_announced(s);
     /* A mark outlasts a new copy until that is seen to replay. */
-    const enum node_history history = r->copies && r->copied ? HISTORY_SHARED : s->n->history;
-    if (history == HISTORY_DIVERGED)
+    const bool protected = view_is_protected(s->n) && !(r->copies && r->copied);
+    if (protected && s->n->history == HISTORY_DIVERGED)
         return NODE_NEED_COPY;
     const enum node_need need = streams ? NODE_NEED_NOTHING : need_of_other(r, s);
-    return need == NODE_NEED_REWIND && history == HISTORY_UNVERIFIED ? need_of_unverified(r, s)
-                                                                     : need;
+    return need == NODE_NEED_REWIND && protected ? need_of_unverified(r, s) : need;
 }
 
 bool node_need_in_quorum(const struct node_need_scene *s)

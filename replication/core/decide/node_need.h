@@ -13,7 +13,7 @@ enum node_need {
     NODE_NEED_START_PRIMARY,
     NODE_NEED_REWIND,
     NODE_NEED_COPY,    /* HISTORY_DIVERGED */
-    NODE_NEED_OPERATOR /* a rewind of a node that is HISTORY_UNVERIFIED */
+    NODE_NEED_OPERATOR /* a rewind of a node that is protected */
 };
 
 /* What the rules look at, gathered once. */

@@ -71,6 +71,14 @@ static lsn_t had_at_start(const struct observation *o)
     return o->start_checkpoint && after_checkpoint < o->flush_lsn ? after_checkpoint : o->flush_lsn;
 }
 
+/* After a crash the checkpoint is new. After a clean stop it is the last record that the replicas received. */
+lsn_t acknowledged_before_start(const struct observation *o)
+{
+    if (!o->start_checkpoint)
+        return o->recovered_lsn;
+    return o->recovered_lsn ? o->start_checkpoint : had_at_start(o);
+}
+
 void acknowledged_watch(struct acknowledged *a, const struct view *v, int primary, lsn_t reported,
                         usec_t now)
 {

@@ -10,6 +10,7 @@
 
 #include "replication/core/topology.h"
 
+struct observation;
 struct view;
 
 enum acknowledged_state {
@@ -44,6 +45,9 @@ void acknowledged_reset(struct acknowledged *a, uint64_t system_identifier, uint
  * other members know, or 0. Call it before each decision. */
 void acknowledged_watch(struct acknowledged *a, const struct view *v, int primary, lsn_t reported,
                         usec_t now);
+
+/* Returns a position up to which the WAL of a primary is from before its start; 0 if the primary does not tell any more. */
+lsn_t acknowledged_before_start(const struct observation *o);
 
 /* Returns the highest position that a replica has of the timeline of node `primary`; 0 if there is no such replica. A replica that
  * follows another primary does not count. */

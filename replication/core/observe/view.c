@@ -166,6 +166,16 @@ static bool woke(struct view *v, int i, const struct health *was, const struct h
     return changed;
 }
 
+/* A WAL record names the one before it. So a replica that replays what it receives has its source's history. */
+static void watch_replay(struct view_node *n, const struct observation *o)
+{
+    if (o->role != ROLE_REPLICA || o->unread_wal || (n->wal_end_at && o->replay_lsn <= n->wal_end))
+        return;
+    n->extended_after = n->wal_end_at;
+    n->wal_end = position(o);
+    n->wal_end_at = o->sent_at;
+}
+
 static bool take_probe(struct view *v, int i, const struct health_policy *p,
                        const struct observation *o)
 {
@@ -187,7 +197,10 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     if (n->obs.postmaster_start != o->postmaster_start) {
         n->stall = (struct stall){0};
         n->outgrown = false;
+        n->incarnation_since = o->received_at;
+        n->wal_end_at = n->extended_after = 0;
     }
+    watch_replay(n, o);
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
     if (o->role != ROLE_PRIMARY)
         n->primary_since = 0;

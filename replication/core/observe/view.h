@@ -28,6 +28,8 @@ enum node_history {
     HISTORY_DIVERGED,
     /* The node may have acknowledged commits that the primary lacks. Only an operator may discard them. */
     HISTORY_UNVERIFIED,
+    /* The primary has restarted, perhaps from a snapshot, and the replica may have WAL that the primary lost by that. */
+    HISTORY_UNCOMPARED,
     HISTORY_NR
 };
 
@@ -73,7 +75,12 @@ struct view_node {
     usec_t watched_from, watched_to;
     usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
-    uint32_t restarts;    /* how often it was seen to have started again as a primary */
+    /* When the first answer of its present incarnation came. */
+    usec_t incarnation_since;
+    /* A replica had WAL up to `wal_end` at `wal_end_at`. It has replayed WAL that it still lacked at `extended_after`. 0: not known. */
+    lsn_t wal_end;
+    usec_t wal_end_at, extended_after;
+    uint32_t restarts; /* how often it was seen to have started again as a primary */
 };
 
 struct view {
@@ -104,6 +111,12 @@ struct view {
 static inline bool view_is_refused(const struct view_node *n)
 {
     return n->history == HISTORY_PROMOTED || n->history == HISTORY_DIVERGED;
+}
+
+/* Returns true if the node may have the last copy of a commit, so that only an operator may discard its WAL. */
+static inline bool view_is_protected(const struct view_node *n)
+{
+    return n->history != HISTORY_SHARED && n->history != HISTORY_PROMOTED;
 }
 
 void view_init(struct view *v, const char *cluster);
