@@ -91,6 +91,7 @@ static void limits_that_differ(void **state)
     assert_has(order(), "pg_file_settings");
     limits[2].unanswered = true;
     assert_has(order(), "run the roll again");
+    limits[2].unanswered = false;
 }
 
 static void any_number_of_nodes(void **state)
