@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/fnv.h"
 
 #define SCRIPT "text/javascript; charset=utf-8"
 #define STYLE  "text/css; charset=utf-8"
@@ -71,11 +72,9 @@ const struct page *page_find(const char *path)
     return NULL;
 }
 
-/* FNV-1a: it need only differ between versions. */
+/* The tag need only differ between versions. */
 void page_etag(const struct page *p, char out[PAGE_ETAG_MAX])
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
-    for (const char *at = p->plain.p; at < p->plain.end; at++)
-        hash = (hash ^ (unsigned char)*at) * UINT64_C(1099511628211);
+    const uint64_t hash = fnv64((struct slice){p->plain.p, (size_t)(p->plain.end - p->plain.p)});
     snprintf(out, PAGE_ETAG_MAX, "W/\"%016" PRIx64 "\"", hash);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 #include "replication/base/statefile.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/lines.h"
@@ -18,12 +19,7 @@ enum { JOURNAL_PATH_MAX = 1024, JOURNAL_FORMAT = 1 };
 /* FNV-1a: enough to notice a torn or edited file, which rename makes unlikely already. */
 static uint64_t checksum(const char *p, size_t n)
 {
-    uint64_t h = UINT64_C(0xcbf29ce484222325);
-    for (size_t i = 0; i < n; i++) {
-        h ^= (uint8_t)p[i];
-        h *= UINT64_C(0x100000001b3);
-    }
-    return h;
+    return fnv64((struct slice){p, n});
 }
 
 /* A line for each configuration, one for each member after it. */

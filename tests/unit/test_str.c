@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "replication/base/fnv.h"
 #include "replication/base/str.h"
 
 static void slices(void **state)
@@ -247,12 +248,21 @@ static void distances(void **state)
     assert_int_equal(str_distance(b, a, 3), 4);
 }
 
+/* Journals, slot names and etcd hold these values. */
+static void fnv_is_stable(void **state)
+{
+    (void)state;
+    assert_int_equal(fnv64(slice_of("foobar")), UINT64_C(0x85944171f73967e8));
+    assert_int_equal(fnv32(slice_of("foobar")), 0xbf9cf968U);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(slices),  cmocka_unit_test(hashes),  cmocka_unit_test(builder_bounds),
-        cmocka_unit_test(quoting), cmocka_unit_test(json),    cmocka_unit_test(utf8),
-        cmocka_unit_test(copies),  cmocka_unit_test(numbers), cmocka_unit_test(distances),
+        cmocka_unit_test(fnv_is_stable),  cmocka_unit_test(slices),  cmocka_unit_test(hashes),
+        cmocka_unit_test(builder_bounds), cmocka_unit_test(quoting), cmocka_unit_test(json),
+        cmocka_unit_test(utf8),           cmocka_unit_test(copies),  cmocka_unit_test(numbers),
+        cmocka_unit_test(distances),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

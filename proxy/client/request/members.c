@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replication/base/fnv.h"
 #include "replication/base/list.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -46,10 +47,7 @@ struct member {
 
 int members_number(const char *name)
 {
-    uint32_t h = 2166136261U; /* FNV-1a */
-    for (; *name; name++)
-        h = (h ^ (uint8_t)*name) * 16777619U;
-    return 1 + (int)(h % (MEMBERS_NUMBERS - 1));
+    return 1 + (int)(fnv32(slice_of(name)) % (MEMBERS_NUMBERS - 1));
 }
 
 struct members *members_new(struct loop *l, struct table *(*rows)(void *arg), void *arg)

@@ -1,13 +1,15 @@
 #include "txsum.h"
 
+#include "replication/base/fnv.h"
+
 void txsum_init(struct txsum *t)
 {
-    *t = (struct txsum){.a = UINT64_C(0xcbf29ce484222325), .b = UINT64_C(0x9e3779b97f4a7c15)};
+    *t = (struct txsum){.a = FNV_BASIS, .b = UINT64_C(0x9e3779b97f4a7c15)};
 }
 
 static void mix(struct txsum *t, uint32_t v)
 {
-    t->a = (t->a ^ v) * UINT64_C(0x100000001b3);
+    t->a = fnv_add(t->a, v);
     t->b = (t->b + v) * UINT64_C(0xd6e8feb86659fd93);
     t->b ^= t->b >> 32;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/fnv.h"
 #include "proxy/core/sql/classify_memo.h"
 #include "proxy/core/sql/sqlnorm.h"
 
@@ -34,12 +35,9 @@ uint64_t statements_id(struct slice sql, bool backslash)
 {
     char text[STATEMENT_ID_TEXT_MAX];
     size_t n = sqlnorm(sql, backslash, text, sizeof(text));
-    uint64_t id = UINT64_C(0xcbf29ce484222325);
     while (n > 0 && (text[n - 1] == ';' || text[n - 1] == ' '))
         n--;
-    for (size_t i = 0; i < n; i++)
-        id = (id ^ (uint8_t)text[i]) * UINT64_C(0x100000001b3);
-    return id;
+    return fnv64((struct slice){text, n});
 }
 
 uint64_t statements_shape(struct slice sql, bool backslash)

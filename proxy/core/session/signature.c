@@ -1,5 +1,7 @@
 #include "signature.h"
 
+#include "replication/base/fnv.h"
+
 /* The body of RowDescription: a count, then for each column its name, and these bytes. */
 enum {
     COUNT_LEN = 2,
@@ -12,12 +14,12 @@ enum signature_part { PART_ALL = 0, PART_COUNT, PART_NAME, PART_REST };
 
 static void mix(struct signature *s, uint8_t byte)
 {
-    s->hash = (s->hash ^ byte) * UINT64_C(0x100000001b3);
+    s->hash = fnv_add(s->hash, byte);
 }
 
 void signature_begin(struct signature *s)
 {
-    *s = (struct signature){.hash = UINT64_C(0xcbf29ce484222325)};
+    *s = (struct signature){.hash = FNV_BASIS};
 }
 
 void signature_message(struct signature *s, uint8_t type)

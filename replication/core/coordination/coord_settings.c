@@ -4,19 +4,11 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 #include "lines.h"
 
 static const char NODE[] = "node.", ADDRESS[] = "address.";
 static const char SYNCHRONOUS[] = "failover.synchronous", PATIENCE[] = "coordination.patience";
-
-/* FNV-1a. Unlike slice_hash() it is the same in every process and version. */
-static uint64_t stable_hash(const char *text)
-{
-    uint64_t h = UINT64_C(0xcbf29ce484222325);
-    for (; *text; text++)
-        h = (h ^ (uint8_t)*text) * UINT64_C(0x100000001b3);
-    return h;
-}
 
 void coord_settings_add_lease(struct strbuf *b, struct coord_lease_rules rules)
 {
@@ -29,7 +21,7 @@ void coord_settings_add_node(struct strbuf *b, const char *name, const char *val
 {
     BUG_ON(strpbrk(name, " \n") != NULL);
     strbuf_addf(b, "%s%s %s\n%s%s %016llx\n", NODE, name, values, ADDRESS, name,
-                (unsigned long long)stable_hash(address));
+                (unsigned long long)fnv64(slice_of(address)));
 }
 
 static bool has_prefix(const struct line *l, const char *prefix)
@@ -98,7 +90,7 @@ uint64_t coord_settings_digest(const char *text)
     uint64_t sum = 0;
     for (struct slice rest = slice_of(text); line_next(&rest, &l);)
         if (!has_prefix(&l, ADDRESS))
-            sum += (stable_hash(l.key) | 1) * stable_hash(l.value);
+            sum += (fnv64(slice_of(l.key)) | 1) * fnv64(slice_of(l.value));
     return sum ? sum : 1;
 }
 

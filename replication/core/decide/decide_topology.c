@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 #include "replication/base/str.h"
 #include "alias.h"
 #include "sync_standbys.h"
@@ -166,11 +167,9 @@ static void fill_confirmed(const struct view *v, const struct decide_memory *m,
 /* FNV-1a; never 0 of a text that is there. */
 static uint64_t commit_hash(const char *text)
 {
-    uint64_t h = UINT64_C(14695981039346656037);
+    const uint64_t h = fnv64(slice_of(text));
     if (!*text)
         return 0;
-    for (; *text; text++)
-        h = (h ^ (uint8_t)*text) * UINT64_C(1099511628211);
     return h ? h : 1;
 }
 

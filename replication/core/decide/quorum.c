@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 #include "replication/base/str.h"
 #include "rejoin.h"
 
@@ -27,21 +28,12 @@ static int count(uint64_t bits)
     return n;
 }
 
-/* FNV-1a of the node's name: names may be long or alike in their beginning. */
-static uint32_t hash_of(const char *s)
-{
-    uint32_t h = 2166136261u;
-    for (; *s; s++)
-        h = (h ^ (uint8_t)*s) * 16777619u;
-    return h;
-}
-
 void quorum_name(uint64_t secret, const char *node, char out[QUORUM_NAME_MAX])
 {
     struct strbuf b;
     strbuf_init(&b, out, QUORUM_NAME_MAX);
     strbuf_addf(&b, "tanist_%012llx_%08x", (unsigned long long)(secret & SECRET_MASK),
-                (unsigned)hash_of(node));
+                (unsigned)fnv32(slice_of(node)));
     BUG_ON(b.truncated);
 }
 

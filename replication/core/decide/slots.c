@@ -4,16 +4,8 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 #include "replication/base/str.h"
-
-/* FNV-1a: slot names must be the same in every run and on every machine, so that the process-local hash will not do. */
-static uint32_t name_hash(const char *s)
-{
-    uint32_t h = 2166136261u;
-    for (; *s; s++)
-        h = (h ^ (uint8_t)*s) * 16777619u;
-    return h;
-}
 
 enum { SLOT_NAME_LEN_MAX = TOPO_NAME_MAX - 1, HASH_SUFFIX_LEN = 9 };
 
@@ -38,7 +30,7 @@ void slots_name(const char *node_name, char out[TOPO_NAME_MAX])
         b.n = SLOT_NAME_LEN_MAX - HASH_SUFFIX_LEN;
         b.p[b.n] = '\0';
     }
-    strbuf_addf(&b, "_%08x", (unsigned)name_hash(node_name));
+    strbuf_addf(&b, "_%08x", (unsigned)fnv32(slice_of(node_name)));
     BUG_ON(b.truncated);
 }
 
@@ -113,7 +105,7 @@ uint32_t slots_mark(const struct slots_look *l, const char *slot, int node)
 {
     char text[2 * TOPO_NAME_MAX];
     snprintf(text, sizeof(text), "%s %s", slot, node < 0 ? "" : l->names[node]);
-    return name_hash(text);
+    return fnv32(slice_of(text));
 }
 
 bool slots_marked(const struct observe_slots *list, uint32_t mark)
