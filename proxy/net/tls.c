@@ -209,12 +209,6 @@ const char *tls_version_name(const struct tls *t)
     return SSL_get_version(t->ssl);
 }
 
-const char *tls_cipher_name(const struct tls *t)
-{
-    const char *name = SSL_get_cipher_name(t->ssl);
-    return name ? name : "";
-}
-
 bool tls_requests_certificate(const struct tls *t)
 {
     return (SSL_get_verify_mode(t->ssl) & SSL_VERIFY_PEER) != 0;

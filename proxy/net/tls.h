@@ -67,7 +67,6 @@ void tls_shutdown(struct tls *t);
 void tls_free(struct tls *t); /* NULL is fine; does not close the descriptor */
 
 const char *tls_version_name(const struct tls *t); /* "TLSv1.3" */
-const char *tls_cipher_name(const struct tls *t);
 
 enum { TLS_NAME_MAX = 1024, TLS_HASH_MAX = 64 };
 

@@ -129,7 +129,6 @@ MUST_CHECK int scram_server_final(struct scram_server *s, struct slice in, struc
                                   struct err *e);
 /* After success. */
 void scram_server_keys(const struct scram_server *s, struct scram_keys *out);
-void scram_server_wipe(struct scram_server *s);
 
 struct scram_client {
     enum scram_state state;

@@ -236,8 +236,3 @@ void scram_server_keys(const struct scram_server *s, struct scram_keys *out)
                                .server_key = s->verifier.server_key};
     memcpy(out->salt, s->verifier.salt, sizeof(out->salt));
 }
-
-void scram_server_wipe(struct scram_server *s)
-{
-    crypto_wipe(s, sizeof(*s));
-}

@@ -182,11 +182,6 @@ void startup_write_ssl(struct writer *w)
     startup_write_code(w, 0, STARTUP_CODE_SSL);
 }
 
-void startup_write_gssenc(struct writer *w)
-{
-    startup_write_code(w, 0, STARTUP_CODE_GSSENC);
-}
-
 void startup_write_cancel(struct writer *w, uint32_t pid, const uint8_t *key, size_t key_len)
 {
     BUG_ON(key_len < STARTUP_KEY_MIN || key_len > STARTUP_KEY_MAX);

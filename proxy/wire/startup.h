@@ -76,7 +76,6 @@ struct startup_pair {
 /* A startup packet of protocol 3.minor. */
 void startup_write(struct writer *w, uint16_t minor, const struct startup_pair *pairs, size_t n);
 void startup_write_ssl(struct writer *w);
-void startup_write_gssenc(struct writer *w);
 void startup_write_cancel(struct writer *w, uint32_t pid, const uint8_t *key, size_t key_len);
 
 /* Body of NegotiateProtocolVersion from a server. */

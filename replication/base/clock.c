@@ -17,12 +17,6 @@ static usec_t real_now(void *arg)
     return read_clock(CLOCK_BOOTTIME);
 }
 
-static usec_t fake_now(void *arg)
-{
-    const struct clock_fake *f = arg;
-    return f->at;
-}
-
 const struct clock *clock_real(void)
 {
     static const struct clock real = {.now = real_now, .arg = NULL};
@@ -32,13 +26,6 @@ const struct clock *clock_real(void)
 usec_t clock_now(const struct clock *c)
 {
     return c->now(c->arg);
-}
-
-void clock_fake_init(struct clock_fake *f, usec_t at)
-{
-    f->clock.now = fake_now;
-    f->clock.arg = f;
-    f->at = at;
 }
 
 usec_t clock_monotonic(void)

@@ -21,13 +21,6 @@ struct clock {
 const struct clock *clock_real(void);
 usec_t clock_now(const struct clock *c);
 
-/* A clock that stands still until it is moved. */
-struct clock_fake {
-    struct clock clock;
-    usec_t at;
-};
-void clock_fake_init(struct clock_fake *f, usec_t at);
-
 /* CLOCK_MONOTONIC, for programs that compare it with their own; never for decisions. */
 usec_t clock_monotonic(void);
 

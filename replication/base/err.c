@@ -4,21 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-const char *err_token(int code)
-{
-    switch (code) {
-    case 0:
-        return "ok";
-#define X(name, value, token) \
-    case value:               \
-        return token;
-        ERR_CODES(X)
-#undef X
-    default:
-        return "unknown";
-    }
-}
-
 int err_set(struct err *e, int code, const char *fmt, ...)
 {
     char text[ERR_TEXT_MAX]; /* apart, because an argument may be e's own text */

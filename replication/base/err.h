@@ -7,28 +7,22 @@
 
 #include "attrs.h"
 
-/* X(name, value, token) */
-#define ERR_CODES(X)                                                                \
-    X(ERR_NOMEM, -1, "out-of-memory")                                               \
-    X(ERR_INVALID, -2, "invalid") /* the caller's or user's value is wrong */       \
-    X(ERR_PROTO, -3, "protocol")  /* the peer broke its protocol */                 \
-    X(ERR_IO, -4, "io")           /* a system call failed */                        \
-    X(ERR_EOF, -5, "closed")      /* the peer closed in order */                    \
-    X(ERR_TIMEOUT, -6, "timeout")                                                   \
-    X(ERR_AUTH, -7, "authentication")                                               \
-    X(ERR_TLS, -8, "tls")                                                           \
-    X(ERR_LIMIT, -9, "limit") /* a stated bound was reached */                      \
-    X(ERR_NOTFOUND, -10, "not-found")                                               \
-    X(ERR_STATE, -11, "state")     /* not possible in the present state */          \
-    X(ERR_SERVER, -12, "server")   /* a PostgreSQL server answered with an error */ \
-    X(ERR_REFUSED, -13, "refused") /* policy says no; the text says why */          \
-    X(ERR_CANCELED, -14, "canceled")                                                \
-    X(ERR_AGAIN, -15, "again") /* would block; nothing was lost */
-
 enum err_code {
-#define X(name, value, token) name = (value),
-    ERR_CODES(X)
-#undef X
+    ERR_NOMEM = -1,
+    ERR_INVALID = -2, /* the caller's or user's value is wrong */
+    ERR_PROTO = -3,   /* the peer broke its protocol */
+    ERR_IO = -4,      /* a system call failed */
+    ERR_EOF = -5,     /* the peer closed in order */
+    ERR_TIMEOUT = -6,
+    ERR_AUTH = -7,
+    ERR_TLS = -8,
+    ERR_LIMIT = -9, /* a stated bound was reached */
+    ERR_NOTFOUND = -10,
+    ERR_STATE = -11,   /* not possible in the present state */
+    ERR_SERVER = -12,  /* a PostgreSQL server answered with an error */
+    ERR_REFUSED = -13, /* policy says no; the text says why */
+    ERR_CANCELED = -14,
+    ERR_AGAIN = -15, /* would block; nothing was lost */
 };
 
 enum { ERR_TEXT_MAX = 256 };
@@ -38,9 +32,6 @@ struct err {
     char sqlstate[6]; /* empty unless a server or the proxy gave one */
     char text[ERR_TEXT_MAX];
 };
-
-/* Stable token of a code for logs ("io"); "ok" for 0; never NULL. */
-const char *err_token(int code);
 
 /* Sets code and text (truncated to fit), returns code. e may be NULL. */
 int err_set(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);

@@ -57,15 +57,6 @@ void log_set_tap(log_tap tap, void *arg)
     sink_tap_arg = arg;
 }
 
-enum log_level log_level_parse(const char *name)
-{
-    for (int i = LOG_DEBUG; i < LOG_LEVEL_NR; i++) {
-        if (slice_ieq(slice_of(name), level_names[i]))
-            return (enum log_level)i;
-    }
-    return 0;
-}
-
 const char *log_level_name(enum log_level level)
 {
     return level >= LOG_DEBUG && level < LOG_LEVEL_NR ? level_names[level] : "unknown";

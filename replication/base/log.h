@@ -42,8 +42,6 @@ void log_set_tap(log_tap tap, void *arg);
 COLD void log_event(enum log_level level, const char *event, const struct log_kv *kv, int n,
                     const char *fmt, ...) PRINTF_LIKE(5, 6);
 
-/* Names for settings: "info" -> LOG_INFO; 0 if unknown. */
-enum log_level log_level_parse(const char *name);
 const char *log_level_name(enum log_level level);
 
 #define LOG_KV(...) ((const struct log_kv[]){__VA_ARGS__})

@@ -53,13 +53,11 @@ static void on_before(uv_prepare_t *h)
     if (UNLIKELY(!list_empty(&l->tasks)))
         uv_async_send(&l->wake);
     free_deferred(l);
-    atomic_fetch_add_explicit(&l->turns, 1, memory_order_relaxed);
 }
 
 static void on_after(uv_check_t *h)
 {
     struct loop *l = h->data;
-    atomic_fetch_add_explicit(&l->turns, 1, memory_order_relaxed);
     run_tasks(l);
 }
 
@@ -111,7 +109,6 @@ int loop_init(struct loop *l, const char *name, int id, struct err *e)
     l->owner = uv_thread_self();
     for (int i = 0; i < LOOP_SLOTS; i++)
         atomic_init(&l->slots[i], NULL);
-    atomic_init(&l->turns, 0);
 
     int rc = uv_mutex_init(&l->mutex);
     if (rc)
@@ -169,10 +166,7 @@ void loop_run_here(struct loop *l)
     /* Not written again by a started thread: others may be reading it by now. */
     if (!loop_is_owner(l))
         l->owner = uv_thread_self();
-    atomic_fetch_or_explicit(&l->turns, 1, memory_order_relaxed);
     uv_run(&l->uv, UV_RUN_DEFAULT);
-    if (atomic_load_explicit(&l->turns, memory_order_relaxed) & 1)
-        atomic_fetch_add_explicit(&l->turns, 1, memory_order_relaxed);
     free_deferred(l);
 }
 
@@ -276,9 +270,4 @@ bool loop_is_owner(const struct loop *l)
 void loop_assert_owner(const struct loop *l)
 {
     BUG_ON(!loop_is_owner(l));
-}
-
-uint64_t loop_turns(const struct loop *l)
-{
-    return atomic_load_explicit(&l->turns, memory_order_relaxed);
 }

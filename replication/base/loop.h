@@ -60,8 +60,8 @@ struct loop {
     bool joinable;
     void (*on_start)(struct loop *l);
     uv_async_t wake;
-    uv_prepare_t before; /* unreferenced: it frees, and marks the wait */
-    uv_check_t after;    /* unreferenced: it marks the end of the wait */
+    uv_prepare_t before; /* unreferenced: it runs tasks and frees */
+    uv_check_t after;    /* unreferenced: it runs tasks after the wait */
     uv_mutex_t mutex;
     struct loop_msg *head, *tail; /* under mutex */
     uint32_t queued;              /* under mutex */
@@ -69,7 +69,6 @@ struct loop {
     struct list tasks;
     loop_mail_cb on_mail;
     _Atomic(void *) slots[LOOP_SLOTS]; /* exchange acq_rel, both sides */
-    _Atomic uint64_t turns;            /* relaxed; read by the manager's stall check */
 };
 
 int loop_init(struct loop *l, const char *name, int id, struct err *e) MUST_CHECK;
@@ -99,10 +98,6 @@ void loop_on_mail(struct loop *l, loop_mail_cb cb);
 /* Owner, for the end: what was sent too late to be run. The chain of messages (by next), the item of a slot; or NULL. */
 struct loop_msg *loop_take_msgs(struct loop *l) MUST_CHECK;
 void *loop_take_mail(struct loop *l, int slot) MUST_CHECK;
-
-/* Any thread. Grows twice a turn; odd while callbacks run, even while the loop waits or does not run. Odd and unchanged
- * for long is a stall. */
-uint64_t loop_turns(const struct loop *l);
 
 /* Owner. Appends t to the run queue, unless it is there. Tasks that are queued by the events of one
  * poll run in order, after all of those events. A task may queue tasks, itself included. */

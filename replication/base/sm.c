@@ -62,11 +62,3 @@ const char *sm_name(const struct sm *sm)
     check(sm);
     return sm->states[sm->state].name;
 }
-
-void sm_fini(struct sm *sm)
-{
-    check(sm);
-    BUG_ON(!sm->states[sm->state].final);
-    sm->states = NULL;
-    sm->state = 0;
-}

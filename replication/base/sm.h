@@ -10,7 +10,7 @@
 struct sm_state {
     const char *name;
     uint64_t allowed; /* bit n: may move to state n */
-    bool initial, final;
+    bool initial;
 };
 
 struct sm {
@@ -31,7 +31,5 @@ void sm_init(struct sm *sm, const char *machine, const struct sm_state *states, 
 void sm_move(struct sm *sm, int state, const char *reason);
 bool sm_can_move(const struct sm *sm, int state);
 const char *sm_name(const struct sm *sm);
-/* Asserts that the state is final. */
-void sm_fini(struct sm *sm);
 
 #endif

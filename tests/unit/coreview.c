@@ -93,3 +93,12 @@ struct decide_memory coreview_memory(void)
     memcpy(m.writer, "pg1", 4);
     return m;
 }
+
+void lag_policy_default(struct lag_policy *p)
+{
+    *p = (struct lag_policy){
+        .max_lag = USEC_PER_SEC,
+        .max_lag_bytes = UINT64_C(16) << 20,
+        .resume_percent = 70,
+    };
+}

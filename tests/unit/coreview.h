@@ -20,4 +20,6 @@ void coreview_primary(struct view *v, int i, uint32_t timeline, lsn_t flush);
 void coreview_replica(struct view *v, int i, int of, lsn_t receive, lsn_t replay);
 void coreview_unfollow(struct view *v, int i);
 
+void lag_policy_default(struct lag_policy *p);
+
 #endif

@@ -31,17 +31,6 @@ static void real_counts_suspension(void **state)
     assert_in_range(boot, before, clock_now(clock_real()));
 }
 
-static void fake_stands_still(void **state)
-{
-    (void)state;
-    struct clock_fake f;
-    clock_fake_init(&f, 7);
-    assert_int_equal(clock_now(&f.clock), 7);
-    assert_int_equal(clock_now(&f.clock), 7);
-    f.at += 5 * USEC_PER_SEC;
-    assert_int_equal(clock_now(&f.clock), 5000007);
-}
-
 static void wall_is_wall(void **state)
 {
     (void)state;
@@ -55,7 +44,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(real_goes_forward),
         cmocka_unit_test(real_counts_suspension),
-        cmocka_unit_test(fake_stands_still),
         cmocka_unit_test(wall_is_wall),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

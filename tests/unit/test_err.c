@@ -9,28 +9,6 @@
 
 #include "replication/base/err.h"
 
-static void tokens(void **state)
-{
-    (void)state;
-    assert_string_equal(err_token(0), "ok");
-    assert_string_equal(err_token(ERR_IO), "io");
-    assert_string_equal(err_token(ERR_AGAIN), "again");
-    assert_string_equal(err_token(1), "unknown");
-    assert_string_equal(err_token(-1000), "unknown");
-    /* Every code has a token of its own. */
-    static const int codes[] = {
-#define X(name, value, token) name,
-        ERR_CODES(X)
-#undef X
-    };
-    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
-        assert_true(codes[i] < 0);
-        assert_string_not_equal(err_token(codes[i]), "unknown");
-        for (size_t j = 0; j < i; j++)
-            assert_string_not_equal(err_token(codes[i]), err_token(codes[j]));
-    }
-}
-
 static void set_and_wrap(void **state)
 {
     (void)state;
@@ -86,7 +64,6 @@ static void long_texts_are_cut(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens),
         cmocka_unit_test(set_and_wrap),
         cmocka_unit_test(without_a_place),
         cmocka_unit_test(long_texts_are_cut),

@@ -9,6 +9,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/core/observe/lag.h"
+#include "coreview.h"
 
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS

@@ -150,11 +150,7 @@ static void levels(void **state)
     assert_non_null(strstr(written(), "level=error"));
     log_set_level(LOG_INFO);
 
-    for (int i = LOG_DEBUG; i < LOG_LEVEL_NR; i++)
-        assert_int_equal(log_level_parse(log_level_name((enum log_level)i)), i);
-    assert_int_equal(log_level_parse("INFO"), LOG_INFO);
-    assert_int_equal(log_level_parse("inf"), 0);
-    assert_int_equal(log_level_parse(""), 0);
+    assert_string_equal(log_level_name(LOG_INFO), "info");
     assert_string_equal(log_level_name(LOG_LEVEL_NR), "unknown");
 }
 

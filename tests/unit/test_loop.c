@@ -160,8 +160,6 @@ static void threads_post_and_mail(void **state)
     assert_int_equal(r.last_mail, MAILS);
     assert_true(r.mails >= 1 && r.mails <= MAILS);
     assert_int_equal(atomic_load(&r.live), 0);
-    assert_int_equal(loop_turns(&l) % 2, 0);
-    assert_true(loop_turns(&l) > 0);
     loop_fini(&l);
 }
 
@@ -249,7 +247,6 @@ static void on_timer(uv_timer_t *t)
     struct loop *l = t->loop->data;
     struct receiver *r = l->data;
     assert_int_equal(r->frees, 3); /* one in each turn after the close */
-    assert_int_equal(loop_turns(l) % 2, 1);
     uv_close((uv_handle_t *)t, NULL);
     loop_stop(l);
 }
@@ -408,6 +405,11 @@ static void tasks_run_once_and_in_order(void **state)
     loop_fini(&l);
 }
 
+static void count_poll(uv_check_t *h)
+{
+    ++*(int *)h->data;
+}
+
 static void a_long_queue_neither_blocks_nor_sleeps(void **state)
 {
     struct loop l;
@@ -417,9 +419,14 @@ static void a_long_queue_neither_blocks_nor_sleeps(void **state)
     (void)state;
     assert_int_equal(loop_init(&l, "tasks", 0, &e), 0);
     loop_schedule(&l, &z.task);
+    int polls = 0;
+    uv_check_t counter = {.data = &polls};
+    uv_check_init(&l.uv, &counter);
+    uv_check_start(&counter, count_poll);
     loop_run_here(&l);
     assert_int_equal(z.repeats, -1);
-    assert_true(loop_turns(&l) >= 10);
+    assert_true(polls >= 5);
+    uv_close((uv_handle_t *)&counter, NULL);
     loop_fini(&l);
 }
 

@@ -529,11 +529,6 @@ static void test_no_room_and_wipe(void **state)
         struct writer w = writer_of(t.p, cap);
         assert_int_equal(scram_client_first(&c, "clientnonce", &w), ERR_LIMIT);
     }
-    struct scram_server s, zero;
-    memset(&zero, 0, sizeof(zero));
-    until_final(&s, &t);
-    scram_server_wipe(&s);
-    assert_memory_equal(&s, &zero, sizeof(s));
 }
 
 /* ---- Channel binding ---- */

@@ -1,4 +1,4 @@
-/* Slots: names, lists, plans, what subscribers wait for, and advice; backoff. */
+/* Slots: names, lists, plans, what subscribers wait for, and advice. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
-#include "replication/core/backoff.h"
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
 #include "replication/core/decide/slots_advice.h"
@@ -708,26 +707,6 @@ static void replicas_get_slot_and_dbname(void **state)
     assert_null(strstr(out, "new"));
 }
 
-static void backoff(void **state)
-{
-    (void)state;
-    struct prng g;
-    prng_init(&g, 3);
-    struct backoff b;
-    backoff_init(&b, 100, 1000);
-    usec_t top[] = {100, 200, 400, 800, 1000, 1000, 1000};
-    for (size_t i = 0; i < ARRAY_LEN(top); i++) {
-        usec_t d = backoff_next(&b, &g);
-        assert_true(d <= top[i] && d > top[i] - top[i] / 4);
-    }
-    for (int i = 0; i < 1000; i++)
-        assert_true(backoff_next(&b, &g) <= 1000);
-    backoff_reset(&b);
-    assert_true(backoff_next(&b, &g) <= 100);
-    backoff_init(&b, 0, 0);
-    assert_true(backoff_next(&b, &g) >= 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -754,7 +733,6 @@ int main(void)
         cmocka_unit_test(a_reserved_slot_is_not_copied),
         cmocka_unit_test(only_a_missing_marker_stops_other_steps),
         cmocka_unit_test(replicas_get_slot_and_dbname),
-        cmocka_unit_test(backoff),
     };
     return cmocka_run_group_tests_name("slots", tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ static const struct sm_state doors[DOOR_NR] = {
                      .allowed = SM_TO(DOOR_OPEN) | SM_TO(DOOR_GONE),
                      .initial = true},
     [DOOR_OPEN] = {.name = "open", .allowed = SM_TO(DOOR_CLOSED)},
-    [DOOR_GONE] = {.name = "gone", .final = true},
+    [DOOR_GONE] = {.name = "gone"},
 };
 
 static char last_event[128], last_line[2048];
@@ -57,8 +57,6 @@ static void moves_and_logs(void **state)
     assert_int_equal(last_level, LOG_DEBUG);
     assert_null(strstr(last_line, "reason="));
     log_set_level(LOG_INFO);
-    sm_fini(&sm);
-    assert_int_equal(sm.state, 0);
 }
 
 /* Every pair of states, against the table. */
@@ -99,12 +97,11 @@ static void misuse(void **state)
     EXPECT_BUG(sm_init(&sm, "door", doors, DOOR_NR, DOOR_NONE));
     EXPECT_BUG(sm_init(&sm, "door", doors, DOOR_NR, DOOR_NR));
     sm_init(&sm, "door", doors, DOOR_NR, DOOR_CLOSED);
-    EXPECT_BUG(sm_fini(&sm));
     sm.invariant = never_open_after_closed;
     EXPECT_BUG(sm_move(&sm, DOOR_OPEN, NULL));
     sm_init(&sm, "door", doors, DOOR_NR, DOOR_CLOSED);
     sm_move(&sm, DOOR_GONE, NULL);
-    sm_fini(&sm);
+    sm = (struct sm){0};
     EXPECT_BUG((void)sm_name(&sm));
 }
 

@@ -83,7 +83,8 @@ static void test_requests(void **state)
     check_split(buf, w.n, STARTUP_SSL);
 
     w = writer_of(buf, sizeof(buf));
-    startup_write_gssenc(&w);
+    write_u32(&w, 8);
+    write_u32(&w, 1234 << 16 | 5680);
     assert_memory_equal(buf, "\0\0\0\10\4\322\26\60", 8);
     check_split(buf, w.n, STARTUP_GSSENC);
 

@@ -205,7 +205,6 @@ static void test_modes(void **state)
             fail_msg("row %zu says: %s", i, p.error.text);
         if (rc == 1) {
             assert_string_equal(tls_version_name(p.client), "TLSv1.3");
-            assert_true(*tls_cipher_name(p.server) != '\0');
         }
         pair_close(&p);
     }

@@ -7,32 +7,31 @@
 #include "failover_run.h"
 
 const struct sm_state failover_states[FAILOVER_STATE_NR] = {
-    [FAILOVER_STEADY] = {"steady", SM_TO(FAILOVER_HOLDING), true, true},
-    [FAILOVER_HOLDING] = {"holding", SM_TO(FAILOVER_REVOKING) | SM_TO(FAILOVER_ABORTING), false,
-                          false},
+    [FAILOVER_STEADY] = {"steady", SM_TO(FAILOVER_HOLDING), true},
+    [FAILOVER_HOLDING] = {"holding", SM_TO(FAILOVER_REVOKING) | SM_TO(FAILOVER_ABORTING), false},
     [FAILOVER_REVOKING] = {"revoking",
                            SM_TO(FAILOVER_CHOOSING) | SM_TO(FAILOVER_WAITING) |
                                SM_TO(FAILOVER_ABORTING),
-                           false, false},
+                           false},
     [FAILOVER_CHOOSING] = {"choosing",
                            SM_TO(FAILOVER_CATCHUP) | SM_TO(FAILOVER_WAITING) |
                                SM_TO(FAILOVER_ANNOUNCING) | SM_TO(FAILOVER_ABORTING),
-                           false, false},
+                           false},
     [FAILOVER_CATCHUP] = {"catchup",
                           SM_TO(FAILOVER_PROMOTING) | SM_TO(FAILOVER_CHOOSING) |
                               SM_TO(FAILOVER_ANNOUNCING) | SM_TO(FAILOVER_ABORTING),
-                          false, false},
+                          false},
     [FAILOVER_PROMOTING] = {"promoting",
                             SM_TO(FAILOVER_ANNOUNCING) | SM_TO(FAILOVER_CHOOSING) |
                                 SM_TO(FAILOVER_ABORTING),
-                            false, false},
-    [FAILOVER_ANNOUNCING] = {"announcing", SM_TO(FAILOVER_REPOINTING), false, false},
-    [FAILOVER_REPOINTING] = {"repointing", SM_TO(FAILOVER_STEADY), false, false},
+                            false},
+    [FAILOVER_ANNOUNCING] = {"announcing", SM_TO(FAILOVER_REPOINTING), false},
+    [FAILOVER_REPOINTING] = {"repointing", SM_TO(FAILOVER_STEADY), false},
     [FAILOVER_WAITING] = {"waiting",
                           SM_TO(FAILOVER_CHOOSING) | SM_TO(FAILOVER_REVOKING) |
                               SM_TO(FAILOVER_ANNOUNCING) | SM_TO(FAILOVER_ABORTING),
-                          false, false},
-    [FAILOVER_ABORTING] = {"aborting", SM_TO(FAILOVER_STEADY), false, false},
+                          false},
+    [FAILOVER_ABORTING] = {"aborting", SM_TO(FAILOVER_STEADY), false},
 };
 
 void failover_policy_default(struct failover_policy *p)

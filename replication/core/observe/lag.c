@@ -2,15 +2,6 @@
 
 #include "replication/base/bug.h"
 
-void lag_policy_default(struct lag_policy *p)
-{
-    *p = (struct lag_policy){
-        .max_lag = USEC_PER_SEC,
-        .max_lag_bytes = UINT64_C(16) << 20,
-        .resume_percent = 70,
-    };
-}
-
 void lag_history_reset(struct lag_history *h)
 {
     h->n = 0;

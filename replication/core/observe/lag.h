@@ -47,8 +47,6 @@ struct lag_policy {
     int resume_percent;     /* a node over a limit returns at this share of it, 1..100 */
 };
 
-void lag_policy_default(struct lag_policy *p); /* 1s, 16MB, 70 */
-
 /* READ_OK, READ_LAG_TIME or READ_LAG_BYTES; before is the last answer for this node (hysteresis). Unknown lag keeps READ_OK
  * only if the node was READ_OK before; callers treat unobserved nodes earlier. */
 enum topo_unreadable lag_judge(const struct lag_policy *p, const struct lag *lag,
