@@ -51,6 +51,11 @@ is(lint('calls', 'build'), "1 replication/up.c: uses f0 of proxy/f0.c, but repli
 unlink 'replication/up.c';
 is(lint('calls', 'build'), '0 ', 'an object without its source does not count');
 
+unit('replication/pgconn', 'pgconn_new');
+unit('proxy/owner', 'owner', 'pgconn_new');
+like(lint('calls', 'build'), qr{^1 proxy/owner\.c: uses pgconn_new; use a control connection}, 'a connection outside of the control connection');
+unlink 'proxy/owner.c';
+
 unit('proxy/new/x', 'x');
 is(lint('calls', 'build'), "1 tests/folders: proxy/new has sources, but is not listed\n", 'a folder that is not listed');
 unlink 'proxy/new/x.c';
