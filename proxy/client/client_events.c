@@ -234,12 +234,12 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .use = stalls_use,
                                            .blocked = stalls_on_blocked,
                                            .standins_part = replica_locks_part,
-                                           .home_ended = termination_of_home,
+                                           .home_ended = termination_of_backend,
                                            .ended = ended};
 
 static const struct session_ops session_ops = {.matched = matched,
                                                .set_up = await_setup_on_done,
-                                               .looked = client_on_looked,
+                                               .looked = client_on_state_read,
                                                .review_settings = setting_values_review,
                                                .notified = client_on_notified,
                                                .missed = client_on_missed};

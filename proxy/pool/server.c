@@ -50,7 +50,7 @@ static void on_readable(struct stream *st)
     else if (s->lease)
         s->lease->ops->readable(s->lease, s);
     else
-        server_rest_on_bytes(s);
+        server_unlinked_on_bytes(s);
 }
 
 static void on_drained(struct stream *st)

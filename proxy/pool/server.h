@@ -221,10 +221,10 @@ void server_clean_step(struct server *s);
  * server_clean_step goes on. server_check_end does not return if it is not so. */
 bool server_check_begin(struct server *s);
 void server_check_end(struct server *s);
-/* server_rest.c: bytes arrived, and nobody has it. */
-void server_rest_on_bytes(struct server *s);
+/* server_unlinked.c: bytes arrived, and nobody has it. */
+void server_unlinked_on_bytes(struct server *s);
 /* The same for bytes that were received already. They replace s->in, and p must not point into it. May close or release s. */
-void server_rest_consume(struct server *s, const uint8_t *p, size_t n);
+void server_unlinked_consume(struct server *s, const uint8_t *p, size_t n);
 /* server_login.c */
 void server_login_begin(struct server *s);
 void server_login_on_bytes(struct server *s);

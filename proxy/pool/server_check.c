@@ -3,7 +3,6 @@
  * each transaction; tests of random sessions run with it. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -12,8 +11,6 @@
 #include "pool.h"
 #include "proxy/context/proxy.h"
 #include "server.h"
-#include "proxy/wire/decode.h"
-#include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 
 enum { CHECK_OBJECTS = TOUCH_ANY & ~TOUCH_SETTINGS, CHECK_SQL_MAX = 16 * 1024 };

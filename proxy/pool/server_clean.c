@@ -2,7 +2,6 @@
  * cancelled, the transaction is rolled back, the session's state is discarded if there may be any, and each step is proved
  * by ReadyForQuery. Within a bounded time, or it is closed. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "cancel.h"

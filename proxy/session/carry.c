@@ -9,7 +9,7 @@
 #include "session.h"
 #include "proxy/session/prepared/sql_names.h"
 
-bool session_rests(const struct session *ss)
+bool session_is_idle(const struct session *ss)
 {
     return ss->tx == TX_IDLE && !ss->server && !ss->lease.wait.reason && !ss->deferred &&
            !ss->awaiting && !ss->sync_in && !ss->pinned && !ss->touches && !ss->releases &&
@@ -48,7 +48,7 @@ static void carry_names(struct writer *w, const struct named_map *map)
     carry_statement(w, n->name, n->stmt, n);
 }
 
-static void carry_floor(const struct session *ss, struct carried *c)
+static void carry_min_lsn(const struct session *ss, struct carried *c)
 {
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
     c->floor = ss->floor;
@@ -64,7 +64,7 @@ void session_carry(const struct session *ss, struct carried *c, struct writer *w
     c->params = pairs_of(ss->params);
     c->base = pairs_of(ss->base);
     c->told = pairs_of(ss->told);
-    carry_floor(ss, c);
+    carry_min_lsn(ss, c);
     c->touches = ss->prepared.touches;
     c->releases = ss->prepared.releases;
     c->facts = ss->prepared.facts;
@@ -147,7 +147,7 @@ static bool take_unnamed(struct session *ss, struct reader *r)
 }
 
 /* A node has another index here, or is gone: then only the primary is certainly as fresh as that read. */
-static void take_floor(struct session *ss, const struct carried *c)
+static void take_min_lsn(struct session *ss, const struct carried *c)
 {
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
     ss->floor = c->floor;
@@ -169,7 +169,7 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     ss->prepared = (struct session_prepared){
         .touches = c->touches, .releases = c->releases, .facts = c->facts, .defines = c->defines};
     ss->wrote = c->wrote;
-    take_floor(ss, c);
+    take_min_lsn(ss, c);
     for (uint32_t i = 0; i < c->n_named + c->n_made; i++)
         if (!take_name(ss, r, i >= c->n_named))
             return false;

@@ -11,7 +11,7 @@ struct carried;
 struct session;
 
 /* Does nothing tie it to a server or a request at this moment? */
-bool session_rests(const struct session *ss);
+bool session_is_idle(const struct session *ss);
 
 /* Behind what its client has put into c. w->bad: no room. */
 void session_carry(const struct session *ss, struct carried *c, struct writer *w);

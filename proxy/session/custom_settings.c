@@ -1,14 +1,14 @@
-/* What a server may have of other sessions' settings beyond what its label tells.
+/* What a server may have of other sessions' settings beyond its tracked state.
  *
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
- * look; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
+ * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
  * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
  * setting. A new catalog marks every used server as unsure (catalogs.c), which covers what ran before the change was noticed.
  *
- * Custom settings that a server has heard of: nothing makes PostgreSQL forget such a name: where it was set once it is
- * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its label does not tell any
- * more, and a session that asks (TOUCH_CUSTOM) without having them itself gets a server that has not heard of them. */
+ * Custom settings that a server has seen: nothing makes PostgreSQL forget such a name: where it was set once it is
+ * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its tracked state does not list any
+ * more, and a session that asks (TOUCH_CUSTOM) without having them itself gets a server that has not seen them. */
 #include "custom_settings.h"
 
 #include <stdlib.h>

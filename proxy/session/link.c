@@ -58,7 +58,7 @@ void session_give_up(struct session *ss, const char *why)
     server_give_up(unlink_server(ss), why);
 }
 
-void session_reports_told(struct session *ss)
+void session_reports_sent(struct session *ss)
 {
     params_become(&ss->told, ss->server->reports);
 }

@@ -1,6 +1,5 @@
 #include "session.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "proxy/core/session/batch.h"

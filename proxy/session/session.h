@@ -2,7 +2,7 @@
  *
  * The session knows its settings (params) and what pins it. Statements that may change either are noticed
  * (session_note_statement); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
- * (session_look, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
+ * (session_query_state, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
  * label (server->params) of a server that nobody uses equals its real settings.
  *
  * Only files of this folder assign to the fields of struct session; others read them. `lease` and `floor` are objects of their own
@@ -89,7 +89,7 @@ struct session {
     struct session_prepared prepared;
     bool wrote; /* at all, so that some server may have its currval() */
 
-    /* The rest ties it to a transaction or a server, and means nothing while it rests (session_rests). */
+    /* The rest ties it to a transaction or a server, and means nothing while it rests (session_is_idle). */
     uint8_t tx;        /* enum tx_status, as the client was told */
     bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
     bool tx_wrote;     /* since the transaction began */
@@ -119,7 +119,7 @@ struct session {
     bool in_long_query;
     struct setting_stream long_query;
 
-    /* What its transaction may have changed, and what a look at the server has found (look.c). */
+    /* What its transaction may have changed, and what a look at the server has found (state_query.c). */
     struct look_names *names;   /* settings; NULL: none */
     unsigned touches, releases; /* enum classify_touch */
     unsigned facts;  /* FACT_ALL_SETTINGS: others than those of names; FACT_RESETS_ROLE */
@@ -169,7 +169,7 @@ static inline bool session_awaits(const struct session *ss)
     return ss->synced || (ss->server && ss->server->awaited);
 }
 /* Records that the client was told the settings that the linked connection has reported. */
-void session_reports_told(struct session *ss);
+void session_reports_sent(struct session *ss);
 
 /* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
 
@@ -244,7 +244,7 @@ unsigned session_unread_changes(const struct session *ss);
 /* At the end of a batch: must the server be asked before the client is told? */
 bool session_must_look(const struct session *ss, uint8_t status);
 /* Asks, or ends the batch at once if there is nothing to ask. The client's ReadyForQuery has been kept back. */
-void session_look(struct session *ss);
+void session_query_state(struct session *ss);
 /* All is known that must be: the client may be told ReadyForQuery. */
 void session_over(struct session *ss);
 

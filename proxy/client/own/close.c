@@ -18,11 +18,10 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/state/track_writes.h"
-#include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
 
-static void leave_home(struct client *c)
+static void leave_backend(struct client *c)
 {
     home_leave(&c->session.lease);
     if (c->id.home_limit)
@@ -54,7 +53,7 @@ void client_close(struct client *c, const char *why)
     if (gather_to(&w->gather, &c->st))
         gather_drop(&w->gather);
     track_writes_finish(c, TX_IDLE);
-    leave_home(c);
+    leave_backend(c);
     if (c->state == CLIENT_CONSOLE)
         w->proxy->console_ops->close(c);
     if (c->session.server)

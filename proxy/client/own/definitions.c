@@ -7,7 +7,7 @@
 #include "proxy/client/state/client.h"
 #include "idle_closing.h"
 
-void client_tell_defined(struct client *c)
+void client_publish_ddl(struct client *c)
 {
     struct worker *w = c->w;
     const unsigned defines = session_take_defines(&c->session);

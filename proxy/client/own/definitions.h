@@ -4,7 +4,7 @@
 
 struct client;
 
-/* Makes what its transaction has defined, passwords too, count for everybody. Call it before the client hears of the commit. */
-void client_tell_defined(struct client *c);
+/* Makes what its transaction has defined, passwords too, count for everybody. Call it before the client learns of the commit. */
+void client_publish_ddl(struct client *c);
 
 #endif

@@ -1,9 +1,7 @@
 #include "failed_transaction.h"
 
-#include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
@@ -36,7 +34,7 @@ static void end_transaction(struct client *c)
     txn_end_lost(c);
 }
 
-/* PostgreSQL answers ROLLBACK to the COMMIT of a transaction that has failed, and no error: its client has heard of one
+/* PostgreSQL answers ROLLBACK to the COMMIT of a transaction that has failed, and no error: its client has received one
  * before. If ours has not, this is the moment, or it would take the transaction for committed. */
 static void refuse_commit(struct client *c)
 {

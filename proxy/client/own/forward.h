@@ -52,7 +52,7 @@ static inline struct step forward_expecting(struct client *c, const struct frame
 /* Adds a Flush of tanist's own. */
 void forward_flush(struct client *c);
 
-/* Sends the made-up answers that are due now, before anything else of the server's. */
-void client_send_fakes(struct client *c, struct server *s);
+/* Sends the synthesized responses that are due now, before anything else of the server's. */
+void client_send_synthesized(struct client *c, struct server *s);
 
 #endif

@@ -65,7 +65,7 @@ static bool is_owed_answers(const struct client *c, usec_t now)
     return c->batch->sent == BATCH_WHOLE || (!pipeline_empty(&s->pl) && now - c->hangup.at < GRACE);
 }
 
-/* The walsender is told of the end behind the last message, and closes the connection itself. */
+/* The walsender receives the end behind the last message, and closes the connection itself. */
 static bool relay_goes_on(struct client *c, bool gone, usec_t now)
 {
     struct server *s = c->relay;

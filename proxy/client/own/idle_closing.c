@@ -15,13 +15,13 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 
-/* Replicas hear of a new name later than the primary: a server that logs in there meanwhile is in the wrong database. */
+/* Replicas replay a new name later than the primary: a server that logs in there meanwhile is in the wrong database. */
 static const usec_t STALE_MAX = 60 * USEC_PER_SEC;
 
 enum idle_closing_state {
     IDLE_CLOSING_RUNS = 1, /* the command does */
     IDLE_CLOSING_DONE,     /* and the name stands for no database now, or for another one */
-    IDLE_CLOSING_STALE,    /* workers know, but replicas may not have heard of it */
+    IDLE_CLOSING_STALE,    /* workers know, but replicas may not have replayed it */
     IDLE_CLOSING_OVER
 };
 
@@ -237,7 +237,7 @@ static void ask(struct worker *w, struct idle_closing *v, enum lap_step step)
     lap_starts(l, step);
 }
 
-/* Have all replicas that serve reads heard of what was done by then? */
+/* Have all replicas that serve reads replayed what was done by then? */
 static bool is_known_to_all(const struct topology *t, usec_t done_at)
 {
     for (int i = 0; t && i < t->n_nodes; i++)
@@ -246,7 +246,7 @@ static bool is_known_to_all(const struct topology *t, usec_t done_at)
     return t != NULL;
 }
 
-static void look(struct worker *w, struct idle_closing *v, usec_t now)
+static void check(struct worker *w, struct idle_closing *v, usec_t now)
 {
     if (v->asking)
         return;
@@ -290,7 +290,7 @@ void idle_closing_begin(struct client *c, struct slice sql)
     list_push_back(&w->idle_closings, &v->node);
     log_debug("database.vacated", "a command of %s needs exclusive use of database %s", c->peer,
               command.database);
-    look(w, v, worker_now());
+    check(w, v, worker_now());
 }
 
 void idle_closing_end(struct client *c, bool done)
@@ -312,7 +312,7 @@ void idle_closing_end(struct client *c, bool done)
 void idle_closing_tick(struct worker *w, usec_t now)
 {
     LIST_FOR_EACH (n, &w->idle_closings)
-        look(w, LIST_ENTRY(n, struct idle_closing, node), now);
+        check(w, LIST_ENTRY(n, struct idle_closing, node), now);
 }
 
 void idle_closing_fini(struct worker *w)

@@ -6,7 +6,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "replication/base/log.h"
 #include "proxy/core/session/carried.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/pool.h"
@@ -88,7 +87,7 @@ static bool hand_over(struct client *c)
     /* It gives up what currval() says, as if others waited for its server. */
     if (c->session.server && client_lends(c, worker_now()))
         client_lend(&c->session.lease);
-    if (!may_go(c) || !session_rests(&c->session))
+    if (!may_go(c) || !session_is_idle(&c->session))
         return false;
     const int session = write_down(c);
     if (session < 0)

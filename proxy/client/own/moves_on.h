@@ -1,4 +1,4 @@
-/* A client goes on to the process that takes over from this one, with its session, and hears nothing of it. Worker's thread. */
+/* A client goes on to the process that takes over from this one, with its session, and notices nothing of it. Worker's thread. */
 #ifndef TANIST_CLIENT_MOVES_ON_H
 #define TANIST_CLIENT_MOVES_ON_H
 

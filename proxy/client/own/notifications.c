@@ -21,7 +21,7 @@ enum { NOTES_MAX = 1024 * 1024 };
 
 /* Between two batches and outside of a transaction, as from a server. A batch that waits may have
  * its replica already, so a notification must not get ahead of its answer. */
-static bool may_hear(const struct client *c)
+static bool may_receive(const struct client *c)
 {
     return c->state == CLIENT_READY && c->session.tx == TX_IDLE &&
            (c->phase == PHASE_IDLE || (c->phase == PHASE_READ && !c->batch->started)) &&
@@ -35,7 +35,7 @@ static uint8_t *note_room(struct client *c, size_t n)
 }
 
 /* A session that notifies itself knows itself by the number that it got from us. While it is linked all that comes from its
- * server is its own (session_claims); of others we tell the server's number. */
+ * server is its own (session_claims); of others we send the server's number. */
 static uint32_t pid_for(const struct client *c, uint32_t pid)
 {
     const struct server *s = c->session.server;
@@ -62,7 +62,7 @@ void client_on_notified(struct session *ss, const char *channel, const char *pay
     write_cstr(&w, channel);
     write_cstr(&w, payload);
     c->answers.notes.n += w.n;
-    client_tell_notes(c);
+    client_deliver_notes(c);
 }
 
 void client_on_missed(struct session *ss, unsigned ms)
@@ -71,7 +71,7 @@ void client_on_missed(struct session *ss, unsigned ms)
     char detail[120];
     if (c->w->conf->repl.failover.missed_notifications == MISSED_DISCONNECT) {
         c->answers.missed_notifications = true;
-        client_tell_notes(c);
+        client_deliver_notes(c);
         return;
     }
     uint8_t *to = c->state == CLIENT_READY ? note_room(c, ERRRESP_SIZE_MAX) : NULL;
@@ -90,7 +90,7 @@ void client_on_missed(struct session *ss, unsigned ms)
                                         .detail = detail,
                                         .hint = "Read the data that they would have announced."});
     c->answers.notes.n += w.n;
-    client_tell_notes(c);
+    client_deliver_notes(c);
 }
 
 void client_drop_unlistened(struct client *c)
@@ -115,9 +115,9 @@ void client_drop_unlistened(struct client *c)
         inbuf_free(b);
 }
 
-void client_tell_notes(struct client *c)
+void client_deliver_notes(struct client *c)
 {
-    if (!may_hear(c))
+    if (!may_receive(c))
         return;
     if (c->answers.notes.n > 0)
         client_send_notes(c);
@@ -127,7 +127,7 @@ void client_tell_notes(struct client *c)
                      "Connect again, LISTEN, and read the data that they would have announced.");
 }
 
-bool client_hears(struct client *c, struct slice channel, uint32_t *pid)
+bool client_receives(struct client *c, struct slice channel, uint32_t *pid)
 {
     const struct session *ss = &c->session;
     if (ss->told_listening ? listen_hears(ss, channel) : listen_has(ss, channel))
@@ -141,9 +141,9 @@ bool client_hears(struct client *c, struct slice channel, uint32_t *pid)
            c->session.lease.home == c->session.server;
 }
 
-void client_tell_reports(struct client *c, struct writer *w)
+void client_write_reports(struct client *c, struct writer *w)
 {
     struct params_ref *now = c->session.server->reports;
     reports_tell(w, &now->p, &c->session.told->p);
-    session_reports_told(&c->session);
+    session_reports_sent(&c->session);
 }

@@ -134,7 +134,7 @@ void client_skip_request(struct client *c)
         c->answers.skip = SKIP_TO_SYNC;
 }
 
-void client_tell(struct client *c, int code, const char *message, const char *hint)
+void client_say_error(struct client *c, int code, const char *message, const char *hint)
 {
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
 }
@@ -148,12 +148,12 @@ const struct errresp client_lost_transaction = {
 void client_say_in_doubt(struct client *c)
 {
     c->group->stats.in_doubt++;
-    client_tell(c, ERRRESP_RESOLUTION_UNKNOWN,
-                "the server was lost while it committed; the outcome is not known",
-                "Check whether the change was applied before retrying.");
+    client_say_error(c, ERRRESP_RESOLUTION_UNKNOWN,
+                     "the server was lost while it committed; the outcome is not known",
+                     "Check whether the change was applied before retrying.");
 }
 
-void client_told(struct client *c)
+void client_answered(struct client *c)
 {
     c->activity.lost_runs = 0;
     answer_and_skip(c);

@@ -1,4 +1,4 @@
-/* What a client is told by us instead of a server. Worker's thread. */
+/* The messages that tanist itself sends to a client. Worker's thread. */
 #ifndef TANIST_CLIENT_OWN_ANSWERS_H
 #define TANIST_CLIENT_OWN_ANSWERS_H
 
@@ -34,7 +34,7 @@ void client_send_ready(struct client *c);
 /* ReadyForQuery with the status that the transaction is about to get. */
 void client_say_ready(struct client *c, enum tx_status status);
 
-/* Sends the waiting notifications at once, and raises the session's floor. Only outside of a transaction. */
+/* Sends the waiting notifications at once, and raises the session's minimum LSN. Only outside of a transaction. */
 void client_send_notes(struct client *c);
 
 /* Ends a login, because the server's login has failed with e. */
@@ -49,8 +49,8 @@ void client_say_no_parameters(struct client *c); /* ParameterDescription */
 void client_say_in_doubt(struct client *c);
 extern const struct errresp client_lost_transaction;
 /* An ErrorResponse, and nothing else. */
-void client_tell(struct client *c, int code, const char *message, const char *hint);
-/* What its lost server owed has been told: ReadyForQuery, or everything up to Sync is skipped; and it goes on. */
-void client_told(struct client *c);
+void client_say_error(struct client *c, int code, const char *message, const char *hint);
+/* What its lost server owed has been sent: ReadyForQuery, or everything up to Sync is skipped; and it goes on. */
+void client_answered(struct client *c);
 
 #endif

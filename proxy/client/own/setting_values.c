@@ -78,7 +78,7 @@ static const char *default_value(const struct client *c, enum settings_name name
     return value_in(params_said(c->session.told), name);
 }
 
-/* Makes routing use the value; with NULL, the role's default or else the configuration. A floor is
+/* Makes routing use the value; with NULL, the role's default or else the configuration. A minimum LSN is
  * only ever raised: a session cannot forget what it has seen. */
 static void apply(struct client *c, enum settings_name name, const char *value)
 {
@@ -115,7 +115,7 @@ static bool put_in_session(struct client *c, enum settings_name name, const char
 bool setting_values_set(struct client *c, enum settings_name name, const char *value)
 {
     const char *next = value ? value : startup_value(c, name);
-    /* A floor differs from request to request, and no server needs it. */
+    /* A minimum LSN differs from request to request, and no server needs it. */
     if (name != SETTINGS_FLOOR && !put_in_session(c, name, next))
         return false;
     apply(c, name, next);

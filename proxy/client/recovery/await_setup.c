@@ -102,7 +102,7 @@ static void report_error(struct client *c, const struct errresp *e)
     if (c->tx.replay)
         client_replay_spoilt(c);
     if (!client_replay_runs(c))
-        client_tell(c, (int)e->code, e->message, e->hint);
+        client_say_error(c, (int)e->code, e->message, e->hint);
 }
 
 static void end_failed_request(struct client *c)

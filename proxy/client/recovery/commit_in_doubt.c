@@ -110,9 +110,9 @@ static void tell_end(struct client *c, const struct doubt *d, enum doubt_verdict
         make_up(c, d);
     } else if (v == DOUBT_IS_LOST) {
         st->lost++;
-        client_tell(c, ERRRESP_SERIALIZATION_FAILURE,
-                    "the transaction was lost with its server and certainly not committed",
-                    "Run it again.");
+        client_say_error(c, ERRRESP_SERIALIZATION_FAILURE,
+                         "the transaction was lost with its server and certainly not committed",
+                         "Run it again.");
     } else {
         client_say_in_doubt(c);
     }
@@ -126,7 +126,7 @@ static void end_on_server(struct client *c, const struct doubt *d, enum doubt_ve
         batch_failed(c->batch);
     c->batch->commit = BATCH_UNCERTAIN;
     if (session_must_look(&c->session, TX_IDLE))
-        session_look(&c->session);
+        session_query_state(&c->session);
     else
         session_over(&c->session);
 }
@@ -147,7 +147,7 @@ static void end(struct client *c, enum doubt_verdict v)
     txn_set_status(c, TX_IDLE, 0);
     if (d.whole)
         c->batch->sent = BATCH_WHOLE;
-    client_told(c);
+    client_answered(c);
 }
 
 /* -- the beginning -------------------------------------------------------------------------------------------------- */

@@ -68,9 +68,9 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         break;
     case LOSS_ABORTED:
         c->group->stats.lost++;
-        client_tell(c, ERRRESP_SERIALIZATION_FAILURE,
-                    "the statement was lost with its server and certainly not committed",
-                    "Run it again.");
+        client_say_error(c, ERRRESP_SERIALIZATION_FAILURE,
+                         "the statement was lost with its server and certainly not committed",
+                         "Run it again.");
         txn_set_status(c, TX_IDLE, 0);
         break;
     case LOSS_IN_DOUBT:
@@ -82,7 +82,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     case LOSS_SESSION:
         BUG("a lost session cannot continue");
     }
-    client_told(c);
+    client_answered(c);
 }
 
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
@@ -97,7 +97,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     if (a == LOSS_AGAIN)
         c->activity.lost_runs++;
     if (UNLIKELY(c->session.defines) && c->session.reads_state)
-        client_tell_defined(c);
+        client_publish_ddl(c);
     txn_undo_session(c);
     if (UNLIKELY(c->doubt != NULL) && !pinned) {
         client_doubt_retry(c);

@@ -1,5 +1,5 @@
 /* The server of a client is gone: by what was under way there, the batch runs again unseen, its end is found out, or the client
- * hears what is certain. core/commit/loss.h judges. */
+ * learns what is certain. core/commit/loss.h judges. */
 #ifndef TANIST_CLIENT_SERVER_LOST_H
 #define TANIST_CLIENT_SERVER_LOST_H
 

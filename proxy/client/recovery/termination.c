@@ -43,7 +43,7 @@ void termination_of_server(struct client *c, bool began)
     record(c, c->session.server, began || long_ago || c->activity.lost_runs > 0);
 }
 
-void termination_of_home(struct server *s)
+void termination_of_backend(struct server *s)
 {
     if (!s->home_of)
         return;

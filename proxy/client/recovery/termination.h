@@ -16,8 +16,8 @@ struct server;
  * this client. */
 void termination_of_server(struct client *c, bool began);
 
-/* s was terminated; this concerns the session whose home it is (home.h), if any. */
-void termination_of_home(struct server *s);
+/* s was terminated; this concerns the session whose dedicated backend it is (home.h), if any. */
+void termination_of_backend(struct server *s);
 
 /* The client has lost its server connection. True: it waits for the decision, and client_on_server_lost follows if it goes on. */
 bool termination_awaits(struct client *c, bool aborted) MUST_CHECK;

@@ -151,7 +151,7 @@ bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_
     *f = (struct forward){.pid = pid & ~KEY_PID_PASSED_ON,
                           .passed_on = (pid & KEY_PID_PASSED_ON) != 0,
                           .key = *key,
-                          .worker = worker, /* of a home: 0, and only asking all tells whose */
+                          .worker = worker, /* It is 0 for a dedicated backend, so all are asked. */
                           .from = w,
                           .from_slot = canceller->slot,
                           .from_serial = canceller->session.serial};

@@ -14,7 +14,7 @@ static struct step refuse(struct client *c, uint8_t type)
 {
     char text[80];
     snprintf(text, sizeof(text), "unexpected message type 0x%02X during COPY from stdin", type);
-    client_tell(c, ERRRESP_PROTOCOL_VIOLATION, text, NULL);
+    client_say_error(c, ERRRESP_PROTOCOL_VIOLATION, text, NULL);
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION,
                  "terminating connection because protocol synchronization was lost", NULL);
     return step_stops(STEP_CLOSED);

@@ -10,17 +10,15 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/state/kept_request.h"
-#include "proxy/client/own/own_answers.h"
 
 /* Asks the server for the answers that it owes. Returns false if there are none. */
 static bool await_answers(struct client *c)
 {
     struct server *s = c->session.server;
     gather_flush(&c->w->gather);
-    client_send_fakes(c, s);
+    client_send_synthesized(c, s);
     if (pipeline_empty(&s->pl))
         return false;
-    gather_begin(&c->w->gather, &s->st);
     forward_flush(c);
     return true;
 }

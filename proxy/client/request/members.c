@@ -15,7 +15,7 @@
 #include "proxy/net/passage.h"
 #include "proxy/wire/startup.h"
 
-enum { SENDERS_MAX = 256, PATIENCE_MS = 5000, ADDRESS_MAX = 256 };
+enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256 };
 
 struct members {
     struct loop *loop;
@@ -141,7 +141,7 @@ static void send_to(struct members *m, const char *address, struct request *r,
     if (!k)
         return;
     *k = (struct member){.m = m, .r = r};
-    k->courier.patience_ms = PATIENCE_MS;
+    k->courier.patience_ms = TIMEOUT_MS;
     k->courier.on_end = on_end;
     k->courier.on_closed = on_closed;
     k->courier.message = writer_of(k->courier.bytes, sizeof(k->courier.bytes));

@@ -5,8 +5,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/named_settings.h"
-#include "proxy/session/prepared/expect.h"
-#include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
@@ -63,7 +61,7 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
 }
 
 /* Returns where the message that was just inspected goes, as txn_look_amid does. */
-static enum txnode look_amid(struct client *c, uint8_t type, unsigned before)
+static enum txnode check_amid(struct client *c, uint8_t type, unsigned before)
 {
     if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch))
         return TXNODE_STAY;
@@ -112,7 +110,7 @@ static bool owes_too_much(struct client *c)
     if (s->pl.n < PL_HIGH)
         return false;
     gather_flush(&c->w->gather);
-    client_send_fakes(c, s); /* these would wait for the answer to the next request */
+    client_send_synthesized(c, s); /* these would wait for the answer to the next request */
     if (s->pl.n < PL_HIGH)
         return false;
     /* The oldest answer may be a short one that the server keeps in its buffer. */
@@ -248,7 +246,7 @@ static struct step step_linked(struct client *c, const struct frame *f)
 
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return step_stops(STEP_RESTART);
-    const enum txnode verdict = look_amid(c, f->type, before);
+    const enum txnode verdict = check_amid(c, f->type, before);
     if (UNLIKELY(verdict == TXNODE_REFUSE))
         return step_stops(STEP_RESTART);
     if (UNLIKELY(verdict == TXNODE_WAIT))
@@ -463,7 +461,7 @@ static void run(struct client *c, const uint8_t *p, size_t n)
     client_request_rest(c);
     client_check(c);
     if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
-        client_tell_notes(c);
+        client_deliver_notes(c);
 }
 
 void client_process(struct client *c)

@@ -79,7 +79,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
         return forward_expecting(c, f, PL_SYNC);
     case MSG_F_FLUSH:
         gather_flush(&c->w->gather);
-        client_send_fakes(c, c->session.server);
+        client_send_synthesized(c, c->session.server);
         return forward_message(c, f);
     default:
         client_breaks_protocol(c, "unexpected message type");

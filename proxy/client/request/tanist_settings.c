@@ -6,7 +6,6 @@
 #include "replication/manager.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/pool/pool.h"
-#include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
@@ -18,7 +17,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/own/setting_values.h"
 
-static const usec_t FLOOR_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
+static const usec_t MIN_LSN_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
 
 struct answer {
     enum errresp_code code; /* ERRRESP_NONE: it went well */
@@ -117,7 +116,7 @@ static bool run(struct client *c, const struct settings_command *k, enum part pa
     else if (part & PART_RUN)
         apply(c, k, &a);
     if (a.code != ERRRESP_NONE) {
-        client_tell(c, (int)a.code, a.text, a.hint);
+        client_say_error(c, (int)a.code, a.text, a.hint);
         return false;
     }
     const char *column = k->column;
@@ -212,7 +211,7 @@ static bool prepare(struct client *c, const struct msg_parse *m)
     if (done)
         client_say_empty(c, MSG_B_PARSE_COMPLETE);
     else
-        client_tell(c, ERRRESP_OUT_OF_MEMORY, "no memory for the prepared statement", NULL);
+        client_say_error(c, ERRRESP_OUT_OF_MEMORY, "no memory for the prepared statement", NULL);
     return done;
 }
 
@@ -263,7 +262,7 @@ static bool must_settle(struct client *c, const struct settings_command *k)
         return false;
     }
     if (!w->until)
-        wait_set_until(w, now + FLOOR_WAIT);
+        wait_set_until(w, now + MIN_LSN_WAIT);
     client_wait(c, WAIT_POSITION, QUEUE_SAMPLE);
     return true;
 }

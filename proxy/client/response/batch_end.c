@@ -6,7 +6,6 @@
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
@@ -69,7 +68,7 @@ static void settle_batch(struct client *c, uint8_t status)
             setting_values_discard(c);
         session_transaction_ends(&c->session, c->on_replica);
         if (UNLIKELY(c->session.defines))
-            client_tell_defined(c);
+            client_publish_ddl(c);
     } else {
         /* An open transaction mostly waits for its client, and a limit on transactions would leave the node idle. */
         holds_end(s);
@@ -96,26 +95,27 @@ bool client_leaves_moved(struct client *c)
     return true;
 }
 
-void client_on_looked(struct session *ss)
+void client_on_state_read(struct session *ss)
 {
     struct client *c = client_with(ss);
     uint8_t out[REPORTS_ROOM];
     if (ss->floor.async_commit) /* a function may have set it */
         client_async_begin(c);
     if (UNLIKELY(ss->defines) && ss->server->tx == TX_IDLE)
-        client_tell_defined(c);
+        client_publish_ddl(c);
     const uint8_t status = ss->server->tx;
     const bool answers = !client_replay_runs(c);
     /* Our own query has failed the transaction. Without an error, its COMMIT would pass for a success. */
     if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
-        client_tell(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled", "Run it again.");
+        client_say_error(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled",
+                         "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE && !(ss->pinned & TOUCH_LISTEN))
         client_drop_unlistened(c);
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
     if (ss->told != ss->server->reports)
-        client_tell_reports(c, &w);
+        client_write_reports(c, &w);
     stream_send(&c->st, out, w.n);
     if (answers)
         client_say_ready(c, status);
@@ -151,7 +151,7 @@ void client_on_ready(struct client *c, uint8_t status)
              client_lends(c, c->ready_at))
         client_lend(&c->session.lease);
     if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
-        client_tell_notes(c);
+        client_deliver_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
         return;
     if (c->in.n > 0 || c->st.paused)

@@ -12,7 +12,7 @@ struct session;
 void client_on_ready(struct client *c, uint8_t status);
 
 /* session_ops.looked: sends the ReadyForQuery that PHASE_SETTLING has kept back, and ends the batch. */
-void client_on_looked(struct session *ss);
+void client_on_state_read(struct session *ss);
 
 /* Its database is another one since a reload, or the daemon stops: it is disconnected, unless it is in the middle of something. */
 bool client_leaves_moved(struct client *c);

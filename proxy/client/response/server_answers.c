@@ -10,7 +10,6 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "batch_end.h"
 #include "proxy/client/state/client.h"
@@ -20,10 +19,10 @@
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
 #include "server_answers_private.h"
-#include "proxy/client/state/shared_queue.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/state/shared_queue.h"
 
 enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
@@ -46,8 +45,8 @@ static bool holds(struct chunk *k, const uint8_t *msg, size_t n)
     return true;
 }
 
-/* What the client is told without the server, behind what is held. */
-static void tell_fake(struct chunk *k)
+/* A synthesized CloseComplete goes behind a CommandComplete that is held back. */
+static void synthesize_close(struct chunk *k)
 {
     struct client *c = k->c;
     uint8_t out[8];
@@ -78,12 +77,12 @@ static bool is_unsynced(struct chunk *k, const uint8_t *body, size_t n)
     return true;
 }
 
-void reply_tell_fakes(struct chunk *k)
+void reply_synthesize_due(struct chunk *k)
 {
     struct pl_entry e;
     while (pipeline_take_fake(&k->s->pl, &e)) {
         if (!reply_moves(k) && !client_replay_runs(k->c))
-            tell_fake(k);
+            synthesize_close(k);
         answer_end(k->s, &e);
     }
 }
@@ -92,7 +91,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
 {
     struct server *s = k->s;
     struct pl_entry done;
-    reply_fakes(k);
+    reply_synthesize(k);
     const enum pl_verdict v = answer_take_ready(s, msg + FRAME_HEADER, f->body_len, &done);
     if (v == PL_BROKEN) {
         reply_out_of_step(k, 'Z');
@@ -100,7 +99,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
     }
     if (v == PL_SWALLOW) {
         /* The server may send nothing more before the next Flush. */
-        reply_fakes(k);
+        reply_synthesize(k);
         if (done.ops && done.ops->then)
             k->awaited = done.ops;
         return;
@@ -117,16 +116,16 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
         session_must_look(&k->c->session, status)) {
-        k->look = true; /* the client hears of it afterwards */
+        k->settles = true; /* The client gets ReadyForQuery afterwards. */
         return;
     }
     if (UNLIKELY(k->c->session.defines) && status == TX_IDLE && !reply_moves(k))
-        client_tell_defined(k->c);
+        client_publish_ddl(k->c);
     if (UNLIKELY(k->c->batch->error == BATCH_MUTED))
         k->c->batch->error = BATCH_FAILED;
     if (UNLIKELY(k->c->session.told != s->reports) && !reply_moves(k)) {
         struct writer w = gather_writer(k->g, REPORTS_ROOM);
-        client_tell_reports(k->c, &w);
+        client_write_reports(k->c, &w);
         if (w.n > 0)
             gather_wrote(k->g, &w);
     }
@@ -138,7 +137,7 @@ static void on_notification(struct chunk *k, const struct frame *f, const uint8_
 {
     struct msg_notification m;
     if (decode_notification(msg + FRAME_HEADER, f->body_len, &m) < 0 ||
-        !client_hears(k->c, m.channel, &m.pid))
+        !client_receives(k->c, m.channel, &m.pid))
         return;
     reply_pass(k, msg, FRAME_HEADER);
     if (!reply_moves(k)) {
@@ -184,7 +183,7 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
 static void on_notice(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
     struct server *s = k->s;
-    reply_fakes(k);
+    reply_synthesize(k);
     const bool drop = (have == f->total && have <= NOTICE_WHOLE_MAX &&
                        is_unsynced(k, msg + FRAME_HEADER, f->body_len)) ||
                       (pipeline_hidden(&s->pl) && !answer_next(s)->passes_notices);
@@ -196,7 +195,7 @@ static void on_notice(struct chunk *k, const struct frame *f, const uint8_t *msg
 static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
     struct server *s = k->s;
-    reply_fakes(k);
+    reply_synthesize(k);
     const enum pl_verdict v = answer_take(s, f, msg + FRAME_HEADER, have - FRAME_HEADER);
     if (v == PL_BROKEN) {
         reply_out_of_step(k, f->type);
@@ -217,7 +216,7 @@ static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg
     if (s->rest == REST_PASSES)
         reply_pass(k, msg, have);
     if (s->forward_left == 0)
-        reply_fakes(k);
+        reply_synthesize(k);
 }
 
 /* Returns how many bytes of a message must have arrived before on_message gets it. */
@@ -290,7 +289,7 @@ static void pass_plain(struct chunk *k)
         return;
     k->at += (size_t)(msg - from);
     reply_pass(k, from, (size_t)(msg - from));
-    reply_fakes(k);
+    reply_synthesize(k);
 }
 
 static void scan_rest_of_message(struct chunk *k)
@@ -303,7 +302,7 @@ static void scan_rest_of_message(struct chunk *k)
     answer_take_rest(s, k->p + k->at, n);
     k->at += n;
     if (s->forward_left == 0)
-        reply_fakes(k);
+        reply_synthesize(k);
 }
 
 /* Returns true if the rest of the chunk answers other clients (shared_reads.h). */
@@ -380,9 +379,9 @@ static void after_scan(struct chunk *k)
         /* This replica may not have replayed the change yet. */
         s->close_after = true;
         client_retry(c);
-    } else if (k->look) {
+    } else if (k->settles) {
         phase_move(c, PHASE_SETTLING);
-        session_look(&c->session);
+        session_query_state(&c->session);
     } else if (k->ready && reply_moves(k)) {
         client_retry(c);
     } else if (k->ready) {
@@ -421,7 +420,7 @@ void reply_on_bytes(struct lease *l, struct server *s)
         left = reply_to(next, end - left, left);
     }
     if (left > 0 && s->state == SERVER_CLEANING)
-        server_rest_consume(s, end - left, left);
+        server_unlinked_consume(s, end - left, left);
 }
 
 void reply_on_linked(struct lease *l, struct server *s)

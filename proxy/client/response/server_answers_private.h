@@ -23,7 +23,7 @@ struct chunk {
     const uint8_t *p;
     size_t n, at;
     bool ready;    /* the client's ReadyForQuery is in it */
-    bool look;     /* the same, but the server is asked first what the session has */
+    bool settles;  /* the same, but the server is asked first what the session has */
     bool unsynced; /* ready, but its commit was not waited for */
     bool dead;     /* the server is gone; nothing may be touched */
     /* It begins with the rest of a message. */
@@ -58,12 +58,12 @@ static inline void reply_release(struct chunk *k)
     k->c->batch->held_n = 0;
 }
 
-/* Tells what the client is to hear without the server, up to the next request of the server's. */
-void reply_tell_fakes(struct chunk *k);
-static inline void reply_fakes(struct chunk *k)
+/* Sends the synthesized responses that are due before the server's next answer. */
+void reply_synthesize_due(struct chunk *k);
+static inline void reply_synthesize(struct chunk *k)
 {
     if (UNLIKELY(pipeline_fake_due(&k->s->pl)))
-        reply_tell_fakes(k);
+        reply_synthesize_due(k);
 }
 /* The server has sent what it cannot have sent: it is gone, and so may be the client (k->dead). */
 void reply_out_of_step(struct chunk *k, uint8_t type);

@@ -1,6 +1,5 @@
-/* Errors from servers: what the client hears of them, and which of its reads runs on another node instead. */
+/* Errors from servers: what the client receives of them, and which of its reads runs on another node instead. */
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/log.h"
@@ -49,11 +48,11 @@ static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
 {
     const struct session *ss = &k->c->session;
     const bool answered =
-        k->ready || k->look || k->unsynced || (session_awaits(ss) && ss->reads_state);
+        k->ready || k->settles || k->unsynced || (session_awaits(ss) && ss->reads_state);
     /* Between two transactions the connection is the pool's. */
     if (!answered || k->s->tx != TX_IDLE)
         termination_of_server(k->c, backend_began(k, msg, total));
-    termination_of_home(k->s);
+    termination_of_backend(k->s);
 }
 
 static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *msg, size_t total)
@@ -70,7 +69,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
         session_is_bound(&k->c->session) || s->pool->group->conf.pool_mode == POOL_SESSION;
     if (bound || !server_goes) {
         /* It is about this session (a time-out, a wrong setting), or the session cannot go on elsewhere: the client
-         * hears what it would hear directly. */
+         * receives what it would receive directly. */
         if (server_goes)
             manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
         reply_pass(k, msg, total);
@@ -88,7 +87,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
     }
     if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
         gather_flush(
-            k->g); /* the client may hear of its success; or of rows, if it turns out one */
+            k->g); /* the client may learn of its success; or of rows, if it turns out one */
     else
         gather_drop(k->g);
     k->dead = true;
@@ -198,7 +197,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     }
     if (error_meaning_of(&m) & MEANS_SERIALIZABLE)
         s->pool->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
-    reply_fakes(k); /* of what came before the request that failed */
+    reply_synthesize(k); /* of what came before the request that failed */
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;
     const struct answer_ops *ops = answer_next(s);
@@ -232,7 +231,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     if (UNLIKELY(k->c->tx.replay != NULL))
         client_replay_spoilt(k->c);
     if (client_replay_runs(k->c))
-        ; /* it is not told */
+        ; /* The client does not get it. */
     else if (have < f->total)
         reply_pass(k, msg, have);
     else if (k->c->batch->canceled_at && slice_eq(m.sqlstate, "57014"))

@@ -109,7 +109,7 @@ static enum step_stop fail_batch(struct client *c, const struct errresp *e)
         client_refuse(c, (int)e->code, e->message, e->hint);
         return STEP_RESTART;
     }
-    client_tell(c, (int)e->code, e->message, e->hint);
+    client_say_error(c, (int)e->code, e->message, e->hint);
     c->batch->setup = BATCH_SETUP_FAILED;
     return STEP_GOES_ON;
 }

@@ -8,7 +8,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/prepared/expect.h"
-#include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/frame.h"
@@ -87,7 +86,7 @@ bool client_xid_precede(struct client *c)
 /* Severity twice, code, text, file, line and routine, and ReadyForQuery: no error is shorter. */
 enum { ERROR_LEAST = 72 };
 
-/* Bytes that will come at least, if the only thing to execute is a write; what is owed last is our question. */
+/* Bytes that will come at least, if the only thing to execute is a write; what is owed last is our query. */
 static int answer_least(const struct pipeline *p)
 {
     int n = READY_LEN;
@@ -103,7 +102,7 @@ static int answer_least(const struct pipeline *p)
     return n < ERROR_LEAST ? n : ERROR_LEAST;
 }
 
-/* Bind and Execute of the question, which each server learns once; and Flush, which sends all that has been answered before
+/* Bind and Execute of the query, which each server learns once; and Flush, which sends all that has been answered before
  * the commit begins. */
 static bool ask(struct client *c)
 {
@@ -140,7 +139,7 @@ static bool is_command(const char *sql)
     return false;
 }
 
-/* What it returns would be described before it has run, and an error come behind that; what a rule returns would not be told
+/* What it returns would be described before it has run, and an error come behind that; what a rule returns would not be sent
  * at all. A parameter would be an error in a Query; a dollar may be one. */
 static bool is_plain(const struct client *c, const char *sql, size_t n)
 {

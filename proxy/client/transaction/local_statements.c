@@ -14,7 +14,6 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/state/route_options.h"
 #include "machine.h"
 
 enum {

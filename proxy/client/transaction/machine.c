@@ -50,7 +50,7 @@ void txn_forget(struct client *c)
     c->txn = (struct txn){0};
 }
 
-/* -- questions --------------------------------------------------------------------------------- */
+/* -- predicates -------------------------------------------------------------------------------- */
 
 bool txn_surely_lasts(const struct client *c)
 {

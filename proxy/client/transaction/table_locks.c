@@ -6,7 +6,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/read_locks.h"
 #include "proxy/pool/server.h"
-#include "proxy/pool/spread.h"
 #include "proxy/context/proxy.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"

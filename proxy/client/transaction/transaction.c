@@ -6,7 +6,6 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
-#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
 #include "transaction_replay.h"
 #include "machine.h"

@@ -4,7 +4,7 @@
 
 #include "proxy/client/state/client.h"
 
-/* Sets the status that the client is told. began: the start of the transaction, if it is a new one; 0: not known. */
+/* Sets the status that the client receives. began: the start of the transaction, if it is a new one; 0: not known. */
 void txn_set_status(struct client *c, enum tx_status status, usec_t began);
 
 /* Adds an answered batch to client.tx. The session must still have its status from before. */
@@ -22,7 +22,7 @@ bool txn_report_loss(struct client *c);
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);
 
-/* Gives up an idle move, which has no server connection. The client is not told: its transaction is still deferred. */
+/* Gives up an idle move, which has no server connection. The client receives nothing: its transaction is still deferred. */
 void txn_stop_idle_move(struct client *c);
 
 /* Returns true if the batch has the first statement of a kind of transaction that always writes. */

@@ -59,11 +59,11 @@ enum batch_setup {
 enum batch_error {
     BATCH_FINE = 0,
     BATCH_FAILED,
-    BATCH_MUTED, /* that was told; the rest of its answer is not */
-    BATCH_MOVES  /* nothing of its answer is told: it runs again elsewhere */
+    BATCH_MUTED, /* that was sent; the rest of its answer is not */
+    BATCH_MOVES  /* nothing of its answer is sent: it runs again elsewhere */
 };
 
-/* What is known of its commit, before the client is told. */
+/* What is known of its commit, before the client is answered. */
 enum batch_commit {
     BATCH_UNCERTAIN = 0,
     BATCH_EMPTY,   /* it has no transaction id: there is nothing to commit */
@@ -111,7 +111,7 @@ struct batch {
     enum batch_error error;
     enum batch_commit commit;
     uint64_t xid;   /* of its commit; 0: not known */
-    usec_t learned; /* the question for that was sent; 0: it was not */
+    usec_t learned; /* the query for that was sent; 0: it was not */
 
     /* statement_costs.h */
     uint64_t cost;  /* the row of the statement that came last; 0: none */

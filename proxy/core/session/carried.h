@@ -27,7 +27,7 @@ enum {
 /* Texts are borrowed from whoever writes it, or from the bytes that were read; they have no NUL in them. */
 struct carried {
     struct slice user, database, application, peer;
-    uint32_t pid; /* that its client was told, with the key: for cancel requests */
+    uint32_t pid; /* that its client has received, with the key: for cancel requests */
     uint8_t key_len;
     uint8_t key[CARRIED_KEY_MAX];
     uint8_t minor; /* of the protocol */
@@ -38,7 +38,7 @@ struct carried {
     uint8_t level, route;
     bool has_max_lag;
     usec_t max_lag;
-    /* Settings: now, those that it began with, and what its client was told. name NUL value NUL, one after another. */
+    /* Settings: now, those that it began with, and what its client has received. name NUL value NUL, one after another. */
     struct slice params, base, told;
     struct freshness floor;
     struct slice floor_node; /* name of floor.node, if floor.open */

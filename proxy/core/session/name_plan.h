@@ -24,7 +24,7 @@ enum name_held {
     HELD_NOTHING = 0,
     /* The session's statement. For NAME_UNKNOWN: some statement of that name, or perhaps one. */
     HELD_STATEMENT,
-    /* NAME_PARSED: the text was prepared again, and returns something else than the client was told. */
+    /* NAME_PARSED: the text was prepared again, and returns something else than the client has received. */
     HELD_CHANGED,
     HELD_NR
 };

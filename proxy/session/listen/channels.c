@@ -1,5 +1,5 @@
-/* Channels of a session that listens. They are heard for it elsewhere (listen.h), so its server knows nothing of them. What LISTEN
- * adds there is learned by a look. What else may change or show them needs them on the server first: only the one that an UNLISTEN
+/* Channels of a session that listens. A shared connection listens for it (listen.h), so its server knows nothing of them. What LISTEN
+ * adds there is learned by the session-state query. What else may change or show them needs them on the server first: only the one that an UNLISTEN
  * names, if that is all that the request does, else all of them. */
 #include "channels.h"
 
@@ -23,7 +23,7 @@ bool session_take_channels(struct session *ss, const struct look_seen *seen)
     const bool asked = (ss->touches | ss->releases | ss->pinned) & TOUCH_LISTEN;
     if (!asked || seen->channels.full)
         return false;
-    /* A home is its own anyhow (home.h): there it hears its own notifications before ReadyForQuery, as without tanist. */
+    /* A dedicated backend (home.h) is its own anyhow: there it receives its own notifications before ReadyForQuery, as without tanist. */
     if (ss->lease.home && ss->lease.home == ss->server && !listen_any(ss))
         return false;
     while (look_channel_next(&seen->channels, &at, &name))
@@ -37,7 +37,7 @@ bool session_take_channels(struct session *ss, const struct look_seen *seen)
     return true;
 }
 
-/* The first COMMIT or ROLLBACK ended it. That of a savepoint did not, but cannot be told: a COMMIT behind it counts. */
+/* The first COMMIT or ROLLBACK ended it. That of a savepoint did not, but has the same tag: a COMMIT behind it counts. */
 void session_on_tag(struct session *ss, const char *tag, size_t n)
 {
     if (n == sizeof("COMMIT") && memcmp(tag, "COMMIT", n) == 0) {

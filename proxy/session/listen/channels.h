@@ -13,7 +13,7 @@ struct session;
 /* Puts the session's channels on the server, ahead of a batch that changes what it listens to. within: inside its transaction.
  * next: the batch, as far as it is there. False: no room. */
 bool session_replay_channels(struct session *ss, struct slice next, bool within) MUST_CHECK;
-/* Makes what the server listens to the session's own channels, which are heard elsewhere. False: that is not possible. */
+/* Makes what the server listens to the session's own channels, on the shared connection. False: that is not possible. */
 bool session_take_channels(struct session *ss, const struct look_seen *seen) MUST_CHECK;
 
 #endif

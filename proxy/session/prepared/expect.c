@@ -131,7 +131,7 @@ static void compare_signature(struct server *s, struct named *n)
 {
     struct sstmt *made = sstmt_find(&s->prepared, n->making);
     const uint64_t sig = signature_value(&s->sig);
-    /* What an EXECUTE returns is told by a statement that may be there or not; PostgreSQL does not compare it. */
+    /* What an EXECUTE returns depends on a statement that may be there or not; PostgreSQL does not compare it. */
     const bool same = n->sig == sig || (n->stmt->cls.touches & TOUCH_EXECUTE);
     if (n->sig == 0) {
         n->sig = sig;

@@ -1,5 +1,4 @@
 /* In front of a batch that names statements in SQL: what its server lacks of the session's names, and has of others'. */
-#include <string.h>
 
 #include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"

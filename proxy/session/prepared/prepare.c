@@ -70,10 +70,8 @@ static bool evict(struct session *ss, size_t max)
     while ((old = sstmt_evict(&ss->server->prepared, max)) != NULL) {
         if (!answer_expect(ss->server, PL_CLOSE_HIDDEN, old, &expect_evicted))
             return false;
-        struct writer w = gather_writer(&ss->w->gather, 64);
         sstmt_name(old, name);
-        encode_close(&w, 'S', name);
-        gather_wrote(&ss->w->gather, &w);
+        session_prepare_close(ss, name);
     }
     return true;
 }

@@ -1,6 +1,6 @@
 /* Prepared statements as SQL knows them. PREPARE makes a name in the session, not in a server: the session keeps its text,
  * and a server that is about to run PREPARE, EXECUTE or DEALLOCATE is given the session's names first and loses those of
- * others. What a server has under which name is part of its label, so that sessions that prepare the same share it.
+ * others. What a server has under which name is part of its tracked state, so that sessions that prepare the same share it.
  *
  * Names that the client made by Parse are called otherwise on servers (prepared.h). SQL may use them, too: then the server
  * gets that one under its own name as well. */
@@ -12,9 +12,6 @@
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/encode.h"
-#include "proxy/wire/frame.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "prepare.h"
 #include "proxy/session/session.h"
@@ -167,7 +164,7 @@ void session_drop_names(struct session *ss)
 
 /* -- looking -------------------------------------------------------------------------------------------------------- */
 
-void session_look_names(struct session *ss)
+void session_begin_names(struct session *ss)
 {
     named_clear(&ss->sql->seen);
     sqlname_clear(&ss->sql->seen_on_server);
@@ -251,5 +248,5 @@ void session_adopt_names(struct session *ss, bool ok)
         named_clear(&ss->made);
     }
     ss->matched = ss->matched || ss->made.all == NULL;
-    session_look_names(ss);
+    session_begin_names(ss);
 }

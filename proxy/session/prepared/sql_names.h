@@ -28,9 +28,9 @@ bool session_gave(const struct session *ss, const struct sqlname *e);
  * text holds the time. */
 uint64_t session_made_sid(const struct session *ss, const struct named *n);
 
-/* Take in the answer to a session-state query: its beginning, one statement, and its end. look->found tells if there are too many
+/* Take in the answer to a session-state query: its beginning, one statement, and its end. look->found shows if there are too many
  * to be carried. ok: all is known. */
-void session_look_names(struct session *ss);
+void session_begin_names(struct session *ss);
 void session_see_name(struct session *ss, struct slice name, struct slice text);
 void session_adopt_names(struct session *ss, bool ok);
 

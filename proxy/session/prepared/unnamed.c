@@ -1,6 +1,5 @@
 #include "unnamed.h"
 
-#include "replication/base/bug.h"
 #include "proxy/pool/server.h"
 #include "expect.h"
 #include "proxy/session/session.h"

@@ -1,6 +1,5 @@
 /* What comes from a server that nobody has: the rest of what it was asked, and the answers to our own clean-up. None of it is for
  * anybody; the ends of requests are counted, errors and settings are looked at. */
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -80,14 +79,14 @@ static bool needs_whole(const struct server *s, uint8_t type)
 static bool scan(struct server *s, const uint8_t *p, size_t n, size_t *at, bool *stepped)
 {
     struct frame f = {0};
-    struct pl_entry fake;
+    struct pl_entry synthesized;
     if (s->forward_left > 0) {
         const size_t skip = s->forward_left < n - *at ? s->forward_left : n - *at;
         s->forward_left -= (uint32_t)skip;
         *at += skip;
         return *at < n;
     }
-    while (pipeline_take_fake(&s->pl, &fake)) {
+    while (pipeline_take_fake(&s->pl, &synthesized)) {
     }
     const enum frame_result r = frame_next(p + *at, n - *at, FRAME_BACKEND, &f);
     if (r == FRAME_MORE)
@@ -108,7 +107,7 @@ static bool scan(struct server *s, const uint8_t *p, size_t n, size_t *at, bool 
     return s->state != SERVER_CLOSED && *at < n;
 }
 
-void server_rest_consume(struct server *s, const uint8_t *p, size_t n)
+void server_unlinked_consume(struct server *s, const uint8_t *p, size_t n)
 {
     size_t at = 0;
     bool stepped = false;
@@ -125,9 +124,9 @@ void server_rest_consume(struct server *s, const uint8_t *p, size_t n)
         server_clean_step(s);
 }
 
-void server_rest_on_bytes(struct server *s)
+void server_unlinked_on_bytes(struct server *s)
 {
     const size_t n = server_receive(s);
     if (n > 0)
-        server_rest_consume(s, s->w->buf, n);
+        server_unlinked_consume(s, s->w->buf, n);
 }

@@ -5,10 +5,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/decode.h"
-#include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
@@ -20,12 +17,12 @@ enum { CHANNELS_ROOM = 4096 }; /* bytes for new ones */
 enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */
 
 static void on_row(struct server *s, const uint8_t *body, size_t n);
-static void on_looked(struct server *s, const struct err *refused);
+static void on_state_read(struct server *s, const struct err *refused);
 static void on_restored(struct server *s, const struct err *refused);
-static void on_heard(struct session *ss);
+static void on_synced(struct session *ss);
 
 static const struct internal state_query = {.at_once = true,
-                                            .answer = {.row = on_row, .then = on_looked}};
+                                            .answer = {.row = on_row, .then = on_state_read}};
 static const struct internal restore_query = {.at_once = true, .answer.then = on_restored};
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
@@ -54,7 +51,7 @@ static bool code_changed_user(const struct session *ss, const struct look_seen *
     return now && (!before || strcmp(before, now) != 0) && !names_setting(ss, name);
 }
 
-static struct look_ask question(const struct session *ss)
+static struct look_ask wanted_state(const struct session *ss)
 {
     const bool all =
         (ss->touches & TOUCH_SETTINGS) && ((ss->facts & FACT_ALL_SETTINGS) || spells_anew(ss));
@@ -71,7 +68,7 @@ static struct look_ask question(const struct session *ss)
     };
 }
 
-/* A RESET took away what the client asked for at its start: it is set again, and the client hears of it. */
+/* A RESET took away what the client asked for at its start: it is set again, and reported to the client. */
 static bool restore(struct session *ss)
 {
     struct server *s = ss->server;
@@ -93,11 +90,11 @@ static bool restore(struct session *ss)
     return true;
 }
 
-/* The batch is over: a session that listens hears first what it sent, and what others had sent before. */
+/* The batch is over: a session that listens first receives what it sent, and what others had sent before. */
 static void finish(struct session *ss)
 {
     if (listen_any(ss) && listen_sync(ss))
-        ss->synced = on_heard;
+        ss->synced = on_synced;
     else if (!restore(ss))
         session_over(ss);
 }
@@ -127,15 +124,15 @@ static bool discarded_all(const struct session *ss)
     return (b->facts & FACT_DISCARDS_ALL) && b->n_statements == 1 && b->completed == 1;
 }
 
-void session_look(struct session *ss)
+void session_query_state(struct session *ss)
 {
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
-    struct look_ask ask = question(ss);
+    struct look_ask ask = wanted_state(ss);
     unsigned sticky = (ss->pinned | ss->touches) & SESSION_STICKY;
     if (UNLIKELY(ss->pinned & TOUCH_LISTEN) && !ss->unlistens && ss->lease.home == s) {
-        ask.objects &= ~(unsigned)TOUCH_LISTEN; /* a home listens to more, and goes on to */
+        ask.objects &= ~(unsigned)TOUCH_LISTEN; /* A dedicated backend keeps its channels. */
         sticky |= TOUCH_LISTEN;
     }
     if (!discarded_all(ss))
@@ -167,13 +164,13 @@ void session_look(struct session *ss)
         session_over(ss);
         return;
     }
-    session_look_names(ss);
+    session_begin_names(ss);
     look_begin(s->look, &ask, s->params ? &s->params->p : NULL);
     s->look->channels =
         (struct look_channels){.cap = (uint32_t)room, .text = (char *)(s->look + 1)};
     s->look->found = sticky;
     if (b.n == 0)
-        on_looked(s, NULL);
+        on_state_read(s, NULL);
 }
 
 static void on_row(struct server *s, const uint8_t *body, size_t n)
@@ -194,21 +191,21 @@ static void on_row(struct server *s, const uint8_t *body, size_t n)
     look_row(s->look, name, value, s->pool->group->user);
 }
 
-/* The answer becomes the label of the server and the settings of the session. */
+/* The answer becomes the tracked state of the server and the settings of the session. */
 static bool adopt(struct session *ss, struct look_seen *seen)
 {
     struct pool_group *g = ss->group;
     struct server *s = ss->server;
-    struct params_ref *label = pool_params(g, &seen->settings);
+    struct params_ref *tracked = pool_params(g, &seen->settings);
     ss->ops->review_settings(ss, &seen->settings);
     look_restore_base(seen, &ss->base->p);
-    struct params_ref *want = label ? pool_params(g, &seen->settings) : NULL;
+    struct params_ref *want = tracked ? pool_params(g, &seen->settings) : NULL;
     if (!want) {
-        params_unref(label);
+        params_unref(tracked);
         return false;
     }
     params_unref(s->params);
-    s->params = label;
+    s->params = tracked;
     params_unref(ss->params);
     ss->params = want;
     ss->floor.async_commit = want->unflushed;
@@ -216,8 +213,8 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     return true;
 }
 
-/* What was sent before is heard; the session's new channels are, if they can be. */
-static void on_heard(struct session *ss)
+/* All earlier notifications have arrived. The shared connection takes the new channels if it can. */
+static void on_synced(struct session *ss)
 {
     if (listen_ready(ss)) {
         listen_live(ss);
@@ -230,7 +227,7 @@ static void on_heard(struct session *ss)
         session_over(ss);
 }
 
-/* A cancel that was meant for what the client had run has hit our question. (Or a statement_timeout that is too short for it.) */
+/* A cancel that was meant for what the client had run has hit our query. (Or a statement_timeout that is too short for it.) */
 static bool was_cancelled(struct session *ss, const struct err *refused)
 {
     if (!refused || strcmp(refused->sqlstate, "57014") != 0 || ss->cancelled == CANCELLED_MAX)
@@ -239,14 +236,14 @@ static bool was_cancelled(struct session *ss, const struct err *refused)
     return true;
 }
 
-static void on_looked(struct server *s, const struct err *refused)
+static void on_state_read(struct server *s, const struct err *refused)
 {
     struct session *ss = session_of(s->lease);
     struct look_seen *seen = s->look;
     s->look = NULL;
     if (UNLIKELY(was_cancelled(ss, refused))) {
         free(seen);
-        session_look(ss);
+        session_query_state(ss);
         return;
     }
     unsigned found = seen->found;
