@@ -65,6 +65,8 @@ static void census_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     const usec_t now = clock_now(clock_real());
     const struct topo_node *node = topo_node_of(n);
     (void)fail;
+    if (n->control.state == CONTROL_CLOSED)
+        control_fail(&n->control);
     if (!n->failing_since)
         n->failing_since = now;
     const bool lasts = now - n->failing_since >= TIMEOUT;
@@ -164,7 +166,7 @@ static void on_connected(void *arg)
 }
 
 static const struct control_kind census_kind = {.connect_timeout = TIMEOUT,
-                                                .pause_min = 250 * USEC_PER_MS,
+                                                .pause_min = 500 * USEC_PER_MS,
                                                 .pause_max = 500 * USEC_PER_MS,
                                                 .on_connected = on_connected,
                                                 .on_failed = census_failed};
