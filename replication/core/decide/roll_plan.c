@@ -3,21 +3,14 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 
 static const char *const limit_names[OBSERVE_LIMITS] = {
     "max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions",
     "max_locks_per_transaction"};
 
-/* The files also show a change that no reload has made known yet. */
-const char ROLL_LIMITS_SQL[] =
-    "SELECT pg_catalog.string_agg(CASE WHEN s.source = 'command line' THEN s.setting"
-    " ELSE coalesce((SELECT f.setting FROM pg_catalog.pg_file_settings f"
-    " WHERE pg_catalog.lower(f.name) = s.name ORDER BY f.seqno DESC LIMIT 1), s.boot_val) END,"
-    " ' ' ORDER BY n.i)"
-    " FROM (VALUES (1, 'max_connections'), (2, 'max_worker_processes'), (3, 'max_wal_senders'),"
-    " (4, 'max_prepared_transactions'), (5, 'max_locks_per_transaction')) n(i, name)"
-    " JOIN pg_catalog.pg_settings s USING (name)";
+EMBED_SQL(ROLL_LIMITS_SQL, SQL_FILE("roll_limits"));
 
 void roll_plan_parse_limits(const char *text, struct roll_limits *out)
 {

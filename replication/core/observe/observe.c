@@ -2,98 +2,10 @@
 
 #include <string.h>
 
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
-#include "manager_signs.h"
 
-/* OBSERVE_SQL is longer than the 4095 bytes that C asks of every compiler. */
-#pragma GCC diagnostic ignored "-Woverlength-strings"
-
-/* CASE guards the functions that fail in recovery: all of them are volatile, so the planner cannot fold them. The
- * timeline of a primary comes from its WAL file name because the control file is stale until the first checkpoint after
- * a promotion; min_recovery_end_timeline corrects the same staleness on a replica without a receiver. primary_conninfo
- * may hold a password, so that only its host leaves the node. After a crash of one backend the postmaster lives on, but
- * everything in shared memory begins anew, and so does the checkpointer. A checkpoint that begins where it is written is one
- * of a shutdown or of the end of a recovery: nothing ran beside it. A replica that asks for the stream has "received" the start
- * of its segment before anything has come: that is no position. Source: RequestXLogStreaming in walreceiverfuncs.c. */
-const char OBSERVE_SQL[] =
-    "SELECT r.rec, s.system_identifier,"
-    " CASE WHEN r.rec THEN GREATEST(w.received_tli, c.timeline_id, "
-    "m.min_recovery_end_timeline)::text"
-    " ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int::text END,"
-    " r.rec AND w.status = 'streaming',"
-    " CASE WHEN r.rec THEN NULL ELSE pg_current_wal_flush_lsn() END,"
-    " CASE WHEN r.rec THEN NULL ELSE pg_current_wal_insert_lsn() END,"
-    " CASE WHEN r.rec AND NOT (pg_last_wal_receive_lsn() < y.lsn AND mod(pg_last_wal_receive_lsn()"
-    " - '0/0', pg_size_bytes(current_setting('wal_segment_size'))) = 0)"
-    " THEN pg_last_wal_receive_lsn() END,"
-    " CASE WHEN r.rec THEN y.lsn END,"
-    " CASE WHEN r.rec THEN pg_is_wal_replay_paused() END,"
-    " w.status, w.sender_host, w.sender_port, w.slot_name, w.latest_end_lsn,"
-    " (extract(epoch FROM clock_timestamp() - w.last_msg_receipt_time) * 1000000)::bigint,"
-    " (extract(epoch FROM GREATEST(pg_postmaster_start_time(), a.backend_start)) * "
-    "1000000)::bigint,"
-    " current_setting('server_version_num'),"
-    " current_setting('synchronous_commit') <> 'off' AND NOT EXISTS"
-    " (SELECT FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x"
-    " WHERE x ~* '^synchronous_commit=(off|false|no|0|f|n|of)$'),"
-    " current_setting('default_transaction_read_only'),"
-    " current_setting('max_connections')::int - "
-    "current_setting('superuser_reserved_connections')::int"
-    " - coalesce(current_setting('reserved_connections', true), '0')::int,"
-    " current_setting('synchronous_standby_names'),"
-    " coalesce(substring(p.setting FROM '^postgres(?:ql)?://(?:[^@/]*@)?([^:/?@[]+)(?:[:/?]|$)'),"
-    " substring(p.setting FROM '(?:^|\\s)host\\s*=\\s*''?([^''\\s]+)'),"
-    " substring(p.setting FROM '(?:^|\\s)hostaddr\\s*=\\s*''?([^''\\s]+)')),"
-    " coalesce(substring(p.setting FROM "
-    "'^postgres(?:ql)?://(?:[^@/]*@)?[^:/?@]+:([0-9]{1,5})(?:[/?]|$)'),"
-    " substring(p.setting FROM '(?:^|\\s)port\\s*=\\s*''?([0-9]+)')),"
-    " p.setting IS NOT NULL AND p.setting <> '',"
-    " current_setting('port'),"
-    " (extract(epoch FROM current_setting('wal_receiver_timeout')::interval) * 1000000)::bigint,"
-    " CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.next_xid END,"
-    /* The sign of another manager. */
-    MANAGER_SIGNS_SQL ","
-    /* Names have the encoding of the database that made them, so they travel as escaped bytes. */
-    " encode(decode(replace(chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||"
-    " coalesce((SELECT string_agg(coalesce(ro.rolname, '') || chr(9) || coalesce(da.datname, '') "
-    "|| chr(9)"
-    " || substr(x, 20) || chr(10), '' ORDER BY ro.rolname, da.datname)"
-    " FROM pg_catalog.pg_db_role_setting d CROSS JOIN unnest(d.setconfig) x"
-    " LEFT JOIN pg_catalog.pg_roles ro ON ro.oid = d.setrole"
-    " LEFT JOIN pg_catalog.pg_database da ON da.oid = d.setdatabase"
-    " WHERE x LIKE 'synchronous_commit=%'), ''), chr(92), repeat(chr(92), 2)), 'escape'), "
-    "'escape'),"
-    " current_setting('primary_slot_name'),"
-    " r.rec AND current_setting('restore_command', true) <> '',"
-    " r.rec AND current_setting('recovery_min_apply_delay') <> '0',"
-    " (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,"
-    " a.writing,"
-    " (extract(epoch FROM current_setting('wal_writer_delay')::interval) * 1000000)::bigint,"
-    " current_setting('allow_alter_system', true) = 'off',"
-    " NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'execute'),"
-    " p.pending, pg_size_bytes(current_setting('wal_segment_size')),"
-    " CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.checkpoint_lsn END,"
-    " CASE WHEN NOT r.rec THEN y.lsn END,"
-    " r.rec AND y.unasked AND a.idle IS NOT TRUE,"
-    " current_setting('max_connections'), current_setting('max_worker_processes'),"
-    " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
-    " current_setting('max_locks_per_transaction')"
-    " FROM (SELECT pg_is_in_recovery() AS rec) r"
-    /* Read before what was received, which is never less then. */
-    " CROSS JOIN (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS "
-    "lsn OFFSET 0) y"
-    " CROSS JOIN pg_control_system() s"
-    " CROSS JOIN pg_control_checkpoint() c"
-    " CROSS JOIN pg_control_recovery() m"
-    " LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true"
-    " CROSS JOIN (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,"
-    " string_agg(name, ', ') FILTER (WHERE pending_restart) AS pending,"
-    " count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')"
-    " AND source = 'command line') AS others FROM pg_catalog.pg_settings) p"
-    " CROSS JOIN (SELECT max(backend_start) FILTER (WHERE backend_type = 'checkpointer')"
-    " AS backend_start, bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing,"
-    " bool_or(wait_event = 'RecoveryRetrieveRetryInterval') AS idle"
-    " FROM pg_catalog.pg_stat_get_activity(NULL)) a";
+EMBED_SQL(OBSERVE_SQL, SQL_FILE("observe"));
 
 /* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
  * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
