@@ -142,12 +142,3 @@ void pool_welcome_offered(struct pool_group *g, struct params_ref *welcome, usec
     g->role.due = false;
     pool_refuse_all(&g->welcome_waiters, NULL);
 }
-
-void pool_welcome_failed(struct pool_group *g, const struct err *e)
-{
-    while (!list_empty(&g->welcome_waiters)) {
-        struct lease *l = lease_at(list_first(&g->welcome_waiters));
-        wait_end(&l->wait);
-        l->ops->refused(l, e);
-    }
-}

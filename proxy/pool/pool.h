@@ -209,7 +209,6 @@ void pool_reroute(struct pool *p);
 void pool_want_welcome(struct pool_group *g);
 /* A server that connected then tells it; it is taken if one is needed and that is young enough. */
 void pool_welcome_offered(struct pool_group *g, struct params_ref *welcome, usec_t connected_at);
-void pool_welcome_failed(struct pool_group *g, const struct err *e);
 
 /* The first of a pool's list that passes. Closing it may change every list: search again afterwards. */
 typedef bool (*server_test)(const struct server *s, usec_t now);

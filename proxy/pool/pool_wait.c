@@ -462,7 +462,7 @@ static void welcome_crowded(struct pool_group *g, const struct err *e)
     if (next && !(pool_avoid(g) >> next->node & 1))
         pool_want_welcome(g);
     else
-        pool_welcome_failed(g, e);
+        pool_refuse_all(&g->welcome_waiters, e);
 }
 
 void pool_login_failed(struct pool *p, const struct err *e)
@@ -482,7 +482,7 @@ void pool_login_failed(struct pool *p, const struct err *e)
     const bool writer = t && t->writer == p->node;
     const bool told = !p->group->welcome && (writer || p->group->welcome_at == p);
     if (told && (final || (full && none)))
-        pool_welcome_failed(p->group, e);
+        pool_refuse_all(&p->group->welcome_waiters, e);
     else if (told && still_full && limit_servers(p->limit) == 0)
         welcome_crowded(p->group, e);
     /* A full node, or a key that is outdated: those that wait get one of the servers that there are. */

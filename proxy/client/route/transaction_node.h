@@ -32,7 +32,7 @@ enum step_stop client_begin_look(struct client *c);
  * it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
 enum txnode txn_look_amid(struct client *c, unsigned before);
-/* Returns true if it has taken a cancel request for a batch that waits for its replica. */
+/* Takes a cancel request for a batch in WAIT_OWN_REPLICA, and returns true. */
 bool txn_cancel_wait(struct client *c);
 /* A replica has refused what the primary would have done. True: the transaction must run again. */
 bool client_begin_strands(struct client *c);

@@ -1,0 +1,276 @@
+# Every reason of a wait (proxy/context/wait.h) has a case here, which shows that the wait ends on a cancel request, on a disconnect and on time.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use TestEnv qw(eventually_ok poll_until);
+use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use Time::HiRes qw(time);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 2);
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE t AS SELECT 0 AS a;
+CREATE TABLE other (a int);
+CREATE TABLE gate (a int);
+CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
+CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO gate VALUES (1); RETURN NULL; END';
+CREATE TABLE slow_commit (a int);
+CREATE CONSTRAINT TRIGGER pass AFTER INSERT ON slow_commit INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION pass();
+GRANT ALL ON t, other, gate, slow_commit TO app;
+SQL
+my $direct = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
+my $hba    = $c->node('pg1')->basedir . '/tanist_hba.conf';
+append_to_file($hba, "host tanist all all trust\nhost app app all trust\nhost app +other all trust\n");
+
+my ($READ, $WRITE, $GATED) = ('SELECT here() FROM t', 'INSERT INTO other VALUES (1)', 'INSERT INTO gate VALUES (1)');
+
+# These are the daemon of the running case, its console, its other clients, and what undoes its changes to the cluster.
+my ($t, $console, @others, @undo);
+
+sub start { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)); return $w }
+sub session { my (@sql) = @_; my $w = $t->wire; $w->value($_) for @sql; return $w }
+sub outcome { my ($w) = @_; my $r = $w->result; return $r->{error} ? $r->{error}{C} : $r->{closed} ? 'closed' : 'ok' }
+sub configure { my (@setting) = @_; $t->set(@setting)->write_conf; $console->value($_) for 'RELOAD', 'SHOW POOLS'; return }
+sub lock_gate { $direct->value('BEGIN; LOCK gate IN SHARE MODE'); push @undo, sub { $direct->value('ROLLBACK') }; return }
+sub freeze { my ($node) = @_; $c->freeze($node); push @undo, sub { $c->thaw($node) }; return }
+
+# Returns the columns phase and waits_for of a client.
+sub shown
+{
+    my ($w) = @_;
+    $w->{own_port} //= $w->{socket}->sockport;
+    my $clients = $console->query('SHOW CLIENTS');
+    for my $values (@{ $clients->{rows} }) {
+        my %row;
+        @row{ @{ $clients->{names} } } = @$values;
+        return join ' ', grep { $_ } @row{qw(phase waits_for)} if $row{port} == $w->{own_port};
+    }
+    return 'gone';
+}
+
+sub on_replica
+{
+    my (@begin) = @_;
+    my $w = $t->wire;
+    poll_until(sub { $w->value($_) for 'ROLLBACK', @begin; $w->value($READ) == $c->node('pg2')->port });
+    return $w;
+}
+
+sub begin_login
+{
+    my ($user) = @_;
+    my $w = Wire->open($t->host, $t->port);
+    $w->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $user, database => 'app'));
+    return $w;
+}
+
+sub leave_replica_behind
+{
+    $c->pause_replay('pg2');
+    push @undo, sub { $c->resume_replay('pg2') };
+    return session('UPDATE t SET a = 0');
+}
+
+# The backends of the manager stand still, so that no sample of the primary comes.
+sub stop_samples
+{
+    my @pids = map { @$_ } @{ $direct->query(q(SELECT pid FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'postgres'))->{rows} };
+    TestEnv::suspend($_) for @pids;
+    push @undo, sub { kill 'CONT', @pids };
+    return;
+}
+
+sub fill_rule
+{
+    my ($id) = map { $_->{value} } grep { $_->{item} eq 'id' } $t->console("EXPLAIN ROUTE $GATED");
+    configure('rule cap', statement => $id, max_in_flight => 1, max_in_flight_wait => '1h');
+    lock_gate();
+    push @others, start($t->wire, $GATED);
+    return poll_until(sub { shown($others[-1]) eq 'sent' });
+}
+
+# The replica shows a commit that waits on the primary for a standby that does not exist.
+sub hang_commit
+{
+    $c->sql('pg1', $_) for q(ALTER SYSTEM SET synchronous_standby_names = 'nobody'), 'SELECT pg_reload_conf()', 'CHECKPOINT';
+    start($direct, 'UPDATE t SET a = 7');
+    push @undo, sub { $c->sql('pg1', $_) for 'ALTER SYSTEM RESET synchronous_standby_names', 'SELECT pg_reload_conf()'; $direct->result };
+    return poll_until(sub { $c->sql('pg2', 'TABLE t', 'app') == 7 });
+}
+
+# The commit stays in progress, while its connection is cut.
+sub lose_commit
+{
+    my ($w) = @_;
+    $w->value($_) for 'BEGIN', 'INSERT INTO slow_commit VALUES (1)';
+    my $port = $w->value('SELECT inet_client_port()');
+    start($w, 'COMMIT');
+    $c->poll_sql('pg1', "SELECT wait_event_type = 'Lock' FROM pg_stat_activity WHERE client_port = $port");
+    $c->{relays}{pg1}->set(cut => $port);
+    return $w;
+}
+
+# A read follows another one for at most 100 ms, and only while the database's code is verified. So this repeats until it sees one.
+sub follow_read
+{
+    my ($w) = @_;
+    return poll_until(
+        sub {
+            my $head = start($t->wire, 'TABLE t');
+            push @others, $head;
+            poll_until(sub { shown($head) ne 'idle' });
+            start($w, 'TABLE t');
+            return $w if shown($w) eq 'waiting split-off';
+            $_->cancel && $_->result for $w, $head;
+            return;
+        });
+}
+
+# A case has these keys:
+#   settings   what its daemon needs
+#   client     makes a client, before the obstacle is there
+#   obstacle   what makes clients wait
+#   enter      SQL, or a function, that makes the client wait
+#   shown      phase and waits_for meanwhile
+#   limit      the section and name of the setting that ends the wait
+#   seconds    a fixed time after which it ends anyway
+#   reloads    the limit is lowered while the client waits, and not before
+#   late       the outcome at the limit
+#   logs       what the log says then, if another cause would have the same outcome
+#   cancel     'no key' during a login, 'ignored' if the outcome of a request must be found out first
+my %login = (
+    settings => { auth => { auth_hba_file => $hba }, tanist => { log_connections => 'on' } }, client => sub { 0 }, shown => qr/^none$/, cancel => 'no key',
+    limit    => [ tanist => 'client_login_timeout' ], late => '57P03', logs => qr/longer than client_login_timeout/);
+my %queued = (enter => $READ, limit => [ 'pool *' => 'query_wait_timeout' ], late => '53300');
+my %capped = (obstacle => \&fill_rule, enter => $GATED, limit => [ 'rule cap' => 'max_in_flight_wait' ], late => '53400');
+my $occupy = sub { push @others, session('BEGIN', $WRITE) };
+my %cases  = (
+    LOGIN_RULES => { %login, obstacle => sub { freeze('pg1') }, enter => sub { begin_login('other') } },
+    STARTUP     => { %login, obstacle => sub { $t->console('PAUSE') }, enter => sub { begin_login('app') } },
+    CONNECTION  => { %queued, obstacle => sub { $t->console('PAUSE') }, shown => qr/^waiting paused$/, reloads => 1 },
+    SHARED_READ => {
+        %queued,
+        settings => { tanist => { workers => 1 }, routing => { read_write_split => 'off' }, 'pool *' => { pool_size => 1 } },
+        client   => sub { session('TABLE t') }, obstacle => $occupy, enter => \&follow_read },
+    NODE_CAP => {
+        %queued,
+        settings => { routing => { read_write_split => 'off' }, 'node pg1' => { max_in_flight => 1 } },
+        obstacle => $occupy, shown => qr/^waiting max-in-flight$/ },
+    RULE_CAP        => { %capped, shown => qr/^waiting max-in-flight$/ },
+    RULE_CAP_LINKED => { %capped, shown => qr/^read$/, client => sub { session('BEGIN', $WRITE) } },
+    NODE            => {
+        obstacle => sub {
+            $c->stop('pg1');
+            push @undo, sub { $c->start('pg1') };
+            poll_until(sub { !($t->console('SHOW CLUSTERS'))[0]{writer} });
+        },
+        enter => "/* tanist: primary */ $READ", shown => qr/^waiting no-writer$/, limit => [ failover => 'client_hold' ], late => '57P03' },
+    REPLICA => {
+        %queued,
+        settings => { routing => { when_no_replica => 'wait' } },
+        obstacle => sub { $t->console('DRAIN pg2') }, shown => qr/^waiting no-replica$/, late => '57P03' },
+    FRESH => {
+        client => \&on_replica, settings => { routing => { monotonic_wait => 'off' } },
+        obstacle => sub { my $writer = $t->wire; stop_samples(); $writer->value('UPDATE t SET a = 0') },
+        enter  => $READ, shown => qr/^waiting recent-write$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
+    VISIBLE => {
+        client => \&on_replica, obstacle => \&hang_commit,
+        enter  => sub { my ($w) = @_; $w->value($READ); start($w, "/* tanist: primary */ $READ") },
+        shown  => qr/^waiting primary-behind$/, limit => [ routing => 'monotonic_wait' ], late => 'ok' },
+    POSITION => {
+        obstacle => \&stop_samples, enter => sub { my ($w) = @_; $w->value($WRITE); start($w, 'SHOW tanist.floor') },
+        shown    => qr/^waiting own-writes$/, seconds => 1, late => '57P03' },
+    COMMIT => {
+        settings => { $c->relayed }, obstacle => \&lock_gate, enter => \&lose_commit, cancel => 'ignored',
+        shown    => qr/^doubt \w/, limit => [ failover => 'client_hold' ], late => '08007' },
+    TERMINATION => {
+        client => sub { session('BEGIN', $WRITE) }, obstacle => \&stop_samples, cancel => 'ignored',
+        enter  => 'SELECT pg_terminate_backend(pg_backend_pid())', shown => qr/^waiting/, seconds => 5, late => '40001' },
+    OWN_REPLICA => {
+        client => sub { on_replica('BEGIN READ ONLY') }, obstacle => \&leave_replica_behind, settings => { routing => { freshness_wait => undef } },
+        enter  => $READ, shown => qr/^read recent-write$/, limit => [ routing => 'read_only_wait' ], late => 'ok' },
+    STANDINS => {
+        obstacle => sub { push @others, on_replica('BEGIN READ ONLY'); freeze('pg2') },
+        enter    => 'TRUNCATE gate', shown => qr/^read$/, limit => [ routing => 'table_lock_wait' ], late => 'ok',
+        seconds  => 2, logs => qr/within table_lock_wait/ },
+
+    # This wait lasts 5 ms, so no cancel request or disconnect can be aimed at it. Its row differs from that of FRESH only in the sample.
+    REBALANCE => {
+        instead => sub {
+            $t->console('UNDRAIN pg3');
+            my $w = on_replica();
+            eventually_ok(sub { grep { $w->value($READ) == $c->node('pg3')->port } 1 .. 100 }, 'a session that reads without a pause changes its replica');
+        } },
+);
+
+# Returns the client when it waits. A wait with a fixed time may be over before a busy machine shows it.
+sub enter
+{
+    my ($case, $client) = @_;
+    my $began = time;
+    my $w     = ref $case->{enter} ? $case->{enter}->($client) : start($client, $case->{enter});
+    $w->{began} = $began;
+    poll_until(sub { shown($w) =~ $case->{shown} || is_due($case, $w) }) if $case->{shown};
+    return $w;
+}
+
+sub is_due { my ($case, $w) = @_; return $case->{seconds} && time - $w->{began} >= $case->{seconds} }
+
+sub run_case
+{
+    my ($case) = @_;
+    my ($cancelled, $leaving, $patient) = map { ($case->{client} // \&session)->() } 1 .. 3;
+    $case->{obstacle}->();
+
+    if (!$case->{cancel}) {
+        enter($case, $cancelled)->cancel;
+        my $too_late = is_due($case, $cancelled);
+        like(outcome($cancelled), $too_late ? qr/^(?:57014|$case->{late})$/ : qr/^57014$/, 'a cancel request ends it');
+    }
+
+    $leaving = enter($case, $leaving);
+    $leaving->reset;
+    eventually_ok(sub { shown($leaving) eq 'gone' }, 'a disconnect ends it');
+
+    my $short = $case->{limit} ? { %$case, seconds => 0.3 } : $case;
+    enter($case, $patient) if $case->{reloads};
+    configure(@{ $case->{limit} }, '300ms') if $case->{limit};
+    $patient = enter($short, $patient) unless $case->{reloads};
+    $patient->cancel if ($case->{cancel} // '') eq 'ignored';
+    is(outcome($patient), $case->{late}, 'its limit ends it');
+    eventually_ok(sub { $t->log_text(0) =~ $case->{logs} }, 'as the log says') if $case->{logs};
+    return ok(is_due($short, $patient), 'and not early');
+}
+
+my ($enum)  = slurp_file("$FindBin::RealBin/../../proxy/context/wait.h") =~ /WAIT_NONE = 0,(.*?)WAIT_NR/s;
+my @reasons = $enum =~ /^\s+WAIT_(\w+)/mg;
+is_deeply([ sort keys %cases ], [ sort @reasons ], 'every reason has a case');
+
+# The case that stops the primary comes last.
+for my $reason (grep({ $_ ne 'NODE' } @reasons), 'NODE') {
+    my $case = $cases{$reason} or next;
+    $c->wait_catchup;
+    # All limits are long until a case lowers its own, and a node that stands still is not given up.
+    $t = Tanist->new(
+        cluster  => $c,
+        env      => { TANIST_SHARE_AT_ONCE => 1 },
+        settings => {
+            'cluster prod' => { check_timeout      => '1h' },
+            'pool *'       => { query_wait_timeout => '1h' },
+            failover       => { mode => 'manual', client_hold => '1h' },
+            routing        => { max_lag => 'off', eject_after => 'off', map { $_ => '1min' } qw(freshness_wait monotonic_wait read_only_wait table_lock_wait) },
+        });
+    $t->set($_, %{ $case->{settings}{$_} }) for keys %{ $case->{settings} };
+    $t->start;
+    $console = $t->wire('tanist', user => 'tanist');
+    $console->value('DRAIN pg3');
+    subtest $reason => sub { eval { ($case->{instead} // \&run_case)->($case); 1 } or fail("died: $@") };
+    $_->() for splice @undo;
+    $t->stop(signal => 'INT');
+    @others = ();
+}
+done_testing;
