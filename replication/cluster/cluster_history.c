@@ -22,6 +22,7 @@ static void start_anew(struct cluster *c, int64_t incarnation)
     acknowledged_reset(&c->view.acknowledged, m->system_identifier, m->timeline, m->writer_lsn,
                        incarnation);
     c->history.saved_lsn = m->writer_lsn;
+    (void)str_copy(c->history.primary, sizeof(c->history.primary), m->writer);
 }
 
 /* Only a daemon that is alone has journaled the position together with the incarnation that reported it. */
@@ -76,7 +77,8 @@ void cluster_history_watch(struct cluster *c)
     const usec_t now = clock_now(c->clock);
     const int primary = view_find(&c->view, m->writer);
     history_mark_nodes(&c->view, m);
-    if (a->system_identifier != m->system_identifier || a->timeline != m->timeline)
+    if (a->system_identifier != m->system_identifier || a->timeline != m->timeline ||
+        strcmp(c->history.primary, m->writer) != 0)
         start_anew(c, journaled_incarnation(c));
     if (primary >= 0 && is_overruled(c, primary, now))
         cluster_history_forget(c);

@@ -108,6 +108,8 @@ struct cluster_wishes {
 
 /* The shell's part of core/decide/history.h (cluster_history.c). */
 struct cluster_history {
+    /* The node of view.acknowledged. Two promotions may have taken the same timeline number. */
+    char primary[TOPO_NAME_MAX];
     /* The primary's position that was journaled last, and when. */
     lsn_t saved_lsn;
     usec_t saved_at;
