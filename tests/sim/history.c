@@ -102,15 +102,24 @@ static usec_t step_snapshot(struct sim *s, struct sim_history *h)
         take_snapshot(s, h->node);
         return some_ms(s, 500, 6000);
     }
+    if (h->step == 2) {
+        sim_pg_crash(s, h->node);
+        s->repair.boot_at[h->node] = s->now + some_ms(s, 1000, 10000);
+        return LAST_STEP;
+    }
     h->obscured |= !is_known_to_all(s, h->node);
     h->set_back = true;
     put_snapshot_back(s, h->node);
     if (!snapshot.recovery)
         h->snapshot_branches[s->nodes[h->node].branch] = true;
     sim_pg_start(s, h->node);
-    if (chance(s, 30))
+    const bool alone = chance(s, 15) || s->bug == SIM_BUG_TRUSTS_RESTART;
+    if (alone || chance(s, 30))
         restart_everything(s);
-    return LAST_STEP;
+    /* The nodes that know better return only when the snapshot has served for a while. It then crashes. */
+    for (int i = 0; alone && i < s->n_nodes; i++)
+        s->repair.boot_at[i] = s->now + (i == h->node ? SIM_MS : some_ms(s, 6000, 14000));
+    return alone ? some_ms(s, 4000, 12000) : LAST_STEP;
 }
 
 static usec_t step_promotion(struct sim *s, struct sim_history *h)

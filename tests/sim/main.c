@@ -185,7 +185,7 @@ static bool same_hash(uint64_t seed)
 
 static bool bug_is_found(enum sim_bug bug)
 {
-    /* These two break several rules, and are there to prove this one. */
+    /* These break several rules, and are there to prove this one. */
     const char *rule = sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:" : "";
     const struct options o = {.run.bug = bug};
     for (uint64_t seed = 1; seed <= BUG_SEEDS_MAX; seed++)
