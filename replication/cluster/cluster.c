@@ -36,7 +36,7 @@ static void tick_start(struct cluster *c);
 
 static void log_verdict(struct cluster *c, const struct decision *d)
 {
-    if (d->verdict == c->said)
+    if (d->verdict == c->ticks.logged)
         return;
     const bool bad = d->verdict != DECIDE_STEADY && d->verdict != DECIDE_DISCOVERED &&
                      d->verdict != DECIDE_NONE && d->verdict != DECIDE_NO_AUTHORITY;
@@ -47,7 +47,7 @@ static void log_verdict(struct cluster *c, const struct decision *d)
     strbuf_init(&b, why, sizeof(why));
     if (d->verdict == DECIDE_DOWN_NO_CANDIDATE)
         candidate_reasons(&c->view, &d->candidates, cluster_last_primary(c), &b);
-    c->said = d->verdict;
+    c->ticks.logged = d->verdict;
     log_event(bad ? LOG_WARNING : LOG_INFO, "decide.verdict",
               LOG_KV({"cluster", c->conf.name}, {"verdict", decide_verdict_name(d->verdict)},
                      {"writer", writer}, {"vetoed_by", veto}),
@@ -58,16 +58,16 @@ static void log_verdict(struct cluster *c, const struct decision *d)
 static bool too_soon(const struct cluster *c)
 {
     static const usec_t AFTER_VETO = 5 * USEC_PER_SEC;
-    const bool hooks = c->failover_policy.has_veto || c->failover_policy.has_fence;
-    const usec_t pause = c->promoted_last ? c->failover_conf.min_interval : hooks ? AFTER_VETO : 0;
-    return c->ended_at && clock_now(c->clock) - c->ended_at < pause;
+    const bool hooks = c->policy.failover.has_veto || c->policy.failover.has_fence;
+    const usec_t pause = c->past.promoted ? c->failover_conf.min_interval : hooks ? AFTER_VETO : 0;
+    return c->past.ended_at && clock_now(c->clock) - c->past.ended_at < pause;
 }
 
 /* False: nothing may be done, because the intent is not on disk. */
 static bool abandon(struct cluster *c, const struct decision *d)
 {
     struct err e = {0};
-    if (!c->quorum_policy.k)
+    if (!c->policy.quorum.k)
         return true;
     const struct decide_memory was = c->memory;
     if (!decide_abandon(&c->memory, &c->view, d))
@@ -113,7 +113,7 @@ static bool is_unrecorded(const struct cluster *c, const struct decision *d)
 static void decide_steady(struct cluster *c)
 {
     struct decision *d = &c->decision;
-    struct decide_policy policy = c->decide_policy;
+    struct decide_policy policy = c->policy.decide;
     look_at_work(c);
     policy.planned = c->planned.state != PLANNED_NONE || cluster_roll_restarts_primary(c);
     if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
@@ -161,7 +161,7 @@ static void decide_steady(struct cluster *c)
 
 static void set_beats(struct cluster *c)
 {
-    const bool on = c->failover_conf.heartbeat && c->decide_policy.mode != FAILOVER_FOLLOW &&
+    const bool on = c->failover_conf.heartbeat && c->policy.decide.mode != FAILOVER_FOLLOW &&
                     cluster_authority(c) == AUTHORITY_HELD;
     for (int i = 0; i < c->n_nodes; i++)
         node_beat(c->nodes[i], on && i == c->topo.writer);
@@ -169,15 +169,15 @@ static void set_beats(struct cluster *c)
 
 static void cluster_decide(struct cluster *c)
 {
-    c->dirty = false;
-    if (c->closing || c->member_status.parting)
+    c->ticks.dirty = false;
+    if (c->close.pending || c->member_status.parting)
         return;
     cluster_coord_tick(c);
     cluster_discover(c);
     cluster_outliers(c);
     cluster_judge_patroni(c);
     cluster_history_watch(c);
-    view_refresh(&c->view, c->topo.writer, &c->lag_policy, clock_now(c->clock));
+    view_refresh(&c->view, c->topo.writer, &c->policy.lag, clock_now(c->clock));
     if (failover_running(&c->failover)) {
         cluster_node_repair_tick(c);
         cluster_failover_tick(c);
@@ -206,7 +206,7 @@ static void probe_unreadable(struct cluster *c)
     for (int i = 0; i < c->topo.n_nodes && i < c->n_nodes; i++) {
         const enum topo_unreadable why = c->topo.nodes[i].unreadable;
         if (why == READ_TIMELINE || why == READ_NOT_STREAMING)
-            node_probe(c->nodes[i], c->health_policy.check_timeout);
+            node_probe(c->nodes[i], c->policy.health.check_timeout);
     }
 }
 
@@ -232,17 +232,18 @@ static void on_tick(uv_timer_t *t)
         tick_start(c);
         return;
     }
-    if (c->ticked_at && now - c->ticked_at > (CLUSTER_TICK_MS + CLUSTER_STALL_MS) * USEC_PER_MS)
-        c->stalled_at = now;
-    c->ticked_at = now;
-    view_tilt(&c->view, tilt_tick(&c->tilt, CLUSTER_TICK_MS * USEC_PER_MS, now), now);
+    if (c->ticks.last_at &&
+        now - c->ticks.last_at > (CLUSTER_TICK_MS + CLUSTER_STALL_MS) * USEC_PER_MS)
+        c->ticks.stalled_at = now;
+    c->ticks.last_at = now;
+    view_tilt(&c->view, tilt_tick(&c->ticks.tilt, CLUSTER_TICK_MS * USEC_PER_MS, now), now);
     if (c->view.tilt != was)
         log_event(LOG_WARNING, c->view.tilt ? "tilt.on" : "tilt.off",
                   LOG_KV({"cluster", c->conf.name}), 1,
                   c->view.tilt ? "time jumped: observing only for a while" : "deciding again");
     if (in_doubt(c))
         cluster_probe_all(c);
-    if (clock_now(c->clock) < c->settle_until)
+    if (clock_now(c->clock) < c->past.settle_until)
         probe_unreadable(c);
     cluster_sample_lagging(c);
     cluster_follow_tick(c);
@@ -255,14 +256,14 @@ static void on_tick(uv_timer_t *t)
 static void tick_start(struct cluster *c)
 {
     const uint64_t ms = failover_running(&c->failover) ? CLUSTER_RUN_TICK_MS : CLUSTER_TICK_MS;
-    if (!c->closing)
-        uv_timer_start(&c->tick, on_tick, ms, 0);
+    if (!c->close.pending)
+        uv_timer_start(&c->ticks.timer, on_tick, ms, 0);
 }
 
 void cluster_acked(struct cluster *c)
 {
     cluster_answer_waits(c, NULL);
-    if (failover_running(&c->failover) && c->drain_epoch)
+    if (failover_running(&c->failover) && c->driver.drain_epoch)
         cluster_failover_tick(c);
     else if (!c->view.drained)
         cluster_mark_dirty(c); /* a successor waits for the barrier */
@@ -272,12 +273,12 @@ void cluster_acked(struct cluster *c)
 
 static void timers_init(struct cluster *c)
 {
-    uv_timer_t *timers[] = {&c->tick, &c->soon, &c->sample_timer};
+    uv_timer_t *timers[] = {&c->ticks.timer, &c->ticks.soon, &c->samples.timer};
     for (size_t i = 0; i < ARRAY_LEN(timers); i++) {
         BUG_ON(uv_timer_init(&c->loop->uv, timers[i]) != 0);
         timers[i]->data = c;
     }
-    c->on_soon = on_soon;
+    c->ticks.on_soon = on_soon;
 }
 
 struct cluster *cluster_new(const struct cluster_env *env, const struct repl_conf *conf, int index,
@@ -287,7 +288,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     struct journal_record *r = calloc(1, sizeof(*r));
     BUG_ON(!c || !r);
     c->index = index;
-    c->lock = -1;
+    c->journal.lock = -1;
     c->loop = env->loop;
     c->clock = env->clock;
     c->publish = env->publish;
@@ -295,7 +296,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     c->wishes = env->wishes;
     c->store = env->store;
     c->conf = conf->clusters[index];
-    str_copy(c->state_dir, sizeof(c->state_dir), conf->state_dir);
+    str_copy(c->journal.dir, sizeof(c->journal.dir), conf->state_dir);
     cluster_set_policies(c, conf);
     if (cluster_read_journal(c, r, e) != 0) {
         free(r);
@@ -311,7 +312,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     }
     free(r);
     c->topo.epoch = c->memory.epoch;
-    c->topo.version = c->version_reserved;
+    c->topo.version = c->journal.version_reserved;
     c->topo.writer = TOPO_NO_WRITER;
     c->decision.kept = -1;
     str_copy(c->topo.cluster, sizeof(c->topo.cluster), c->conf.name);
@@ -323,7 +324,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
 /* A first snapshot goes out at once, so that the data plane knows the nodes and holds its clients. */
 void cluster_start(struct cluster *c)
 {
-    c->began = clock_now(c->clock);
+    c->ticks.began = clock_now(c->clock);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
     cluster_discover(c);
     cluster_probe_all(c);
@@ -333,11 +334,11 @@ void cluster_start(struct cluster *c)
 void cluster_closed_one(void *arg)
 {
     struct cluster *c = arg;
-    BUG_ON(c->closing <= 0);
-    if (--c->closing > 0)
+    BUG_ON(c->close.pending <= 0);
+    if (--c->close.pending > 0)
         return;
-    c->closing = -1; /* closed */
-    c->on_closed(c->closed_arg);
+    c->close.pending = -1; /* closed */
+    c->close.done(c->close.arg);
 }
 
 static void on_handle_closed(uv_handle_t *h)
@@ -348,11 +349,11 @@ static void on_handle_closed(uv_handle_t *h)
 static void close_all(struct cluster *c)
 {
     cluster_drop_names(c);
-    c->closing = 3 + c->n_nodes + c->dropping;
-    c->closing += cluster_node_command_close(c, cluster_closed_one);
-    uv_close((uv_handle_t *)&c->tick, on_handle_closed);
-    uv_close((uv_handle_t *)&c->soon, on_handle_closed);
-    uv_close((uv_handle_t *)&c->sample_timer, on_handle_closed);
+    c->close.pending = 3 + c->n_nodes + c->close.dropping;
+    c->close.pending += cluster_node_command_close(c, cluster_closed_one);
+    uv_close((uv_handle_t *)&c->ticks.timer, on_handle_closed);
+    uv_close((uv_handle_t *)&c->ticks.soon, on_handle_closed);
+    uv_close((uv_handle_t *)&c->samples.timer, on_handle_closed);
     for (int i = 0; i < c->n_nodes; i++)
         node_close(c->nodes[i], cluster_closed_one, c);
     c->n_nodes = 0;
@@ -371,9 +372,9 @@ static void close_all(struct cluster *c)
 
 void cluster_close(struct cluster *c, void (*done)(void *arg), void *arg)
 {
-    BUG_ON(c->closing || c->member_status.parting);
-    c->on_closed = done;
-    c->closed_arg = arg;
+    BUG_ON(c->close.pending || c->member_status.parting);
+    c->close.done = done;
+    c->close.arg = arg;
     cluster_history_save(c);
     c->member_status.parting = true;
     cluster_parted(c);
@@ -381,7 +382,7 @@ void cluster_close(struct cluster *c, void (*done)(void *arg), void *arg)
 
 void cluster_parted(struct cluster *c)
 {
-    if (!c->closing && cluster_coord_part(c))
+    if (!c->close.pending && cluster_coord_part(c))
         close_all(c);
 }
 
@@ -389,7 +390,7 @@ void cluster_free(struct cluster *c)
 {
     if (!c)
         return;
-    BUG_ON(c->closing != -1);
+    BUG_ON(c->close.pending != -1);
     free(c->coord);
     free(c->forwarded_commands);
     memset(c->conf.monitor, 0, sizeof(c->conf.monitor)); /* may hold a password */

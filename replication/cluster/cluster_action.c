@@ -73,7 +73,7 @@ static void on_action(void *arg, const struct err *e)
     struct pending *p = arg;
     struct cluster *c = p->c;
     struct err result = *e;
-    if (c->closing) {
+    if (c->close.pending) {
         free(p);
         return;
     }
@@ -85,7 +85,8 @@ static void on_action(void *arg, const struct err *e)
         /* No right to make slots, or no free one: a follower without a slot is better than none. */
         const bool slotless =
             strcmp(e->sqlstate, "42501") == 0 || strcmp(e->sqlstate, "53400") == 0;
-        c->slotless = slotless ? c->slotless | BIT(node) : c->slotless & ~BIT(node);
+        c->repairs.slotless =
+            slotless ? c->repairs.slotless | BIT(node) : c->repairs.slotless & ~BIT(node);
         if (slotless)
             err_clear(&result);
     }
@@ -93,7 +94,7 @@ static void on_action(void *arg, const struct err *e)
         repair_next(c, p, &result);
     } else if (node >= 0 && p->run == c->failover.hold_epoch) {
         if (p->kind == FX_PROMOTE || p->kind == FX_FENCE)
-            node_probe(c->nodes[node], c->health_policy.check_timeout);
+            node_probe(c->nodes[node], c->policy.health.check_timeout);
         const struct failover_effect fx = {
             .kind = p->kind, .node = node, .to = view_find(&c->view, p->to)};
         cluster_action_ended(c, &fx, &result);
@@ -108,12 +109,12 @@ static void add_names(const struct cluster *c, struct action *a, int node, bool 
     const struct decide_memory *m = repair ? &c->memory : &c->failover.memory;
     if (a->kind == FX_STEP_DOWN) /* what it takes over is the candidate's */
         str_copy(a->application_name, sizeof(a->application_name), c->view.nodes[node].name);
-    a->archive = c->quorum_policy.k > 0;
+    a->archive = c->policy.quorum.k > 0;
     const bool astray = repair && rejoin_need(&c->view, node) == REJOIN_REWIND;
-    if (a->kind == FX_REPOINT && c->quorum_policy.k > 0 && m->quorum.secret && !astray)
+    if (a->kind == FX_REPOINT && c->policy.quorum.k > 0 && m->quorum.secret && !astray)
         quorum_name(m->quorum.secret, c->view.nodes[node].name, a->application_name);
-    a->counted = a->kind == FX_PROMOTE && c->quorum_policy.k > 0;
-    if (!a->counted && (a->kind != FX_SET_SYNC || c->quorum_clearing))
+    a->counted = a->kind == FX_PROMOTE && c->policy.quorum.k > 0;
+    if (!a->counted && (a->kind != FX_SET_SYNC || c->quorum.clearing))
         return;
     const struct quorum_record *r = a->counted ? &m->plan : &m->quorum;
     const struct quorum_config *newest = quorum_newest(r);
@@ -151,7 +152,7 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
-    if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->slotless & BIT(node))))
+    if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->repairs.slotless & BIT(node))))
         cluster_slots_choose(c, node, to, a);
     if (kind == FX_END_SENDERS || kind == FX_SHUT_OUT)
         str_copy(a->slot, sizeof(a->slot), c->view.nodes[to].obs.receiver_slot);
@@ -176,10 +177,10 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
 static bool may_repair(struct cluster *c, int i)
 {
     const usec_t now = clock_now(c->clock);
-    if ((c->repairing & BIT(i)) || now < c->repair_at[i] ||
+    if ((c->repairs.busy & BIT(i)) || now < c->repairs.next_at[i] ||
         c->view.nodes[i].health.verdict != HEALTH_OK)
         return false;
-    c->repair_at[i] = now + REPAIR_PAUSE;
+    c->repairs.next_at[i] = now + REPAIR_PAUSE;
     return true;
 }
 
@@ -188,7 +189,7 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
     const int node = view_find(&c->view, p->node), to = view_find(&c->view, p->to);
     if (node < 0)
         return;
-    c->repairing &= ~BIT(node);
+    c->repairs.busy &= ~BIT(node);
     if (p->kind == FX_REJOIN)
         c->nodes[node]->rejoin_failed = e->code != 0;
     /* A run that began meanwhile has noted a newer fence. */
@@ -200,21 +201,21 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
     }
     if (p->kind == FX_CHECKPOINT)
         cluster_quorum_confirmed(c, e, p->started_at);
-    if (p->kind == FX_SET_SYNC && !e->code && c->quorum_clearing)
+    if (p->kind == FX_SET_SYNC && !e->code && c->quorum.clearing)
         cluster_quorum_cleared(c);
     const bool on = p->kind == FX_CREATE_SLOT && !e->code && to >= 0 && to == c->decision.kept &&
                     cluster_authority(c) == AUTHORITY_HELD;
     if (on && !failover_running(&c->failover) &&
         cluster_action(c, FX_REPOINT, node, to, REPAIR_TIMEOUT, true) == 0)
-        c->repairing |= BIT(node);
+        c->repairs.busy |= BIT(node);
     else
-        node_probe(c->nodes[node], c->health_policy.check_timeout);
+        node_probe(c->nodes[node], c->policy.health.check_timeout);
 }
 
 static void repair(struct cluster *c, enum failover_effect_kind kind, int node, int to)
 {
     if (cluster_action(c, kind, node, to, REPAIR_TIMEOUT, true) == 0)
-        c->repairing |= BIT(node);
+        c->repairs.busy |= BIT(node);
 }
 
 /* Replicas whose receiver we stopped and never started again (an interrupted run). */
@@ -249,10 +250,10 @@ static uint64_t stuck(struct cluster *c)
         const struct observation *o = &n->obs;
         if (!n->seen || o->role != ROLE_REPLICA || o->streaming || !points_at(n, w) ||
             n->timeline > w->timeline)
-            c->silent_since[i] = 0;
-        else if (!c->silent_since[i])
-            c->silent_since[i] = now;
-        else if (now - c->silent_since[i] > STUCK_AFTER)
+            c->repairs.silent_since[i] = 0;
+        else if (!c->repairs.silent_since[i])
+            c->repairs.silent_since[i] = now;
+        else if (now - c->repairs.silent_since[i] > STUCK_AFTER)
             bits |= BIT(i);
     }
     return bits;
@@ -275,10 +276,10 @@ static bool diverged(struct cluster *c, int i)
     if (!n->seen || n->obs.role != ROLE_REPLICA || n->timeline >= c->topo.timeline ||
         !points_at(n, &c->view.nodes[c->decision.kept]) ||
         rejoin_need(&c->view, i) != REJOIN_REWIND)
-        c->diverged_since[i] = 0;
-    else if (!c->diverged_since[i])
-        c->diverged_since[i] = now;
-    return c->diverged_since[i] && now - c->diverged_since[i] > STUCK_AFTER;
+        c->repairs.diverged_since[i] = 0;
+    else if (!c->repairs.diverged_since[i])
+        c->repairs.diverged_since[i] = now;
+    return c->repairs.diverged_since[i] && now - c->repairs.diverged_since[i] > STUCK_AFTER;
 }
 
 /* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command. */
@@ -303,14 +304,14 @@ static void rejoin(struct cluster *c, int i, int w)
     const struct node_repair *r = &c->nodes[i]->repair;
     if (view_is_protected(n))
         return;
-    if ((c->repairing & BIT(i)) || now < c->rejoin_at[i] || node_repair_running(r) ||
+    if ((c->repairs.busy & BIT(i)) || now < c->repairs.rejoin_at[i] || node_repair_running(r) ||
         node_repair_rebuilding(r) || (c->failover_conf.node_command[0] && !command))
         return;
-    if (!asked && !c->rejoin_at[i]) { /* the next probe of the writer brings its history */
-        c->rejoin_at[i] = now + REJOIN_LOOK;
+    if (!asked && !c->repairs.rejoin_at[i]) { /* the next probe of the writer brings its history */
+        c->repairs.rejoin_at[i] = now + REJOIN_LOOK;
         return;
     }
-    c->rejoin_at[i] = now + REJOIN_AGAIN;
+    c->repairs.rejoin_at[i] = now + REJOIN_AGAIN;
     char from_text[24], to_text[24], bytes[24] = "0";
     lsn_t from = 0, upto = 0;
     const bool own = rejoin_own_wal(&c->view, i, &from, &upto);
@@ -327,7 +328,7 @@ static void rejoin(struct cluster *c, int i, int w)
               "into an empty directory), start it",
               n->name, rejoin_text(need), to->host, (unsigned)to->port);
     if (command && cluster_action(c, FX_REJOIN, i, w, REJOIN_TIMEOUT, true) == 0)
-        c->repairing |= BIT(i);
+        c->repairs.busy |= BIT(i);
 }
 
 /* The replica keeps a silent primary's silence to itself for too long. */
@@ -335,14 +336,14 @@ static bool mute(const struct cluster *c, int i)
 {
     const struct view_node *n = &c->view.nodes[i];
     const usec_t wanted = c->failover_conf.receiver_timeout, has = n->obs.receiver_timeout;
-    return wanted > 0 && c->decide_policy.mode == FAILOVER_AUTOMATIC && n->seen &&
+    return wanted > 0 && c->policy.decide.mode == FAILOVER_AUTOMATIC && n->seen &&
            n->obs.role == ROLE_REPLICA && (has == 0 || has > wanted);
 }
 
 void cluster_repair(struct cluster *c)
 {
     const int w = c->decision.kept;
-    if (c->decide_policy.mode == FAILOVER_FOLLOW || w < 0 || c->view.tilt ||
+    if (c->policy.decide.mode == FAILOVER_FOLLOW || w < 0 || c->view.tilt ||
         c->view.nodes[w].health.verdict != HEALTH_OK)
         return;
     const bool left_fenced = decide_unfence(&c->view, &c->memory, &c->topo) ||
@@ -353,7 +354,7 @@ void cluster_repair(struct cluster *c)
         c->interrupted = false;
     const uint64_t lost = stuck(c);
     const uint64_t strays = decide_strays(&c->view, &c->topo, w) | left_stopped(c) |
-                            c->quorum_step.unnamed | cluster_slots_unattached(c);
+                            c->quorum.step.unnamed | cluster_slots_unattached(c);
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
         if (n->found || (n->history == HISTORY_DIVERGED && n->obs.role == ROLE_REPLICA))
@@ -370,10 +371,11 @@ void cluster_repair(struct cluster *c)
         else if (((strays | lost) & BIT(i)) && may_repair(c, i)) {
             repair(c, FX_CREATE_SLOT, i, w);
             if (lost & BIT(i))
-                c->silent_since[i] = clock_now(c->clock) + STUCK_AGAIN;
-        } else if (mute(c, i) && clock_now(c->clock) >= c->witness_at[i] && may_repair(c, i)) {
-            c->witness_at[i] = clock_now(c->clock) + WITNESS_AGAIN;
-            c->repair_at[i] = 0; /* nothing else has to wait for it */
+                c->repairs.silent_since[i] = clock_now(c->clock) + STUCK_AGAIN;
+        } else if (mute(c, i) && clock_now(c->clock) >= c->repairs.witness_at[i] &&
+                   may_repair(c, i)) {
+            c->repairs.witness_at[i] = clock_now(c->clock) + WITNESS_AGAIN;
+            c->repairs.next_at[i] = 0; /* nothing else has to wait for it */
             repair(c, FX_WITNESS, i, -1);
         }
     }
@@ -383,6 +385,6 @@ void cluster_rest(struct cluster *c, usec_t now)
 {
     for (int i = 0; i < c->view.n_nodes; i++) {
         if (c->view.nodes[i].obs.role == ROLE_REPLICA)
-            c->repair_at[i] = now + REPAIR_PAUSE;
+            c->repairs.next_at[i] = now + REPAIR_PAUSE;
     }
 }

@@ -143,7 +143,7 @@ static void on_claim_answer(void *arg, const struct register_answer *answer)
     struct cluster_agree *a = &c->member_status.agree;
     char owner[TOPO_NAME_MAX];
     a->claim_under_way = false;
-    if (c->closing || c->member_status.parting)
+    if (c->close.pending || c->member_status.parting)
         return;
     const usec_t now = clock_now(c->clock);
     if (answer->outcome == REGISTER_UNKNOWN) {
@@ -230,7 +230,7 @@ static void log_difference(struct cluster *c)
 void cluster_agree_tick(struct cluster *c)
 {
     BUG_ON(!c->coord);
-    if (!c->closing && !c->member_status.parting)
+    if (!c->close.pending && !c->member_status.parting)
         claim_identifier(c);
     log_difference(c);
 }

@@ -59,7 +59,7 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
     strbuf_init(&b, text, sizeof(text));
     candidates_text(c, &r, &b);
     int rc;
-    if (c->decide_policy.mode == FAILOVER_FOLLOW) {
+    if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         rc = err_set(&e, ERR_REFUSED,
                      "failover.mode is follow: another manager changes this cluster");
     } else if (cmd->dry_run) {
@@ -117,26 +117,27 @@ static bool wait_for_workers(struct cluster *c, const struct manager_cmd *cmd, m
 
 static void set_plan(struct cluster *c, const char *node, usec_t delay)
 {
-    c->plan = (struct manager_cmd){.kind = MANAGER_SWITCHOVER, .cluster = c->index};
-    str_copy(c->plan.node, sizeof(c->plan.node), node);
-    c->plan_at = clock_now(c->clock) + delay;
-    c->plan_wall = clock_wall() + delay;
+    c->scheduled.cmd = (struct manager_cmd){.kind = MANAGER_SWITCHOVER, .cluster = c->index};
+    str_copy(c->scheduled.cmd.node, sizeof(c->scheduled.cmd.node), node);
+    c->scheduled.at = clock_now(c->clock) + delay;
+    c->scheduled.wall = clock_wall() + delay;
 }
 
 static void log_plan(const struct cluster *c)
 {
     char seconds[24];
-    const usec_t left = c->plan_at - clock_now(c->clock);
+    const usec_t left = c->scheduled.at - clock_now(c->clock);
     snprintf(seconds, sizeof(seconds), "%lld", left > 0 ? (long long)(left / USEC_PER_SEC) : 0LL);
     log_event(LOG_NOTICE, "switchover.planned",
-              LOG_KV(RUN_KV(c), {"node", c->plan.node[0] ? c->plan.node : NULL}, {"in_s", seconds}),
+              LOG_KV(RUN_KV(c), {"node", c->scheduled.cmd.node[0] ? c->scheduled.cmd.node : NULL},
+                     {"in_s", seconds}),
               3, "a switchover begins in %s s", seconds);
 }
 
 static void forget_plan(struct cluster *c)
 {
     struct err e = {0};
-    c->plan_at = 0;
+    c->scheduled.at = 0;
     (void)cluster_journal(c, &c->memory, &e);
 }
 
@@ -154,8 +155,8 @@ void cluster_plan_take(struct cluster *c, const struct journal_record *r)
     if (!r->switchover_at)
         return;
     set_plan(c, r->switchover_to, r->switchover_at - clock_wall());
-    c->plan_wall = r->switchover_at;
-    if (c->plan_wall + PLAN_LATE < clock_wall())
+    c->scheduled.wall = r->switchover_at;
+    if (c->scheduled.wall + PLAN_LATE < clock_wall())
         miss_plan(c);
     else
         log_plan(c);
@@ -172,15 +173,15 @@ static void plan(struct cluster *c, const struct manager_cmd *cmd, int named, ma
     snprintf(seconds, sizeof(seconds), "%lld", (long long)(cmd->delay / USEC_PER_SEC));
     strbuf_addf(&b, "planned: the switchover begins in %s s (CANCEL cancels it)\n", seconds);
     candidates_text(c, &r, &b);
-    if (c->decide_policy.mode == FAILOVER_FOLLOW) {
+    if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
-    } else if (c->plan_at) {
+    } else if (c->scheduled.at) {
         err_set(&e, ERR_REFUSED, "a switchover is planned already, in %lld s; run CANCEL first",
-                (long long)((c->plan_at - clock_now(c->clock)) / USEC_PER_SEC));
+                (long long)((c->scheduled.at - clock_now(c->clock)) / USEC_PER_SEC));
     } else {
         set_plan(c, cmd->node, cmd->delay);
         if (cluster_journal(c, &c->memory, &e) != 0)
-            c->plan_at = 0;
+            c->scheduled.at = 0;
         else
             log_plan(c);
     }
@@ -199,15 +200,15 @@ static void planned_done(void *arg, const struct err *e, const char *text)
 void cluster_plan_due(struct cluster *c)
 {
     const usec_t now = clock_now(c->clock);
-    if (!c->plan_at || now < c->plan_at)
+    if (!c->scheduled.at || now < c->scheduled.at)
         return;
-    if (now - c->plan_at > PLAN_LATE) {
+    if (now - c->scheduled.at > PLAN_LATE) {
         miss_plan(c);
         return;
     }
     if (c->topo.writer < 0 && !failover_running(&c->failover))
         return; /* it has not been found yet, or is away for a moment */
-    const struct manager_cmd cmd = c->plan;
+    const struct manager_cmd cmd = c->scheduled.cmd;
     forget_plan(c);
     cluster_command(c, &cmd, planned_done, c);
 }
@@ -219,7 +220,7 @@ static void cancel(struct cluster *c, manager_done_cb done, void *arg)
         done(arg, &e, "the roll ends as soon as no node is being restarted\n");
         return;
     }
-    const bool planned = c->plan_at != 0;
+    const bool planned = c->scheduled.at != 0;
     if (!planned && !failover_running(&c->failover) && cluster_rebuild_cancel(c)) {
         done(arg, &e, "the rebuild is cancelled\n");
         return;

@@ -14,41 +14,41 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
 {
     const struct cluster_conf *cc = &c->conf;
     c->failover_conf = conf->failover;
-    health_policy_default(&c->health_policy);
-    c->health_policy.check_interval = cc->check_interval;
-    c->health_policy.check_timeout = cc->check_timeout;
-    c->health_policy.misses = (int)cc->check_misses;
-    c->health_policy.stall_timeout = conf->failover.stall_timeout;
-    c->lag_policy = (struct lag_policy){
+    health_policy_default(&c->policy.health);
+    c->policy.health.check_interval = cc->check_interval;
+    c->policy.health.check_timeout = cc->check_timeout;
+    c->policy.health.misses = (int)cc->check_misses;
+    c->policy.health.stall_timeout = conf->failover.stall_timeout;
+    c->policy.lag = (struct lag_policy){
         .max_lag = conf->lag.max_lag,
         .max_lag_bytes = conf->lag.max_lag_bytes,
         .resume_percent = (int)conf->lag.lag_resume,
     };
-    c->outlier_policy =
+    c->policy.outlier =
         (struct outlier_policy){.after = conf->lag.eject_after, .rest = conf->lag.eject_time};
-    c->slow_start = conf->lag.slow_start;
-    decide_policy_default(&c->decide_policy);
-    c->decide_policy.mode = (enum failover_mode)conf->failover.mode;
-    c->decide_policy.failover_max_lag = conf->failover.failover_max_lag;
-    failover_policy_default(&c->failover_policy);
-    c->failover_policy.drain_timeout = conf->failover.drain_timeout;
-    c->failover_policy.promote_timeout = conf->failover.promote_timeout;
-    c->failover_policy.catchup_timeout = conf->failover.catchup_timeout;
-    c->failover_policy.failover_max_lag = conf->failover.failover_max_lag;
-    c->failover_policy.has_fence = conf->failover.fence_command[0] != '\0';
-    c->failover_policy.has_veto = conf->failover.pre_promote_command[0] != '\0';
-    c->failover_policy.hook_timeout = conf->failover.hook_timeout;
+    c->policy.slow_start = conf->lag.slow_start;
+    decide_policy_default(&c->policy.decide);
+    c->policy.decide.mode = (enum failover_mode)conf->failover.mode;
+    c->policy.decide.failover_max_lag = conf->failover.failover_max_lag;
+    failover_policy_default(&c->policy.failover);
+    c->policy.failover.drain_timeout = conf->failover.drain_timeout;
+    c->policy.failover.promote_timeout = conf->failover.promote_timeout;
+    c->policy.failover.catchup_timeout = conf->failover.catchup_timeout;
+    c->policy.failover.failover_max_lag = conf->failover.failover_max_lag;
+    c->policy.failover.has_fence = conf->failover.fence_command[0] != '\0';
+    c->policy.failover.has_veto = conf->failover.pre_promote_command[0] != '\0';
+    c->policy.failover.hook_timeout = conf->failover.hook_timeout;
     if (conf->failover.profile == 2) {
-        c->health_policy.misses *= 2;
-        c->decide_policy.veto_fresh *= 3;
+        c->policy.health.misses *= 2;
+        c->policy.decide.veto_fresh *= 3;
     }
-    quorum_policy_default(&c->quorum_policy);
-    c->quorum_policy.k = conf->failover.synchronous == REPL_QUORUM ? (int)conf->failover.quorum : 0;
-    c->quorum_policy.other_zone = conf->failover.quorum_zone == REPL_ZONE_OTHER;
-    c->quorum_policy.yield_after = conf->failover.quorum_yield;
-    c->decide_policy.quorum = c->failover_policy.quorum = c->quorum_policy;
+    quorum_policy_default(&c->policy.quorum);
+    c->policy.quorum.k = conf->failover.synchronous == REPL_QUORUM ? (int)conf->failover.quorum : 0;
+    c->policy.quorum.other_zone = conf->failover.quorum_zone == REPL_ZONE_OTHER;
+    c->policy.quorum.yield_after = conf->failover.quorum_yield;
+    c->policy.decide.quorum = c->policy.failover.quorum = c->policy.quorum;
     const bool stops = conf->failover.node_command[0] && !conf->failover.demote_command[0];
-    c->failover_policy.step_down = conf->failover.demote == REPL_DEMOTE_SQL ? STEP_DOWN_SQL
+    c->policy.failover.step_down = conf->failover.demote == REPL_DEMOTE_SQL ? STEP_DOWN_SQL
                                    : stops                                  ? STEP_DOWN_STOP
                                                                             : STEP_DOWN_OFF;
 }
@@ -87,14 +87,14 @@ int cluster_add_node(struct cluster *c, const struct node_conf *conf)
 static void dropped_one(void *arg)
 {
     struct cluster *c = arg;
-    c->dropping--;
-    if (c->closing > 0)
+    c->close.dropping--;
+    if (c->close.pending > 0)
         cluster_closed_one(c);
 }
 
 void cluster_drop_node(struct cluster *c, struct node *n)
 {
-    c->dropping++;
+    c->close.dropping++;
     node_close(n, dropped_one, c);
 }
 
@@ -107,7 +107,7 @@ static void on_name_lookup(void *arg)
 
 static void drop_name(struct cluster *c, int k)
 {
-    c->dropping++;
+    c->close.dropping++;
     name_watch_close(c->names[k]);
     c->names[k] = c->names[--c->n_names];
 }
@@ -221,26 +221,26 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
         nodes[i] = n;
         if (was >= 0) {
             c->view.nodes[n->index] = old->nodes[was];
-            repairing |= (c->repairing >> was & 1) << n->index;
+            repairing |= (c->repairs.busy >> was & 1) << n->index;
         }
         configure_view_node(&c->view.nodes[n->index], nc, node_addr(n));
         cluster_respect_manager(c, &c->view.nodes[n->index], nc);
     }
     cluster_respect_found_primary(c);
-    c->view.follows = c->decide_policy.mode == FAILOVER_FOLLOW;
+    c->view.follows = c->policy.decide.mode == FAILOVER_FOLLOW;
     for (int i = 0; i < c->n_nodes; i++)
         if (c->nodes[i])
             cluster_drop_node(c, c->nodes[i]);
     for (int i = 0; i < n_nodes; i++)
         c->nodes[i] = nodes[i];
     c->n_nodes = n_nodes;
-    c->repairing = repairing;
-    c->slotless = 0;
+    c->repairs.busy = repairing;
+    c->repairs.slotless = 0;
     c->preparing.wait.level = 0;
-    c->watch = (struct quorum_watch){0};
-    memset(c->rejoin_at, 0, sizeof(c->rejoin_at));
-    memset(c->diverged_since, 0, sizeof(c->diverged_since));
-    memset(c->witness_at, 0, sizeof(c->witness_at));
+    c->quorum.watch = (struct quorum_watch){0};
+    memset(c->repairs.rejoin_at, 0, sizeof(c->repairs.rejoin_at));
+    memset(c->repairs.diverged_since, 0, sizeof(c->repairs.diverged_since));
+    memset(c->repairs.witness_at, 0, sizeof(c->repairs.witness_at));
     c->decision.kept = -1;
     keep_history(&c->view, old);
     const int writer =

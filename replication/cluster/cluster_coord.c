@@ -49,7 +49,7 @@ static void take_record(struct cluster *c, enum record_from whom)
         c->maintenance = r->maintenance;
         c->interrupted = whom == FROM_PREDECESSOR && r->memory.kind != 0;
         cluster_take_drained(c, r);
-        c->plan_at = 0;
+        c->scheduled.at = 0;
         if (whom == FROM_PREDECESSOR)
             cluster_plan_take(c, r);
     }
@@ -188,7 +188,7 @@ static void on_answer(void *arg, const struct register_answer *a)
 {
     struct cluster *c = arg;
     struct coord *k = c->coord;
-    if (c->closing)
+    if (c->close.pending)
         return;
     coord_learn(k, a, clock_now(c->clock));
     if (c->member_status.parting) {
@@ -212,7 +212,7 @@ static void on_bell(void *arg)
 {
     struct cluster *c = arg;
     coord_ring(c->coord);
-    if (!c->closing && !c->member_status.parting)
+    if (!c->close.pending && !c->member_status.parting)
         cluster_etcd_send(c);
 }
 
@@ -224,7 +224,7 @@ static void look_at_writer(struct cluster *c)
     coord_doubts(c->coord, !well);
     if (w >= 0 && well && c->member_status.term &&
         coord_others_doubt(c->coord, clock_now(c->clock)))
-        node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->health_policy));
+        node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->policy.health));
 }
 
 /* Keeps what a failover loses within failover_max_lag, also if this member and the primary are cut off from the rest. */
@@ -232,7 +232,7 @@ static void watch_lag(struct cluster *c)
 {
     static const usec_t IN_USE = 200 * USEC_PER_MS;
     const usec_t now = clock_now(c->clock);
-    const bool bounded = !coord_counted(c->coord) && c->decide_policy.mode != FAILOVER_FOLLOW;
+    const bool bounded = !coord_counted(c->coord) && c->policy.decide.mode != FAILOVER_FOLLOW;
     const int primary = bounded ? c->topo.writer : TOPO_NO_WRITER;
     coord_watch_lag(c->coord, &c->view, primary, c->failover_conf.failover_max_lag, now);
     /* Probes alone are too rare for that. */
@@ -307,11 +307,11 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
     coord_policy_default(p);
     c->member_status.may_decide = conf->coordination.decide;
     p->decides = may_decide(c);
-    p->counted = c->quorum_policy.k > 0;
+    p->counted = c->policy.quorum.k > 0;
     p->patience = conf->coordination.patience;
     p->failsafe = failsafe;
     if (!p->counted) /* a silent member is waited for until its write lease has run out */
-        c->failover_policy.hold_timeout = p->patience + 2 * USEC_PER_SEC;
+        c->policy.failover.hold_timeout = p->patience + 2 * USEC_PER_SEC;
 }
 
 void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)

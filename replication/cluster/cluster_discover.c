@@ -36,7 +36,7 @@ static void add_found(struct cluster *c, const struct name_watch *w, struct foun
     const int i = cluster_add_node(c, &conf);
     c->view.nodes[i].drained = e->drained;
     e->drained = false;
-    node_probe(c->nodes[i], c->health_policy.check_timeout);
+    node_probe(c->nodes[i], c->policy.health.check_timeout);
 }
 
 /* The last node takes the index. It is a found one too, and nothing else is kept by the index of such a node. */
@@ -49,8 +49,8 @@ static void remove_found(struct cluster *c, int i)
     c->nodes[i]->index = i;
     c->n_nodes--;
     view_remove_node(&c->view, i);
-    const uint64_t sampled = (c->sampling >> last & 1) << i;
-    c->sampling = ((c->sampling & ~BIT(i)) | sampled) & ~BIT(last);
+    const uint64_t sampled = (c->samples.pending >> last & 1) << i;
+    c->samples.pending = ((c->samples.pending & ~BIT(i)) | sampled) & ~BIT(last);
     c->decision.kept = -1;
 }
 
@@ -80,7 +80,7 @@ static void publish_nodes(struct cluster *c)
 {
     const int was = c->topo.writer;
     const int writer = was >= 0 ? view_find(&c->view, c->topo.nodes[was].name) : TOPO_NO_WRITER;
-    view_refresh(&c->view, writer, &c->lag_policy, clock_now(c->clock));
+    view_refresh(&c->view, writer, &c->policy.lag, clock_now(c->clock));
     cluster_publish(c, writer, was >= 0 ? writer < 0 : c->topo.holding, 0);
 }
 

@@ -99,12 +99,12 @@ void cluster_propose_writer(struct cluster *c, int writer, bool holding)
     const char *name = writer < 0 ? "" : c->view.nodes[writer].name;
     struct decide_memory m = failover_running(&c->failover) ? c->failover.memory : c->memory;
     const struct decide_publish what = {
-        .writer = writer, .holding = holding, .now = clock_now(c->clock), .began = c->began};
+        .writer = writer, .holding = holding, .now = clock_now(c->clock), .began = c->ticks.began};
     if (k->state.reign && says(&k->state, name, holding))
         return;
     if (k->wished && says(&k->wish, name, holding))
         return;
-    (void)decide_topology(&c->view, &c->memory, &c->topo, &what, &c->scratch);
-    decide_remember(&m, &c->scratch);
+    (void)decide_topology(&c->view, &c->memory, &c->topo, &what, &c->publishing.scratch);
+    decide_remember(&m, &c->publishing.scratch);
     (void)propose(c, name, holding, &m);
 }

@@ -25,9 +25,9 @@ static void pump(struct cluster *c);
 
 static void queue_event(struct cluster *c, const struct failover_event *ev)
 {
-    BUG_ON(c->n_events >=
+    BUG_ON(c->driver.n_events >=
            CLUSTER_EVENTS_MAX); /* each effect in flight gives one, and effects are bounded */
-    c->events[(c->first_event + c->n_events++) % CLUSTER_EVENTS_MAX] = *ev;
+    c->driver.events[(c->driver.first_event + c->driver.n_events++) % CLUSTER_EVENTS_MAX] = *ev;
 }
 
 static void report_effect(struct cluster *c, const struct failover_effect *fx, const struct err *e)
@@ -65,8 +65,9 @@ static void do_hold(struct cluster *c, const struct failover_effect *fx)
 {
     char ms[24];
     cluster_assign(c, TOPO_NO_WRITER, true, fx->epoch);
-    c->run.held_at =
-        c->topo.writer < 0 && c->writerless_at ? c->writerless_at : clock_now(c->clock);
+    c->run.held_at = c->topo.writer < 0 && c->publishing.no_primary_since
+                         ? c->publishing.no_primary_since
+                         : clock_now(c->clock);
     log_event(LOG_NOTICE, "failover.held",
               LOG_KV(RUN_KV(c),
                      {"since_detected_ms", ms_between(c->run.detected_at, c->run.held_at, ms)}),
@@ -76,7 +77,7 @@ static void do_hold(struct cluster *c, const struct failover_effect *fx)
 static void do_announce(struct cluster *c, const struct failover_effect *fx)
 {
     char held[24], detected[24];
-    view_refresh(&c->view, fx->node, &c->lag_policy, clock_now(c->clock));
+    view_refresh(&c->view, fx->node, &c->policy.lag, clock_now(c->clock));
     cluster_assign(c, fx->node, false, fx->epoch);
     c->run.announced_at = clock_now(c->clock);
     c->run.to = fx->node;
@@ -94,7 +95,7 @@ static usec_t lost_time(const struct cluster *c, int candidate)
 {
     const int from = c->run.from;
     const usec_t has = lag_fresh_at(&c->view.history, view_position(&c->view, candidate));
-    if (c->quorum_policy.k || from < 0 || c->view.history_of != from || !has)
+    if (c->policy.quorum.k || from < 0 || c->view.history_of != from || !has)
         return 0;
     const struct view_node *n = &c->view.nodes[from];
     const usec_t heard = cluster_heard_at(c), silent = cluster_silent_until(c);
@@ -114,7 +115,7 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)fx->lost_bytes);
     /* Without a proof by the quorum: the old primary may have gone on after its last known position. */
     const bool unknown = c->failover.kind == FAILOVER_UNPLANNED &&
-                         (!c->quorum_policy.k || c->failover.accept_loss) &&
+                         (!c->policy.quorum.k || c->failover.accept_loss) &&
                          (c->run.lost_unseen || !fx->lost_bytes);
     const struct log_kv kv[] = {
         RUN_KV(c),
@@ -220,22 +221,22 @@ static void do_notify(struct cluster *c, const struct failover_effect *fx)
     else
         log_event(LOG_ERROR, planned ? "switchover.aborted" : "failover.aborted", kv, n,
                   "nothing was promoted: %s", abort_reason(&c->failover));
-    struct cluster_runs *runs = &c->runs[planned][good];
+    struct cluster_runs *runs = &c->past.runs[planned][good];
     runs->n++;
     if (c->run.held_at)
         runs->held += (c->run.announced_at ? c->run.announced_at : now) - c->run.held_at;
-    c->settle_until = now + SETTLE;
+    c->past.settle_until = now + SETTLE;
     cluster_rest(c, now); /* what the run did shall show before it is repaired */
     /* Meanwhile nobody else repairs the node: rejoin_command would do the same at the same time. */
     if (good && planned && c->failover_conf.demote_command[0] && c->run.from >= 0 &&
         !c->failover.stepped_down &&
         cluster_action(c, FX_DEMOTE, c->run.from, c->run.to, DEMOTE_TIMEOUT, true) == 0)
-        c->repairing |= UINT64_C(1) << c->run.from;
-    c->ended_at = now;
-    c->promoted_last = good;
+        c->repairs.busy |= UINT64_C(1) << c->run.from;
+    c->past.ended_at = now;
+    c->past.promoted = good;
     if (c->failover_conf.notify_command[0] && c->run.from >= 0)
         (void)cluster_action(c, FX_NOTIFY, good ? c->run.to : c->run.from, good ? c->run.to : -1,
-                             c->failover_policy.hook_timeout, true);
+                             c->policy.failover.hook_timeout, true);
     if (!good)
         err_set(&e, ERR_REFUSED, "aborted: %s", abort_reason(&c->failover));
     end_command(c, &e, text);
@@ -261,7 +262,7 @@ static void do_journal(struct cluster *c)
     const bool later =
         c->coord && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
     /* A full disk was logged. It stops a failover only where nothing else records a quorum. */
-    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->quorum_policy.k || c->coord))
+    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->policy.quorum.k || c->coord))
         err_clear(&e);
     c->member_status.record_awaited = !cluster_recorded(c, &c->memory);
     if (!c->member_status.record_awaited)
@@ -313,7 +314,7 @@ static void do_probe(struct cluster *c, int node)
         cluster_probe_all(c);
     else
         node_probe(c->nodes[node],
-                   health_probe_timeout(&c->view.nodes[node].health, &c->health_policy));
+                   health_probe_timeout(&c->view.nodes[node].health, &c->policy.health));
 }
 
 static void do_effect(struct cluster *c, const struct failover_effect *fx)
@@ -328,8 +329,8 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
         return;
     case FX_DRAIN:
         publish_elder_ends(c->publish);
-        c->drain_epoch = fx->epoch;
-        c->drain_deadline = fx->deadline;
+        c->driver.drain_epoch = fx->epoch;
+        c->driver.drain_deadline = fx->deadline;
         return;
     case FX_PROBE:
         do_probe(c, fx->node);
@@ -416,41 +417,42 @@ static void log_progress(struct cluster *c, enum failover_state was)
 static void run_effects(struct cluster *c)
 {
     /* Effects may be reported while they are executed; the reports wait in the queue. */
-    for (int i = 0; i < c->effects.n; i++) {
-        const struct failover_effect fx = c->effects.e[i];
+    for (int i = 0; i < c->driver.effects.n; i++) {
+        const struct failover_effect fx = c->driver.effects.e[i];
         do_effect(c, &fx);
     }
-    c->effects.n = 0;
+    c->driver.effects.n = 0;
 }
 
 static void pump(struct cluster *c)
 {
-    if (c->pumping)
+    if (c->driver.pumping)
         return;
-    c->pumping = true;
-    while (c->n_events > 0) {
-        const struct failover_event ev = c->events[c->first_event];
-        c->first_event = (c->first_event + 1) % CLUSTER_EVENTS_MAX;
-        c->n_events--;
+    c->driver.pumping = true;
+    while (c->driver.n_events > 0) {
+        const struct failover_event ev = c->driver.events[c->driver.first_event];
+        c->driver.first_event = (c->driver.first_event + 1) % CLUSTER_EVENTS_MAX;
+        c->driver.n_events--;
         const enum failover_state was = failover_state_of(&c->failover);
         const struct failover_input in = cluster_input(c);
-        failover_step(&c->failover, &ev, &in, &c->effects);
+        failover_step(&c->failover, &ev, &in, &c->driver.effects);
         log_progress(c, was);
         run_effects(c);
     }
-    c->pumping = false;
+    c->driver.pumping = false;
     if (!failover_running(&c->failover))
         cluster_mark_dirty(c);
 }
 
 static void check_barrier(struct cluster *c)
 {
-    struct failover_event ev = {.effect = FX_DRAIN, .node = -1, .epoch = c->drain_epoch};
-    if (!c->drain_epoch)
+    struct failover_event ev = {.effect = FX_DRAIN, .node = -1, .epoch = c->driver.drain_epoch};
+    if (!c->driver.drain_epoch)
         return;
-    if (publish_all_drained(c->publish, c->index, c->drain_epoch) && cluster_others_drained(c))
+    if (publish_all_drained(c->publish, c->index, c->driver.drain_epoch) &&
+        cluster_others_drained(c))
         ev.kind = FAILOVER_EV_DONE;
-    else if (clock_now(c->clock) >= c->drain_deadline)
+    else if (clock_now(c->clock) >= c->driver.drain_deadline)
         ev.kind = FAILOVER_EV_FAILED;
     else
         return;
@@ -462,7 +464,7 @@ static void check_barrier(struct cluster *c)
             LOG_KV(RUN_KV(c), {"since_held_ms", ms_between(c->run.held_at, c->run.drained_at, ms)}),
             2, "no worker uses the old primary any more");
     }
-    c->drain_epoch = 0;
+    c->driver.drain_epoch = 0;
     queue_event(c, &ev);
 }
 
@@ -497,8 +499,8 @@ void cluster_run_drop(struct cluster *c)
     if (!failover_running(&c->failover))
         return;
     failover_init(&c->failover, &c->memory);
-    c->n_events = 0;
-    c->drain_epoch = 0;
+    c->driver.n_events = 0;
+    c->driver.drain_epoch = 0;
     if (cluster_term(c))
         err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
                 c->coord->state.writer, c->conf.name);
@@ -516,24 +518,24 @@ static int run_start(struct cluster *c, const struct failover_request *r, struct
     const struct failover_input in = cluster_input(c);
     c->failover.memory = c->memory;
     const int from = c->topo.writer >= 0 ? c->topo.writer : view_find(&c->view, c->memory.writer);
-    const int rc = failover_start(&c->failover, r, &in, &c->effects, e);
+    const int rc = failover_start(&c->failover, r, &in, &c->driver.effects, e);
     if (rc != 0)
         return rc;
     c->decision.kept = -1;
     c->run = (struct cluster_run){.from = from, .to = -1, .detected_at = in.now};
-    c->drain_epoch = 0;
-    c->n_events = 0;
+    c->driver.drain_epoch = 0;
+    c->driver.n_events = 0;
     const bool planned = r->kind == FAILOVER_SWITCHOVER;
     log_event(LOG_NOTICE, planned ? "switchover.started" : "failover.detected",
               LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, from)}), 2,
               planned ? "switching over from %s" : "primary %s declared down, starting failover",
               cluster_node_name(c, from));
     crash_at(failover_state_name(FAILOVER_HOLDING));
-    c->pumping = true;
+    c->driver.pumping = true;
     run_effects(c);
-    c->pumping = false;
+    c->driver.pumping = false;
     pump(c);
-    uv_timer_start(&c->tick, c->tick.timer_cb, CLUSTER_RUN_TICK_MS, 0);
+    uv_timer_start(&c->ticks.timer, c->ticks.timer.timer_cb, CLUSTER_RUN_TICK_MS, 0);
     return 0;
 }
 

@@ -27,7 +27,7 @@ EMBED_SQL(failsafe_sql_revoke, SQL_FILE("failsafe_revoke"));
 
 static void file_path(const struct cluster *c, char path[FILE_PATH_MAX])
 {
-    snprintf(path, FILE_PATH_MAX, "%s/%s.failsafe", c->state_dir, c->conf.name);
+    snprintf(path, FILE_PATH_MAX, "%s/%s.failsafe", c->journal.dir, c->conf.name);
 }
 
 /* An unreadable file counts as missing. That is safe: with a new id this member is in no old roster. */
@@ -60,7 +60,7 @@ void cluster_failsafe_save(struct cluster *c)
     strbuf_init(&b, text, sizeof(text));
     coord_write_failsafe(&f->record, &b);
     BUG_ON(b.truncated);
-    if (statefile_replace(c->state_dir, path, (struct slice){b.p, b.n}, &e) == 0) {
+    if (statefile_replace(c->journal.dir, path, (struct slice){b.p, b.n}, &e) == 0) {
         failsafe_saved(c->coord);
         s->save_at = 0;
         return;
@@ -76,7 +76,7 @@ static void void_stale_file(const struct cluster *c)
 {
     const struct failsafe *f = &c->coord->failsafe;
     char path[FILE_PATH_MAX];
-    if (!c->journal_broken || c->retired || !f->id || f->withdrawn_from ||
+    if (!c->journal.broken || c->retired || !f->id || f->withdrawn_from ||
         (f->record.reign == c->coord->newest.reign && !f->unsaved))
         return;
     file_path(c, path);
@@ -128,7 +128,7 @@ void cluster_failsafe_load(struct cluster *c)
         (struct control){.kind = &session_kind, .loop = &c->loop->uv, .clock = c->clock, .arg = c};
     s->control.successor = &s->successor;
     s->successor.kind = &successor_kind;
-    if (!c->state_dir[0])
+    if (!c->journal.dir[0])
         return;
     recall(c);
     cluster_failsafe_save(c);
@@ -312,17 +312,17 @@ bool cluster_failsafe_enabled(const struct cluster *c)
 {
     if (c->retired)
         return c->coord->policy.failsafe;
-    return c->member_status.failsafe.wanted && c->state_dir[0] &&
-           c->decide_policy.mode != FAILOVER_FOLLOW;
+    return c->member_status.failsafe.wanted && c->journal.dir[0] &&
+           c->policy.decide.mode != FAILOVER_FOLLOW;
 }
 
 void cluster_failsafe_tick(struct cluster *c)
 {
     struct coord *k = c->coord;
-    if (c->closing || c->member_status.parting)
+    if (c->close.pending || c->member_status.parting)
         return;
     /* The new process of a failed restart may have confirmed leases, and changed the file. */
-    if (k->failsafe.retired && !c->retired && c->state_dir[0])
+    if (k->failsafe.retired && !c->retired && c->journal.dir[0])
         recall(c);
     k->failsafe.retired = c->retired;
     k->policy.failsafe = cluster_failsafe_enabled(c);

@@ -8,7 +8,7 @@ static const usec_t URGENT_FOR = 120 * USEC_PER_SEC;
 
 static bool follows(const struct cluster *c)
 {
-    return c->decide_policy.mode == FAILOVER_FOLLOW;
+    return c->policy.decide.mode == FAILOVER_FOLLOW;
 }
 
 void cluster_respect_manager(struct cluster *c, const struct view_node *n,
@@ -20,7 +20,7 @@ void cluster_respect_manager(struct cluster *c, const struct view_node *n,
         return;
     if (!manager[0] || c->failover_conf.ignore_manager || follows(c))
         return;
-    c->decide_policy.mode = FAILOVER_FOLLOW;
+    c->policy.decide.mode = FAILOVER_FOLLOW;
     log_event(LOG_WARNING, "cluster.managed",
               LOG_KV({"cluster", c->conf.name}, {"node", n->name}, {"manager", manager}), 3,
               "%s manages this cluster: tanist only follows (mode = follow; ignore_manager)",
@@ -35,7 +35,7 @@ void cluster_respect_found_primary(struct cluster *c)
     const int w = view_find(&c->view, c->memory.writer);
     if (w < 0 || !c->view.nodes[w].found || follows(c))
         return;
-    c->decide_policy.mode = FAILOVER_FOLLOW;
+    c->policy.decide.mode = FAILOVER_FOLLOW;
     log_event(LOG_WARNING, "cluster.managed",
               LOG_KV({"cluster", c->conf.name}, {"node", c->memory.writer}, {"manager", "unknown"}),
               3,
@@ -79,18 +79,18 @@ void cluster_follow_tick(struct cluster *c)
         c->leader_certain_at = now;
     const usec_t doubt_for = c->leader_certain_at ? now - c->leader_certain_at : 0;
     const struct patroni_poll poll = {
-        .interval = doubt_for > 0 && doubt_for < URGENT_FOR ? 0 : c->health_policy.check_interval,
-        .timeout = c->health_policy.check_timeout,
+        .interval = doubt_for > 0 && doubt_for < URGENT_FOR ? 0 : c->policy.health.check_interval,
+        .timeout = c->policy.health.check_timeout,
         .system_identifier = c->memory.system_identifier,
         .ca_file = c->conf.patroni_ca_file,
     };
     for (int i = 0; i < c->n_nodes; i++) {
         struct node *n = c->nodes[i];
         /* Patroni's members keep their addresses. */
-        node_tick(n, c->health_policy.check_timeout, follows(c) && !n->conf.patroni[0]);
+        node_tick(n, c->policy.health.check_timeout, follows(c) && !n->conf.patroni[0]);
         patroni_api_poll(&n->patroni, &poll);
         /* The new leader is being promoted. */
         if (poll.interval == 0 && c->view.nodes[i].patroni_leader && i != c->topo.writer)
-            node_probe(n, c->health_policy.check_timeout);
+            node_probe(n, c->policy.health.check_timeout);
     }
 }

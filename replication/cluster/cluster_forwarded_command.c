@@ -124,7 +124,7 @@ static void on_run(void *arg, const struct err *e, const char *text)
     struct forwarded_command_run *r = arg;
     r->busy = false;
     forwarded_commands_done(&r->c->forwarded_commands->core, &r->job, e, text);
-    if (!r->c->closing)
+    if (!r->c->close.pending)
         cluster_mark_dirty(r->c);
 }
 
@@ -158,7 +158,7 @@ void cluster_forwarded_commands_see(struct cluster *c, const struct register_ans
 static void on_forwarded_command_answer(void *arg, const struct register_answer *a)
 {
     struct cluster *c = arg;
-    if (c->closing)
+    if (c->close.pending)
         return;
     forwarded_commands_learn(&c->forwarded_commands->core, c->coord, a, clock_now(c->clock));
     if (c->member_status.parting) {

@@ -89,7 +89,7 @@ void cluster_history_watch(struct cluster *c)
         acknowledged_watch(a, &c->view, primary, c->coord ? coord_reported_lsn(c->coord, m) : 0,
                            now);
     if (a->state == ACKNOWLEDGED_CHECKING && a->compared_at == now)
-        node_probe(c->nodes[primary], c->health_policy.check_timeout);
+        node_probe(c->nodes[primary], c->policy.health.check_timeout);
     if (a->lsn >= c->history.saved_lsn + SAVE_BYTES && now - c->history.saved_at >= SAVE_INTERVAL &&
         !failover_running(&c->failover))
         cluster_history_save(c);
@@ -103,7 +103,7 @@ void cluster_history_forget(struct cluster *c)
     memset(&c->fork, 0, sizeof(c->fork));
     c->view.history_of = -1;
     memset(&c->view.lineage, 0, sizeof(c->view.lineage));
-    c->slotless = 0;
+    c->repairs.slotless = 0;
     start_anew(c, primary < 0 ? 0 : c->view.nodes[primary].obs.postmaster_start);
     /* The leader's position may be newer than this member's last probe. */
     c->view.acknowledged.lsn = 0;
@@ -160,7 +160,7 @@ static void show_marks(struct cluster *c)
         const enum node_history is = c->view.nodes[i].history;
         /* Every restart of the primary sets this mark, and the next answer mostly ends it. */
         if (is != was[i] && is == HISTORY_UNCOMPARED)
-            node_probe(c->nodes[i], c->health_policy.check_timeout);
+            node_probe(c->nodes[i], c->policy.health.check_timeout);
         else if (is != was[i] && is != HISTORY_SHARED)
             log_mark(c, i);
     }
@@ -191,9 +191,9 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
 void cluster_history_detach(struct cluster *c)
 {
     const usec_t now = clock_now(c->clock);
-    if (c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt)
+    if (c->policy.decide.mode == FAILOVER_FOLLOW || c->view.tilt)
         return;
-    const uint64_t replicas = history_endangered(&c->view, &c->memory) & ~c->repairing;
+    const uint64_t replicas = history_endangered(&c->view, &c->memory) & ~c->repairs.busy;
     for (int i = 0; i < c->view.n_nodes; i++) {
         if (!(replicas & BIT(i)) || now < c->history.detach_at[i])
             continue;
@@ -203,7 +203,7 @@ void cluster_history_detach(struct cluster *c)
                   "%s is detached from %s, whose WAL would overwrite its own",
                   cluster_node_name(c, i), c->memory.writer);
         if (cluster_action(c, FX_STOP_RECEIVER, i, -1, DETACH_TIMEOUT, true) == 0)
-            c->repairing |= BIT(i);
+            c->repairs.busy |= BIT(i);
     }
 }
 

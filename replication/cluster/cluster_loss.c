@@ -10,14 +10,14 @@ enum { LOSS_PATH_MAX = 1024 };
 
 static void loss_path(const struct cluster *c, char out[LOSS_PATH_MAX])
 {
-    snprintf(out, LOSS_PATH_MAX, "%s/%s.loss", c->state_dir, c->conf.name);
+    snprintf(out, LOSS_PATH_MAX, "%s/%s.loss", c->journal.dir, c->conf.name);
 }
 
 static struct lost_commits load_loss(const struct cluster *c)
 {
     char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
     loss_path(c, path);
-    FILE *f = c->state_dir[0] ? fopen(path, "re") : NULL;
+    FILE *f = c->journal.dir[0] ? fopen(path, "re") : NULL;
     if (!f)
         return (struct lost_commits){0};
     text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
@@ -30,11 +30,11 @@ static void store_loss(const struct cluster *c, const struct lost_commits *loss)
 {
     char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
     struct err ignored = {0};
-    if (!c->state_dir[0] || c->retired)
+    if (!c->journal.dir[0] || c->retired)
         return;
     loss_path(c, path);
     lost_commits_encode(loss, text);
-    if (statefile_replace(c->state_dir, path, slice_of(text), &ignored) != 0)
+    if (statefile_replace(c->journal.dir, path, slice_of(text), &ignored) != 0)
         err_clear(&ignored);
 }
 
@@ -42,7 +42,7 @@ static void store_loss(const struct cluster *c, const struct lost_commits *loss)
 static bool run_lost_commits(const struct cluster *c)
 {
     return c->run.lost_known && c->run.lost_bytes > 0 && c->failover.kind == FAILOVER_UNPLANNED &&
-           (!c->quorum_policy.k || c->failover.accept_loss);
+           (!c->policy.quorum.k || c->failover.accept_loss);
 }
 
 void cluster_loss_record(struct cluster *c, lsn_t from, lsn_t to)

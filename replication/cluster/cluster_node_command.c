@@ -21,9 +21,9 @@ static struct cluster_node_run *run_on(const struct cluster *c, int node)
 {
     BUG_ON(node < 0 || node >= c->view.n_nodes);
     for (int i = 0; i < TOPO_NODES_MAX; i++)
-        if (c->node_runs[i] && c->node_runs[i]->action != NODE_ACTION_PASSWORD &&
-            strcmp(c->node_runs[i]->node, c->view.nodes[node].name) == 0)
-            return c->node_runs[i];
+        if (c->repairs.node_runs[i] && c->repairs.node_runs[i]->action != NODE_ACTION_PASSWORD &&
+            strcmp(c->repairs.node_runs[i]->node, c->view.nodes[node].name) == 0)
+            return c->repairs.node_runs[i];
     return NULL;
 }
 
@@ -32,14 +32,14 @@ static void on_ended(void *arg, const struct node_report *r, const struct err *e
     const struct cluster_node_run run = *(struct cluster_node_run *)arg;
     struct cluster *c = run.c;
     free(arg);
-    c->node_runs[run.place] = NULL;
+    c->repairs.node_runs[run.place] = NULL;
     if (run.closed) {
         run.closed(c);
         return;
     }
     const int node = view_find(&c->view, run.node);
     if (node >= 0)
-        node_probe(c->nodes[node], c->health_policy.check_timeout);
+        node_probe(c->nodes[node], c->policy.health.check_timeout);
     run.done(c, node, r, e);
     cluster_mark_dirty(c);
 }
@@ -56,10 +56,10 @@ int cluster_node_command_allowed(const struct cluster *c, struct err *e)
 {
     if (!c->failover_conf.node_command[0])
         return err_set(e, ERR_REFUSED, "node_command is not set: set it in section [failover]");
-    if (c->decide_policy.mode == FAILOVER_FOLLOW)
+    if (c->policy.decide.mode == FAILOVER_FOLLOW)
         return err_set(e, ERR_REFUSED,
                        "failover.mode is follow: another manager changes this cluster");
-    if (c->closing || cluster_authority(c) != AUTHORITY_HELD)
+    if (c->close.pending || cluster_authority(c) != AUTHORITY_HELD)
         return err_set(e, ERR_REFUSED, "this tanist is not the leader of the cluster");
     return 0;
 }
@@ -75,7 +75,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
                        node_report_action_name(other->action), other->node);
     int place = 0;
-    while (place < TOPO_NODES_MAX && c->node_runs[place])
+    while (place < TOPO_NODES_MAX && c->repairs.node_runs[place])
         place++;
     if (place == TOPO_NODES_MAX)
         return err_set(e, ERR_AGAIN, "node_command is running on %d nodes: try again later", place);
@@ -94,7 +94,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .system_identifier = c->memory.system_identifier,
         .timeline = r->timeline ? r->timeline : c->memory.timeline,
         .monitor = c->conf.monitor,
-        .slot = (c->slotless >> r->node) & 1 ? NULL : slot,
+        .slot = (c->repairs.slotless >> r->node) & 1 ? NULL : slot,
         .replication_user = c->conf.replication_user,
         .timeout = r->timeout > USEC_PER_MS ? r->timeout : USEC_PER_MS,
     };
@@ -107,7 +107,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         free(run);
         return e->code;
     }
-    c->node_runs[place] = run;
+    c->repairs.node_runs[place] = run;
     return 0;
 }
 
@@ -133,18 +133,18 @@ void cluster_node_command_cancel(struct cluster *c, int node, const char *why)
 void cluster_node_command_cancel_removed(struct cluster *c)
 {
     for (int i = 0; i < TOPO_NODES_MAX; i++)
-        if (c->node_runs[i] && view_find(&c->view, c->node_runs[i]->node) < 0)
-            node_command_cancel(c->node_runs[i]->command, "the node was removed");
+        if (c->repairs.node_runs[i] && view_find(&c->view, c->repairs.node_runs[i]->node) < 0)
+            node_command_cancel(c->repairs.node_runs[i]->command, "the node was removed");
 }
 
 int cluster_node_command_close(struct cluster *c, void (*closed)(void *arg))
 {
     int n = 0;
     for (int i = 0; i < TOPO_NODES_MAX; i++) {
-        if (!c->node_runs[i])
+        if (!c->repairs.node_runs[i])
             continue;
-        c->node_runs[i]->closed = closed;
-        node_command_cancel(c->node_runs[i]->command, "the daemon stops");
+        c->repairs.node_runs[i]->closed = closed;
+        node_command_cancel(c->repairs.node_runs[i]->command, "the daemon stops");
         n++;
     }
     return n;

@@ -11,7 +11,7 @@ static const usec_t TIMEOUT_SHORT = 300 * USEC_PER_SEC;
 
 static bool is_active(const struct cluster *c)
 {
-    return c->failover_conf.node_command[0] && c->decide_policy.mode != FAILOVER_FOLLOW &&
+    return c->failover_conf.node_command[0] && c->policy.decide.mode != FAILOVER_FOLLOW &&
            cluster_authority(c) == AUTHORITY_HELD;
 }
 
@@ -29,12 +29,12 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
         .view = &c->view,
         .memory = &c->memory,
         .decision = &c->decision,
-        .quorum = c->quorum_policy,
+        .quorum = c->policy.quorum,
         .run = run_of(c),
         .hands_off = c->maintenance || c->planned.state != PLANNED_NONE,
         .automatic_rebuild = c->failover_conf.rebuild == REPL_REBUILD_AUTOMATIC,
         .has_rejoin_command = c->failover_conf.rejoin_command[0] != '\0',
-        .busy = c->repairing,
+        .busy = c->repairs.busy,
         .now = clock_now(c->clock),
     };
     for (int i = 0; i < c->n_nodes; i++)

@@ -59,7 +59,7 @@ static bool sample(struct cluster *c, int i, bool details)
     if (details && n->seen && n->obs.role == ROLE_REPLICA && n->timeline == v->timeline &&
         n->obs.system_identifier == c->topo.system_identifier)
         ask.runs = v;
-    return node_sample(c->nodes[i], c->health_policy.check_timeout / 2, &ask);
+    return node_sample(c->nodes[i], c->policy.health.check_timeout / 2, &ask);
 }
 
 /* The replicas' positions are wanted from the same moment as the writer's, else a busy writer looks like lag. Who had it all
@@ -93,7 +93,7 @@ static bool excused(struct cluster *c, struct node *node, const struct probe_res
         node->excused = 0;
         return false;
     }
-    if (c->stalled_at < r->obs.sent_at || node->excused >= EXCUSED_MAX)
+    if (c->ticks.stalled_at < r->obs.sent_at || node->excused >= EXCUSED_MAX)
         return false;
     node->excused++;
     LOG_AT(LOG_NOTICE, "probe.excused",
@@ -108,19 +108,20 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
     struct cluster *c = arg;
     const int i = node->index;
     if (excused(c, node, r)) {
-        node_probe(node, c->health_policy.check_timeout);
+        node_probe(node, c->policy.health.check_timeout);
         return;
     }
     struct view_node *n = &c->view.nodes[i];
     if (r->obs.outcome == OBSERVE_OK)
-        outlier_answered(&n->outlier, &c->outlier_policy, r->obs.sent_at, r->obs.received_at);
+        outlier_answered(&n->outlier, &c->policy.outlier, r->obs.sent_at, r->obs.received_at);
     else if (r->obs.outcome != OBSERVE_TIMEOUT)
         outlier_refused(&n->outlier);
     const struct health was = n->health;
     const enum topo_role role = n->seen ? n->obs.role : ROLE_UNKNOWN;
     const bool good =
         r->obs.outcome == OBSERVE_OK; /* r does not outlive the start of another probe */
-    const bool changed = view_observe(&c->view, i, &c->health_policy, &r->obs);
+    n->health.damaged = c->nodes[i]->logins.refusal.down;
+    const bool changed = view_observe(&c->view, i, &c->policy.health, &r->obs);
     const bool writer =
         i == c->topo.writer || (c->topo.writer < 0 && strcmp(n->name, c->memory.writer) == 0);
     if (r->has_peers && writer) {
@@ -134,7 +135,7 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         log_role(c, i, role);
         cluster_respect_manager(c, n, &node->conf);
     }
-    node_schedule(node, &n->health, &c->health_policy);
+    node_schedule(node, &n->health, &c->policy.health);
     if (i == c->topo.writer && was.verdict == HEALTH_OK && n->health.verdict != HEALTH_OK)
         cluster_probe_all(c);
     if (i == c->topo.writer && good)
@@ -203,36 +204,36 @@ static bool is_behind(const struct cluster *c, int i)
 static void sample_in_round(struct cluster *c, int i, bool details)
 {
     if (sample(c, i, details))
-        c->sampling |= BIT(i);
+        c->samples.pending |= BIT(i);
 }
 
 /* The writer has told its position to those who are in no hurry: who is behind it is asked now. */
 static void sample_behind(struct cluster *c)
 {
     for (int i = 0; i < c->n_nodes; i++)
-        if (i != c->topo.writer && !(c->sampling & BIT(i)) && is_behind(c, i))
+        if (i != c->topo.writer && !(c->samples.pending & BIT(i)) && is_behind(c, i))
             sample_in_round(c, i, false);
 }
 
 static void on_sample(void *arg, struct node *node, const struct probe_sample *s)
 {
     struct cluster *c = arg;
-    const bool awaited = c->sampled_for == SAMPLE_AWAITED;
+    const bool awaited = c->samples.last_need == SAMPLE_AWAITED;
     if (s)
-        outlier_answered(&c->view.nodes[node->index].outlier, &c->outlier_policy, s->sent_at,
+        outlier_answered(&c->view.nodes[node->index].outlier, &c->policy.outlier, s->sent_at,
                          s->received_at);
-    c->sampling &= ~BIT(node->index);
+    c->samples.pending &= ~BIT(node->index);
     if (s && s->role == c->view.nodes[node->index].obs.role)
         take_sample(c, node->index, s);
     else if (s)
-        node_probe(node, c->health_policy.check_timeout); /* promoted or demoted meanwhile */
+        node_probe(node, c->policy.health.check_timeout); /* promoted or demoted meanwhile */
     if (awaited)
         await_replicas(c);
     else if (s && node->index == c->topo.writer)
         sample_behind(c);
     /* Every snapshot wakes all workers: one for a whole round, if nobody waits for its parts. If a node does not answer, the
      * answers of the others go out with the next tick. */
-    if (awaited || c->sampling == 0)
+    if (awaited || c->samples.pending == 0)
         cluster_mark_dirty(c);
 }
 
@@ -265,9 +266,9 @@ void cluster_hint(struct cluster *c, uint64_t nodes)
         const bool fresh = n->health.verdict == HEALTH_OK && now - n->health.last_ok < HINT_GAP;
         health_hint(&n->health, fresh ? n->health.last_ok + HINT_GAP : now);
         if (fresh)
-            node_schedule(c->nodes[i], &n->health, &c->health_policy);
+            node_schedule(c->nodes[i], &n->health, &c->policy.health);
         else
-            node_probe(c->nodes[i], health_probe_timeout(&n->health, &c->health_policy));
+            node_probe(c->nodes[i], health_probe_timeout(&n->health, &c->policy.health));
     }
 }
 
@@ -291,34 +292,34 @@ static void on_sample_timer(uv_timer_t *t)
 static void sample_round(struct cluster *c)
 {
     const usec_t now = clock_now(c->clock);
-    const usec_t gap = c->sample_need > SAMPLE_OF_USE ? SAMPLE_GAP : SAMPLE_GAP_CALM;
-    if (c->closing || c->sample_need == SAMPLE_NONE)
+    const usec_t gap = c->samples.need > SAMPLE_OF_USE ? SAMPLE_GAP : SAMPLE_GAP_CALM;
+    if (c->close.pending || c->samples.need == SAMPLE_NONE)
         return;
-    if (now - c->sampled_at < gap) {
-        const usec_t wait = c->sampled_at + gap - now;
+    if (now - c->samples.began_at < gap) {
+        const usec_t wait = c->samples.began_at + gap - now;
         uv_update_time(&c->loop->uv);
-        uv_timer_start(&c->sample_timer, on_sample_timer,
+        uv_timer_start(&c->samples.timer, on_sample_timer,
                        (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
         return;
     }
-    c->sampled_for = c->sample_need;
-    c->sample_need = SAMPLE_NONE;
-    c->sampled_at = now;
-    c->sampling = 0;
+    c->samples.last_need = c->samples.need;
+    c->samples.need = SAMPLE_NONE;
+    c->samples.began_at = now;
+    c->samples.pending = 0;
     for (int k = SAMPLE_OF_USE; k < SAMPLE_NR; k++)
         atomic_fetch_and_explicit(&c->wishes->samples[k], ~BIT(c->index), memory_order_acq_rel);
     const uint64_t shows =
         atomic_fetch_and_explicit(&c->wishes->shows, ~BIT(c->index), memory_order_acq_rel);
     for (int i = 0; i < c->n_nodes; i++)
-        if (c->sampled_for == SAMPLE_AWAITED || is_behind(c, i))
+        if (c->samples.last_need == SAMPLE_AWAITED || is_behind(c, i))
             sample_in_round(c, i, (shows & BIT(c->index)) != 0);
 }
 
 void cluster_want_sample(struct cluster *c, enum sample_need need)
 {
-    if (need <= c->sample_need)
+    if (need <= c->samples.need)
         return; /* its round is due */
-    c->sample_need = need;
+    c->samples.need = need;
     sample_round(c);
 }
 

@@ -45,14 +45,14 @@ void cluster_outliers(struct cluster *c)
         const usec_t at = node_asked_at(c->nodes[i]);
         if (at)
             outlier_asked(o, at);
-        if (c->stalled_at >= o->asked_at)
+        if (c->ticks.stalled_at >= o->asked_at)
             outlier_excuse(o, now);
         replicas += is_replica(c, i);
         out += is_replica(c, i) && outlier_ejected(o);
     }
     for (int i = 0; i < c->n_nodes && !c->view.tilt; i++) {
         struct outlier *o = &c->view.nodes[i].outlier;
-        if (!is_replica(c, i) || !outlier_judge(o, &c->outlier_policy, witness_for(c, i),
+        if (!is_replica(c, i) || !outlier_judge(o, &c->policy.outlier, witness_for(c, i),
                                                 out < outlier_max(replicas), now))
             continue;
         out += outlier_ejected(o) ? 1 : -1;

@@ -20,15 +20,15 @@ static const char KEPT_WAL[] = "WAL that the old primary cannot archive before i
 static bool restart_keeps_wal(const struct cluster *c)
 {
     const struct archive_backlog *backlog = cluster_warnings_archive(c);
-    return c->failover_policy.step_down == STEP_DOWN_SQL && backlog &&
+    return c->policy.failover.step_down == STEP_DOWN_SQL && backlog &&
            archive_backlog_is_late(backlog);
 }
 
 static const char *fate_of_old_primary(const struct cluster *c)
 {
-    if (c->failover_policy.step_down == STEP_DOWN_SQL)
+    if (c->policy.failover.step_down == STEP_DOWN_SQL)
         return "restarted as a replica (demote = sql)";
-    if (c->failover_policy.step_down == STEP_DOWN_STOP)
+    if (c->policy.failover.step_down == STEP_DOWN_STOP)
         return "stopped cleanly, and started as a replica afterwards (node_command)";
     return c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
                                               : "fenced until an operator rebuilds it";
@@ -41,7 +41,7 @@ void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct 
         strbuf_addf(b, "%s\n", KEPT_WAL);
     if (writer < 0 || next < 0)
         return;
-    if (c->failover_policy.step_down && roll_plan_limit_is_pending(&c->view.nodes[writer].obs))
+    if (c->policy.failover.step_down && roll_plan_limit_is_pending(&c->view.nodes[writer].obs))
         strbuf_addf(b,
                     "%s has a pending max_connections or the like, and does not start as a replica "
                     "with a lower one: use tanist roll\n",
@@ -50,7 +50,7 @@ void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct 
     if (n->lag.known && n->lag.time > PREPARE_ROUND)
         strbuf_addf(b, "%s is %lld s behind in replay: writes go on until it has caught up\n",
                     n->name, (long long)(n->lag.time / USEC_PER_SEC));
-    const uint64_t absent = c->failover_policy.step_down ? 0 : view_absent(&c->view, writer);
+    const uint64_t absent = c->policy.failover.step_down ? 0 : view_absent(&c->view, writer);
     for (int i = 0; i < c->view.n_nodes; i++)
         if ((absent >> i & 1) && !c->view.nodes[i].obs.receiver_slot[0])
             strbuf_addf(
@@ -67,7 +67,7 @@ void cluster_prepare_end(struct cluster *c, const char *why)
     if (!command.active)
         return;
     c->preparing.command.active = false;
-    c->runs[true][false].n++;
+    c->past.runs[true][false].n++;
     log_event(LOG_ERROR, "switchover.aborted",
               LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, c->topo.writer)},
                      {"from", c->preparing.writer},
@@ -82,7 +82,7 @@ static void wait_for_replica(struct cluster *c)
     struct cluster_preparing *p = &c->preparing;
     p->stage = PREPARING_REPLICA;
     p->probed_at = clock_now(c->clock);
-    prepare_start(&p->wait, p->probed_at, c->failover_policy.catchup_timeout);
+    prepare_start(&p->wait, p->probed_at, c->policy.failover.catchup_timeout);
     cluster_probe_all(c);
 }
 
@@ -160,7 +160,7 @@ int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
         log_event(LOG_WARNING, "node.warning",
                   LOG_KV({"cluster", c->conf.name}, {"node", p->writer}, {"action", "restart"}), 3,
                   "%s", KEPT_WAL);
-    if (c->failover_policy.step_down == STEP_DOWN_STOP)
+    if (c->policy.failover.step_down == STEP_DOWN_STOP)
         checkpoint(c);
     else
         wait_for_replica(c);
@@ -173,7 +173,7 @@ static const char *overtaken(const struct cluster *c)
     const struct cluster_preparing *p = &c->preparing;
     if (cluster_authority(c) != AUTHORITY_HELD || c->retired)
         return "another tanist is now the leader";
-    if (c->decide_policy.mode == FAILOVER_FOLLOW)
+    if (c->policy.decide.mode == FAILOVER_FOLLOW)
         return "another manager changes this cluster";
     if (failover_running(&c->failover) || c->topo.writer < 0 ||
         view_find(&c->view, p->writer) != c->topo.writer)

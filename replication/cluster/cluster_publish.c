@@ -18,7 +18,7 @@ enum { VERSIONS_RESERVED = 1000000 };
 
 static void reserve_versions(struct cluster *c)
 {
-    c->version_reserved = c->topo.version + VERSIONS_RESERVED;
+    c->journal.version_reserved = c->topo.version + VERSIONS_RESERVED;
 }
 
 /* The shared record changes only with decisions, but this daemon's journal has the newest position. Without etcd, the next start
@@ -34,7 +34,7 @@ static void add_position(const struct cluster *c, struct decide_memory *m)
 
 static int journal_locally(struct cluster *c, const struct decide_memory *m, struct err *e)
 {
-    if (!c->state_dir[0] || c->retired)
+    if (!c->journal.dir[0] || c->retired)
         return 0;
     struct journal_record *r = calloc(1, sizeof(*r));
     if (!r)
@@ -43,18 +43,18 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
     add_position(c, &r->memory);
     if (c->coord)
         r->mark = c->member_status.journaled = c->coord->newest;
-    c->followers = view_on_timeline(&c->view, m->timeline);
-    const int rc = journal_store(c->state_dir, r, e);
+    c->journal.followers = view_on_timeline(&c->view, m->timeline);
+    const int rc = journal_store(c->journal.dir, r, e);
     free(r);
     /* A full disk must not stop a failover: go on, but say so. A restart now would find older epochs, which the workers of
      * a new process accept. */
-    if (rc != 0 && !c->journal_broken)
+    if (rc != 0 && !c->journal.broken)
         log_event(LOG_ERROR, "journal.failed", LOG_KV({"cluster", c->conf.name}), 1,
                   "the journal cannot be written, going on without it: %s", e->text);
-    else if (rc == 0 && c->journal_broken)
+    else if (rc == 0 && c->journal.broken)
         log_event(LOG_NOTICE, "journal.works", LOG_KV({"cluster", c->conf.name}), 1,
                   "the journal is written again");
-    c->journal_broken = rc != 0;
+    c->journal.broken = rc != 0;
     return rc;
 }
 
@@ -95,7 +95,7 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
     char epoch[24];
     c->memory = r->memory;
     c->member_status.journaled = r->mark;
-    c->version_reserved = r->version_reserved;
+    c->journal.version_reserved = r->version_reserved;
     c->maintenance = r->maintenance;
     planned_recall(&c->planned, (enum planned_state)r->planned, clock_now(c->clock));
     if (c->planned.state == PLANNED_LEFT)
@@ -120,17 +120,17 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
 /* A journal that is damaged or may not be read ends the start: to forget which node was the writer could let an old primary serve. */
 int cluster_read_journal(struct cluster *c, struct journal_record *r, struct err *e)
 {
-    if (!c->state_dir[0]) {
+    if (!c->journal.dir[0]) {
         log_event(LOG_WARNING, "journal.off", LOG_KV({"cluster", c->conf.name}), 1,
                   "state_dir is not set: nothing is remembered over a restart, an old primary "
                   "could be taken for the "
                   "present one");
         return 0;
     }
-    int rc = statefile_lock(c->state_dir, c->conf.name, &c->lock, e);
+    int rc = statefile_lock(c->journal.dir, c->conf.name, &c->journal.lock, e);
     if (rc != 0)
         return rc;
-    rc = journal_load(c->state_dir, c->conf.name, r, e);
+    rc = journal_load(c->journal.dir, c->conf.name, r, e);
     if (rc == ERR_IO)
         return err_wrap(e, "the journal, which names the primary, cannot be read");
     return rc == ERR_NOTFOUND ? 0 : rc;
@@ -196,10 +196,11 @@ static void hold_if_moved(struct cluster *c, struct decide_publish *what)
     const struct topo_node *published = c->topo.writer >= 0 ? &c->topo.nodes[c->topo.writer] : NULL;
     const int i = published ? view_find(&c->view, published->name) : -1;
     if (i >= 0 && c->view.nodes[i].server != published->server)
-        c->writer_moved = true;
-    else if (c->writer_moved && publish_all_drained(c->publish, c->index, c->topo.epoch))
-        c->writer_moved = false;
-    if (c->writer_moved && what->writer >= 0) {
+        c->publishing.primary_moved = true;
+    else if (c->publishing.primary_moved &&
+             publish_all_drained(c->publish, c->index, c->topo.epoch))
+        c->publishing.primary_moved = false;
+    if (c->publishing.primary_moved && what->writer >= 0) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;
     }
@@ -208,12 +209,12 @@ static void hold_if_moved(struct cluster *c, struct decide_publish *what)
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
-    struct topology *t = &c->scratch;
+    struct topology *t = &c->publishing.scratch;
     struct decide_publish what = {.writer = writer,
                                   .holding = holding,
                                   .epoch_min = epoch_min,
                                   .now = clock_now(c->clock),
-                                  .began = c->began};
+                                  .began = c->ticks.began};
     follow_shared_state(c, &what);
     hold_if_moved(c, &what);
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
@@ -222,7 +223,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     if (!moved && same_numbers(t, &c->topo))
         return;
     BUG_ON(topology_check(t, &e) != 0);
-    if (t->version >= c->version_reserved) {
+    if (t->version >= c->journal.version_reserved) {
         reserve_versions(c);
         if (!moved)
             cluster_journal_now(c);
@@ -234,12 +235,12 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
         cluster_journal_now(c);
     }
     /* A replica without a receiver may not know its timeline (view_recall). */
-    if (view_on_timeline(&c->view, c->memory.timeline) & ~c->followers)
+    if (view_on_timeline(&c->view, c->memory.timeline) & ~c->journal.followers)
         cluster_journal_now(c);
     const int was = c->topo.writer;
     topology_copy(&c->topo, t);
     if (was >= 0 && t->writer < 0)
-        c->writerless_at = what.now;
+        c->publishing.no_primary_since = what.now;
     publish_topology(c->publish, c->index, &c->topo);
     if (moved)
         log_epoch(c, &c->topo);

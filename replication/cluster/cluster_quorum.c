@@ -18,7 +18,7 @@ static struct quorum_look look(const struct cluster *c)
 {
     return (struct quorum_look){.view = &c->view,
                                 .writer = c->decision.kept,
-                                .policy = &c->quorum_policy,
+                                .policy = &c->policy.quorum,
                                 .term = cluster_term(c),
                                 .now = clock_now(c->clock)};
 }
@@ -26,21 +26,21 @@ static struct quorum_look look(const struct cluster *c)
 uint64_t cluster_quorum_weak(const struct cluster *c)
 {
     usec_t last;
-    return publish_weak_count(c->publish, c->index, &last) - c->weak_covered;
+    return publish_weak_count(c->publish, c->index, &last) - c->quorum.weak_covered;
 }
 
 void cluster_quorum_weak_gone(struct cluster *c)
 {
     char n[24];
     usec_t last;
-    const bool lost = c->failover.kind == FAILOVER_UNPLANNED && c->quorum_policy.k;
+    const bool lost = c->failover.kind == FAILOVER_UNPLANNED && c->policy.quorum.k;
     snprintf(n, sizeof(n), "%llu", (unsigned long long)cluster_quorum_weak(c));
     if (lost && cluster_quorum_weak(c) > 0)
         log_event(LOG_WARNING, "failover.weak",
                   LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, c->run.to)},
                          {"commits", n}),
                   3, "%s commits with synchronous_commit below on may be lost", n);
-    c->weak_covered = publish_weak_count(c->publish, c->index, &last);
+    c->quorum.weak_covered = publish_weak_count(c->publish, c->index, &last);
 }
 
 /* The quorum has all that the writer had after the last of them. Not sooner than a while after it, or one commit in a second
@@ -51,20 +51,20 @@ static void cover_weak(struct cluster *c)
     usec_t last;
     const uint64_t n = publish_weak_count(c->publish, c->index, &last);
     const int w = c->decision.kept;
-    if (n == c->weak_covered || w < 0 || !c->view.nodes[w].seen)
+    if (n == c->quorum.weak_covered || w < 0 || !c->view.nodes[w].seen)
         return;
     const struct observation *o = &c->view.nodes[w].obs;
     if (o->sent_at > last && clock_now(c->clock) - last > QUIET &&
         quorum_covered(&c->memory.quorum, &c->view, w, lsn_of_insert(o->insert_lsn)))
-        c->weak_covered = n;
+        c->quorum.weak_covered = n;
 }
 
 enum quorum_reason cluster_quorum_safe(const struct cluster *c)
 {
-    if (c->coord && c->quorum_policy.k && cluster_authority(c) != AUTHORITY_HELD)
+    if (c->coord && c->policy.quorum.k && cluster_authority(c) != AUTHORITY_HELD)
         return c->coord->safe; /* only who decides watches the quorum */
     const struct quorum_look l = look(c);
-    const enum quorum_reason why = quorum_safe(&c->memory.quorum, &c->watch, &l);
+    const enum quorum_reason why = quorum_safe(&c->memory.quorum, &c->quorum.watch, &l);
     return why == QUORUM_OK && cluster_quorum_weak(c) > 0 ? QUORUM_WEAK : why;
 }
 
@@ -72,7 +72,7 @@ struct zones_loss cluster_quorum_zones(const struct cluster *c)
 {
     return zones_judge(&(struct zones_facts){.view = &c->view,
                                              .primary = c->topo.writer,
-                                             .policy = &c->quorum_policy,
+                                             .policy = &c->policy.quorum,
                                              .record = &c->memory.quorum,
                                              .safe = cluster_quorum_safe(c),
                                              .candidates = &c->readiness.candidates});
@@ -119,36 +119,36 @@ static void apply(struct cluster *c, bool clear)
 {
     const usec_t now = clock_now(c->clock);
     const uint64_t bit = UINT64_C(1) << c->decision.kept;
-    if ((c->repairing & bit) || now < c->apply_at)
+    if ((c->repairs.busy & bit) || now < c->quorum.apply_at)
         return;
-    c->apply_at = now + APPLY_PAUSE;
-    c->quorum_clearing = clear;
+    c->quorum.apply_at = now + APPLY_PAUSE;
+    c->quorum.clearing = clear;
     if (cluster_action(c, FX_SET_SYNC, c->decision.kept, -1, APPLY_TIMEOUT, true) == 0)
-        c->repairing |= bit;
+        c->repairs.busy |= bit;
 }
 
 static void confirm(struct cluster *c)
 {
     static const usec_t CONFIRM_TIMEOUT = 600 * USEC_PER_SEC;
-    if (!c->confirming)
-        c->confirming =
+    if (!c->quorum.confirming)
+        c->quorum.confirming =
             cluster_action(c, FX_CHECKPOINT, c->decision.kept, -1, CONFIRM_TIMEOUT, true) == 0;
 }
 
 /* Positions are compared with what the writer had after it. */
 void cluster_quorum_confirmed(struct cluster *c, const struct err *e, usec_t started_at)
 {
-    c->confirming = false;
-    if (e->code || !c->watch.in_force_since || started_at < c->watch.in_force_since)
+    c->quorum.confirming = false;
+    if (e->code || !c->quorum.watch.in_force_since || started_at < c->quorum.watch.in_force_since)
         return;
-    c->watch.sure = true;
-    c->watch.in_force_since = clock_now(c->clock);
+    c->quorum.watch.sure = true;
+    c->quorum.watch.in_force_since = clock_now(c->clock);
 }
 
 void cluster_quorum_cleared(struct cluster *c)
 {
     struct err e = {0};
-    c->quorum_clearing = false;
+    c->quorum.clearing = false;
     c->memory.quorum = (struct quorum_record){0};
     (void)cluster_journal(c, &c->memory, &e);
     log_event(LOG_NOTICE, "quorum.cleared", LOG_KV({"cluster", c->conf.name}), 1,
@@ -158,9 +158,9 @@ void cluster_quorum_cleared(struct cluster *c)
 static void say(struct cluster *c)
 {
     const enum quorum_reason now = cluster_quorum_safe(c);
-    if (now == c->quorum_said)
+    if (now == c->quorum.logged)
         return;
-    c->quorum_said = now;
+    c->quorum.logged = now;
     if (now == QUORUM_YIELDED)
         log_event(LOG_WARNING, "quorum.yielded", LOG_KV({"cluster", c->conf.name}), 1,
                   "unprotected: commits do not wait for the missing replicas (quorum_yield)");
@@ -173,15 +173,15 @@ static void say(struct cluster *c)
 
 void cluster_quorum(struct cluster *c)
 {
-    struct quorum_step *s = &c->quorum_step;
-    const bool off = !c->quorum_policy.k && !c->memory.quorum.n;
+    struct quorum_step *s = &c->quorum.step;
+    const bool off = !c->policy.quorum.k && !c->memory.quorum.n;
     s->unnamed = 0;
-    if (off || c->decide_policy.mode == FAILOVER_FOLLOW || c->view.tilt || c->maintenance)
+    if (off || c->policy.decide.mode == FAILOVER_FOLLOW || c->view.tilt || c->maintenance)
         return;
     for (int i = 0; i < STEPS_MAX; i++) {
         struct quorum_look l = look(c);
         l.random = cluster_random();
-        quorum_next(&c->memory.quorum, &c->watch, &l, s);
+        quorum_next(&c->memory.quorum, &c->quorum.watch, &l, s);
         if (s->what != QUORUM_JOURNAL)
             break;
         if (!take(c, s))
@@ -191,7 +191,7 @@ void cluster_quorum(struct cluster *c)
         apply(c, s->what == QUORUM_CLEAR);
     if (s->what == QUORUM_CONFIRM)
         confirm(c);
-    if (c->quorum_policy.k) {
+    if (c->policy.quorum.k) {
         cover_weak(c);
         say(c);
     }

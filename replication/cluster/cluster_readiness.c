@@ -14,13 +14,13 @@ static const usec_t STALL_MIN = 3 * USEC_PER_SEC;
 
 static usec_t stall_limit(const struct cluster *c)
 {
-    return c->health_policy.check_timeout > STALL_MIN ? c->health_policy.check_timeout : STALL_MIN;
+    return c->policy.health.check_timeout > STALL_MIN ? c->policy.health.check_timeout : STALL_MIN;
 }
 
 bool cluster_check_confirmed(const struct cluster *c, enum write_check_kind kind)
 {
     BUG_ON((unsigned)kind >= WRITE_CHECK_NR);
-    const struct write_check *k = &c->readiness.checks[kind];
+    const struct write_check *k = &c->checks.writes[kind];
     if (!k->confirmed || k->node != c->topo.writer)
         return false;
     return kind != WRITE_CHECK_READ_ONLY || c->view.nodes[k->node].obs.read_only;
@@ -34,7 +34,7 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     /* A state without an answer of etcd comes from failsafe mode. */
     if (failsafe_state_of(k, now) == FAILSAFE_ACTIVE || (!k->store && k->state.reign))
         return ETCD_LOST;
-    const bool young = now - c->began < coord_patience(k) && !k->trouble;
+    const bool young = now - c->ticks.began < coord_patience(k) && !k->trouble;
     if (!k->store || (!k->state.reign && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
     /* The first write lease is on its way. */
@@ -64,7 +64,7 @@ static bool others_reach_primary(const struct cluster *c, int primary, usec_t no
     if (!k || primary < 0 || !k->state.writer[0])
         return false;
     const usec_t probed = c->view.nodes[primary].health.suspect_at + k->policy.renew +
-                          c->health_policy.check_interval + c->health_policy.check_timeout;
+                          c->policy.health.check_interval + c->policy.health.check_timeout;
     for (int i = 0; i < k->n_members; i++) {
         const struct coord_member *m = &k->members[i];
         if (!m->doubts && !m->vanished && m->drained != COORD_GONE && m->changed_at > probed &&
@@ -122,9 +122,9 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     const int primary = cluster_rank(c, &unplanned, &s->candidates);
     const struct store_usage etcd = c->store ? store_usage(c->store) : (struct store_usage){0};
     return (struct readiness_facts){
-        .check_fails = s->check_fails,
+        .check_fails = c->checks.check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,
-        .mode = c->decide_policy.mode,
+        .mode = c->policy.decide.mode,
         .verdict = c->decision.verdict,
         .changing = is_changing(c),
         .just_changed = s->changing_at && now - s->changing_at < JUST_CHANGED,
@@ -148,7 +148,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
-        .quorum_unreachable = c->quorum_policy.k && !quorum_revoked(&c->memory.quorum, &c->view,
+        .quorum_unreachable = c->policy.quorum.k && !quorum_revoked(&c->memory.quorum, &c->view,
                                                                     view_ready(&c->view, primary)),
     };
 }
@@ -171,7 +171,7 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     publish_refusals(c->publish, c->index, refusals);
     f.stopping = stopping;
     /* Workers know this themselves, and sooner. */
-    f.no_rules = s->no_rules;
+    f.no_rules = c->checks.no_rules;
     const struct readiness r = readiness_assess(&f);
     if (f.changing)
         s->changing_at = now;

@@ -46,6 +46,15 @@ struct archive_check {
     usec_t not_before;
 };
 
+/* What replication/service finds out besides the probes. Part of struct cluster; zeroed at first. */
+struct cluster_checks {
+    /* Set by status_note_failed_checks() and status_note_no_rules(). */
+    bool check_fails, no_rules;
+    struct write_check writes[WRITE_CHECK_NR];
+    struct login_check logins;
+    struct archive_check archive;
+};
+
 /* What is remembered between assessments. Part of struct cluster; zeroed at first. */
 struct cluster_readiness {
     /* 0: clients could write at the last assessment. */
@@ -55,11 +64,6 @@ struct cluster_readiness {
     struct sync_progress sync;
     /* Of the last assessment: who could be promoted, and why the others could not. */
     struct candidate_list candidates;
-    /* Set by status_note_failed_checks() and status_note_no_rules(). */
-    bool check_fails, no_rules;
-    struct write_check checks[WRITE_CHECK_NR];
-    struct login_check logins;
-    struct archive_check archive;
     struct cluster_loss loss;
 };
 

@@ -17,13 +17,13 @@ int cluster_retire(struct cluster *c, struct err *e)
                        c->conf.name);
     if (cluster_node_repair_may_retire(c, e) != 0)
         return e->code;
-    if (c->repairing)
+    if (c->repairs.busy)
         return err_set(e, ERR_AGAIN, "a node of cluster %s is being changed", c->conf.name);
     c->retired = true;
-    c->decide_policy.mode = FAILOVER_FOLLOW;
-    if (c->lock >= 0)
-        close(c->lock);
-    c->lock = -1;
+    c->policy.decide.mode = FAILOVER_FOLLOW;
+    if (c->journal.lock >= 0)
+        close(c->journal.lock);
+    c->journal.lock = -1;
     log_event(LOG_NOTICE, "cluster.retired", LOG_KV({"cluster", c->conf.name}), 1,
               "the new process manages the cluster from now on");
     return 0;
@@ -33,10 +33,10 @@ int cluster_unretire(struct cluster *c, struct err *e)
 {
     if (!c->retired)
         return 0;
-    if (c->state_dir[0] && statefile_lock(c->state_dir, c->conf.name, &c->lock, e) != 0)
+    if (c->journal.dir[0] && statefile_lock(c->journal.dir, c->conf.name, &c->journal.lock, e) != 0)
         return e->code;
     c->retired = false;
-    c->decide_policy.mode = (enum failover_mode)c->failover_conf.mode;
+    c->policy.decide.mode = (enum failover_mode)c->failover_conf.mode;
     log_event(LOG_NOTICE, "cluster.decides", LOG_KV({"cluster", c->conf.name}), 1,
               "the new process has failed: this one manages the cluster again");
     (void)cluster_journal(c, &c->memory, e);

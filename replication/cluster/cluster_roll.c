@@ -72,7 +72,7 @@ static bool same_nodes(const struct cluster *c)
 /* Returns why no node may be restarted now, or NULL. */
 static const char *forbidden(const struct cluster *c)
 {
-    if (c->decide_policy.mode == FAILOVER_FOLLOW)
+    if (c->policy.decide.mode == FAILOVER_FOLLOW)
         return "failover.mode is follow: another manager restarts the nodes of this cluster";
     if (!c->failover_conf.node_command[0])
         return "a roll needs node_command: set it in section [failover]";
@@ -255,7 +255,7 @@ static void wake_replicas(struct cluster *c)
 
 static void start_task(struct cluster *c, enum roll_task task)
 {
-    const struct failover_policy *p = &c->failover_policy;
+    const struct failover_policy *p = &c->policy.failover;
     switch (task) {
     case ROLL_TASK_QUIET:
         start_sql(c, FX_STATEMENT, QUIET_SQL, p->drain_timeout);
@@ -365,7 +365,7 @@ static int make_plan(struct cluster *c, struct roll_plan *plan, struct err *e)
     struct strbuf b;
     const struct roll_facts facts = {.view = &c->view,
                                      .primary = c->topo.writer,
-                                     .quorum = &c->quorum_policy,
+                                     .quorum = &c->policy.quorum,
                                      .limits = r->limits};
     if (!same_nodes(c))
         return err_set(e, ERR_REFUSED, "a reload has changed the nodes: run the roll again");

@@ -22,7 +22,7 @@ void cluster_slots_look(const struct cluster *c, struct slots_look *l)
     slots_look_init(l, &c->view);
     l->primary = last >= 0 && c->view.nodes[last].obs.role == ROLE_PRIMARY ? last : -1;
     l->policy = (struct slots_policy){.manage = c->failover_conf.manage_slots &&
-                                                c->decide_policy.mode != FAILOVER_FOLLOW,
+                                                c->policy.decide.mode != FAILOVER_FOLLOW,
                                       .keep_bytes = c->failover_conf.slot_keep_size,
                                       .advance_only = c->maintenance};
     l->now = clock_now(c->clock);
@@ -62,8 +62,8 @@ static void note_originals(struct cluster *c, const struct slots_look *l)
 {
     const struct observe_slots *list = l->of[l->primary];
     const char *primary = cluster_node_name(c, l->primary);
-    struct observe_slots *originals = &c->slots_of_others;
-    for (int i = 0; i < originals->n && strcmp(primary, c->slots_seen_on) != 0; i++) {
+    struct observe_slots *originals = &c->slots.of_others;
+    for (int i = 0; i < originals->n && strcmp(primary, c->slots.seen_on) != 0; i++) {
         const struct observe_slot *s = &originals->slots[i],
                                   *has = observe_slots_find(list, s->name);
         if (has && !has->invalid)
@@ -73,7 +73,7 @@ static void note_originals(struct cluster *c, const struct slots_look *l)
                          {"kind", s->physical ? "physical" : "logical"}),
                   4, "%s has no slot %s: %s", primary, s->name, fate(s));
     }
-    str_copy(c->slots_seen_on, sizeof(c->slots_seen_on), primary);
+    str_copy(c->slots.seen_on, sizeof(c->slots.seen_on), primary);
     originals->n = 0;
     for (int i = 0; i < list->n; i++)
         if (slots_is_original(l, &list->slots[i]))
@@ -173,7 +173,7 @@ static void on_plan_done(void *arg, const struct err *e)
 {
     struct slots_run *run = arg;
     struct cluster *c = run->c;
-    const int node = c->closing ? -1 : view_find(&c->view, run->node);
+    const int node = c->close.pending ? -1 : view_find(&c->view, run->node);
     if (node >= 0) {
         struct node_slot_work *w = &c->nodes[node]->slot_work;
         w->busy = false;
@@ -223,11 +223,11 @@ enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slo
 {
     const struct coord *k = c->coord;
     const struct slots_member m = {
-        .follow_mode = c->decide_policy.mode == FAILOVER_FOLLOW,
+        .follow_mode = c->policy.decide.mode == FAILOVER_FOLLOW,
         .leads = cluster_authority(c) == AUTHORITY_HELD,
         .may_lead = k && c->member_status.may_decide && !coord_difference(k),
         .writer = c->topo.writer,
-        .leader_seen_at = k && k->decider_changed_at ? k->decider_changed_at : c->began};
+        .leader_seen_at = k && k->decider_changed_at ? k->decider_changed_at : c->ticks.began};
     return slots_keeper(l, &m);
 }
 

@@ -12,7 +12,7 @@ struct sql_wait {
 static void on_sql(void *arg, const struct err *e)
 {
     struct sql_wait *w = arg;
-    if (!w->c->closing)
+    if (!w->c->close.pending)
         w->q.done(w->c, &w->q, e);
     free(w);
 }

@@ -67,7 +67,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
         .writer = writer,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */
-        .max_lag = c->quorum_policy.k ? UINT64_MAX : c->failover_policy.failover_max_lag,
+        .max_lag = c->policy.quorum.k ? UINT64_MAX : c->policy.failover.failover_max_lag,
         .accept_loss = r->accept_loss,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };
@@ -78,7 +78,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
 void cluster_probe_all(struct cluster *c)
 {
     for (int i = 0; i < c->n_nodes; i++)
-        node_probe(c->nodes[i], health_probe_timeout(&c->view.nodes[i].health, &c->health_policy));
+        node_probe(c->nodes[i], health_probe_timeout(&c->view.nodes[i].health, &c->policy.health));
 }
 
 /* ---- members ---- */
@@ -137,7 +137,7 @@ struct failover_input cluster_input(struct cluster *c)
     return (struct failover_input){
         .view = &c->view,
         .topology = &c->topo,
-        .policy = &c->failover_policy,
+        .policy = &c->policy.failover,
         .authority = cluster_authority(c),
         .random = cluster_random(),
         .now = clock_now(c->clock),
@@ -149,12 +149,12 @@ void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
 {
     str_copy(r->cluster, sizeof(r->cluster), c->conf.name);
     r->memory = *m;
-    r->version_reserved = c->version_reserved;
+    r->version_reserved = c->journal.version_reserved;
     r->maintenance = c->maintenance;
     r->planned = (int)c->planned.state;
-    if (c->plan_at) {
-        r->switchover_at = c->plan_wall;
-        str_copy(r->switchover_to, sizeof(r->switchover_to), c->plan.node);
+    if (c->scheduled.at) {
+        r->switchover_at = c->scheduled.wall;
+        str_copy(r->switchover_to, sizeof(r->switchover_to), c->scheduled.cmd.node);
     }
     for (int i = 0; i < c->view.n_nodes; i++) {
         if (c->view.nodes[i].rolling)
@@ -174,12 +174,13 @@ void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
 
 void cluster_decide_in(struct cluster *c, usec_t wait)
 {
-    if (!c->dirty && !c->closing)
-        uv_timer_start(&c->soon, c->on_soon, (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
+    if (!c->ticks.dirty && !c->close.pending)
+        uv_timer_start(&c->ticks.soon, c->ticks.on_soon,
+                       (uint64_t)((wait + USEC_PER_MS - 1) / USEC_PER_MS), 0);
 }
 
 void cluster_mark_dirty(struct cluster *c)
 {
     cluster_decide_in(c, 0);
-    c->dirty = true;
+    c->ticks.dirty = true;
 }

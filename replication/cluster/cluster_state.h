@@ -174,123 +174,172 @@ struct cluster_forwarded_commands {
     void (*on_answer)(void *arg, const struct register_answer *a);
 };
 
+/* The configuration as the pure core takes it (cluster_configure.c). */
+struct cluster_policy {
+    struct health_policy health;
+    struct lag_policy lag;
+    struct outlier_policy outlier;
+    struct decide_policy decide;
+    struct failover_policy failover;
+    struct quorum_policy quorum;
+    usec_t slow_start;
+};
+
+/* When decisions are taken (cluster.c). `soon` runs `on_soon` between two ticks. */
+struct cluster_ticks {
+    uv_timer_t timer, soon;
+    uv_timer_cb on_soon;
+    bool dirty;
+    struct tilt tilt;
+    /* The cluster's start, the last tick, and the end of the last stall of this loop. */
+    usec_t began, last_at, stalled_at;
+    enum decide_verdict logged;
+};
+
+/* The journal's file (cluster_publish.c). */
+struct cluster_journal {
+    char dir[512]; /* empty: nothing is kept */
+    int lock;      /* keeps other processes from our files there; -1: none */
+    bool broken;   /* the last write has failed */
+    uint64_t version_reserved;
+    uint64_t followers; /* bit i: node i is there as a replica on the primary's timeline */
+};
+
+/* The way of the next snapshot to the workers (cluster_publish.c). */
+struct cluster_publishing {
+    struct topology scratch;
+    bool primary_moved;      /* see hold_if_moved() */
+    usec_t no_primary_since; /* of no meaning while there is one */
+};
+
+/* What goes into the failover machine and comes out of it (cluster_failover.c). */
+struct cluster_driver {
+    struct failover_effects effects;
+    struct failover_event events[CLUSTER_EVENTS_MAX];
+    int first_event, n_events, ticks;
+    bool pumping;
+    uint64_t drain_epoch; /* 0: no barrier is awaited */
+    usec_t drain_deadline;
+};
+
+/* The failovers and switchovers that have ended (cluster_failover.c). */
+struct cluster_past {
+    struct cluster_runs runs[2][2];
+    /* The last one: whether it has promoted, its end, and until when replicas are probed more often. */
+    bool promoted;
+    usec_t ended_at, settle_until;
+};
+
+/* A switchover that begins at `at` (0: none). The journal gets `wall` (cluster_command.c). */
+struct cluster_scheduled {
+    struct manager_cmd cmd;
+    usec_t at, wall;
+};
+
+/* Actions outside of failovers (cluster_action.c). Bits and indexes are those of the nodes. */
+struct cluster_repairs {
+    uint64_t busy;
+    uint64_t slotless; /* its slot could not be made, so it streams without one */
+    /* The earliest times of the next actions. */
+    usec_t next_at[TOPO_NODES_MAX], witness_at[TOPO_NODES_MAX], rejoin_at[TOPO_NODES_MAX];
+    /* Since when a replica of the primary does not stream, or has WAL that the primary lacks. */
+    usec_t silent_since[TOPO_NODES_MAX], diverged_since[TOPO_NODES_MAX];
+    /* Actions of node_command that are under way, in no order (cluster_node_command.c). */
+    struct cluster_node_run *node_runs[TOPO_NODES_MAX];
+};
+
+/* The slots of other programs, as the primary last reported them (cluster_slots.c). */
+struct cluster_slots {
+    struct observe_slots of_others;
+    char seen_on[TOPO_NAME_MAX];
+};
+
+/* Quorum mode (cluster_quorum.c). */
+struct cluster_quorum {
+    struct quorum_watch watch;
+    struct quorum_step step;
+    enum quorum_reason logged;
+    bool clearing, confirming;
+    uint64_t weak_covered; /* the number of commits below `on` that the quorum has */
+    usec_t apply_at;
+};
+
+/* Rounds of position samples (cluster_observe.c). */
+struct cluster_samples {
+    enum sample_need need, last_need;
+    usec_t began_at;
+    uint64_t pending; /* bit i: node i has not answered */
+    uv_timer_t timer;
+};
+
+/* Handles and nodes whose close is awaited (cluster.c). */
+struct cluster_close {
+    int dropping; /* nodes that a reload has removed */
+    int pending;  /* 0 while the cluster is open */
+    void (*done)(void *arg);
+    void *arg;
+};
+
 struct cluster {
+    /* Owner: replication/cluster. These are borrowed from the manager, and never change. */
     int index; /* in the configuration and of the publish slot */
     struct loop *loop;
     const struct clock *clock;
     struct publish *publish;
     struct actions *actions;
     struct cluster_wishes *wishes;
-    struct store *store; /* borrowed; NULL: this daemon is alone, */
-    struct coord *coord; /* and there is no coordination */
-    struct cluster_member_status member_status;
-    struct cluster_forwarded_commands *forwarded_commands; /* NULL without a coordination */
+    struct store *store; /* NULL: this daemon is alone */
 
+    /* What is configured. Found nodes follow the configured ones; `names` have discover = on. */
     struct cluster_conf conf;
     struct failover_conf failover_conf;
-    struct health_policy health_policy;
-    struct lag_policy lag_policy;
-    struct outlier_policy outlier_policy;
-    usec_t slow_start; /* for SHOW NODES */
-    struct decide_policy decide_policy;
-    struct failover_policy failover_policy;
-
-    /* Configured nodes come first, then found ones. */
-    int n_nodes;
+    struct cluster_policy policy;
+    int n_nodes, n_names;
     struct node *nodes[TOPO_NODES_MAX];
-    /* The sections with discover = on. */
-    int n_names;
     struct name_watch *names[TOPO_NODES_MAX];
+
+    /* What is observed, remembered, decided and published. */
     struct view view;
-    struct tilt tilt;
-    usec_t ticked_at, stalled_at; /* the last tick; the end of the last stall of our own loop */
-
-    /* What is journaled. */
-    char state_dir[512]; /* empty: nothing is kept */
-    int lock;            /* keeps others from our files there; -1: none */
-    bool retired;        /* another process decides, and writes them (cluster_retire.c) */
-    bool journal_broken; /* said so once */
     struct decide_memory memory;
-    uint64_t version_reserved;
-    uint64_t followers; /* bit i: node i is there as a replica on the writer's timeline */
-    bool maintenance;
-    struct planned planned;
-    bool
-        interrupted; /* an earlier process ended in the middle of a run: it may have left a soft fence behind */
-
-    struct cluster_history history;
-    struct cluster_readiness readiness;
     struct decision decision;
-    enum decide_verdict said; /* verdict that was logged last */
-    struct topology topo;     /* published last */
-    struct topology scratch;
-    bool writer_moved;        /* see hold_if_moved in cluster_publish.c */
-    usec_t leader_certain_at; /* when the writer's Patroni last said that it leads; 0: never */
-    struct term_fork fork;    /* of the last promotion */
-    usec_t writerless_at;     /* since when there is no writer; of no meaning while there is one */
+    struct topology topo;
+    struct planned planned;
+    bool maintenance;
+    bool retired;     /* another process decides, and writes the journal (cluster_retire.c) */
+    bool interrupted; /* an earlier process ended within a failover, and may have left a fence */
+    usec_t leader_certain_at; /* when the primary's Patroni last said that it leads; 0: never */
 
+    /* Coordination by etcd; the pointers are NULL without it. */
+    struct coord *coord;
+    struct cluster_member_status member_status;
+    struct cluster_forwarded_commands *forwarded_commands;
+
+    /* Failovers and the operator's commands. */
     struct failover failover;
-    struct failover_effects effects;
-    struct failover_event events[CLUSTER_EVENTS_MAX];
-    int first_event, n_events;
-    bool pumping;
-    uint64_t drain_epoch; /* 0: no barrier is awaited */
-    usec_t drain_deadline;
-    int run_ticks;
+    struct term_fork fork; /* of the last promotion */
+    struct cluster_driver driver;
     struct cluster_run run;
-    struct cluster_runs runs[2][2];
+    struct cluster_past past;
     struct cluster_command command;
     struct cluster_preparing preparing;
+    struct cluster_scheduled scheduled;
     struct cluster_roll *roll; /* owned; NULL: none (cluster_roll.c) */
-    struct manager_cmd plan;   /* a switchover that begins at plan_at */
-    usec_t plan_at;            /* 0: none */
-    usec_t plan_wall;          /* the same by the wall clock, for the journal */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
     struct cluster_rebuild_wait rebuild_waits[CLUSTER_WAITS_MAX];
-    usec_t began; /* nodes that are first seen soon after have not been away */
 
-    /* Repairs outside of runs: bit i while an action on node i is under way, and when the next one may start. */
-    uint64_t repairing;
-    uint64_t slotless; /* followers whose slot could not be made: they are pointed without one */
-    usec_t repair_at[TOPO_NODES_MAX];
-    usec_t witness_at[TOPO_NODES_MAX];    /* not sooner: the role may have no right to do it */
-    struct observe_slots slots_of_others; /* on the writer, when it was asked last */
-    char slots_seen_on[TOPO_NAME_MAX];
-    usec_t
-        silent_since[TOPO_NODES_MAX], /* a replica that points at the writer but does not stream */
-        diverged_since
-            [TOPO_NODES_MAX]; /* a replica with WAL that the writer's history does not have */
+    struct cluster_ticks ticks;
+    struct cluster_journal journal;
+    struct cluster_publishing publishing;
+    struct cluster_history history;
+    struct cluster_readiness readiness;
+    struct cluster_repairs repairs;
+    struct cluster_slots slots;
+    struct cluster_quorum quorum;
+    struct cluster_samples samples;
+    struct cluster_close close;
 
-    /* Quorum mode (cluster_quorum.c). */
-    struct quorum_policy quorum_policy;
-    struct quorum_watch watch;
-    struct quorum_step quorum_step;
-    enum quorum_reason quorum_said;
-    bool quorum_clearing, confirming;
-    uint64_t weak_covered; /* so many of the commits below `on` are on the quorum */
-    usec_t apply_at;
-
-    usec_t ended_at; /* of the last run */
-    bool promoted_last;
-    usec_t rejoin_at[TOPO_NODES_MAX]; /* not sooner */
-    /* Actions of node_command that are under way, in no order (cluster_node_command.c). */
-    struct cluster_node_run *node_runs[TOPO_NODES_MAX];
-
-    usec_t settle_until; /* after a run: watch the followers closely */
-
-    enum sample_need sample_need; /* for the next round of samples */
-    enum sample_need sampled_for; /* what the last one was for */
-    usec_t sampled_at;            /* its start */
-    uint64_t sampling;            /* bit i: node i has not answered it */
-
-    uv_timer_t tick, soon, sample_timer;
-    /* The task that `soon` runs: the next decision. */
-    uv_timer_cb on_soon;
-    bool dirty;
-    int dropping; /* nodes that a reload removed and whose close is awaited */
-    int closing;  /* handles and nodes whose close is awaited; 0 while open */
-    void (*on_closed)(void *arg);
-    void *closed_arg;
+    /* Owner: replication/service. */
+    struct cluster_checks checks;
 };
 
 /* Returns the name of node i (borrowed), or "none" if there is no such node. */

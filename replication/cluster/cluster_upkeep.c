@@ -46,7 +46,7 @@ static void end_target_step(struct cluster *c, int node, const struct err *e)
 static void on_cleared(void *arg, const struct err *e)
 {
     struct clearing *run = arg;
-    const int node = run->c->closing ? -1 : view_find(&run->c->view, run->node);
+    const int node = run->c->close.pending ? -1 : view_find(&run->c->view, run->node);
     if (node >= 0)
         end_target_step(run->c, node, e);
     free(run);
@@ -176,7 +176,7 @@ static void keep_restartpoint(struct cluster *c, const struct slots_look *l, int
 void cluster_upkeep(struct cluster *c)
 {
     struct slots_look l;
-    if (c->decide_policy.mode == FAILOVER_FOLLOW || cluster_authority(c) != AUTHORITY_HELD ||
+    if (c->policy.decide.mode == FAILOVER_FOLLOW || cluster_authority(c) != AUTHORITY_HELD ||
         c->view.tilt)
         return;
     cluster_slots_look(c, &l);

@@ -17,7 +17,7 @@ int cluster_warnings_differences(const struct cluster *c, int node, struct strbu
 
 const struct archive_backlog *cluster_warnings_archive(const struct cluster *c)
 {
-    const struct archive_check *k = &c->readiness.archive;
+    const struct archive_check *k = &c->checks.archive;
     const int primary = cluster_last_primary(c);
     const bool current = primary >= 0 && strcmp(k->node, cluster_node_name(c, primary)) == 0;
     return current && k->backlog.known ? &k->backlog : NULL;

@@ -9,7 +9,7 @@ static const usec_t TIMEOUT = 30 * USEC_PER_SEC;
 static void on_archive_checked(void *arg, const struct query_result *r, const struct err *e)
 {
     struct cluster *c = arg;
-    struct archive_check *k = &c->readiness.archive;
+    struct archive_check *k = &c->checks.archive;
     const char *fields[ARCHIVE_BACKLOG_COLUMNS] = {0};
     k->running = false;
     if (!r && (!e->sqlstate[0] || strncmp(e->sqlstate, "57P", 3) == 0))
@@ -23,7 +23,7 @@ static void on_archive_checked(void *arg, const struct query_result *r, const st
 
 void archive_check_tick(struct manager *m, struct cluster *c)
 {
-    struct archive_check *k = &c->readiness.archive;
+    struct archive_check *k = &c->checks.archive;
     struct err ignored = {0};
     if (k->running || c->topo.writer < 0)
         return;

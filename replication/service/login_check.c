@@ -35,7 +35,7 @@ static void log_scope(const struct cluster *c, const struct node *n)
 
 static void end_round(struct cluster *c)
 {
-    struct login_check *k = &c->readiness.logins;
+    struct login_check *k = &c->checks.logins;
     const int i = view_find(&c->view, k->node);
     k->manager = NULL;
     if (i < 0)
@@ -51,9 +51,8 @@ static void end_round(struct cluster *c)
     if (l->refusal.scope != was.scope)
         log_scope(c, n);
     /* The next probe gives the verdict. */
-    c->view.nodes[i].health.damaged = l->refusal.down;
     if (l->refusal.down != was.down)
-        node_probe(n, c->health_policy.check_timeout);
+        node_probe(n, c->policy.health.check_timeout);
     cluster_mark_dirty(c);
 }
 
@@ -67,7 +66,7 @@ static const char *server_text(const char *text)
 static void on_login(void *arg, const struct query_result *r, const struct err *e)
 {
     struct cluster *c = arg;
-    struct login_check *k = &c->readiness.logins;
+    struct login_check *k = &c->checks.logins;
     if (k->manager->closing)
         return;
     const enum login_result result =
@@ -84,7 +83,7 @@ static void on_login(void *arg, const struct query_result *r, const struct err *
 /* One login at a time, so that the check takes no connections from clients. */
 static void log_in_next(struct cluster *c)
 {
-    struct login_check *k = &c->readiness.logins;
+    struct login_check *k = &c->checks.logins;
     struct err ignored = {0};
     if (k->next < k->n_databases) {
         const struct query_spec spec = {.cluster = c->index,
@@ -116,7 +115,7 @@ static void list_databases(const struct cluster *c, int node, struct login_check
 
 static void start_round(struct manager *m, struct cluster *c, int node)
 {
-    struct login_check *k = &c->readiness.logins;
+    struct login_check *k = &c->checks.logins;
     struct node *n = c->nodes[node];
     *k = (struct login_check){.manager = m, .round.clients_refused = n->logins.clients_refused};
     n->logins.clients_refused = false;
@@ -152,6 +151,6 @@ void login_check_tick(struct manager *m, struct cluster *c)
             (oldest < 0 || l->checked_at < c->nodes[oldest]->logins.checked_at))
             oldest = i;
     }
-    if (oldest >= 0 && !c->readiness.logins.manager)
+    if (oldest >= 0 && !c->checks.logins.manager)
         start_round(m, c, oldest);
 }

@@ -30,7 +30,7 @@ static void spread_cells(struct table *t, const struct cluster *c, int i)
     const struct view_node *v = &c->view.nodes[i];
     const struct topo_node *n = i < c->topo.n_nodes ? &c->topo.nodes[i] : NULL;
     const bool reads = n && n->unreadable == READ_OK;
-    table_cellf(t, "%u%%", reads ? topo_share(n, c->slow_start, now) / 10 : 0);
+    table_cellf(t, "%u%%", reads ? topo_share(n, c->policy.slow_start, now) / 10 : 0);
     if (outlier_ejected(&v->outlier)) {
         cell_ms(t, now - v->outlier.ejected_at);
         cell_ms(t, outlier_left(&v->outlier, now));
@@ -135,7 +135,7 @@ struct table *status_spread(struct manager *m)
 static void lag_row(struct table *t, const struct cluster *c, int i)
 {
     const struct view_node *v = &c->view.nodes[i];
-    const struct lag_policy *p = &c->lag_policy;
+    const struct lag_policy *p = &c->policy.lag;
     const enum topo_unreadable why =
         i < c->topo.n_nodes ? c->topo.nodes[i].unreadable : READ_UNKNOWN;
     table_cell(t, c->conf.name);
@@ -228,8 +228,8 @@ static void failover_row(struct table *t, const struct cluster *c)
     table_cell(t, running && f->n_moves ? f->moves[f->n_moves - 1].reason
                                         : decide_verdict_text(c->decision.verdict));
     table_cell(t, moves);
-    if (c->plan_at)
-        cell_ms(t, c->plan_at - now);
+    if (c->scheduled.at)
+        cell_ms(t, c->scheduled.at - now);
     else
         table_cell(t, NULL);
 }
@@ -258,7 +258,7 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
         strbuf_addf(
             &b, "%s can take over (%d candidates%s)", c->view.nodes[list->preferred].name, list->n,
             c->maintenance                                ? "; by command only: maintenance"
-            : c->decide_policy.mode == FAILOVER_AUTOMATIC ? ""
+            : c->policy.decide.mode == FAILOVER_AUTOMATIC ? ""
                                                           : "; by command only: failover.mode");
     } else if (reason == FAILOVER_NO_CANDIDATE) {
         candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
@@ -319,7 +319,7 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
     const struct advice_facts facts = {.view = &c->view,
                                        .memory = &c->memory,
                                        .decision = &c->decision,
-                                       .mode = c->decide_policy.mode,
+                                       .mode = c->policy.decide.mode,
                                        .planned = c->planned.state,
                                        .starts_primary = starts_primary(c)};
     const bool running = failover_running(&c->failover);
@@ -375,7 +375,7 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     table_cell_u64(t, c->topo.version);
     table_cell_i64(t, c->topo.timeline);
     table_cell(t, c->topo.writer >= 0 ? c->topo.nodes[c->topo.writer].name : NULL);
-    table_cell(t, c->maintenance ? "maintenance" : mode_name(c->decide_policy.mode));
+    table_cell(t, c->maintenance ? "maintenance" : mode_name(c->policy.decide.mode));
     table_cell(t, cluster_authority(c) == AUTHORITY_HELD ? "held" : "not held");
     table_cell_bool(t, r.can_fail_over);
     because_cell(t, c, r.failover);
@@ -392,13 +392,13 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
 void status_note_failed_checks(struct manager *m, uint64_t clusters)
 {
     for (int i = 0; i < m->n_clusters; i++)
-        m->clusters[i]->readiness.check_fails = (clusters >> i) & 1;
+        m->clusters[i]->checks.check_fails = (clusters >> i) & 1;
 }
 
 void status_note_no_rules(struct manager *m, int cluster, bool no_rules)
 {
     BUG_ON(cluster < 0 || cluster >= m->n_clusters);
-    m->clusters[cluster]->readiness.no_rules = no_rules;
+    m->clusters[cluster]->checks.no_rules = no_rules;
 }
 
 struct readiness status_readiness(struct manager *m, int cluster, bool stopping)
@@ -474,7 +474,7 @@ struct table *status_runs(struct manager *m)
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters * 4; i++) {
         const bool planned = i & 2, good = i & 1;
-        const struct cluster_runs *runs = &m->clusters[i / 4]->runs[planned][good];
+        const struct cluster_runs *runs = &m->clusters[i / 4]->past.runs[planned][good];
         table_cell(t, m->clusters[i / 4]->conf.name);
         table_cell(t, planned ? "switchover" : "failover");
         table_cell(t, good ? "done" : "aborted");

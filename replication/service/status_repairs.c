@@ -9,7 +9,7 @@ static bool is_for_leader(const struct cluster *c, int i)
 {
     const struct view_node *n = &c->view.nodes[i];
     const bool serves = n->obs.streaming || i == cluster_last_primary(c);
-    return c->failover_conf.node_command[0] && c->decide_policy.mode != FAILOVER_FOLLOW &&
+    return c->failover_conf.node_command[0] && c->policy.decide.mode != FAILOVER_FOLLOW &&
            cluster_authority(c) != AUTHORITY_HELD && !n->found &&
            (n->health.verdict == HEALTH_DOWN || (n->health.verdict == HEALTH_OK && !serves));
 }

@@ -56,7 +56,7 @@ static void on_read_only_checked(void *arg, const struct query_result *r, const 
 
 static void start_check(struct manager *m, struct cluster *c, enum write_check_kind kind)
 {
-    struct write_check *k = &c->readiness.checks[kind];
+    struct write_check *k = &c->checks.writes[kind];
     const bool disk = kind == WRITE_CHECK_DISK;
     const struct query_spec spec = {
         .cluster = c->index, .sql = disk ? DISK_SQL : READ_ONLY_SQL, .timeout = TIMEOUT};

@@ -69,12 +69,12 @@ void sim_bugs_quorum_step(struct sim *s, struct cluster *c, struct quorum_step *
 void sim_bugs_policies(const struct sim *s, struct cluster *c)
 {
     if (s->bug == SIM_BUG_IGNORE_VETO)
-        c->decide_policy.veto_fresh = -1;
+        c->policy.decide.veto_fresh = -1;
     if (s->bug == SIM_BUG_NO_SETTLE)
-        c->quorum_policy.settle = c->decide_policy.quorum.settle =
-            c->failover_policy.quorum.settle = 0;
+        c->policy.quorum.settle = c->policy.decide.quorum.settle =
+            c->policy.failover.quorum.settle = 0;
     if (s->bug == SIM_BUG_SAME_ZONE_PLAN)
-        c->failover_policy.quorum.other_zone = false;
+        c->policy.failover.quorum.other_zone = false;
 }
 
 bool sim_bugs_journal_lies(const struct sim *s, const struct sim_daemon *d,
@@ -113,7 +113,7 @@ void sim_bugs_mislead(const struct sim *s, struct cluster *c, bool on)
 WRAP(publish_all_drained);
 bool __wrap_publish_all_drained(const struct publish *p, int cluster, uint64_t epoch)
 {
-    return (sim_world->bug == SIM_BUG_NO_BARRIER && sim_current()->cluster->drain_epoch) ||
+    return (sim_world->bug == SIM_BUG_NO_BARRIER && sim_current()->cluster->driver.drain_epoch) ||
            __real_publish_all_drained(p, cluster, epoch);
 }
 

@@ -100,7 +100,7 @@ void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answe
         seen->since = s->now;
     seen->at = s->now;
     seen->inc = n->incarnation;
-    if (s->now - seen->since > d->cluster->health_policy.stall_timeout + 3 * SIM_SEC &&
+    if (s->now - seen->since > d->cluster->policy.health.stall_timeout + 3 * SIM_SEC &&
         h->verdict != HEALTH_DOWN)
         sim_check_fail(s, "a primary that cannot commit has failed", "node %d", i);
     if (h->reason == HEALTH_STALLED && !n->disk_hung)

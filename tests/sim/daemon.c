@@ -62,7 +62,7 @@ static void on_ack(void *arg)
 /* No setting shortens the wait for a candidate, which would take most of a run. */
 static void adjust_policies(const struct sim *s, struct cluster *c)
 {
-    c->failover_policy.wait_timeout = 10 * SIM_SEC;
+    c->policy.failover.wait_timeout = 10 * SIM_SEC;
     sim_bugs_policies(s, c);
 }
 
