@@ -85,7 +85,7 @@ $(B)/tanist: $(call obj,$(SHELL_SRC) $(PURE_SRC))
 	$(Q)$(CC) $(filter-out -fno-lto,$(ALL_LDFLAGS)) $(LTO) -o $@ $^ $(PKG_LIBS)
 
 $(call obj,$(filter replication/base/% replication/publish/publish.c replication/core/topology.c proxy/daemon/worker.c \
-	$(foreach d,client conf context core net pool session wire,proxy/$(d)/%),$(PURE_SRC) $(SHELL_SRC))): ALL_CFLAGS += $(LTO)
+	$(foreach d,client conf context core metadata net pool session wire,proxy/$(d)/%),$(PURE_SRC) $(SHELL_SRC))): ALL_CFLAGS += $(LTO)
 
 $(B)/%.o: %.c | have-tools
 	@mkdir -p $(@D)

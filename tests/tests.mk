@@ -67,6 +67,7 @@ $(B)/classify_oracle: $(B)/tests/oracle/classify_oracle.o
 $(B)/unit/test_history.t: $(B)/tests/consistency/history.o
 
 $(UNIT_BIN): TEST_LIBS += -lcmocka
+$(UNIT_BIN): private TEST_LIBS += $(call wraps,tests/unit/$(basename $(@F)).c)
 $(FUZZ_BIN): TEST_LIBS += -fsanitize=fuzzer
 # libpg_query is PostgreSQL's own grammar: the oracle for our classification, in tests only.
 $(B)/unit/test_classify_oracle.t $(B)/classify_oracle: TEST_LIBS += -lpg_query

@@ -312,10 +312,9 @@ static void pause_checks(struct proxy *p, const char *database)
 {
     const struct database_conf *d = database ? config_database(p->conf, database) : NULL;
     if (d)
-        catalogs_pause(p->catalogs, config_database_cluster(p->conf, d),
-                       d->dbname[0] ? d->dbname : database);
+        catalogs_pause(p, config_database_cluster(p->conf, d), d->dbname[0] ? d->dbname : database);
     else if (!database)
-        catalogs_pause(p->catalogs, 0, NULL);
+        catalogs_pause(p, 0, NULL);
 }
 
 /* Have all workers done it, and is nothing left? */

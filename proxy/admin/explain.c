@@ -246,8 +246,7 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
         return;
     }
     const int cluster = config_database_cluster(p->conf, d);
-    const struct catalog *cat =
-        catalogs_peek(p->catalogs, cluster, d->dbname[0] ? d->dbname : x->database);
+    const struct catalog *cat = catalogs_peek(p, cluster, d->dbname[0] ? d->dbname : x->database);
     const struct classify_opts opts = {.override = config_functions(p->conf)};
     classify_sql(slice_of(x->sql), cat, &opts, &k);
     bool read = k.bits == CLASS_READ || k.empty ||

@@ -5,6 +5,7 @@
 #include "replication/base/table.h"
 #include "replication/service/status.h"
 #include "control.h"
+#include "proxy/metadata/metadata.h"
 #include "proxy/context/proxy.h"
 #include "proxy/core/version.h"
 #include "bouncer.h"
@@ -18,7 +19,7 @@ struct table *show_cluster_rows(const struct proxy *p)
 {
     uint64_t failing = 0;
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
-        const struct failed_check *k = &p->failed_checks.entries[i];
+        const struct failed_check *k = &p->metadata->failed_checks.entries[i];
         if (k->kind && k->verdict == CHECK_BROKEN)
             failing |= UINT64_C(1) << k->cluster;
     }

@@ -12,13 +12,10 @@
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/wire/crypto.h"
-#include "proxy/metadata/failed_checks.h"
 #include "read_locks.h"
 #include "console_ops.h"
 #include "stop_state.h"
 
-struct auth_store;
-struct catalogs;
 struct console;
 struct control;
 struct failure_delay;
@@ -27,13 +24,11 @@ struct inherited;
 struct last_writes_registry;
 struct limits;
 struct listeners;
-struct lookups;
 struct manager;
 struct members;
+struct metadata;
 struct mock_verifiers;
 struct publish;
-struct roles;
-struct server_hba;
 struct shares;
 struct successor;
 struct takeover;
@@ -59,14 +54,9 @@ struct proxy {
     int member; /* our number among several tanists (members.h), before the workers start; 0: we are alone */
     struct console *console;
     const struct console_ops *console_ops;
-    struct auth_store *auth;
-    struct roles *roles; /* made and freed with auth */
+    struct metadata *metadata;
     struct failure_delay *failure_delay;
     struct mock_verifiers *mock_verifiers;
-    struct server_hba *server_hba;
-    struct lookups *lookups;
-    struct catalogs *catalogs;
-    struct failed_checks failed_checks;
     struct hub *hub; /* listen.c */
     struct http *http;
     struct limits *limits;

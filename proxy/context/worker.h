@@ -22,7 +22,6 @@
 
 struct pool_watch;
 struct tls_ctx;
-struct verdicts;
 
 /* Mailbox slots of a worker's loop above the topologies'. */
 enum { WORKER_SLOT_CONFIG = REPL_CLUSTERS_MAX, WORKER_SLOT_NR };
@@ -68,8 +67,8 @@ struct worker {
     struct spread spread[REPL_CLUSTERS_MAX];
     struct rule_states rules;
     struct pstmt_cache pstmts;
-    /* pool/verdicts.h; NULL unless this worker has been asked to judge a password. */
-    struct verdicts *verdicts;
+    /* pool/password_queue.h; NULL unless this worker has been asked to check a password. */
+    struct password_queue *password_queue;
 
     /* Owner: proxy/session/prepared. This many statements were prepared on servers so far. */
     uint64_t statements;

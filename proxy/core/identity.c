@@ -4,48 +4,6 @@
 #include "proxy/wire/errresp.h"
 #include "raw_name.h"
 
-/* A row that was changed has another xmin; the moment at which a password expires changes no row, so the database's clock is
- * asked. pg_conf_load_time() stands for pg_hba.conf. A CONNECTION LIMIT above 0 is no matter of logins: it bounds the pool. */
-/* clang-format off */
-#define QUESTION(ROLES)                                                                            \
-    "WITH seen AS (SELECT pg_is_in_recovery()::int || ':' || hashtextextended(concat_ws(' ', "     \
-    "pg_conf_load_time(),"                                                                         \
-    " (SELECT concat(sum(hashtextextended(version, oid::int8)), ' ',"                              \
-    "  count(*) FILTER (WHERE rolvaliduntil < now())) FROM " ROLES " r),"                          \
-    " (SELECT sum(hashtextextended(xmin::text, oid::int8)) FROM pg_database),"                     \
-    " (SELECT sum(hashtextextended(xmin::text, setdatabase::int8 << 32 | setrole::int8))"          \
-    "  FROM pg_db_role_setting),"                                                                  \
-    " (SELECT sum(hashtextextended(xmin::text, roleid::int8 << 32 | member::int8))"                \
-    "  FROM pg_auth_members)), 0) AS fingerprint)"                                                 \
-    " SELECT fingerprint, p.d, p.u, coalesce(r.oid, 0),"                                           \
-    " CASE WHEN r.oid IS NULL THEN 1 WHEN NOT r.rolcanlogin THEN 2 WHEN NOT may THEN 3 ELSE 0 "    \
-    "END,"                                                                                         \
-    " hashtextextended(concat_ws(' ', r.rolcanlogin, r.rolpassword, r.rolvaliduntil < now(), may," \
-    "  NOT r.rolsuper AND (r.rolconnlimit = 0 OR b.datconnlimit = 0), b.datallowconn,"             \
-    "  pg_conf_load_time()), 0),"                                                                  \
-    " hashtextextended(concat_ws(' ', b.oid, s1.setconfig, '/', s2.setconfig, '/', s3.setconfig, " \
-    "'/',"                                                                                         \
-    "  s4.setconfig), 0),"                                                                         \
-    " CASE WHEN r.rolsuper THEN -1 ELSE coalesce(r.rolconnlimit, -1) END,"                         \
-    " CASE WHEN r.rolsuper THEN -1 ELSE coalesce(b.datconnlimit, -1) END"                          \
-    " FROM seen LEFT JOIN (unnest($1::text[], $2::text[]) AS p(d, u)"                              \
-    " LEFT JOIN " ROLES " r ON " RAW_NAME_SQL("r.rolname") " = p.u"                                              \
-    " LEFT JOIN pg_database b ON " RAW_NAME_SQL("b.datname") " = p.d"                                            \
-    " LEFT JOIN pg_db_role_setting s1 ON s1.setdatabase = 0 AND s1.setrole = 0"                    \
-    " LEFT JOIN pg_db_role_setting s2 ON s2.setdatabase = b.oid AND s2.setrole = 0"                \
-    " LEFT JOIN pg_db_role_setting s3 ON s3.setdatabase = 0 AND s3.setrole = r.oid"                \
-    " LEFT JOIN pg_db_role_setting s4 ON s4.setdatabase = b.oid AND s4.setrole = r.oid"            \
-    " CROSS JOIN LATERAL (SELECT has_database_privilege(r.oid, b.oid, 'CONNECT') AS may OFFSET "   \
-    "0) m)"                                                                                        \
-    " ON true"
-/* clang-format on */
-
-const char identity_sql[] = QUESTION("(SELECT *, xmin::text AS version FROM pg_authid)");
-const char identity_sql_plain[] = QUESTION(
-    "(SELECT oid, rolname, rolcanlogin, rolsuper, rolpassword, rolconnlimit, rolvaliduntil,"
-    " concat_ws(' ', rolname, rolcanlogin, rolsuper, rolconnlimit, rolvaliduntil) AS version"
-    " FROM pg_roles)") " WHERE NOT has_table_privilege('pg_authid', 'SELECT')";
-
 unsigned identity_compare(const struct identity *was, const struct identity *is)
 {
     return (was->role != is->role ? IDENTITY_ROLE : 0U) |

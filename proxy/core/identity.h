@@ -1,4 +1,4 @@
-/* Who may log in, as which role, and with which defaults: asked of a node in one question, and compared with what was known.
+/* Who may log in, as which role, and with which defaults: asked of a node in one query, and compared with what was known.
  * PostgreSQL's rules of logins are not repeated here: a change only says that the next login must be proven by a node. Pure. */
 #ifndef TANIST_CORE_IDENTITY_H
 #define TANIST_CORE_IDENTITY_H
@@ -44,11 +44,7 @@ struct identity_names {
 int identity_ends(const struct identity *is, uint32_t role, struct identity_names n,
                   struct strbuf *text) MUST_CHECK;
 
-/* The question. $1 and $2: arrays of database and user names (raw_name.h) of the same length, which may be empty. Each row of the answer
- * begins with the fingerprint of all catalogs that matter ('1:...' from a replica), and goes on with one pair (NULL if there are none). The second is for
- * who may not read pg_authid: it does not see passwords, and has no rows if pg_authid may be read. */
-extern const char identity_sql[], identity_sql_plain[];
-
+/* The columns of metadata/queries/roles.sql. */
 enum {
     IDENTITY_FINGERPRINT = 0,
     IDENTITY_DATABASE,
@@ -56,7 +52,7 @@ enum {
     IDENTITY_FIRST,
     IDENTITY_COLS = 9
 };
-/* From the columns behind the names. ERR_INVALID if they are not as the question asks. */
+/* From the columns behind the names. ERR_INVALID if they are not those of the query. */
 int identity_parse(const char *const cols[IDENTITY_COLS - IDENTITY_FIRST], struct identity *out)
     MUST_CHECK;
 

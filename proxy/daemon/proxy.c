@@ -12,9 +12,7 @@
 #include "replication/service/status.h"
 #include "proxy/admin/console.h"
 #include "proxy/admin/console_client.h"
-#include "proxy/client/login/auth.h"
 #include "proxy/client/login/lookups.h"
-#include "proxy/client/login/server_hba.h"
 #include "proxy/client/login/failure_delay.h"
 #include "proxy/client/login/mock_verifier.h"
 #include "proxy/pool/catalogs.h"
@@ -24,7 +22,10 @@
 #include "proxy/net/tls.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/pool/last_writes.h"
+#include "proxy/metadata/metadata.h"
+#include "proxy/pool/group_role.h"
 #include "proxy/pool/limits.h"
+#include "proxy/pool/password_queue.h"
 #include "proxy/pool/shares.h"
 #include "proxy/pool/standins.h"
 #include "listener.h"
@@ -73,7 +74,7 @@ void proxy_shutdown(struct proxy *p)
     shares_close(p->shares);
     standins_close(p->standins);
     control_stop(p->control);
-    lookups_close(p->lookups);
+    metadata_close(p);
     for (int i = 0; i < p->n_workers; i++)
         worker_stop(p->workers[i]);
     for (int i = 0; i < p->n_workers; i++)
@@ -105,7 +106,6 @@ static void on_tick(uv_timer_t *t)
 {
     struct proxy *p = t->data;
     manager_check_writes(p->manager);
-    catalogs_tick(p->catalogs);
     resources_measure(p);
     tls_renewal_tick(p);
     test_switches_tick(p);
@@ -169,6 +169,12 @@ static const struct daemon_ops daemon_ops = {.reload = reload_by_command,
                                              .restart = successor_start,
                                              .takeover = successor_meet};
 
+static const struct metadata_ops metadata_ops = {.on_catalog = group_catalog_adopt,
+                                                 .on_roles = roles_adopt,
+                                                 .on_rules = lookups_wake,
+                                                 .list_pools = roles_list_pools,
+                                                 .check_password = password_queue_add};
+
 static int proxy_init(struct proxy *p, struct err *e)
 {
     int rc = loop_init(&p->loop, "manager", -1, e);
@@ -181,18 +187,14 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->last_writes = last_writes_registry_new(worker_now());
     p->control = control_new(p);
     p->successor = successor_new(p);
-    p->auth = auth_new(p);
+    p->metadata = metadata_new(p, &metadata_ops);
     p->failure_delay = failure_delay_new();
     p->mock_verifiers = mock_verifiers_new();
-    p->server_hba = server_hba_new(p);
-    p->lookups = lookups_new();
-    p->catalogs = catalogs_new(p, group_catalog_adopt);
     p->console = console_new(p, &daemon_ops);
     p->console_ops = &console_client_ops;
     p->members = members_new(&p->loop, members_rows, p);
-    if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor || !p->auth ||
-        !p->server_hba || !p->lookups || !p->catalogs || !p->console || !p->members ||
-        !p->failure_delay || !p->mock_verifiers ||
+    if (!p->publish || !p->limits || !p->last_writes || !p->control || !p->successor ||
+        !p->metadata || !p->console || !p->members || !p->failure_delay || !p->mock_verifiers ||
         crypto_random(&p->mock_key, sizeof(p->mock_key)) < 0)
         return err_set(e, ERR_NOMEM, "no memory to start");
     if (p->takeover && (rc = takeover_decide(p->takeover, e)) < 0)
@@ -252,11 +254,7 @@ static void proxy_fini(struct proxy *p)
     successor_free(p->successor);
     takeover_free(p->takeover);
     free(p->inherited);
-    catalogs_free(p->catalogs);
     hub_free(p->hub);
-    auth_free(p->auth);
-    server_hba_free(p->server_hba);
-    lookups_free(p->lookups);
     failure_delay_free(p->failure_delay);
     mock_verifiers_free(p->mock_verifiers);
     shares_free(p->shares);
@@ -264,6 +262,7 @@ static void proxy_fini(struct proxy *p)
     limits_free(p->limits);
     last_writes_registry_free(p->last_writes);
     loop_fini(&p->loop);
+    metadata_free(p->metadata);
     http_free(p->http);
     config_unref(p->conf);
     free(p);

@@ -9,8 +9,7 @@
 #include "replication/base/table.h"
 #include "replication/manager.h"
 #include "proxy/admin/control.h"
-#include "proxy/client/login/auth.h"
-#include "proxy/client/login/server_hba.h"
+#include "proxy/metadata/metadata.h"
 #include "proxy/http/http.h"
 #include "core_dumps.h"
 #include "listener.h"
@@ -127,8 +126,7 @@ static int apply(struct proxy *p, struct config *c, struct err *e)
     tls_ctx_unref(p->server_tls);
     p->server_tls = server_tls;
     control_reloaded(p->control);
-    auth_reloaded(p->auth);
-    server_hba_configure(p->server_hba);
+    metadata_configure(p);
     core_dumps_allow(c->tanist.core_dumps);
     log_set_level((enum log_level)c->tanist.log_level);
     log_set_format((enum log_format)c->tanist.log_format);

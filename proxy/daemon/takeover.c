@@ -11,7 +11,7 @@
 #include "replication/publish/publish.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/session/carried.h"
-#include "proxy/client/login/server_hba.h"
+#include "proxy/metadata/server_hba.h"
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/passage.h"
@@ -229,7 +229,7 @@ static void on_look(uv_timer_t *h)
     struct proxy *p = t->proxy;
     const usec_t waited = clock_now(clock_real()) - t->started_at;
     bool lasting = false;
-    const char *no_rules = takeover_elder(t) ? server_hba_missing(p->server_hba, &lasting) : NULL;
+    const char *no_rules = takeover_elder(t) ? server_hba_missing(p, &lasting) : NULL;
     const bool ready = has_writers(p) || !takeover_elder(t);
     const bool without_etcd = !ready && members_unheard(p->members);
     const usec_t wait = without_etcd ? FAILSAFE_WAIT : WRITER_WAIT;

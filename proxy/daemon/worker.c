@@ -28,7 +28,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
-#include "proxy/pool/verdicts.h"
+#include "proxy/pool/password_queue.h"
 #include "proxy/pool/rule_state.h"
 #include "proxy/pool/spread.h"
 #include "proxy/net/tls.h"
@@ -124,7 +124,7 @@ static void on_janitor(uv_timer_t *t)
     struct worker *w = t->data;
     const usec_t now = worker_now();
     pool_groups_tick(w, now);
-    verdicts_tick(w, now);
+    password_queue_tick(w, now);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
         drain_check(w, i, now);
         write_lease_tick(w, i, now);
@@ -235,7 +235,7 @@ static void on_server_closed(struct worker *w, int cluster)
 
 static const struct pool_watch watch = {.made = on_group,
                                         .server_closed = on_server_closed,
-                                        .key_refused = verdicts_forget,
+                                        .key_refused = password_queue_revoke,
                                         .roles_moved = client_roles_moved};
 
 struct worker *worker_new(struct proxy *p, int id, struct err *e)
@@ -386,7 +386,7 @@ static void on_stop(struct loop_msg *m, struct loop *on)
                      "terminating connection because tanist is shutting down", NULL);
     }
     cancel_end_all(w);
-    verdicts_stop(w);
+    password_queue_stop(w);
     idle_closing_fini(w);
     pool_groups_fini(w);
     uv_close((uv_handle_t *)&w->life.janitor, NULL);

@@ -3,182 +3,145 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/service/query.h"
-#include "proxy/core/sql/catalog_watch.h"
 #include "proxy/graph/graph.h"
 #include "catalogs_private.h"
-#include "failed_checks.h"
 #include "proxy/context/worker.h"
 
-/* ASKED_MAX: one that takes long shall not hold up all others. */
-enum { DATABASES_MAX = 10000, ASKED_MAX = 2 };
+enum { DATABASES_MAX = 10000 };
 
-struct catalogs *catalogs_new(struct proxy *p, catalogs_cb on_catalog)
+/* -- Delivery ---------------------------------------------------------------------------------- */
+
+static void on_delivery(void *owner, const void *copy)
 {
-    struct catalogs *c = calloc(1, sizeof(*c));
-    if (c)
-        *c = (struct catalogs){.proxy = p, .on_catalog = on_catalog};
-    return c;
-}
-
-void catalogs_free(struct catalogs *c)
-{
-    struct entry *e, *tmp;
-    if (!c)
-        return;
-    HASH_ITER(hh, c->all, e, tmp)
-    {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
-        HASH_DEL(c->all, e);
-        catalog_unref(e->current);
-        graph_free(e->graph);
-        free(e);
-    }
-    free(c);
-}
-
-/* -- worker's side ------------------------------------------------------------------------------------------------------ */
-
-static void on_delivery(struct loop_msg *m, struct loop *on)
-{
-    struct note *n = CONTAINER_OF(m, struct note, msg);
-    struct worker *w = on->data;
-    w->proxy->catalogs->on_catalog(w, n->cluster, n->dbname, n->ref);
+    struct worker *w = owner;
+    const struct catalog_note *n = copy;
+    w->proxy->metadata->ops->on_catalog(w, n->cluster, n->dbname, n->ref);
     catalog_unref(n->ref);
-    free(n);
 }
 
-/* -- manager's side: entries ------------------------------------------------------------------------------------------- */
-
-/* ref NULL: there is none, and groups that nobody uses end. */
-static void tell_workers(struct proxy *p, int cluster, const char *dbname, struct catalog_ref *ref)
+static bool deliver_to(struct worker *w, int cluster, const char *dbname, struct catalog_ref *ref)
 {
-    for (int i = 0; i < p->n_workers; i++) {
-        struct note *n = calloc(1, sizeof(*n));
-        if (!n)
-            return;
-        n->cluster = cluster;
-        str_copy(n->dbname, sizeof(n->dbname), dbname);
-        n->ref = catalog_take(ref);
-        n->msg.run = on_delivery;
-        if (!loop_post(&p->workers[i]->loop, &n->msg)) {
-            catalog_unref(n->ref);
-            free(n);
-        }
-    }
+    struct catalog_note n = {.cluster = cluster, .ref = catalog_take(ref)};
+    str_copy(n.dbname, sizeof(n.dbname), dbname);
+    const bool sent = note_send(&w->loop, on_delivery, &n, sizeof(n));
+    if (!sent)
+        catalog_unref(ref);
+    return sent;
 }
 
-static void deliver(const struct entry *e)
+static void deliver(const struct proxy *p, int cluster, const char *dbname, struct catalog_ref *ref)
 {
-    tell_workers(e->owner->proxy, e->cluster, e->dbname, e->current);
+    for (int i = 0; i < p->n_workers && !p->stopping; i++)
+        deliver_to(p->workers[i], cluster, dbname, ref);
 }
 
-struct entry *catalogs_find(const struct catalogs *c, int cluster, const char *dbname)
+/* -- Entries ----------------------------------------------------------------------------------- */
+
+struct catalog_entry *catalogs_find(const struct proxy *p, int cluster, const char *dbname)
 {
     char key[KEY_MAX];
-    struct entry *e = NULL;
+    struct catalog_entry *e = NULL;
     snprintf(key, sizeof(key), "%d/%s", cluster, dbname);
-    HASH_FIND_STR(c->all, key, e);
+    HASH_FIND_STR(p->metadata->catalogs.all, key, e);
     return e;
 }
 
-static struct entry *entry_get(struct catalogs *c, int cluster, const char *dbname)
+static void entry_free(struct catalogs *c, struct catalog_entry *e)
 {
-    struct entry *e = catalogs_find(c, cluster, dbname);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
+    HASH_DEL(c->all, e);
+    watch_free(e->load);
+    watch_free(e->code_check);
+    catalog_unref(e->current);
+    free(e);
+}
+
+void catalogs_fini(struct catalogs *c)
+{
+    while (c->all)
+        entry_free(c, c->all);
+}
+
+static struct catalog_entry *entry_get(struct proxy *p, int cluster, const char *dbname)
+{
+    struct catalogs *c = &p->metadata->catalogs;
+    struct catalog_entry *e = catalogs_find(p, cluster, dbname);
     if (e || HASH_COUNT(c->all) >= DATABASES_MAX)
         return e;
     e = calloc(1, sizeof(*e));
     if (!e)
         return NULL;
-    e->owner = c;
+    e->proxy = p;
     e->cluster = cluster;
     str_copy(e->dbname, sizeof(e->dbname), dbname);
     snprintf(e->key, sizeof(e->key), "%d/%s", cluster, dbname);
     HASH_ADD_STR(c->all, key, e);
-    return e;
+    const struct watch about = {.cluster = cluster, .dbname = e->dbname, .data = e};
+    e->load = watch_new(metadata_watches(p, WATCH_CATALOG), about);
+    e->code_check = watch_new(metadata_watches(p, WATCH_CODE), about);
+    if (e->load && e->code_check)
+        return e;
+    entry_free(c, e);
+    return NULL;
 }
 
-enum check_verdict catalogs_record(const struct entry *e, enum background_kind kind,
-                                   const struct err *why)
+/* The database is gone, or nobody has used it for long. The workers drop its catalog too, because
+ * another database of that name has other functions. */
+static void forget(struct catalog_entry *e)
 {
-    static const struct err none;
-    const struct background_check check = {
-        .kind = kind, .cluster = e->cluster, .database = e->dbname};
-    return failed_checks_record(e->owner->proxy, check, why ? why : &none);
-}
-
-/* There is no such database, or not any more, or nobody has used it for long. Sessions without a catalog ask for one again
- * (catalogs_miss). */
-static void forget(struct entry *e)
-{
-    catalogs_record(e, BACKGROUND_CATALOG, NULL);
-    catalogs_record(e, BACKGROUND_CODE, NULL);
+    watch_clear_failure(e->load);
+    watch_clear_failure(e->code_check);
     code_checks_uncount(e);
-    HASH_DEL(e->owner->all, e);
-    catalog_unref(e->current);
-    e->current = NULL;
-    deliver(e); /* another database of that name has other functions */
-    free(e);
+    deliver(e->proxy, e->cluster, e->dbname, NULL);
+    entry_free(&e->proxy->metadata->catalogs, e);
 }
 
-/* -- manager's side: questions ------------------------------------------------------------------------------------------ */
+/* -- WATCH_CATALOG ----------------------------------------------------------------------------- */
 
-/* e may be gone afterwards. why NULL: it is known now. */
-static void finish(struct entry *e, const struct err *why)
+void catalogs_done(struct watch *k, const struct err *why, enum check_verdict verdict)
 {
-    e->busy = false;
-    e->owner->n_asked--;
+    struct catalog_entry *e = k->data;
     e->watch.checked_at = worker_now();
-    e->watch.failures = why ? e->watch.failures + 1 : 0;
+    e->watch.failures = why->code ? e->watch.failures + 1 : 0;
     if (e->gone) {
         forget(e);
         return;
     }
-    if (why && why->code != ERR_CANCELED)
+    if (why->code && why->code != ERR_CANCELED)
         log_warning("catalog.failed", "catalog of database %s: %s", e->dbname, why->text);
     /* Code may have changed unnoticed. Only a new catalog takes the mark away. */
-    if (catalogs_record(e, BACKGROUND_CATALOG, why) == CHECK_BROKEN && e->current) {
+    if (verdict == CHECK_BROKEN && e->current) {
         atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
         e->watch.changed = true;
     }
-    if (why)
+    if (why->code)
         return;
     if (e->watch.awaited)
-        deliver(e);
+        deliver(e->proxy, e->cluster, e->dbname, e->current);
     e->watch.awaited = e->watch.missed = e->watch.moved = e->watch.code_differs = false;
 }
 
-static void finish_and_go_on(struct entry *e, const struct err *why)
+void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const struct err *why)
 {
-    struct catalogs *c = e->owner;
-    finish(e, why);
-    if (!c->proxy->stopping)
-        catalogs_ask_next(c);
-}
-
-void catalogs_loaded(struct entry *e, struct catalog_ref *ref, const struct err *why)
-{
-    struct entry *other, *tmp;
+    struct catalog_entry *other, *tmp;
     e->watch.took = worker_now() - e->asked_at;
     if (!ref) {
         e->watch.changed = e->current != NULL;
-        finish_and_go_on(e, why);
+        watch_end(e->load, e->gone ? &(struct err){0} : why);
         return;
     }
-    HASH_ITER(hh, e->owner->all, other, tmp)
+    HASH_ITER(hh, e->proxy->metadata->catalogs.all, other, tmp)
     if (other->current && catalog_share(ref, other->current))
         break;
     atomic_init(&ref->outdated, (e->changed & DEFINES_CODE) != 0);
     ref->as_of = e->loading_as_of;
     const bool same_code = e->current && e->code[0] && strcmp(e->code, e->loading_code) == 0;
     ref->code_at = same_code ? e->current->code_at : e->asked_at;
-    atomic_init(&ref->verified_since, e->version_asked_at);
+    atomic_init(&ref->verified_since, e->load->sent_at);
     atomic_init(&ref->verified_until,
-                e->loading_code[0] ? e->version_asked_at + CATALOG_WATCH_BOUND : 0);
+                e->loading_code[0] ? e->load->sent_at + CATALOG_WATCH_BOUND : 0);
     catalog_unref(e->current);
     e->current = ref;
     str_copy(e->code, sizeof(e->code), e->loading_code);
@@ -189,30 +152,30 @@ void catalogs_loaded(struct entry *e, struct catalog_ref *ref, const struct err 
     log_info("catalog.loaded",
              "catalog of database %s: %u function names, %u names for the primary", e->dbname,
              ref->cat.n_functions, ref->cat.n_relations);
-    finish_and_go_on(e, NULL);
+    watch_end(e->load, &(struct err){0});
 }
 
-static void on_version(void *arg, const struct query_result *r, const struct err *err)
+enum watch_step catalogs_parse_version(struct watch *k, const struct query_result *r,
+                                       struct err *err)
 {
-    struct entry *e = arg;
+    struct catalog_entry *e = k->data;
     struct catalog_watch *w = &e->watch;
-    if (strcmp(err->sqlstate, "3D000") == 0)
-        e->gone = true;
-    if (err->code || query_n_rows(r) == 0) {
-        finish_and_go_on(e, err);
-        return;
-    }
+    e->gone |= strcmp(err->sqlstate, "3D000") == 0;
+    if (e->gone)
+        err_clear(err);
+    else if (r && query_n_rows(r) == 0)
+        err_set(err, ERR_PROTO, "the query for its version gave no row");
+    if (e->gone || err->code)
+        return WATCH_ENDS;
     const char *version = query_text(r, 0, 0), *at = query_text(r, 0, 1),
                *moved = query_text(r, 0, 2), *code = query_text(r, 0, 3);
-    const bool same_code = code_checks_verify(e, code, e->version_asked_at);
+    const bool same_code = code_checks_verify(e, code, e->load->sent_at);
     str_copy(e->moved, sizeof(e->moved), moved ? moved : "");
     /* Sessions tell the server's counters up to seconds late, so behind a command it is loaded whatever the version says. */
     if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed) {
         w->vain += w->missed;
-        finish_and_go_on(e, NULL);
     } else if (!catalog_watch_may_load(w, worker_now())) {
-        w->changed = true; /* catalogs_tick comes back to it */
-        finish_and_go_on(e, NULL);
+        w->changed = true; /* a later period comes back to it */
     } else {
         lsn_t lsn = 0;
         /* A snapshot on the primary keeps VACUUM from cleaning meanwhile. But logins wait for the
@@ -220,136 +183,87 @@ static void on_version(void *arg, const struct query_result *r, const struct err
         const bool urgent = !e->current || (e->changed & DEFINES_CODE);
         const bool replica = at && !urgent && w->failures == 0 && lsn_parse(at, &lsn);
         /* A replica that has the position of this answer may lack DDL that came since the request. */
-        w->changed = (replica || !at) && e->changed_at >= e->version_asked_at;
+        w->changed = (replica || !at) && e->changed_at >= e->load->sent_at;
         e->changed = w->changed ? e->changed : 0;
         e->asked_at = worker_now();
-        e->loading_as_of = replica || !at ? e->version_asked_at : e->asked_at;
+        e->loading_as_of = replica || !at ? e->load->sent_at : e->asked_at;
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         str_copy(e->loading_code, sizeof(e->loading_code), code ? code : "");
-        catalog_load(e, replica ? lsn_of_insert(lsn) : 0);
+        return catalog_load(e, replica ? lsn_of_insert(lsn) : 0);
     }
+    return WATCH_ENDS;
 }
 
-/* Who has no catalog comes first, then who has waited for longest. */
-static struct entry *next_due(const struct catalogs *c)
+bool catalogs_wanted(const struct watch *k, usec_t now)
 {
-    const usec_t now = worker_now();
-    struct entry *e, *tmp, *best = NULL;
-    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the same */
-    HASH_ITER(hh, c->all, e, tmp)
-    if (!e->busy && catalog_watch_due(&e->watch, now) &&
-        (!best || (!e->current && best->current) ||
-         (!e->current == !best->current && e->watch.checked_at < best->watch.checked_at)))
-        best = e;
-    return best;
+    return catalog_watch_due(&((const struct catalog_entry *)k->data)->watch, now);
 }
 
-void catalogs_ask_next(struct catalogs *c)
+/* A database without a catalog comes first, then the one that has waited longest. */
+bool catalogs_precedes(const struct watch *a, const struct watch *b)
 {
-    struct entry *e;
-    while (c->n_asked < ASKED_MAX && (e = next_due(c)) != NULL) {
-        struct err err = {0};
-        e->busy = true;
-        e->version_asked_at = worker_now();
-        c->n_asked++;
-        const struct query_spec spec = {.cluster = e->cluster,
-                                        .dbname = e->dbname,
-                                        .sql = catalog_sql_version,
-                                        .timeout = CATALOGS_TIMEOUT};
-        if (manager_query(c->proxy->manager, &spec, on_version, e, &err) < 0)
-            finish(e, &err);
-    }
+    const struct catalog_entry *x = a->data, *y = b->data;
+    return !x->current != !y->current ? !x->current : x->watch.checked_at < y->watch.checked_at;
 }
 
-/* -- manager's side: what moves ----------------------------------------------------------------------------------------- */
-
-static usec_t used_at(struct entry *e)
+static usec_t used_at(const struct catalog_entry *e)
 {
     const usec_t by_workers =
         e->current ? atomic_load_explicit(&e->current->used_at, memory_order_relaxed) : 0;
-    if (by_workers > e->watch.used_at)
-        e->watch.used_at = by_workers;
-    return e->watch.used_at;
+    return by_workers > e->watch.used_at ? by_workers : e->watch.used_at;
 }
 
-struct look {
-    struct catalogs *of;
-    int cluster;
-    usec_t at;
-};
-
-/* One question tells of all databases in which nothing can have changed. */
-static void on_moved(void *arg, const struct query_result *r, const struct err *err)
+void catalogs_tick(struct proxy *p, usec_t now)
 {
-    struct look *l = arg;
-    struct entry *e, *tmp;
-    l->of->looking[l->cluster] = false;
-    failed_checks_record(
-        l->of->proxy,
-        (struct background_check){.kind = BACKGROUND_DATABASES, .cluster = l->cluster}, err);
-    HASH_ITER(hh, l->of->all, e, tmp)
-    e->watch.moved |= e->cluster == l->cluster && err->code != 0;
-    for (int i = 0; !err->code && i < query_n_rows(r); i++) {
+    struct catalog_entry *e, *tmp;
+    HASH_ITER(hh, p->metadata->catalogs.all, e, tmp)
+    {
+        e->watch.used_at = used_at(e);
+        if (e->load->state == WATCH_IDLE && catalog_watch_is_over(&e->watch, now))
+            forget(e);
+    }
+}
+
+/* -- WATCH_DATABASES: one query finds all databases in which nothing can have changed ----------- */
+
+bool catalogs_in_use(const struct watch *k, usec_t now)
+{
+    for (const struct catalog_entry *e = k->proxy->metadata->catalogs.all; e; e = e->hh.next)
+        if (e->cluster == k->cluster && now - used_at(e) < CATALOG_WATCH_FRESH)
+            return true;
+    return false;
+}
+
+enum watch_step catalogs_parse_databases(struct watch *k, const struct query_result *r,
+                                         struct err *err)
+{
+    for (struct catalog_entry *e = k->proxy->metadata->catalogs.all; e && err->code; e = e->hh.next)
+        e->watch.moved |= e->cluster == k->cluster;
+    for (int i = 0; r && i < query_n_rows(r); i++) {
         const char *moved = query_text(r, i, 1);
         char dbname[RAW_NAME_MAX + 1];
-        e = raw_name_decode(query_text(r, i, 0), dbname) ? catalogs_find(l->of, l->cluster, dbname)
-                                                         : NULL;
-        if (!e || e->busy)
+        const bool named = raw_name_decode(query_text(r, i, 0), dbname);
+        struct catalog_entry *e = named ? catalogs_find(k->proxy, k->cluster, dbname) : NULL;
+        if (!e || e->load->state != WATCH_IDLE)
             continue;
         if (!moved || strcmp(moved, e->moved) != 0)
             e->watch.moved = true;
         else if (!e->watch.moved && e->watch.failures == 0)
-            e->watch.checked_at = l->at;
+            e->watch.checked_at = k->sent_at;
     }
-    if (err->code != ERR_CANCELED)
-        catalogs_ask_next(l->of);
-    free(l);
+    watch_set_poll(metadata_watches(k->proxy, WATCH_CATALOG));
+    return WATCH_ENDS;
 }
 
-static void look(struct catalogs *c, int cluster, usec_t now)
+/* -- Requests ---------------------------------------------------------------------------------- */
+
+static void on_want(void *owner, const void *copy)
 {
-    struct err err = {0};
-    struct look *l = calloc(1, sizeof(*l));
-    if (!l)
+    struct proxy *p = owner;
+    const struct catalog_note *n = copy;
+    struct catalog_entry *e = p->stopping ? NULL : entry_get(p, n->cluster, n->dbname);
+    if (!e)
         return;
-    *l = (struct look){.of = c, .cluster = cluster, .at = now};
-    const struct query_spec spec = {
-        .cluster = cluster, .sql = catalog_sql_moved, .timeout = CATALOGS_REPLICA_TIMEOUT};
-    c->looked_at[cluster] = now;
-    c->looking[cluster] = manager_query(c->proxy->manager, &spec, on_moved, l, &err) == 0;
-    if (!c->looking[cluster])
-        free(l);
-}
-
-void catalogs_tick(struct catalogs *c)
-{
-    const usec_t now = worker_now();
-    struct entry *e, *tmp;
-    code_checks_tick(c, now);
-    HASH_ITER(hh, c->all, e, tmp)
-    {
-        const bool used = now - used_at(e) < CATALOG_WATCH_FRESH;
-        if (used && !c->looking[e->cluster] &&
-            now - c->looked_at[e->cluster] >= CATALOG_WATCH_FRESH)
-            look(c, e->cluster, now);
-        if (!e->busy && catalog_watch_is_over(&e->watch, now))
-            forget(e);
-    }
-    catalogs_ask_next(c);
-}
-
-/* -- what others want --------------------------------------------------------------------------------------------------- */
-
-static void on_want(struct loop_msg *m, struct loop *on)
-{
-    (void)on;
-    struct note *n = CONTAINER_OF(m, struct note, msg);
-    struct catalogs *c = n->proxy->catalogs;
-    struct entry *e = n->proxy->stopping ? NULL : entry_get(c, n->cluster, n->dbname);
-    if (!e) {
-        free(n);
-        return;
-    }
     struct catalog_watch *w = &e->watch;
     w->used_at = worker_now();
     e->changed |= n->changed;
@@ -359,92 +273,86 @@ static void on_want(struct loop_msg *m, struct loop *on)
     if (e->current && (n->changed & DEFINES_CODE))
         atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
     const bool has_none = !n->changed && !n->missed;
-    if (has_none && e->current && catalog_watch_is_fresh(w, w->used_at)) {
-        n->ref = catalog_take(e->current);
-        n->msg.run = on_delivery;
-        if (loop_post(&n->from->loop, &n->msg))
-            return;
-        catalog_unref(n->ref);
-    }
-    w->awaited |= has_none;
-    free(n);
-    catalogs_ask_next(c);
-}
-
-static void on_news(struct loop_msg *m, struct loop *on)
-{
-    (void)on;
-    struct note *n = CONTAINER_OF(m, struct note, msg);
-    struct proxy *p = n->proxy;
-    struct entry *e = catalogs_find(p->catalogs, n->cluster, n->dbname);
-    /* A check of code would come back to the database that a command is waiting for. */
-    if (n->news == NEWS_WANTED && e && e->current)
-        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
-    if (p->stopping)
-        ;
-    else if (n->news == NEWS_WANTED)
-        manager_query_leave(p->manager, n->cluster, n->dbname);
-    else if (n->news == NEWS_UNUSED && !e)
-        tell_workers(p, n->cluster, n->dbname, NULL);
-    else if (n->news == NEWS_GONE && e && e->busy)
-        e->gone = true;
-    else if (n->news == NEWS_GONE && e)
-        forget(e);
-    free(n);
-}
-
-void catalogs_tell(struct worker *w, const struct note *what, const char *dbname,
-                   void (*run)(struct loop_msg *m, struct loop *on))
-{
-    struct note *n = malloc(sizeof(*n));
-    if (!n)
+    if (has_none && e->current && catalog_watch_is_fresh(w, w->used_at) &&
+        deliver_to(n->from, e->cluster, e->dbname, e->current))
         return;
-    *n = *what;
-    n->from = w;
-    n->proxy = w->proxy;
-    str_copy(n->dbname, sizeof(n->dbname), dbname);
-    n->msg.run = run;
-    if (!loop_post(&w->proxy->loop, &n->msg))
-        free(n);
+    w->awaited |= has_none;
+    watch_set_poll(e->load->set);
+}
+
+static void on_leave(void *owner, const void *copy)
+{
+    const struct proxy *p = owner;
+    const struct catalog_note *n = copy;
+    const struct catalog_entry *e = catalogs_find(p, n->cluster, n->dbname);
+    /* A check of code would come back to the database that a command is waiting for. */
+    if (e && e->current)
+        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
+    manager_query_leave(p->manager, n->cluster, n->dbname);
+}
+
+static void on_gone(void *owner, const void *copy)
+{
+    const struct catalog_note *n = copy;
+    struct catalog_entry *e = catalogs_find(owner, n->cluster, n->dbname);
+    if (e && e->load->state != WATCH_IDLE)
+        e->gone = true;
+    else if (e)
+        forget(e);
+}
+
+static void on_unused(void *owner, const void *copy)
+{
+    const struct catalog_note *n = copy;
+    if (!catalogs_find(owner, n->cluster, n->dbname))
+        deliver(owner, n->cluster, n->dbname, NULL);
+}
+
+void catalogs_tell(struct worker *w, struct catalog_note note, const char *dbname, note_fn *fn)
+{
+    note.from = w;
+    str_copy(note.dbname, sizeof(note.dbname), dbname);
+    note_send(&w->proxy->loop, fn, &note, sizeof(note));
 }
 
 void catalogs_want(struct worker *w, int cluster, const char *dbname)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster}, dbname, on_want);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster}, dbname, on_want);
 }
 
 void catalogs_leave(struct worker *w, int cluster, const char *dbname)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_WANTED}, dbname, on_news);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster}, dbname, on_leave);
 }
 
 void catalogs_forget(struct worker *w, int cluster, const char *dbname)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_GONE}, dbname, on_news);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster}, dbname, on_gone);
 }
 
 void catalogs_unused(struct worker *w, int cluster, const char *dbname)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster, .news = NEWS_UNUSED}, dbname, on_news);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster}, dbname, on_unused);
 }
 
 void catalogs_miss(struct worker *w, int cluster, const char *dbname)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster, .missed = true}, dbname, on_want);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster, .missed = true}, dbname, on_want);
 }
 
 void catalogs_changed(struct worker *w, int cluster, const char *dbname, unsigned defines)
 {
-    catalogs_tell(w, &(struct note){.cluster = cluster, .changed = defines}, dbname, on_want);
+    catalogs_tell(w, (struct catalog_note){.cluster = cluster, .changed = defines}, dbname,
+                  on_want);
 }
 
-const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname)
+const struct catalog *catalogs_peek(struct proxy *p, int cluster, const char *dbname)
 {
-    struct entry *e = entry_get(c, cluster, dbname);
+    struct catalog_entry *e = entry_get(p, cluster, dbname);
     if (!e)
         return NULL;
     e->watch.used_at = worker_now();
     e->watch.awaited |= !e->current;
-    catalogs_ask_next(c);
+    watch_set_poll(e->load->set);
     return e->current ? &e->current->cat : NULL;
 }

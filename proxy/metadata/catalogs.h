@@ -1,28 +1,28 @@
-/* Catalogs of databases for the classifier: loaded by the manager over the query service, handed to workers as immutable
+/* Catalogs of databases for the classifier: loaded by the manager through WATCH_CATALOG, handed to workers as immutable
  * refcounted objects, refreshed when the database's catalog changed. A database that nobody uses costs nothing: it is not asked
  * (core/sql/catalog_watch.h), and forgotten in the end. */
 #ifndef TANIST_METADATA_CATALOGS_H
 #define TANIST_METADATA_CATALOGS_H
 
+#include "replication/conf/repl_conf.h"
 #include "catalog_ref.h"
 
-struct catalogs;
-struct config;
 struct proxy;
 struct worker;
 
-typedef void (*catalogs_cb)(struct worker *w, int cluster, const char *dbname,
-                            struct catalog_ref *ref);
+struct catalogs {
+    struct catalog_entry *all;
+    /* The checks of code keep so many connections. */
+    int n_kept[REPL_CLUSTERS_MAX];
+};
 
-struct catalogs *catalogs_new(struct proxy *p, catalogs_cb on_catalog);
-void catalogs_free(struct catalogs *c);
-/* Manager's thread, every second: twice within CATALOG_WATCH_BOUND. */
-void catalogs_tick(struct catalogs *c);
+/* Frees all catalogs, after the manager has ended. */
+void catalogs_fini(struct catalogs *c);
 
 /* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */
-const struct catalog *catalogs_peek(struct catalogs *c, int cluster, const char *dbname);
+const struct catalog *catalogs_peek(struct proxy *p, int cluster, const char *dbname);
 /* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
-void catalogs_pause(struct catalogs *c, int cluster, const char *dbname);
+void catalogs_pause(struct proxy *p, int cluster, const char *dbname);
 
 /* Worker's thread. Asks for checks of the code that r describes. The manager checks only databases
  * for which this is called, and begins at the first call. */

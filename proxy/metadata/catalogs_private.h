@@ -8,20 +8,16 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/graph/catalog_sql.h"
-#include "catalogs.h"
-#include "failed_checks.h"
-
-struct worker;
+#include "metadata.h"
 
 enum { KEY_MAX = 80, MOVED_MAX = 48 };
 
-#define CATALOGS_TIMEOUT         (30 * USEC_PER_SEC)
-#define CATALOGS_REPLICA_TIMEOUT (10 * USEC_PER_SEC)
-
 /* One database, on the manager's thread. */
-struct entry {
+struct catalog_entry {
     UT_hash_handle hh;
-    struct catalogs *owner;
+    struct proxy *proxy;
+    /* These are its watches of WATCH_CATALOG and WATCH_CODE. */
+    struct watch *load, *code_check;
     int cluster;
     char dbname[CONF_NAME_MAX];
     char key[KEY_MAX];
@@ -30,13 +26,12 @@ struct entry {
     char moved[MOVED_MAX]; /* what catalog_sql_moved said when it was asked last */
     /* What catalog_sql_code said before `current` was loaded; empty: not known, or it has said something else since. */
     char code[CATALOG_CODE_MAX], loading_code[CATALOG_CODE_MAX];
-    bool busy;
     bool on_replica;  /* a replica is asked for the names */
-    bool gone;        /* it is forgotten as soon as it is not busy */
+    bool gone;        /* it is forgotten as soon as its load has ended */
     unsigned changed; /* what commands have defined since: enum classify_defines */
     usec_t asked_at;
-    /* When the version was last requested, and when a worker last reported DDL. */
-    usec_t version_asked_at, changed_at;
+    /* A worker last reported DDL at this time. */
+    usec_t changed_at;
     /* The catalog that is being loaded shows all DDL before this moment. */
     usec_t loading_as_of;
     struct catalog_ref *current;
@@ -48,55 +43,42 @@ struct entry {
     unsigned demand; /* in the last tick */
 };
 
-struct catalogs {
-    struct proxy *proxy;
-    catalogs_cb on_catalog;
-    struct entry *all;
-    int n_asked;                         /* databases that are being asked */
-    usec_t looked_at[REPL_CLUSTERS_MAX]; /* for what has moved */
-    bool looking[REPL_CLUSTERS_MAX];
-    int n_kept[REPL_CLUSTERS_MAX];
-};
-
-/* Of a database: a command wants it for itself; there is none of the name, or another one; a worker has not used it for long. */
-enum news { NEWS_NONE = 0, NEWS_WANTED, NEWS_GONE, NEWS_UNUSED };
-
-/* From a worker: its catalog is wanted, or news; to a worker: here it is. */
-struct note {
-    struct loop_msg msg;
-    struct proxy *proxy;
+/* A note about a database, from a worker or to one. */
+struct catalog_note {
     int cluster;
-    struct worker *from;
-    enum news news;
-    unsigned changed;
-    bool missed; /* a name, in the catalog that there is */
     char dbname[CONF_NAME_MAX];
+    struct worker *from;
+    /* A command has defined these: enum classify_defines. */
+    unsigned changed;
+    /* A statement has a name that the catalog lacks. */
+    bool missed;
     struct catalog_ref *ref;
 };
 
 /* Returns the entry of a database, or NULL. */
-struct entry *catalogs_find(const struct catalogs *c, int cluster, const char *dbname);
-/* Records the outcome of a background query about e. why is NULL after a success. */
-enum check_verdict catalogs_record(const struct entry *e, enum background_kind kind,
-                                   const struct err *why);
-/* Begins the queries that are due, as far as there is room. Entries may be forgotten meanwhile. */
-void catalogs_ask_next(struct catalogs *c);
-/* Worker's thread: sends a copy of the note to the manager, where `run` must free it. The note is dropped without memory. */
-void catalogs_tell(struct worker *w, const struct note *what, const char *dbname,
-                   void (*run)(struct loop_msg *m, struct loop *on));
+struct catalog_entry *catalogs_find(const struct proxy *p, int cluster, const char *dbname);
+/* Worker's thread. Completes the note and sends it to the manager. */
+void catalogs_tell(struct worker *w, struct catalog_note note, const char *dbname, note_fn *fn);
 
-/* Loads the catalog of a busy entry from a replica that has this position, or with 0 from the
- * primary. It ends with catalogs_loaded(), perhaps from within the call. */
-void catalog_load(struct entry *e, lsn_t replica_at);
-/* Takes the new catalog. If that is NULL, `why` has the reason. e may be gone afterwards. */
-void catalogs_loaded(struct entry *e, struct catalog_ref *ref, const struct err *why);
+/* Continues the run of e->load: reads the catalog from a replica that has this position, or with 0
+ * from the primary. It ends with catalogs_loaded(), perhaps within the call. */
+enum watch_step catalog_load(struct catalog_entry *e, lsn_t replica_at);
+/* Ends that run with the new catalog, which it takes, or with NULL and why. e may be gone afterwards. */
+void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const struct err *why);
 
-/* Chooses the databases that are checked, and begins the checks that are due. */
-void code_checks_tick(struct catalogs *c, usec_t now);
+/* These are members of the rows in watch_table.c. */
+void catalogs_tick(struct proxy *p, usec_t now);
+void code_checks_tick(struct proxy *p, usec_t now);
+bool catalogs_precedes(const struct watch *a, const struct watch *b);
+watch_test catalogs_wanted, catalogs_in_use, code_checks_wanted;
+watch_prepare code_checks_prepare;
+watch_parser catalogs_parse_version, catalogs_parse_databases, code_checks_parse;
+watch_done catalogs_done;
+
 /* Takes an answer of catalog_sql_code that was asked for at asked_at. False: the catalog describes other code, and is not verified
  * ever again, since only a new one makes workers reset what that code has left. */
-bool code_checks_verify(struct entry *e, const char *code, usec_t asked_at);
+bool code_checks_verify(struct catalog_entry *e, const char *code, usec_t asked_at);
 /* Stops counting the connection that the checks of e keep, if it is counted. */
-void code_checks_uncount(struct entry *e);
+void code_checks_uncount(struct catalog_entry *e);
 
 #endif

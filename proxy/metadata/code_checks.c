@@ -1,22 +1,19 @@
 /* Checks, once a second, that the code of a busy database is still what its catalog describes. While that is known, server
  * connections change sessions without a reset. Each check keeps a connection, so only the busiest databases get one. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "replication/service/query.h"
-#include "catalogs.h"
 #include "catalogs_private.h"
 #include "proxy/context/worker.h"
 
-void code_checks_uncount(struct entry *e)
+void code_checks_uncount(struct catalog_entry *e)
 {
-    e->owner->n_kept[e->cluster] -= e->kept_until != 0;
-    BUG_ON(e->owner->n_kept[e->cluster] < 0);
+    e->proxy->metadata->catalogs.n_kept[e->cluster] -= e->kept_until != 0;
+    BUG_ON(e->proxy->metadata->catalogs.n_kept[e->cluster] < 0);
     e->kept_until = 0;
 }
 
-bool code_checks_verify(struct entry *e, const char *code, usec_t asked_at)
+bool code_checks_verify(struct catalog_entry *e, const char *code, usec_t asked_at)
 {
     if (!code || !e->current)
         return true;
@@ -33,77 +30,63 @@ bool code_checks_verify(struct entry *e, const char *code, usec_t asked_at)
     return same;
 }
 
-/* The entry is named, not pointed to: it may be forgotten before the answer. */
-struct code_check {
-    struct catalogs *of;
-    int cluster;
-    char dbname[CONF_NAME_MAX];
-    usec_t at;
-};
-
-static void on_code(void *arg, const struct query_result *r, const struct err *err)
+enum watch_step code_checks_parse(struct watch *k, const struct query_result *r, struct err *e)
 {
-    struct code_check *k = arg;
-    struct entry *e = catalogs_find(k->of, k->cluster, k->dbname);
-    if (e) {
-        catalog_watch_code_checked(&e->watch, k->at, worker_now(), err->code != 0);
-        catalogs_record(e, BACKGROUND_CODE, err);
-        if (!err->code && query_n_rows(r) == 1 &&
-            !code_checks_verify(e, query_text(r, 0, 0), k->at))
-            catalogs_ask_next(k->of);
-    }
-    free(k);
+    if (!e->code && query_n_rows(r) == 1 &&
+        !code_checks_verify(k->data, query_text(r, 0, 0), k->sent_at))
+        watch_set_poll(metadata_watches(k->proxy, WATCH_CATALOG));
+    return WATCH_ENDS;
 }
 
-static int kept_max(const struct catalogs *c)
+/* Returns how many more connections the checks may keep. After a reload it can be negative. */
+static int room_in(const struct proxy *p, int cluster)
 {
-    return catalog_watch_kept_max((int)c->proxy->conf->tanist.node_headroom);
+    return catalog_watch_kept_max((int)p->conf->tanist.node_headroom) -
+           p->metadata->catalogs.n_kept[cluster];
 }
 
-/* Begins a check, if one is due and has a connection or room for one. */
-static void check_code(struct entry *e, usec_t now)
+static bool is_due(const struct catalog_entry *e, usec_t now)
 {
-    struct err err = {0};
-    int *n_kept = &e->owner->n_kept[e->cluster];
-    if (!catalog_watch_code_due(&e->watch, now) ||
-        (!e->kept_until && *n_kept >= kept_max(e->owner)))
-        return;
-    struct code_check *k = malloc(sizeof(*k));
-    if (!k)
-        return;
-    *k = (struct code_check){.of = e->owner, .cluster = e->cluster, .at = now};
-    str_copy(k->dbname, sizeof(k->dbname), e->dbname);
-    const struct query_spec spec = {.cluster = e->cluster,
-                                    .dbname = e->dbname,
-                                    .sql = catalog_sql_code,
-                                    .timeout = CATALOG_WATCH_BOUND,
-                                    .keep = CATALOG_WATCH_BOUND};
-    if (manager_query(e->owner->proxy->manager, &spec, on_code, k, &err) < 0) {
-        free(k);
-        return;
-    }
-    e->watch.code_next_at = USEC_NEVER;
-    *n_kept += !e->kept_until;
-    e->kept_until = now + spec.keep;
+    return catalog_watch_code_due(&e->watch) && watch_is_ready(e->code_check, now);
+}
+
+static bool may_check(const struct catalog_entry *e, usec_t now)
+{
+    return is_due(e, now) && (e->kept_until || room_in(e->proxy, e->cluster) > 0);
+}
+
+bool code_checks_wanted(const struct watch *k, usec_t now)
+{
+    const struct catalog_entry *e = k->data;
+    return e->demand > 0 && may_check(e, now);
+}
+
+bool code_checks_prepare(struct watch *k, struct query_spec *spec)
+{
+    struct catalog_entry *e = k->data;
+    spec->keep = CATALOG_WATCH_BOUND;
+    k->proxy->metadata->catalogs.n_kept[e->cluster] += !e->kept_until;
+    e->kept_until = k->sent_at + spec->keep;
+    return true;
 }
 
 /* Closes the kept connection, unless the catalog is being read on it: a load that fails is not repeated for long. */
-static void stop_checks(struct entry *e)
+static void stop_checks(struct catalog_entry *e)
 {
     if (e->current)
         atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
     e->demand = 0;
-    if (!e->kept_until || e->busy)
+    if (!e->kept_until || e->load->state != WATCH_IDLE)
         return;
     code_checks_uncount(e);
-    manager_query_leave(e->owner->proxy->manager, e->cluster, e->dbname);
+    manager_query_leave(e->proxy->manager, e->cluster, e->dbname);
 }
 
 /* In each cluster, the busiest database without checks may take the place of the least busy one with them. */
-void code_checks_tick(struct catalogs *c, usec_t now)
+void code_checks_tick(struct proxy *p, usec_t now)
 {
-    struct entry *least[REPL_CLUSTERS_MAX] = {0}, *most[REPL_CLUSTERS_MAX] = {0}, *e, *tmp;
-    HASH_ITER(hh, c->all, e, tmp)
+    struct catalog_entry *least[REPL_CLUSTERS_MAX] = {0}, *most[REPL_CLUSTERS_MAX] = {0}, *e, *tmp;
+    HASH_ITER(hh, p->metadata->catalogs.all, e, tmp)
     {
         const int i = e->cluster;
         e->demand =
@@ -112,27 +95,23 @@ void code_checks_tick(struct catalogs *c, usec_t now)
             code_checks_uncount(e);
         if (e->kept_until && (!least[i] || e->demand < least[i]->demand))
             least[i] = e;
-        if (!e->kept_until && catalog_watch_code_due(&e->watch, now) &&
-            e->demand > (most[i] ? most[i]->demand : 0))
+        if (!e->kept_until && is_due(e, now) && e->demand > (most[i] ? most[i]->demand : 0))
             most[i] = e;
     }
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
-        const int room = kept_max(c) - c->n_kept[i];
+        const int room = room_in(p, i);
         if (least[i] && (room < 0 || (room == 0 && most[i] &&
                                       catalog_watch_displaces(most[i]->demand, least[i]->demand))))
             stop_checks(least[i]);
-        if (most[i])
-            check_code(most[i], now);
+        if (most[i] && may_check(most[i], now))
+            watch_request(most[i]->code_check);
     }
-    HASH_ITER(hh, c->all, e, tmp)
-    if (e->demand > 0)
-        check_code(e, now);
 }
 
-void catalogs_pause(struct catalogs *c, int cluster, const char *dbname)
+void catalogs_pause(struct proxy *p, int cluster, const char *dbname)
 {
-    struct entry *e, *tmp;
-    HASH_ITER(hh, c->all, e, tmp)
+    struct catalog_entry *e, *tmp;
+    HASH_ITER(hh, p->metadata->catalogs.all, e, tmp)
     if (!dbname || (e->cluster == cluster && strcmp(e->dbname, dbname) == 0))
         stop_checks(e);
 }
@@ -143,16 +122,13 @@ static bool runs_out(const struct catalog_ref *r, usec_t now)
            CATALOG_WATCH_RENEW;
 }
 
-static void on_demand(struct loop_msg *m, struct loop *on)
+static void on_demand(void *owner, const void *copy)
 {
-    (void)on;
-    struct note *n = CONTAINER_OF(m, struct note, msg);
-    struct entry *e =
-        n->proxy->stopping ? NULL : catalogs_find(n->proxy->catalogs, n->cluster, n->dbname);
+    const struct catalog_note *n = copy;
+    const struct catalog_entry *e = catalogs_find(owner, n->cluster, n->dbname);
     const usec_t now = worker_now();
-    if (e && e->current && runs_out(e->current, now))
-        check_code(e, now);
-    free(n);
+    if (e && e->current && runs_out(e->current, now) && may_check(e, now))
+        watch_request(e->code_check);
 }
 
 void catalogs_want_checks(struct worker *w, int cluster, const char *dbname, struct catalog_ref *r,
@@ -161,5 +137,5 @@ void catalogs_want_checks(struct worker *w, int cluster, const char *dbname, str
     /* The count stops early, so that busy workers only read this cache line. Only the first call of a tick may send a message. */
     if (atomic_load_explicit(&r->demand, memory_order_relaxed) < CATALOG_WATCH_DEMAND_MAX &&
         atomic_fetch_add_explicit(&r->demand, 1, memory_order_relaxed) == 0 && runs_out(r, now))
-        catalogs_tell(w, &(struct note){.cluster = cluster}, dbname, on_demand);
+        catalogs_tell(w, (struct catalog_note){.cluster = cluster}, dbname, on_demand);
 }

@@ -1,53 +1,34 @@
 #include "failed_checks.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
 #include "replication/publish/publish.h"
-#include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
+#include "metadata.h"
 
 /* Checks run only while clients need them. One that has not run for longer than its longest pause is no longer failing. */
 static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;
 static const usec_t REPORT_HOLDS = 3 * USEC_PER_SEC;
 
-static const struct {
-    const char *name;
-    /* What CHECK_BROKEN means for clients. */
-    const char *effect;
-} kinds[BACKGROUND_NR] = {
-    [BACKGROUND_ROLES] = {"roles", "each login is verified by a new server connection, and pooled "
-                                   "connections are replaced every 5 s"},
-    [BACKGROUND_PASSWORDS] = {"auth_query", "logins that need it are refused"},
-    [BACKGROUND_CATALOG] = {"catalog", "the session's state is queried after every transaction"},
-    [BACKGROUND_DATABASES] = {"databases",
-                              "the catalog of each database in use is checked separately"},
-    [BACKGROUND_LOCKS] = {"locks",
-                          "a pool whose connections all wait for locks does not use its reserve"},
-    [BACKGROUND_CODE] = {"code", "server connections are reset at every change of session"},
-    [BACKGROUND_HBA] = {"hba", "logins are refused"},
-    [BACKGROUND_HBA_FILES] = {"hba_files", "the lines that tanist has loaded stay in use"},
-    [BACKGROUND_SERVER_LOGIN] = {"server_login",
-                                 "sessions share these connections, which stay open until a client "
-                                 "logs in with a valid password"},
-    [BACKGROUND_MEMBERS] = {"memberships", "logins that need it are refused"},
-};
+static const struct check_kind server_login = {
+    .name = "server_login",
+    .effect = "sessions share these connections, which stay open until a client logs in with a "
+              "valid password"};
 
 static const char *effect_of(const struct failed_check *f)
 {
-    /* A check of code expires, whatever the reason of its failure. */
-    return f->verdict == CHECK_BROKEN || f->no_result || f->kind == BACKGROUND_CODE
-               ? kinds[f->kind].effect
+    return f->verdict == CHECK_BROKEN || f->no_result || f->kind->result_expires
+               ? f->kind->effect
                : "the last result stays in use";
 }
 
 static bool is_current(const struct failed_check *f, usec_t now)
 {
-    return f->kind != 0 &&
-           now - f->last_at < (f->kind == BACKGROUND_SERVER_LOGIN ? REPORT_HOLDS : FORGOTTEN_AFTER);
+    return f->kind &&
+           now - f->last_at < (f->kind == &server_login ? REPORT_HOLDS : FORGOTTEN_AFTER);
 }
 
 static const char *cluster_name(const struct proxy *p, int cluster)
@@ -70,85 +51,79 @@ static struct failed_check *find_entry(struct failed_checks *all, struct backgro
 static struct failed_check *add_entry(struct failed_checks *all, struct background_check check,
                                       usec_t now)
 {
-    static_assert(FAILED_CHECKS_MAX > REPL_CLUSTERS_MAX * (BACKGROUND_NR - 4),
-                  "a full table has an entry of a database");
-    struct failed_check *place = NULL;
+    struct failed_check *place = all->entries;
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
         struct failed_check *f = &all->entries[i];
         if (!is_current(f, now)) {
             place = f;
             break;
         }
-        if (f->database[0] && (!place || f->last_at < place->last_at))
+        if (f->database[0] && (!place->database[0] || f->last_at < place->last_at))
             place = f;
     }
-    BUG_ON(!place);
     *place = (struct failed_check){.kind = check.kind, .cluster = check.cluster};
     str_copy(place->database, sizeof(place->database), check.database);
     return place;
-}
-
-static bool primary_is_up(const struct proxy *p, int cluster)
-{
-    const struct topology *t = publish_current(p->publish, cluster);
-    return t && t->writer >= 0 && t->nodes[t->writer].unreadable != READ_DOWN;
 }
 
 static void end_entry(const struct proxy *p, struct failed_check *f)
 {
     if (f->verdict != CHECK_TOLERATED)
         LOG_AT(LOG_INFO, "check.recovered",
-               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", kinds[f->kind].name},
+               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", f->kind->name},
                       {"database", f->database}),
                "the background check no longer fails");
-    f->kind = 0;
+    f->kind = NULL;
 }
 
 enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
                                         const struct err *e)
 {
-    BUG_ON(check.kind <= 0 || check.kind >= BACKGROUND_NR);
+    BUG_ON(!check.kind->name || !check.kind->effect);
     if (p->stopping || e->code == ERR_CANCELED)
         return CHECK_TOLERATED;
     const usec_t now = worker_now();
     check.database = check.database ? check.database : "";
-    struct failed_check *f = find_entry(&p->failed_checks, check, now);
+    struct failed_check *f = find_entry(&p->metadata->failed_checks, check, now);
     if (e->code == 0) {
         if (f)
             end_entry(p, f);
         return CHECK_TOLERATED;
     }
     if (!f) {
-        f = add_entry(&p->failed_checks, check, now);
+        f = add_entry(&p->metadata->failed_checks, check, now);
         f->since = now;
     }
     const enum check_verdict before = f->verdict;
     f->last_at = now;
     f->error = *e;
     f->no_result = check.no_result;
-    f->verdict = check_verdict_of(e, primary_is_up(p, check.cluster), now - f->since);
+    const bool primary_up = roles_primary_is_up(publish_current(p->publish, check.cluster));
+    f->verdict = check_verdict_of(e, primary_up, now - f->since);
     if (f->verdict != before && f->verdict != CHECK_TOLERATED)
         LOG_AT(LOG_WARNING, "check.failed",
-               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", kinds[f->kind].name},
+               LOG_KV({"cluster", cluster_name(p, f->cluster)}, {"check", f->kind->name},
                       {"database", f->database}),
                "%s; until the check succeeds, %s", e->text, effect_of(f));
     return f->verdict;
 }
 
-void failed_checks_report(struct proxy *p, const struct failed_check *report)
+void failed_checks_on_refused_key(void *owner, const void *copy)
 {
+    const struct proxy *p = owner;
+    const struct failed_check *report = copy;
     const usec_t now = worker_now();
     struct failed_check *f = NULL;
-    BUG_ON(report->kind != BACKGROUND_SERVER_LOGIN);
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
-        struct failed_check *at = &p->failed_checks.entries[i];
-        if (is_current(at, now) && at->kind == report->kind && at->pool == report->pool)
+        struct failed_check *at = &p->metadata->failed_checks.entries[i];
+        if (is_current(at, now) && at->kind == &server_login && at->pool == report->pool)
             f = at;
     }
     const usec_t since = f ? f->since : now;
     if (!f)
-        f = add_entry(&p->failed_checks, (struct background_check){.database = ""}, now);
+        f = add_entry(&p->metadata->failed_checks, (struct background_check){.database = ""}, now);
     *f = *report;
+    f->kind = &server_login;
     f->since = since;
     f->last_at = now;
     /* One user's password does not make the cluster unhealthy, as CHECK_BROKEN would. */
@@ -163,11 +138,11 @@ struct table *failed_checks_table(const struct proxy *p)
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     const usec_t now = worker_now();
     for (int i = 0; t && i < FAILED_CHECKS_MAX; i++) {
-        const struct failed_check *f = &p->failed_checks.entries[i];
+        const struct failed_check *f = &p->metadata->failed_checks.entries[i];
         if (!is_current(f, now) || f->verdict == CHECK_TOLERATED)
             continue;
         table_cell(t, cluster_name(p, f->cluster));
-        table_cell(t, kinds[f->kind].name);
+        table_cell(t, f->kind->name);
         table_cell(t, f->database[0] ? f->database : NULL);
         table_cell_time(t, clock_wall() - (now - f->since));
         table_cell(t, f->error.text);

@@ -6,40 +6,35 @@
 #include "replication/base/attrs.h"
 #include "proxy/core/session/check_verdict.h"
 #include "proxy/core/raw_name.h"
+#include "note.h"
 
 struct proxy;
 struct table;
 
-enum background_kind {
-    BACKGROUND_ROLES = 1, /* roles.c: roles, their rights to log in, and their defaults */
-    BACKGROUND_PASSWORDS, /* auth.c: auth_query */
-    BACKGROUND_CATALOG,   /* catalogs.c: functions and relations of one database */
-    BACKGROUND_DATABASES, /* catalogs.c: which databases have changed */
-    BACKGROUND_LOCKS,     /* stuck.c: which connections of a pool wait for locks */
-    BACKGROUND_CODE,      /* code_checks.c: whether the code of one database has changed */
-    BACKGROUND_HBA,       /* server_hba.c: the primary's pg_hba.conf */
-    BACKGROUND_HBA_FILES, /* server_hba.c: the primary has not loaded its files as they are */
-    BACKGROUND_MEMBERS,   /* lookup_sources.c: a role and its groups, for a rule */
-    /* role_servers.c: the primary refuses the key of a pool that has clients. */
-    BACKGROUND_SERVER_LOGIN,
-    BACKGROUND_NR
+/* A kind of check is a constant, and is known by its address. */
+struct check_kind {
+    const char *name;
+    /* The effect says what CHECK_BROKEN means for clients. */
+    const char *effect;
+    /* No result stays in use, so every failure has the effect. */
+    bool result_expires;
 };
 
 struct background_check {
-    enum background_kind kind;
+    const struct check_kind *kind;
     int cluster;
-    /* For BACKGROUND_CATALOG and BACKGROUND_CODE; NULL otherwise. */
+    /* The database is NULL for a check of a whole cluster. */
     const char *database;
     /* There is no earlier result that could stay in use. */
     bool no_result;
 };
 
 struct failed_check {
-    /* 0: the entry is free. */
-    enum background_kind kind;
+    /* The kind of a free entry is NULL. */
+    const struct check_kind *kind;
     int cluster;
     char database[RAW_NAME_MAX + 1];
-    /* For BACKGROUND_SERVER_LOGIN, the id of the pool's group. */
+    /* A refused key has the id of its group. */
     uint64_t pool;
     enum check_verdict verdict;
     bool no_result;
@@ -60,8 +55,9 @@ struct failed_checks {
 enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
                                         const struct err *e);
 
-/* Shows a failure of kind BACKGROUND_SERVER_LOGIN for a few seconds. Workers repeat it while it lasts. */
-void failed_checks_report(struct proxy *p, const struct failed_check *report);
+/* A note with a struct failed_check shows for a few seconds that the primary refuses the key of a
+ * pool. Workers repeat the note while that lasts. */
+note_fn failed_checks_on_refused_key;
 
 /* The rows of SHOW FAILED_CHECKS. Returns owned, or NULL without memory. */
 struct table *failed_checks_table(const struct proxy *p) MUST_CHECK;

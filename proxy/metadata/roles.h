@@ -1,27 +1,32 @@
-/* Between roles.c (the manager's thread) and the workers' roles_ask.c and roles_learn.c. */
+/* Which role has a user's name, and what its logins and sessions begin with (core/identity.h).
+ *
+ * While clients are connected, WATCH_ROLES reads a fingerprint of the catalogs that decide this.
+ * Only after a change does it read the databases and users of all pools. Every run sends the workers
+ * an update. While the query is broken, every role counts as changed. */
 #ifndef TANIST_METADATA_ROLES_H
 #define TANIST_METADATA_ROLES_H
 
 #include <stdatomic.h>
 
-#include "replication/base/loop.h"
-#include "proxy/core/identity.h"
 #include "proxy/conf/proxy_conf.h"
+#include "proxy/core/identity.h"
+#include "proxy/core/login_reuse.h"
+#include "watch.h"
 
-struct proxy;
-struct table;
-struct topology;
 struct worker;
 
-/* What a worker knows of a cluster. */
-struct roles_look {
-    usec_t asked_at;    /* when the last question was sent */
-    usec_t fresh_until; /* later, a login has the manager ask again */
-    uint64_t defaults;  /* proxy->defaults that the answer covers */
-    usec_t moved_at;    /* before, some role was another; 0: that was never seen */
-    /* Not 0: the query is broken, so any role may have changed at this time. It advances while the query stays broken. */
+/* The outcome of the last run for a cluster. */
+struct roles_status {
+    /* The query was sent at the first time. After the second, a login needs another run. */
+    usec_t asked_at, fresh_until;
+    /* The result covers this value of proxy.defaults. */
+    uint64_t defaults;
+    /* A change of some role was last seen at this time, or 0. */
+    usec_t moved_at;
+    /* This is 0 unless the query is broken. Then it advances every few seconds. */
     usec_t distrusted_at;
-    bool blind; /* no node could be asked: what was known holds */
+    /* The run has failed, so what was known before stays in use. */
+    bool blind;
 };
 
 struct role_row {
@@ -29,35 +34,57 @@ struct role_row {
     struct identity is;
 };
 
-/* Of one answer, for all workers. */
-struct role_news {
+/* The result of a run. The workers share it. */
+struct role_update {
     _Atomic uint32_t refs;
     int cluster;
-    struct roles_look look;
+    struct roles_status status;
     int n;
-    struct role_row rows[]; /* sorted */
+    struct role_row rows[];
 };
 
-/* Of the worker; for its own thread. */
-struct roles_look *roles_look_of(const struct worker *w, int cluster);
-int role_row_compare(const void *a, const void *b);
-/* Starts to watch the roles of all clusters. on_news is called for each answer and worker, and takes a reference if it keeps
- * the news. Returns NULL without memory. */
-struct roles *roles_watch(struct proxy *p, void (*moved)(struct proxy *p, int cluster),
-                          void (*on_news)(struct worker *w, struct role_news *news),
-                          void (*fill_pairs)(struct worker *w, struct table *t));
-void roles_free(struct roles *r);
+/* The manager's state for a cluster. */
+struct roles {
+    struct roles_status status;
+    /* A change was seen, or the query was broken, at this time. */
+    usec_t changed_at;
+    char fingerprint[24];
+    /* The monitor may not read pg_authid. */
+    bool is_public;
+    /* The next run reads these databases and users. */
+    struct table *wanted;
+    struct roles_run {
+        struct table *pairs;
+        char *params[2];
+        uint64_t defaults;
+        /* A run turns to all pools, and returns to pg_authid, at most once. */
+        bool all_pools, returned;
+        struct role_update *update;
+    } run;
+};
+
+/* The second query reads pg_roles. It has no rows if pg_authid may be read. */
+extern const char roles_sql[], roles_sql_public[];
 
 /* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
 bool roles_primary_is_up(const struct topology *t);
+/* Any thread. Returns the identity of a user in a database, or NULL if the run has not read it. */
+const struct identity *roles_find(const struct role_update *u, const char *database,
+                                  const char *user);
 
-/* From a worker: look, and at this database and user if they are given. */
-struct role_want {
-    struct loop_msg msg;
-    struct proxy *proxy;
-    int cluster;
-    char database[CONF_NAME_MAX], user[CONF_NAME_MAX];
-};
-void roles_on_want(struct loop_msg *m, struct loop *on);
+/* Worker's thread. Returns the status of the last update that the worker has received. */
+const struct roles_status *roles_status_of(const struct worker *w, int cluster);
+/* Worker's thread. Requests a run. It also reads this database and user, unless user is empty. */
+void roles_request(struct worker *w, int cluster, const char *database, const char *user);
+
+/* Manager's thread. Returns what the login cache must know about a cluster now. */
+struct login_terms roles_terms(const struct proxy *p, int cluster);
+/* Frees what the state holds, after the manager has ended. */
+void roles_fini(struct roles *s);
+
+watch_test roles_wanted;
+watch_prepare roles_prepare;
+watch_parser roles_parse;
+watch_done roles_done;
 
 #endif

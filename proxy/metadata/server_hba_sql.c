@@ -4,20 +4,16 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "replication/core/topology.h"
 #include "proxy/core/hba/hba_rows.h"
-#include "proxy/core/raw_name.h"
 
-enum { VERSION_WITH_INCLUDES = 160000 };
+EMBED_SQL(server_hba_state_sql, SQL_FILE("hba_state"));
+EMBED_SQL(server_hba_files_script, SQL_FILE("hba_files"));
 
 /* Both queries have these four values side by side. */
 enum { LOAD_SERVER, LOAD_PID, LOAD_TIME, LOAD_RECOVERY, LOAD_NR };
-#define LOAD_SQL                                                                    \
-    TOPO_SERVER_SQL "::text, pg_backend_pid()::text,"                               \
-                    " (date_part('epoch', pg_conf_load_time()) * 1e6)::int8::text," \
-                    " pg_is_in_recovery()::text"
 
 enum {
     STATE_VERSION = LOAD_NR,
@@ -33,16 +29,6 @@ enum {
 enum { COL_KIND, COL_FILE, COL_LINE, COL_VALUES };
 /* The row of the server has its own address as the file, its version as the line, and these values. */
 enum { COL_EDITED = COL_VALUES + LOAD_NR, COL_KEYWORD_DATABASES, COL_KEYWORD_ROLES };
-
-/* The functions behind the views are called directly: the views need a right of their own. */
-const char server_hba_state_sql[] =
-    "SELECT " LOAD_SQL ", current_setting('server_version_num'),"
-    " current_setting('is_superuser')::bool::text,"
-    " (SELECT string_agg(proname || '()', ', ' ORDER BY proname) FROM pg_proc"
-    "  WHERE proname IN ('pg_hba_file_rules', 'pg_ident_file_mappings')"
-    "  AND pronamespace = 'pg_catalog'::regnamespace AND NOT has_function_privilege(oid, "
-    "'EXECUTE')),"
-    " quote_ident(current_user), quote_ident(current_database())";
 
 const struct err server_hba_edited = {
     .code = ERR_INVALID,
@@ -98,70 +84,22 @@ bool server_hba_reloaded(const struct server_hba_load *seen, const struct server
                                  : now->loaded_at > seen->loaded_at;
 }
 
-static const char edited_sql[] =
-    "((pg_stat_file(current_setting('hba_file'), true)).modification > pg_conf_load_time()"
-    " OR EXISTS (TABLE mapped) AND"
-    " (pg_stat_file(current_setting('ident_file'), true)).modification > "
-    "pg_conf_load_time())::text";
-
-/* The view lacks the option clientname, but a superuser can read it in the file. The expression
- * joins continued lines, and skips quoted text, in which # begins no comment. */
-static void add_clientname(struct strbuf *b, const char *file)
-{
-    strbuf_addf(
-        b,
-        " || CASE WHEN options::text !~ 'clientcert=' THEN NULL WHEN regexp_replace("
-        "array_to_string((string_to_array(encode(pg_read_binary_file("
-        "coalesce(%s, current_setting('hba_file'))), 'escape'), chr(10)))[line_number:], chr(10)),"
-        " $$\\\\\\\\\\r?\\n$$, '', 'g')"
-        " ~ $$^([^#\"\\n]|\"[^\"\\n]*\")*[ \\t,]\"?clientname\"?=\"?DN$$"
-        " THEN ARRAY['clientname=DN'] END",
-        file);
-}
-
-/* Options may hold passwords, so only two of them leave the server. The maps are read only if a rule uses one: PostgreSQL runs
- * without the file, but the function fails. */
+/* This does what psql does with the file's \if and \endif. */
 void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
                           char sql[SERVER_HBA_SQL_MAX])
 {
-    const char *file = state->version >= VERSION_WITH_INCLUDES ? "file_name" : "NULL";
+    const bool maps = with_maps && state->version >= HBA_VERSION_WITH_MAPS;
+    bool skips = false;
     struct strbuf b;
     strbuf_init(&b, sql, SERVER_HBA_SQL_MAX);
-    strbuf_addf(
-        &b,
-        "WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY),"
-        " mapped AS (SELECT FROM rules, unnest(options) o WHERE starts_with(o, 'map=')),"
-        " lines(n, kind, file, line, v1, v2, v3, v4, v5, v6, v7) AS ("
-        "SELECT 0::int8, 'server', CASE WHEN inet_client_addr() IS NOT DISTINCT FROM "
-        "inet_server_addr()"
-        "  THEN concat(host(inet_client_addr())) END, "
-        "current_setting('server_version_num')::int, " LOAD_SQL
-        ", %s, ARRAY(SELECT datname FROM pg_database"
-        "  WHERE datname IN ('all', 'sameuser', 'samerole', 'samegroup', 'replication'))::text,"
-        " ARRAY(SELECT rolname FROM pg_roles WHERE rolname = 'all' OR starts_with(rolname, "
-        "'+'))::text"
-        " UNION ALL SELECT ordinality, 'rule', %s, line_number, type, database::text,"
-        " user_name::text, address, netmask, auth_method, (ARRAY(SELECT o FROM unnest(options) o"
-        "  WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))",
-        state->superuser ? edited_sql : "'false'", file);
-    if (state->superuser)
-        add_clientname(&b, file);
-    strbuf_adds(&b, ")::text FROM rules"
-                    " UNION ALL SELECT 1, 'crl', NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL, NULL"
-                    " WHERE " SERVER_HBA_HAS_CRL_SQL
-                    " AND EXISTS (SELECT FROM rules WHERE options::text ~ 'clientcert=')");
-    if (with_maps && state->version >= HBA_VERSION_WITH_MAPS)
-        strbuf_addf(&b,
-                    " UNION ALL SELECT ordinality, 'map', %s, line_number, map_name, sys_name,"
-                    " pg_username, NULL, NULL, NULL, NULL"
-                    " FROM pg_ident_file_mappings() WITH ORDINALITY WHERE EXISTS (TABLE mapped)",
-                    file);
-    /* The files hold bytes in no particular encoding, and a converted name would match nobody. */
-    static const char *const columns[SERVER_HBA_COLUMNS] = {"kind", "file", "line", "v1", "v2",
-                                                            "v3",   "v4",   "v5",   "v6", "v7"};
-    for (int i = 0; i < SERVER_HBA_COLUMNS; i++)
-        strbuf_addf(&b, "%s" RAW_NAME_SQL("%s"), i ? ", " : ") SELECT ", columns[i]);
-    strbuf_adds(&b, " FROM lines ORDER BY n, kind");
+    for (const char *p = server_hba_files_script, *end; (end = strchr(p, '\n')); p = end + 1) {
+        const struct slice line = {p, (size_t)(end - p)};
+        if (*p == '\\')
+            skips = (slice_eq(line, "\\if :superuser") && !state->superuser) ||
+                    (slice_eq(line, "\\if :maps") && !maps);
+        else if (!skips)
+            strbuf_addf(&b, "%.*s\n", (int)line.n, p);
+    }
     BUG_ON(b.truncated);
 }
 

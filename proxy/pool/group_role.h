@@ -1,6 +1,4 @@
-/* Which role has a user's name now, and what its logins and sessions begin with (core/identity.h). The manager asks the primary,
- * or else any node that answers, whether a catalog that decides this has changed: every half second while clients are
- * connected. Only then it asks for the databases and users that have pools, and tells the workers.
+/* What a group knows of its role (metadata/roles.h), and the key with which it logs in.
  *
  * A role is known by its OID. Each client and each server connection reads it at its login, and a
  * group serves only those that have the group's. Server connections that are older than a change of
@@ -13,17 +11,16 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
-#include "proxy/metadata/roles.h"
+#include "proxy/core/identity.h"
 
 struct creds;
 struct err;
 struct pool;
 struct config;
 struct pool_group;
-struct proxy;
-struct roles;
+struct role_update;
 struct server;
-struct topology;
+struct table;
 struct worker;
 
 /* Can the group log in to the nodes? Unless it surely can, there is no welcome: the next client brings the proof. */
@@ -64,9 +61,9 @@ struct group_role {
         due; /* a server's time is over, but it stays until a login has proven that there can be another */
 };
 
-/* Manager's thread. */
-/* moved is called when some role of the cluster may log in otherwise than before. */
-struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster));
+/* These two are members of struct metadata_ops. */
+void roles_adopt(struct worker *w, const struct role_update *update);
+void roles_list_pools(struct worker *w, struct table *t);
 
 /* Worker's thread, like all that follows. May the group's clients log in, as it is known who they are? Else the manager is
  * asked, and those that wait for the welcome go on when it has answered. */
@@ -77,9 +74,6 @@ void roles_expect(struct pool_group *g, uint32_t oid);
 /* Returns true if a connection that has just logged in has the group's role. While the manager
  * gets no answers, one to the primary gives the group its role instead. */
 bool roles_admit(struct server *s);
-/* Returns a moment after which no role or membership of the cluster has changed, as far as a node could be asked. USEC_NEVER: they
- * are not being watched. */
-usec_t roles_unchanged_since(const struct worker *w, int cluster);
 /* Some command may have changed a role, and proxy->defaults was counted up for it. */
 void roles_changed(struct worker *w, int cluster);
 /* Does an answer cover all such commands? One relaxed load. */

@@ -2,7 +2,6 @@
 
 #include "replication/base/embed_sql.h"
 
-EMBED_SQL(locks_sql_blockers, SQL_FILE("blockers"));
 EMBED_SQL(locks_sql_readers, SQL_FILE("readers"));
 EMBED_SQL(locks_sql_survey, SQL_FILE("survey"));
 EMBED_SQL(locks_sql_take, SQL_FILE("take"));

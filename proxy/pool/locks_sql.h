@@ -2,6 +2,6 @@
 #ifndef TANIST_POOL_LOCKS_SQL_H
 #define TANIST_POOL_LOCKS_SQL_H
 
-extern const char locks_sql_blockers[], locks_sql_readers[], locks_sql_survey[], locks_sql_take[];
+extern const char locks_sql_readers[], locks_sql_survey[], locks_sql_take[];
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "replication/base/base64.h"
 #include "node_binding.h"
-#include "password.h"
+#include "proxy/metadata/password.h"
 #include "proxy/net/stream.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"

@@ -1,4 +1,4 @@
-/* The use of TLS, and the answers to a node's authentication requests, for the logins of pools and for verdict logins. Worker's thread. */
+/* The use of TLS, and the answers to a node's authentication requests, for the logins of pools and for password checks. Worker's thread. */
 #ifndef TANIST_POOL_NODE_AUTH_H
 #define TANIST_POOL_NODE_AUTH_H
 

@@ -7,7 +7,7 @@
 #include "proxy/metadata/catalogs.h"
 #include "last_writes.h"
 #include "lease.h"
-#include "password.h"
+#include "proxy/metadata/password.h"
 #include "pool_private.h"
 #include "server.h"
 #include "stuck.h"

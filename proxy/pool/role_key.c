@@ -1,5 +1,5 @@
 /* The key that a group's servers log in with: its clients' own, as the last of them brought it. Of keys that a node has accepted
- * (verdicts.h), the newest serves. A client's password in clear is kept only while the group has clients and the primary takes it. */
+ * (password_check.h), the newest serves. A client's password in clear is kept only while the group has clients and the primary takes it. */
 #include "role_key.h"
 
 #include <assert.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "replication/base/log.h"
-#include "password.h"
+#include "proxy/metadata/password.h"
 #include "pool.h"
 #include "group_role.h"
 #include "server.h"
@@ -193,7 +193,7 @@ struct key_note {
     struct creds creds;
 };
 
-/* A node's verdict holds for one database: pg_hba.conf may check another password for the next one. */
+/* A password check holds for one database: pg_hba.conf may check another password for the next one. */
 static bool takes_note(const struct pool_group *g, const struct key_note *n)
 {
     if (g->cluster != n->cluster || g->replication || g->key_given || strcmp(g->user, n->user) != 0)
@@ -300,7 +300,7 @@ static void on_password_refused(struct pool *p)
 void role_key_failed(const struct server *s, struct err *e)
 {
     struct pool_group *g = s->pool->group;
-    /* The key may be of an older verdict. */
+    /* The key may be of an older password check. */
     if (refuses_key(s, e))
         g->w->watch->key_refused(g->w, g->cluster, g->user);
     if (!pool_error_is_final(e) || g->replication)

@@ -55,7 +55,7 @@ bool role_spares(const struct server *s)
 {
     struct pool_group *g = s->pool->group;
     if (g->paused || s->close_after || s->role != g->role.now.role ||
-        s->connected_at < roles_look_of(g->w, g->cluster)->distrusted_at || !server_current(s))
+        s->connected_at < roles_status_of(g->w, g->cluster)->distrusted_at || !server_current(s))
         return false;
     if (LIKELY(g->role.key == ROLE_KEY_GOOD))
         return awaits_test(s);
@@ -87,36 +87,15 @@ int role_servers_wanted(struct pool *p, usec_t now)
 
 /* -- While the key is refused ----------------------------------------------------------------- */
 
-struct report {
-    struct loop_msg msg;
-    struct proxy *proxy;
-    struct failed_check check;
-};
-
-static void on_report(struct loop_msg *m, struct loop *on)
-{
-    struct report *r = CONTAINER_OF(m, struct report, msg);
-    (void)on;
-    failed_checks_report(r->proxy, &r->check);
-    free(r);
-}
-
 static void report_refusal(const struct pool *p)
 {
     const struct pool_group *g = p->group;
-    struct report *r = malloc(sizeof(*r));
-    if (!r)
-        return;
-    *r = (struct report){
-        .msg.run = on_report,
-        .proxy = g->w->proxy,
-        .check = {.kind = BACKGROUND_SERVER_LOGIN, .cluster = g->cluster, .pool = g->id}};
-    str_copy(r->check.database, sizeof(r->check.database), g->database);
-    err_set(&r->check.error, ERR_AUTH,
+    struct failed_check check = {.cluster = g->cluster, .pool = g->id};
+    str_copy(check.database, sizeof(check.database), g->database);
+    err_set(&check.error, ERR_AUTH,
             "user \"%s\" has %d server connections to %s, and can open no more: %s", g->user,
             limit_servers(p->limit), p->name, p->last_error.text);
-    if (!loop_post(&g->w->proxy->loop, &r->msg))
-        free(r);
+    note_send(&g->w->proxy->loop, failed_checks_on_refused_key, &check, sizeof(check));
 }
 
 /* The client connects again then, which brings the pool a new key. */

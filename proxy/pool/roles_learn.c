@@ -1,7 +1,4 @@
-/* What a worker makes of the news about roles. */
-#include <stdlib.h>
-#include <string.h>
-
+/* What a worker makes of an update of the roles. */
 #include "replication/base/log.h"
 #include "pool.h"
 #include "proxy/metadata/roles.h"
@@ -51,33 +48,26 @@ static void distrust(struct pool_group *g, usec_t distrusted_at)
         role_key_doubt(g);
 }
 
-static void on_news(struct worker *w, const struct role_news *news)
+void roles_adopt(struct worker *w, const struct role_update *update)
 {
     struct pool_group *g, *tmp;
     bool changed = false;
-    *roles_look_of(w, news->cluster) = news->look;
     HASH_ITER(hh, w->groups, g, tmp)
     {
-        struct role_row key;
-        if (g->cluster != news->cluster || g->replication)
+        if (g->cluster != update->cluster || g->replication)
             continue;
-        if (news->look.distrusted_at) {
-            distrust(g, news->look.distrusted_at);
+        if (update->status.distrusted_at) {
+            distrust(g, update->status.distrusted_at);
             g->role.asked |= !list_empty(&g->welcome_waiters);
         }
-        if (news->n == 0)
-            continue;
-        str_copy(key.database, sizeof(key.database), g->dbname);
-        str_copy(key.user, sizeof(key.user), g->user);
-        const struct role_row *row =
-            bsearch(&key, news->rows, (size_t)news->n, sizeof(struct role_row), role_row_compare);
-        if (row)
-            changed |= learn(g, &row->is, news->look.moved_at);
+        const struct identity *is = update->n ? roles_find(update, g->dbname, g->user) : NULL;
+        if (is)
+            changed |= learn(g, is, update->status.moved_at);
     }
     if (changed)
-        w->watch->roles_moved(w, news->cluster);
+        w->watch->roles_moved(w, update->cluster);
     HASH_ITER(hh, w->groups, g, tmp)
-    if (g->cluster == news->cluster && g->role.asked) {
+    if (g->cluster == update->cluster && g->role.asked) {
         g->role.asked = false;
         pool_want_welcome(g);
     }
@@ -89,7 +79,8 @@ void roles_expect(struct pool_group *g, uint32_t oid)
     if (g->replication || (now->role == oid && (oid == 0 || now->state == IDENTITY_MAY)))
         return;
     /* Clients that keep coming must not put off those that wait for the same role. */
-    if (oid != g->role.expected || g->role.expected_at <= roles_look_of(g->w, g->cluster)->asked_at)
+    if (oid != g->role.expected ||
+        g->role.expected_at <= roles_status_of(g->w, g->cluster)->asked_at)
         g->role.expected_at = worker_now();
     g->role.expected = oid;
     /* The manager may get no answer, and then a login to the primary tells the role. */
@@ -108,7 +99,7 @@ bool roles_admit(struct server *s)
         return true;
     const bool is_first = !g->role.known && g->role.now.role == 0;
     const bool of_primary = t && t->writer == s->pool->node;
-    if (!is_first && !(of_primary && roles_look_of(g->w, g->cluster)->blind))
+    if (!is_first && !(of_primary && roles_status_of(g->w, g->cluster)->blind))
         return false;
     g->role.now.role = s->role;
     g->role.now.state = IDENTITY_MAY;
@@ -116,38 +107,7 @@ bool roles_admit(struct server *s)
     return true;
 }
 
-struct delivery {
-    struct loop_msg msg;
-    struct role_news *news;
-};
-
-static void on_delivery(struct loop_msg *m, struct loop *on)
-{
-    struct delivery *d = CONTAINER_OF(m, struct delivery, msg);
-    struct worker *w = on->data;
-    if (!w->stopping)
-        on_news(w, d->news);
-    if (atomic_fetch_sub_explicit(&d->news->refs, 1, memory_order_acq_rel) == 1)
-        free(d->news);
-    free(d);
-}
-
-/* Manager's thread. */
-static void post_news(struct worker *w, struct role_news *news)
-{
-    struct delivery *d = calloc(1, sizeof(*d));
-    if (!d)
-        return;
-    d->news = news;
-    d->msg.run = on_delivery;
-    atomic_fetch_add_explicit(&news->refs, 1, memory_order_relaxed);
-    if (!loop_post(&w->loop, &d->msg)) {
-        atomic_fetch_sub_explicit(&news->refs, 1, memory_order_relaxed);
-        free(d);
-    }
-}
-
-static void fill_pairs(struct worker *w, struct table *t)
+void roles_list_pools(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->groups, g, tmp)
@@ -158,9 +118,4 @@ static void fill_pairs(struct worker *w, struct table *t)
         table_cell(t, g->user);
         table_cell_i64(t, g->cluster);
     }
-}
-
-struct roles *roles_new(struct proxy *p, void (*moved)(struct proxy *p, int cluster))
-{
-    return roles_watch(p, moved, post_news, fill_pairs);
 }

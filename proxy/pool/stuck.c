@@ -1,43 +1,15 @@
 #include "stuck.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/base/loop.h"
-#include "replication/base/str.h"
-#include "replication/service/query.h"
-#include "proxy/metadata/failed_checks.h"
+#include "proxy/metadata/lock_waits.h"
 #include "lease.h"
-#include "locks_sql.h"
 #include "pool.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 
-enum { BACKENDS_MAX = 1024, PID_TEXT_MAX = 12 };
-
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
-static const usec_t ASK_EVERY = 150 * USEC_PER_MS;
-static const usec_t TIMEOUT = USEC_PER_SEC;
-
-/* The check travels from a worker to the manager and back. */
-struct lock_check {
-    struct loop_msg msg;
-    struct worker *w;
-    /* A reference. It finds the pool again, which may have ended meanwhile. */
-    struct limit *limit;
-    int cluster;
-    /* The name is empty for the primary. */
-    char replica[TOPO_NAME_MAX];
-    usec_t began;
-    int n;
-    struct backend {
-        uint32_t pid;
-        /* As in struct poolpolicy_lock_wait. */
-        uint64_t blockers;
-    } backends[];
-};
 
 static struct poolpolicy_use use_of(const struct server *s)
 {
@@ -47,13 +19,7 @@ static struct poolpolicy_use use_of(const struct server *s)
 
 /* -- asking the node --------------------------------------------------------------------------- */
 
-static void check_free(struct lock_check *k)
-{
-    limit_unref(k->limit);
-    free(k);
-}
-
-static void record_blockers(struct pool *p, const struct backend *b, usec_t began)
+static void record_blockers(struct pool *p, const struct lock_wait *b, usec_t began)
 {
     LIST_FOR_EACH (n, &p->busy) {
         struct server *s = LIST_ENTRY(n, struct server, node);
@@ -69,60 +35,18 @@ static void record_blockers(struct pool *p, const struct backend *b, usec_t bega
     }
 }
 
-static void on_checked(struct loop_msg *m, struct loop *on)
+static void on_lock_waits(void *owner, const void *copy)
 {
-    struct lock_check *k = CONTAINER_OF(m, struct lock_check, msg);
-    BUG_ON(on->data != k->w);
-    LIST_FOR_EACH (n, &k->w->pools) {
+    struct worker *w = owner;
+    const struct lock_waits *k = copy;
+    LIST_FOR_EACH (n, &w->pools) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
-        if (p->limit != k->limit)
+        if (p->group->id != k->group || strcmp(p->name, k->node) != 0)
             continue;
-        p->lock_check_at = worker_now() + ASK_EVERY;
+        p->lock_check_at = worker_now() + watch_table[WATCH_LOCKS].pause.after_success;
         for (int i = 0; i < k->n; i++)
             record_blockers(p, &k->backends[i], k->began);
     }
-    check_free(k);
-}
-
-static void on_blockers(void *arg, const struct query_result *r, const struct err *e)
-{
-    struct lock_check *k = arg;
-    if (!k->replica[0])
-        failed_checks_record(
-            k->w->proxy, (struct background_check){.kind = BACKGROUND_LOCKS, .cluster = k->cluster},
-            e);
-    if (!r || query_n_rows(r) != k->n) {
-        check_free(k);
-        return;
-    }
-    for (int i = 0; i < k->n; i++) {
-        const char *blockers = query_text(r, i, 0);
-        k->backends[i].blockers = blockers ? slice_hash(slice_of(blockers)) | 1 : 0;
-    }
-    k->msg.run = on_checked;
-    if (!loop_post(&k->w->loop, &k->msg))
-        check_free(k);
-}
-
-static void on_check(struct loop_msg *m, struct loop *on)
-{
-    struct lock_check *k = CONTAINER_OF(m, struct lock_check, msg);
-    char pids[(BACKENDS_MAX + 1) * PID_TEXT_MAX];
-    struct strbuf s;
-    struct err e = {0};
-    (void)on;
-    strbuf_init(&s, pids, sizeof(pids));
-    for (int i = 0; i < k->n; i++)
-        strbuf_addf(&s, "%c%d", i ? ',' : '{', (int)k->backends[i].pid);
-    strbuf_addc(&s, '}');
-    const struct query_spec spec = {.cluster = k->cluster,
-                                    .node = k->replica[0] ? k->replica : NULL,
-                                    .sql = locks_sql_blockers,
-                                    .params = {pids},
-                                    .n_params = 1,
-                                    .timeout = TIMEOUT};
-    if (manager_query(k->w->proxy->manager, &spec, on_blockers, k, &e) < 0)
-        on_blockers(k, NULL, &e);
 }
 
 static bool is_slow(struct poolpolicy_use use, usec_t now)
@@ -137,30 +61,26 @@ static bool lacks_connections(const struct pool *p)
            atomic_load_explicit(&p->limit->wanted, memory_order_relaxed) != 0;
 }
 
-static void check_locks(struct pool *p, int room, usec_t now)
+static void check_locks(struct pool *p, usec_t now)
 {
     struct worker *w = p->group->w;
     const struct topology *t = worker_topo(w, p->group->cluster);
     if (!t || p->node >= t->n_nodes || (p->node == t->writer && !lacks_connections(p)))
         return;
-    struct lock_check *k = calloc(1, sizeof(*k) + (size_t)room * sizeof(k->backends[0]));
-    if (!k)
-        return;
-    k->msg.run = on_check;
-    k->w = w;
-    k->limit = limit_ref(p->limit);
-    k->cluster = p->group->cluster;
-    k->began = now;
-    if (p->node != t->writer)
-        (void)str_copy(k->replica, sizeof(k->replica), p->name);
+    struct lock_waits k = {.from = &w->loop,
+                           .on_answer = on_lock_waits,
+                           .cluster = p->group->cluster,
+                           .group = p->group->id,
+                           .on_replica = p->node != t->writer,
+                           .began = now};
+    (void)str_copy(k.node, sizeof(k.node), p->name);
     LIST_FOR_EACH (n, &p->busy) {
         const struct server *s = LIST_ENTRY(n, struct server, node);
-        if (k->n < room && is_slow(use_of(s), now))
-            k->backends[k->n++].pid = s->pid;
+        if (k.n < LOCK_WAITS_MAX && is_slow(use_of(s), now))
+            k.backends[k.n++].pid = s->pid;
     }
-    p->lock_check_at = now + TIMEOUT;
-    if (!loop_post(&w->proxy->loop, &k->msg))
-        check_free(k);
+    p->lock_check_at = now + watch_table[WATCH_LOCKS].timeout;
+    note_send(&w->proxy->loop, lock_waits_on_request, &k, sizeof(k));
 }
 
 /* -- counting ---------------------------------------------------------------------------------- */
@@ -190,7 +110,7 @@ void stuck_tick(struct pool *p, usec_t now)
                LOG_KV({"database", p->group->dbname}, {"user", p->group->user}),
                "server connections to node %s wait for locks: the pool uses its reserve", p->name);
     if (slow > 0 && now >= p->lock_check_at)
-        check_locks(p, slow < BACKENDS_MAX ? slow : BACKENDS_MAX, now);
+        check_locks(p, now);
 }
 
 void stuck_forget(struct pool *p)

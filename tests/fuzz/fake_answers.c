@@ -7,7 +7,7 @@
 #include "replication/base/table.h"
 #include "replication/service/query.h"
 #include "proxy/metadata/server_hba_sql.h"
-#include "proxy/core/identity.h"
+#include "proxy/metadata/roles.h"
 #include "proxy/core/raw_name.h"
 #include "proxy/graph/catalog_sql.h"
 #include "proxy/graph/graph.h"
@@ -122,7 +122,7 @@ struct table *fake_answers_rows(const struct query_spec *q)
     const struct slice sql = slice_of(q->sql);
     const bool memberships = slice_starts(sql, "WITH RECURSIVE u AS (SELECT oid, rolcanlogin") ||
                              slice_starts(sql, "SELECT pg_is_in_recovery(), rolcanlogin");
-    const bool rules = strstr(q->sql, " FROM lines ORDER BY n, kind") != NULL;
+    const bool rules = strstr(q->sql, "ORDER BY n, kind") != NULL;
     struct table *t = table_new(columns, memberships                   ? 4
                                          : q->sql == catalog_sql_graph ? GRAPH_COLUMNS
                                          : rules                       ? SERVER_HBA_COLUMNS
@@ -136,7 +136,7 @@ struct table *fake_answers_rows(const struct query_spec *q)
         add_rules(t);
     else if (q->sql == server_hba_state_sql)
         add_row(t, (const char *[]){FAKE_SERVER, "1", "1", "false", "160000", "true"}, 6);
-    else if (q->sql == identity_sql || q->sql == identity_sql_plain)
+    else if (q->sql == roles_sql || q->sql == roles_sql_public)
         add_roles(t, q->params[0], q->params[1]);
     else if (q->sql == catalog_sql_version || q->sql == catalog_sql_code)
         add_row(t, (const char *[]){version, "0/1000", version, version}, 4);

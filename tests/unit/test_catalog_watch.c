@@ -78,7 +78,7 @@ static void test_code(void **state)
 {
     (void)state;
     struct catalog_watch w = {.used_at = 100 * S, .checked_at = 100 * S, .loaded_at = 100 * S};
-    assert_true(catalog_watch_code_due(&w, 100 * S));
+    assert_true(catalog_watch_code_due(&w));
     assert_int_equal(catalog_watch_kept_max(0), 1);
     assert_int_equal(catalog_watch_kept_max(5), 2);
     assert_int_equal(catalog_watch_kept_max(100), 16);
@@ -86,20 +86,10 @@ static void test_code(void **state)
     assert_false(catalog_watch_displaces(20, 10));
     assert_true(catalog_watch_displaces(21, 10));
 
-    /* One slow check changes nothing; two do. */
-    catalog_watch_code_checked(&w, 100 * S, 100 * S + S / 2, false);
-    assert_true(catalog_watch_code_due(&w, 101 * S));
-    catalog_watch_code_checked(&w, 101 * S, 101 * S + S / 2, false);
-    assert_false(catalog_watch_code_due(&w, 108 * S));
-    assert_true(catalog_watch_code_due(&w, 109 * S));
-    catalog_watch_code_checked(&w, 109 * S, 109 * S, true);
-    assert_false(catalog_watch_code_due(&w, 113 * S));
-    assert_true(catalog_watch_code_due(&w, 114 * S));
-
     /* Other code ends the checks, and has the catalog loaded at a pace that fits its cost. */
     w.code_differs = true;
     w.took = S;
-    assert_false(catalog_watch_code_due(&w, 114 * S));
+    assert_false(catalog_watch_code_due(&w));
     assert_false(catalog_watch_due(&w, 116 * S));
     assert_true(catalog_watch_due(&w, 117 * S));
 }

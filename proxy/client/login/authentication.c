@@ -183,7 +183,7 @@ void client_auth_begin(struct client *c)
     else if (c->login->method == METHOD_SERVER || c->login->without_verifier)
         server_password_begin(c);
     else
-        auth_fetch(c, c->login->cluster);
+        auth_fetch(c);
 }
 
 size_t client_auth_message(struct client *c, const uint8_t *p, size_t n)

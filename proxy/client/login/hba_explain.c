@@ -4,10 +4,10 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
 #include "proxy/core/raw_name.h"
-#include "lookup_sources.h"
-#include "server_hba.h"
+#include "proxy/metadata/lookup_sources.h"
+#include "proxy/metadata/metadata.h"
 
 /* The rules and the configuration are those of the moment of the request. */
 struct explanation {
@@ -16,9 +16,9 @@ struct explanation {
     struct hba *rules;
     struct hba_request request;
     char user[RAW_NAME_MAX + 1], database[RAW_NAME_MAX + 1];
-    struct looked_up *interfaces, *role, *forced_role;
+    struct login_value *interfaces, *role, *forced_role;
     /* Where the role that is being read goes. */
-    struct looked_up **awaited;
+    struct login_value **awaited;
     hba_explain_cb done;
     void *arg;
 };
@@ -26,9 +26,9 @@ struct explanation {
 static void finish(struct explanation *x, const struct hba_choice *choice, const struct err *e)
 {
     x->done(x->arg, choice, e);
-    free(x->interfaces);
-    free(x->role);
-    free(x->forced_role);
+    login_value_unref(x->interfaces);
+    login_value_unref(x->role);
+    login_value_unref(x->forced_role);
     hba_unref(x->rules);
     config_unref(x->conf);
     free(x);
@@ -36,18 +36,19 @@ static void finish(struct explanation *x, const struct hba_choice *choice, const
 
 static void choose(struct explanation *x);
 
-static void on_role(void *arg, struct looked_up *value, const struct err *e, bool broken)
+static void on_role(void *owner, struct login_request *r)
 {
-    struct explanation *x = arg;
+    struct explanation *x = r->arg;
     struct err failure = {0};
-    (void)broken;
-    *x->awaited = value;
-    if (value) {
+    (void)owner;
+    err_set(&failure, ERR_STATE, "cannot look up the memberships: %s", r->err.text);
+    *x->awaited = r->value;
+    r->value = NULL;
+    login_request_free(r);
+    if (*x->awaited)
         choose(x);
-        return;
-    }
-    err_set(&failure, ERR_STATE, "cannot look up the memberships: %s", e->text);
-    finish(x, NULL, &failure);
+    else
+        finish(x, NULL, &failure);
 }
 
 static void choose(struct explanation *x)
@@ -64,27 +65,32 @@ static void choose(struct explanation *x)
     }
     x->awaited = choice.forced ? &x->forced_role : &x->role;
     BUG_ON(*x->awaited != NULL);
-    const struct role_lookup what = {.cluster = hba_choice_cluster(x->conf, &x->request),
-                                     .user = choice.user,
-                                     .memberships = true};
-    lookup_role(x->proxy, &what, on_role, x);
+    struct login_request r = {.key.kind = LOOKUP_ROLE,
+                              .since = worker_now(),
+                              .uncached = true,
+                              .from = &x->proxy->loop,
+                              .done = on_role,
+                              .arg = x};
+    r.key.subject.cluster = (uint8_t)hba_choice_cluster(x->conf, &x->request);
+    str_copy(r.key.subject.user, sizeof(r.key.subject.user), choice.user);
+    if (!login_cache_ask(&x->proxy->metadata->logins, &r))
+        finish(x, NULL, &(struct err){.code = ERR_NOMEM, .text = "out of memory"});
 }
 
 static struct hba *rules_for(const struct proxy *p, const struct hba_request *request,
                              struct err *e)
 {
-    const char *hint = NULL;
     if (!hba_choice_applies(p->conf)) {
         err_set(e, ERR_NOTFOUND, "neither auth_hba nor auth_hba_file is set");
         return NULL;
     }
     if (p->conf->auth.auth_hba != AUTH_HBA_SERVER)
         return p->conf->hba;
-    struct hba *rules =
-        server_hba_current(p->server_hba, hba_choice_cluster(p->conf, request), &hint);
-    if (!rules)
-        err_set(e, ERR_STATE, "the primary's rules are not known. %s", hint);
-    return rules;
+    const struct hba_offer *offer = &p->metadata->hba[hba_choice_cluster(p->conf, request)].offer;
+    if (!offer->rules)
+        err_set(e, ERR_STATE, "the primary's rules are not known. %s",
+                offer->hint[0] ? offer->hint : "Try again in a moment.");
+    return offer->rules;
 }
 
 void hba_explain(struct proxy *p, const struct hba_request *request, hba_explain_cb done, void *arg)

@@ -9,7 +9,7 @@
 #include "replication/base/log.h"
 #include "proxy/net/tls.h"
 #include "proxy/pool/home.h"
-#include "proxy/pool/password.h"
+#include "proxy/metadata/password.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/group_role.h"
@@ -24,6 +24,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "home_server.h"
+#include "lookups.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
@@ -42,6 +43,7 @@ void client_login_free(struct client *c)
     if (!c->login)
         return;
     failure_delay_end(c);
+    lookups_end(c);
     if (c->st.tls)
         tls_end_login(c->st.tls);
     creds_clear(&c->login->creds);

@@ -8,6 +8,7 @@
 
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/session/params.h"
+#include "proxy/metadata/login_value.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/md5auth.h"
@@ -26,16 +27,6 @@ enum login_expect {
     EXPECT_MD5,
     EXPECT_PASSWORD,
     EXPECT_SERVER_PASSWORD /* in clear, for a node to judge */
-};
-
-/* What auth_query says about a role. Only the last two have a verifier. */
-enum role_standing {
-    STANDING_UNKNOWN = 0,
-    STANDING_NO_PASSWORD,
-    STANDING_EXPIRED,
-    STANDING_NO_LOGIN,
-    STANDING_GOOD,
-    STANDING_NR
 };
 
 /* The role that had a name when a login began. */
@@ -68,6 +59,8 @@ struct login {
     uint8_t salt[MD5AUTH_SALT];
     char rule[96]; /* "FILE:LINE" of the rule that chose the method, for the log; empty: none */
     struct login_delay delay;
+    /* lookups.c keeps its answers here. */
+    struct login_request *lookups;
     /* A refusal is held back since `at`, unless that is 0. */
     struct {
         usec_t at;

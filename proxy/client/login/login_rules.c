@@ -12,13 +12,14 @@
 #include "proxy/net/tls.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/metadata/roles.h"
+#include "proxy/metadata/server_hba.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
 #include "auth.h"
 #include "hba_choice.h"
 #include "login.h"
 #include "lookups.h"
-#include "server_hba.h"
 
 enum { TEXT_MAX = 384 };
 
@@ -105,21 +106,21 @@ static bool read_address(struct attempt *a)
 
 static const struct hba *find_rules(struct client *c)
 {
-    const char *hint = NULL;
     if (c->w->conf->auth.auth_hba != AUTH_HBA_SERVER)
         return c->w->conf->hba;
-    const struct hba *rules = server_hba_of(c, c->login->cluster, &hint);
-    if (!rules && hint)
+    const struct hba_offer *offer = server_hba_of(c->w, c->login->cluster);
+    if (!offer->rules && offer->hint[0])
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
-                     "the rules of the primary's pg_hba.conf are not known", hint);
-    return rules;
+                     "the rules of the primary's pg_hba.conf are not known", offer->hint);
+    else if (!offer->rules)
+        lookups_wait(c);
+    return offer->rules;
 }
 
-static const struct looked_up *find_role(const struct attempt *a, const char *user)
+static const struct login_value *find_role(const struct attempt *a, const char *user)
 {
     struct err e;
-    const struct lookup what = {.kind = LOOKUP_ROLE, .cluster = a->c->login->cluster, .user = user};
-    const struct looked_up *role = lookups_get(a->c, &what, &e);
+    const struct login_value *role = lookups_get(a->c, LOOKUP_ROLE, user, &e);
     if (!role && e.code)
         client_fatal(a->c, ERRRESP_CANNOT_CONNECT_NOW, "the roles cannot be looked up now",
                      e.code == ERR_LIMIT ? "Try again: too many logins are under way."
@@ -133,8 +134,7 @@ static bool find_line(struct attempt *a)
     struct hba_lookups lookups = {0};
     if (hba_needs_interfaces(a->rules) && a->request.address.family != HBA_UNIX) {
         struct err e;
-        const struct looked_up *host =
-            lookups_get(c, &(struct lookup){.kind = LOOKUP_INTERFACES}, &e);
+        const struct login_value *host = lookups_get(c, LOOKUP_INTERFACES, "", &e);
         if (!host && e.code == 0)
             return false;
         /* After a failure, only the lines that need the interfaces refuse. */
@@ -145,7 +145,7 @@ static bool find_line(struct attempt *a)
     while ((a->choice = hba_choose(a->rules, c->w->conf, &a->request, &lookups)).result.outcome ==
            HBA_NEEDS_ROLES) {
         const struct hba_roles **roles = a->choice.forced ? &lookups.forced_roles : &lookups.roles;
-        const struct looked_up *role = find_role(a, a->choice.user);
+        const struct login_value *role = find_role(a, a->choice.user);
         BUG_ON(*roles != NULL);
         if (!role)
             return false;
@@ -173,7 +173,7 @@ static bool check_name(const struct attempt *a, const char *name)
     struct hba_result r = hba_map_user(a->rules, map, name, &login);
     char reason[TEXT_MAX];
     if (r.outcome == HBA_NEEDS_ROLES) {
-        const struct looked_up *role = find_role(a, login.user);
+        const struct login_value *role = find_role(a, login.user);
         if (!role)
             return false;
         login.roles = &role->roles;
@@ -239,8 +239,9 @@ static bool check_peer(const struct attempt *a)
         refuse_identity(a, "could not get peer credentials");
         return false;
     }
-    const struct looked_up *user =
-        lookups_get(a->c, &(struct lookup){.kind = LOOKUP_SYSTEM_USER, .uid = peer.uid}, &e);
+    char uid[24];
+    snprintf(uid, sizeof(uid), "%lu", (unsigned long)peer.uid);
+    const struct login_value *user = lookups_get(a->c, LOOKUP_SYSTEM_USER, uid, &e);
     if (user)
         return check_name(a, user->system_user);
     if (e.code)
@@ -257,7 +258,7 @@ static bool check_role(const struct attempt *a)
     char text[TEXT_MAX];
     if ((!db || db->user[0]) && auth_file_secret(c->w->conf->secrets, c->user))
         return true;
-    const struct looked_up *role = find_role(a, c->user);
+    const struct login_value *role = find_role(a, c->user);
     if (!role || role->can_login)
         return role != NULL;
     snprintf(text, sizeof(text), "role \"%s\" %s", c->user,
@@ -274,19 +275,17 @@ static bool find_oid(const struct attempt *a, const char *user, struct role_seen
     /* The rules and the OID are about the same role if one query has read both. */
     const bool by_rules =
         a->rules && (hba_needs_roles(a->rules) || c->login->method == METHOD_TRUST);
-    const struct lookup what = {.kind = by_rules ? LOOKUP_ROLE : LOOKUP_ROLE_OID,
-                                .cluster = c->login->cluster,
-                                .user = user};
     *out = (struct role_seen){0};
-    if (!roles_primary_is_up(worker_topo(c->w, what.cluster)))
+    if (!roles_primary_is_up(worker_topo(c->w, c->login->cluster)))
         return true;
-    const struct looked_up *role = lookups_get(c, &what, &e);
+    const struct login_value *role =
+        lookups_get(c, by_rules ? LOOKUP_ROLE : LOOKUP_ROLE_OID, user, &e);
     if (role && !role->from_replica)
         *out = (struct role_seen){.known = true, .oid = role->oid};
     return role || e.code != 0;
 }
 
-/* The pool needs the OID of the session's role, and the cache of verdicts that of the client's. */
+/* The pool needs the OID of the session's role, and a password check that of the client's. */
 static bool find_oids(const struct attempt *a)
 {
     struct client *c = a->c;

@@ -5,23 +5,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/service/query.h"
+#include "proxy/metadata/metadata.h"
 #include "proxy/conf/auth_file.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "login.h"
 
-static const usec_t REFRESH_EVERY = 30 * USEC_PER_SEC;
+enum { DERIVED_MAX = 64 };
 
-/* How a cluster stores a new password. */
-struct password_settings {
-    /* The manager's own. */
-    bool asking;
-    usec_t due;
-    /* Relaxed; workers read them. 0 iterations: the default. */
-    _Atomic bool md5;
-    _Atomic uint32_t iterations;
+/* A verifier that a worker has derived from a password in auth_file, whose hash is `secret`. */
+struct derived {
+    uint64_t secret;
+    bool found;
+    char user[RAW_NAME_MAX + 1], verifier[SCRAM_VERIFIER_TEXT_MAX];
 };
 
 struct salt_key {
@@ -29,9 +26,10 @@ struct salt_key {
     struct crypto_key key;
 };
 
+/* Each worker uses its own row. */
 struct mock_verifiers {
-    struct password_settings settings[REPL_CLUSTERS_MAX];
-    struct salt_key keys[PROXY_WORKERS_MAX][REPL_CLUSTERS_MAX]; /* each worker's own */
+    struct derived derived[PROXY_WORKERS_MAX][DERIVED_MAX];
+    struct salt_key keys[PROXY_WORKERS_MAX][REPL_CLUSTERS_MAX];
 };
 
 struct mock_verifiers *mock_verifiers_new(void)
@@ -41,34 +39,9 @@ struct mock_verifiers *mock_verifiers_new(void)
 
 void mock_verifiers_free(struct mock_verifiers *m)
 {
+    if (m)
+        crypto_wipe(m, sizeof(*m));
     free(m);
-}
-
-/* A failure is not logged: auth_query follows on the same connection, and reports it. */
-static void on_settings(void *arg, const struct query_result *r, const struct err *e)
-{
-    struct password_settings *s = arg;
-    s->asking = false;
-    if (e->code != 0 || query_n_rows(r) != 1)
-        return;
-    const char *count = query_text(r, 0, 1);
-    const uint32_t iterations = count ? (uint32_t)strtoul(count, NULL, 10) : 0;
-    atomic_store_explicit(&s->md5, slice_eq(slice_of(query_text(r, 0, 0)), "md5"),
-                          memory_order_relaxed);
-    atomic_store_explicit(&s->iterations, iterations, memory_order_relaxed);
-    s->due = worker_now() + REFRESH_EVERY;
-}
-
-void mock_verifier_refresh(struct proxy *p, int cluster)
-{
-    struct password_settings *s = &p->mock_verifiers->settings[cluster];
-    const struct query_spec spec = {.cluster = cluster,
-                                    .sql = "SELECT current_setting('password_encryption'), "
-                                           "current_setting('scram_iterations', true)",
-                                    .timeout = 10 * USEC_PER_SEC};
-    struct err e = {0};
-    if (!s->asking && worker_now() >= s->due)
-        s->asking = manager_query(p->manager, &spec, on_settings, s, &e) == 0;
 }
 
 /* A real salt is the same at every member and after a restart. The system identifier is so, too, and a stranger does not know it.
@@ -98,7 +71,7 @@ struct verifier_kind {
 static struct verifier_kind usual_kind(const struct client *c)
 {
     const struct config *conf = c->w->conf;
-    const struct password_settings *s = &c->w->proxy->mock_verifiers->settings[c->login->cluster];
+    const struct verifiers *s = &c->w->proxy->metadata->verifiers[c->login->cluster];
     const char *secret = *conf->auth.auth_query ? NULL : auth_file_first_secret(conf->secrets);
     struct scram_verifier v;
     if (!secret)
@@ -134,4 +107,39 @@ bool mock_verifier_text(const struct client *c, char text[SCRAM_VERIFIER_TEXT_MA
     const struct slice secret = {(const char *)c->w->proxy->mock_key.b, CRYPTO_KEY};
     (void)str_copy(text, SCRAM_VERIFIER_TEXT_MAX, "md5");
     return crypto_md5_hex(secret, slice_of(c->user), text + strlen(text)) == 0;
+}
+
+/* The verifier is the same for the same password and cluster. */
+static bool make_verifier(const struct client *c, const char *password, struct derived *k)
+{
+    struct scram_verifier v;
+    char md5[MD5AUTH_ROOM];
+    if (c->login->method == METHOD_MD5)
+        return md5auth_hash(c->user, password, md5) == 0 &&
+               str_copy(k->verifier, sizeof(k->verifier), md5);
+    if (mock_verifier_scram(c, &v) < 0)
+        return false;
+    const struct slice salt = {(const char *)v.salt, v.salt_len};
+    struct scram_verifier made;
+    const bool done =
+        scram_verifier_make(slice_of(password), salt, SCRAM_ITERATIONS_DEFAULT, &made) == 0;
+    if (done)
+        scram_verifier_format(&made, k->verifier);
+    scram_verifier_wipe(&made);
+    return done;
+}
+
+const char *mock_verifier_of_password(const struct client *c, const char *secret)
+{
+    struct derived *k = &c->w->proxy->mock_verifiers
+                             ->derived[c->w->id][slice_hash(slice_of(c->user)) % DERIVED_MAX];
+    const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method +
+                          ((uint64_t)c->login->cluster << 8);
+    if (k->secret != hash || strcmp(k->user, c->user) != 0) {
+        *k = (struct derived){.secret = hash};
+        /* As in PostgreSQL and pgbouncer, an empty password never matches. */
+        k->found = *secret && make_verifier(c, secret, k);
+        (void)str_copy(k->user, sizeof(k->user), c->user);
+    }
+    return k->found ? k->verifier : NULL;
 }

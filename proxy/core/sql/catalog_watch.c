@@ -6,9 +6,8 @@ enum {
     MISSED_DOUBLED_MAX = 3,
     FAILED_SEC_MAX = 600,
     KEPT_SEC = 600,
-    /* Neither the checks of code nor the loads that they cause keep a backend busy for more than this part of the time. */
+    /* The loads that checks of code cause keep a backend busy for at most this part of the time. */
     CODE_PAUSE_FACTOR = 16,
-    CODE_FAILED_SEC = 5,
     /* The part of node_headroom that is left to the control connections and an administrator. */
     HEADROOM_LEFT = 3,
     KEPT_MAX = 16,
@@ -71,9 +70,9 @@ bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now)
     return now - w->used_at > KEPT_SEC * USEC_PER_SEC;
 }
 
-bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now)
+bool catalog_watch_code_due(const struct catalog_watch *w)
 {
-    return !w->code_differs && now >= w->code_next_at;
+    return !w->code_differs;
 }
 
 int catalog_watch_kept_max(int headroom)
@@ -86,15 +85,6 @@ int catalog_watch_kept_max(int headroom)
 bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept)
 {
     return demand > 2 * demand_of_kept;
-}
-
-void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed)
-{
-    /* One slow answer says nothing about the catalogs: it may include a login. */
-    const usec_t took = now - asked_at, least = took < w->code_took ? took : w->code_took;
-    const usec_t pause = CODE_PAUSE_FACTOR * least;
-    w->code_took = failed ? 0 : took;
-    w->code_next_at = failed ? now + CODE_FAILED_SEC * USEC_PER_SEC : asked_at + pause;
 }
 
 bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at)

@@ -24,14 +24,12 @@ struct catalog_watch {
     usec_t loaded_at;  /* 0: never */
     usec_t took;       /* to load it last, or to fail */
     unsigned failures; /* in a row */
-    unsigned vain;     /* questions in a row, for names that were missed, that found nothing new */
+    unsigned vain;     /* queries in a row, for names that were missed, that found nothing new */
     bool awaited;      /* a worker has no catalog of it */
     bool changed;      /* a command that came through the port may have changed it */
     bool missed;       /* a session names a function that it has not got */
     bool moved;        /* rows of the database have changed, in whatever table */
     bool code_differs; /* a check has found other code than the catalog describes */
-    usec_t code_took;  /* the last check of the code */
-    usec_t code_next_at; /* no check of the code begins before */
 };
 
 /* Is it to be asked whether its catalog has changed? */
@@ -44,13 +42,11 @@ bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now);
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now);
 
 /* May a check of its code begin? */
-bool catalog_watch_code_due(const struct catalog_watch *w, usec_t now);
+bool catalog_watch_code_due(const struct catalog_watch *w);
 /* How many databases of a cluster may be checked at a time. Each keeps a connection, which comes out of node_headroom. */
 int catalog_watch_kept_max(int headroom);
 /* Does a database take the place of one that is checked? Demand is the number of resets that a check could save in a tick. */
 bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept);
-/* Records the end of such a check. One that fails or takes long is repeated less often. */
-void catalog_watch_code_checked(struct catalog_watch *w, usec_t asked_at, usec_t now, bool failed);
 /* Has a replica with these times (struct topo_node) replayed the code that was committed before code_at? */
 bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at);
 

@@ -1,4 +1,4 @@
-#include "verdict_login.h"
+#include "password_check.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "replication/base/bug.h"
 #include "node_auth.h"
 #include "node_binding.h"
-#include "password.h"
+#include "proxy/metadata/password.h"
 #include "server.h"
 #include "proxy/core/login_order.h"
 #include "proxy/net/tls.h"
@@ -32,14 +32,14 @@ enum login_state {
     LOGIN_ENDED
 };
 
-struct verdict_login {
+struct password_check {
     struct stream st;
     struct inbuf in;
-    struct loop_free grave;
+    struct loop_free deferred_free;
     struct worker *w;
     struct topo_node node;
-    struct verdict_subject subject;
-    verdict_login_done *done;
+    struct login_subject subject;
+    password_check_done *done;
     void *arg;
     usec_t deadline;
     enum login_state state;
@@ -54,50 +54,50 @@ struct verdict_login {
     struct creds creds;
     enum cred_kind asked;
     struct scram_client *scram;
-    struct verdict_result result;
+    struct password_outcome outcome;
 };
 
 /* -- The end ----------------------------------------------------------------------------------------------------------- */
 
 static void free_login(struct loop_free *f)
 {
-    free(CONTAINER_OF(f, struct verdict_login, grave));
+    free(CONTAINER_OF(f, struct password_check, deferred_free));
 }
 
-static void close_connection(struct verdict_login *l)
+static void close_connection(struct password_check *l)
 {
     stream_close(&l->st);
     inbuf_free(&l->in);
     node_auth_end(&l->scram);
 }
 
-void verdict_login_abort(struct verdict_login *l)
+void password_check_abort(struct password_check *l)
 {
     BUG_ON(l->state == LOGIN_ENDED);
     l->state = LOGIN_ENDED;
     close_connection(l);
     creds_clear(&l->creds);
-    creds_clear(&l->result.creds);
-    l->grave.free = free_login;
-    loop_defer_free(&l->w->loop, &l->grave);
+    creds_clear(&l->outcome.creds);
+    l->deferred_free.free = free_login;
+    loop_defer_free(&l->w->loop, &l->deferred_free);
 }
 
-static void report(struct verdict_login *l)
+static void report(struct password_check *l)
 {
-    BUG_ON(l->result.verdict == VERDICT_NONE);
+    BUG_ON(l->outcome.result == PASSWORD_NONE);
     close_connection(l);
-    l->done(l->arg, &l->result);
-    verdict_login_abort(l);
+    l->done(l->arg, &l->outcome);
+    password_check_abort(l);
 }
 
-static void await_close(struct verdict_login *l)
+static void await_close(struct password_check *l)
 {
     l->state = LOGIN_CLOSING;
     l->deadline = worker_now() + CLOSE_TIMEOUT_S * USEC_PER_SEC;
 }
 
-/* Only an authenticated connection may say Terminate. */
-static void say_terminate(struct verdict_login *l)
+/* Only an authenticated connection may send Terminate. */
+static void send_terminate(struct password_check *l)
 {
     uint8_t out[8];
     struct writer w = writer_of(out, sizeof(out));
@@ -105,12 +105,12 @@ static void say_terminate(struct verdict_login *l)
     stream_send(&l->st, out, w.n);
 }
 
-static void accept_password(struct verdict_login *l)
+static void accept_password(struct password_check *l)
 {
-    struct creds *k = &l->result.creds;
+    struct creds *k = &l->outcome.creds;
     BUG_ON(l->order < ORDER_AUTHENTICATED);
     BUG_ON(l->asked == CRED_NONE);
-    l->result.verdict = VERDICT_ACCEPTED;
+    l->outcome.result = PASSWORD_ACCEPTED;
     if (l->asked == CRED_SCRAM) {
         BUG_ON(l->scram->state != SCRAM_DONE);
         *k = (struct creds){.kind = CRED_SCRAM, .scram = l->scram->keys};
@@ -118,27 +118,27 @@ static void accept_password(struct verdict_login *l)
                md5auth_hash(l->subject.user, password_text(l->creds.password).p, k->md5) == 0) {
         k->kind = CRED_MD5;
     } else {
-        creds_copy(k, &l->creds);
+        k->kind = CRED_PASSWORD;
     }
 }
 
-static void set_failure(struct verdict_login *l, enum verdict verdict, const struct err *e)
+static void set_failure(struct password_check *l, enum password_result result, const struct err *e)
 {
-    l->result.verdict = verdict;
-    l->result.err = *e;
+    l->outcome.result = result;
+    l->outcome.err = *e;
     if (e->code != ERR_SERVER)
-        err_wrap(&l->result.err, "node %s", l->node.name);
+        err_wrap(&l->outcome.err, "node %s", l->node.name);
 }
 
 /* For a failure that tanist found. It closes at once: the node may be waiting for an answer. */
-static void fail_login(struct verdict_login *l, const struct err *e)
+static void fail_login(struct password_check *l, const struct err *e)
 {
     if (l->state != LOGIN_CLOSING)
-        set_failure(l, verdict_of_error(&l->subject, e, l->order), e);
+        set_failure(l, password_result_of_error(&l->subject, e, l->order), e);
     report(l);
 }
 
-static void fail_with(struct verdict_login *l, int code, const char *text)
+static void fail_with(struct password_check *l, int code, const char *text)
 {
     struct err e;
     err_set(&e, code, "%s", text);
@@ -149,7 +149,7 @@ static void fail_with(struct verdict_login *l, int code, const char *text)
 
 static const struct stream_ops stream_ops;
 
-static int open_connection(struct verdict_login *l, struct err *e)
+static int open_connection(struct password_check *l, struct err *e)
 {
     struct sockaddr_storage addr;
     const socklen_t len = server_node_address(&l->node, &addr);
@@ -163,7 +163,7 @@ static int open_connection(struct verdict_login *l, struct err *e)
 
 /* Returns true if the login begins again: with or without TLS as libpq would, or without channel binding. Each happens once.
  * A password that was refused is not offered again. */
-static bool tries_again(struct verdict_login *l, const struct err *e)
+static bool tries_again(struct password_check *l, const struct err *e)
 {
     const bool no_line = l->state == LOGIN_STARTED && l->asked == CRED_NONE &&
                          e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
@@ -183,7 +183,7 @@ static bool tries_again(struct verdict_login *l, const struct err *e)
     return true;
 }
 
-static void send_startup(struct verdict_login *l)
+static void send_startup(struct password_check *l)
 {
     uint8_t out[512];
     struct writer w = writer_of(out, sizeof(out));
@@ -200,7 +200,7 @@ static void send_startup(struct verdict_login *l)
 
 static void on_connected(struct stream *st)
 {
-    struct verdict_login *l = CONTAINER_OF(st, struct verdict_login, st);
+    struct password_check *l = CONTAINER_OF(st, struct password_check, st);
     uint8_t out[16];
     struct writer w = writer_of(out, sizeof(out));
     if (l->state == LOGIN_TLS || !node_auth_wants_tls(l->tls_mode, l->other_way)) {
@@ -212,7 +212,7 @@ static void on_connected(struct stream *st)
     stream_send(&l->st, out, w.n);
 }
 
-static void on_tls_answer(struct verdict_login *l, uint8_t answer)
+static void on_tls_answer(struct password_check *l, uint8_t answer)
 {
     if (answer == 'N' && l->tls_mode <= TLS_PREFER) {
         send_startup(l);
@@ -235,7 +235,7 @@ static void on_tls_answer(struct verdict_login *l, uint8_t answer)
 
 /* -- The node's messages ----------------------------------------------------------------------------------------------- */
 
-static void on_auth_request(struct verdict_login *l, const uint8_t *body, size_t n)
+static void on_auth_request(struct password_check *l, const uint8_t *body, size_t n)
 {
     const struct node_auth auth = {.st = &l->st,
                                    .user = l->subject.user,
@@ -251,12 +251,12 @@ static void on_auth_request(struct verdict_login *l, const uint8_t *body, size_t
         return;
     }
     if (l->asked == CRED_NONE)
-        l->asked = verdict_asked(&l->subject, request.code, &e);
+        l->asked = password_result_asked(&l->subject, request.code, &e);
     if (l->asked == CRED_NONE || node_auth_answer(&auth, &request, &e) < 0)
         fail_login(l, &e);
 }
 
-static void on_error_response(struct verdict_login *l, const uint8_t *body, size_t n)
+static void on_error_response(struct password_check *l, const uint8_t *body, size_t n)
 {
     struct msg_error m;
     struct err e;
@@ -273,18 +273,18 @@ static void on_error_response(struct verdict_login *l, const uint8_t *body, size
     if (tries_again(l, &e))
         return;
     const bool logs_in = l->state == LOGIN_STARTED;
-    const enum verdict verdict =
-        logs_in ? verdict_of_error(&l->subject, &e, l->order) : VERDICT_UNAVAILABLE;
-    if (verdict == VERDICT_ACCEPTED)
+    const enum password_result result =
+        logs_in ? password_result_of_error(&l->subject, &e, l->order) : PASSWORD_UNAVAILABLE;
+    if (result == PASSWORD_ACCEPTED)
         accept_password(l);
     else
-        set_failure(l, verdict, &e);
+        set_failure(l, result, &e);
     if (!logs_in)
-        say_terminate(l);
+        send_terminate(l);
     await_close(l);
 }
 
-static void on_identity_row(struct verdict_login *l, const uint8_t *body, size_t n)
+static void on_identity_row(struct password_check *l, const uint8_t *body, size_t n)
 {
     char expected[24];
     struct msg_row row;
@@ -295,7 +295,7 @@ static void on_identity_row(struct verdict_login *l, const uint8_t *body, size_t
 }
 
 /* Physical replication runs no SQL, and the client's own connection is verified. */
-static void on_ready_for_query(struct verdict_login *l)
+static void on_ready_for_query(struct password_check *l)
 {
     uint8_t out[sizeof(IDENTITY_SQL) + 16];
     struct writer w = writer_of(out, sizeof(out));
@@ -310,13 +310,13 @@ static void on_ready_for_query(struct verdict_login *l)
         accept_password(l);
     } else {
         err_set(&e, ERR_STATE, "%s", TOPO_OTHER_SERVER);
-        set_failure(l, VERDICT_UNAVAILABLE, &e);
+        set_failure(l, PASSWORD_UNAVAILABLE, &e);
     }
-    say_terminate(l);
+    send_terminate(l);
     await_close(l);
 }
 
-static void on_message(struct verdict_login *l, const struct frame *f, const uint8_t *body)
+static void on_message(struct password_check *l, const struct frame *f, const uint8_t *body)
 {
     l->order = login_order_next(l->order, f->type, body, f->body_len);
     /* A node that reads nothing could make the answers to its requests pile up. */
@@ -332,12 +332,12 @@ static void on_message(struct verdict_login *l, const struct frame *f, const uin
         on_ready_for_query(l);
 }
 
-static bool takes_messages(const struct verdict_login *l)
+static bool takes_messages(const struct password_check *l)
 {
     return l->state == LOGIN_STARTED || l->state == LOGIN_IDENTIFYING;
 }
 
-static void on_bytes(struct verdict_login *l, const uint8_t *p, size_t n)
+static void on_bytes(struct password_check *l, const uint8_t *p, size_t n)
 {
     while (takes_messages(l)) {
         struct frame f = {0};
@@ -359,20 +359,20 @@ static void on_bytes(struct verdict_login *l, const uint8_t *p, size_t n)
 
 static void on_stream_error(struct stream *st, const struct err *e)
 {
-    struct verdict_login *l = CONTAINER_OF(st, struct verdict_login, st);
+    struct password_check *l = CONTAINER_OF(st, struct password_check, st);
     if (l->state == LOGIN_CLOSING || !tries_again(l, e))
         fail_login(l, e);
 }
 
 static void on_closed_by_node(struct stream *st)
 {
-    fail_with(CONTAINER_OF(st, struct verdict_login, st), ERR_EOF,
+    fail_with(CONTAINER_OF(st, struct password_check, st), ERR_EOF,
               "it closed the connection during login");
 }
 
 static void on_readable(struct stream *st)
 {
-    struct verdict_login *l = CONTAINER_OF(st, struct verdict_login, st);
+    struct password_check *l = CONTAINER_OF(st, struct password_check, st);
     struct err e = {0};
     uint8_t *buf = l->w->buf;
     const size_t have = l->in.n;
@@ -407,13 +407,13 @@ static const struct stream_ops stream_ops = {.on_ready = on_connected,
 
 /* -- Life -------------------------------------------------------------------------------------------------------------- */
 
-struct verdict_login *verdict_login_start(const struct verdict_login_spec *spec,
-                                          verdict_login_done *done, void *arg, struct err *e)
+struct password_check *password_check_start(const struct password_check_spec *spec,
+                                            password_check_done *done, void *arg, struct err *e)
 {
     const struct config *conf = spec->w->conf;
     const usec_t timeout =
         config_pool(conf, spec->subject->database, spec->subject->user)->server_connect_timeout;
-    struct verdict_login *l = calloc(1, sizeof(*l));
+    struct password_check *l = calloc(1, sizeof(*l));
     if (!l) {
         err_set(e, ERR_NOMEM, "no memory for a login");
         return NULL;
@@ -435,7 +435,7 @@ struct verdict_login *verdict_login_start(const struct verdict_login_spec *spec,
     return l;
 }
 
-void verdict_login_tick(struct verdict_login *l, usec_t now)
+void password_check_tick(struct password_check *l, usec_t now)
 {
     const struct topology *t = worker_topo(l->w, l->subject.cluster);
     const int node = t ? topology_find(t, l->node.name) : -1;

@@ -1,6 +1,6 @@
 /* A password in clear: one immutable copy that all its holders share, wiped with the last reference. Any thread. */
-#ifndef TANIST_POOL_PASSWORD_H
-#define TANIST_POOL_PASSWORD_H
+#ifndef TANIST_METADATA_PASSWORD_H
+#define TANIST_METADATA_PASSWORD_H
 
 #include <stdbool.h>
 

@@ -1,0 +1,51 @@
+#include "metadata.h"
+
+#include <stdlib.h>
+
+#include "replication/base/bug.h"
+#include "proxy/core/hba/hba.h"
+#include "lookup_sources.h"
+
+struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
+{
+    struct metadata *m = calloc(1, sizeof(*m));
+    if (m)
+        m->host_threads = host_threads_new();
+    if (!m || !m->host_threads || !login_cache_start(&m->logins, p, login_sources, roles_terms)) {
+        free(m);
+        return NULL;
+    }
+    m->ops = ops;
+    for (int i = 0; i < WATCH_NR; i++)
+        watch_set_start(&m->watches[i], p, &watch_table[i]);
+    watch_set_restart(&m->watches[WATCH_HBA], 0);
+    return m;
+}
+
+void metadata_configure(struct proxy *p)
+{
+    verifiers_configure(p);
+    watch_set_restart(metadata_watches(p, WATCH_HBA), 0);
+}
+
+void metadata_close(struct proxy *p)
+{
+    BUG_ON(!p->stopping);
+    for (int i = 0; i < WATCH_NR; i++)
+        watch_set_close(&p->metadata->watches[i]);
+    login_cache_close(&p->metadata->logins);
+    host_threads_abandon(p->metadata->host_threads);
+}
+
+void metadata_free(struct metadata *m)
+{
+    catalogs_fini(&m->catalogs);
+    login_cache_fini(&m->logins);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        roles_fini(&m->roles[i]);
+        server_hba_reset(&m->hba[i]);
+        for (int w = 0; w < PROXY_WORKERS_MAX; w++)
+            hba_unref(m->copies[w][i].hba.rules);
+    }
+    free(m);
+}

@@ -1,0 +1,59 @@
+/* auth_hba = server: the rules of each cluster's primary. Twice a second the manager asks whether the primary has reloaded or is
+ * another server. Then it reads the files, and sends each worker a reference to the new rules. In between it reads them every few
+ * seconds, only to warn of a difference: a reload that fails on postgresql.conf loads pg_hba.conf, but cannot be seen.
+ *
+ * The last rules stay in use while no primary answers in time, and when PostgreSQL has not loaded the files either. They are not used
+ * while the primary refuses the queries (failed_checks.h). */
+#ifndef TANIST_METADATA_SERVER_HBA_H
+#define TANIST_METADATA_SERVER_HBA_H
+
+#include "server_hba_sql.h"
+#include "watch.h"
+
+struct worker;
+
+/* What logins get: the rules, or a hint that is fit for a client that has not authenticated. With
+ * neither, the first answer is still to come, and metadata_ops.on_rules follows within seconds. */
+struct hba_offer {
+    struct hba *rules;
+    char hint[ERR_TEXT_MAX + 32];
+};
+
+/* The manager's state for a cluster. */
+struct server_hba {
+    /* The time is 0 while the cluster is not watched. */
+    usec_t began_at;
+    /* The files that were read last had this load. */
+    struct server_hba_load seen;
+    /* These describe the reading that is under way. */
+    struct server_hba_state state;
+    bool with_maps;
+    usec_t read_at, next_read_at;
+    /* These are the last results in which the rules, and the maps, were valid, or NULL. */
+    struct table *rule_rows, *map_rows;
+    struct hba *rules;
+    /* The rules were built for a primary on another host. */
+    bool on_other_host;
+    /* The first says why the files on disk may not be those in use, the second why the last run failed. */
+    struct err invalid, failure;
+    struct hba_offer offer;
+    /* Some worker lacks the offer. */
+    bool unsent;
+};
+
+/* Manager's thread. Frees what the state holds, and zeroes it. Its watch must be idle. */
+void server_hba_reset(struct server_hba *s);
+
+/* Manager's thread. Returns why some cluster has no rules, borrowed for this turn of the loop; or NULL. *lasting: the primary has
+ * answered, so only an operator can change that. */
+const char *server_hba_missing(const struct proxy *p, bool *lasting);
+
+/* Worker's thread. Returns the offer for a cluster, borrowed for this turn of the loop. */
+const struct hba_offer *server_hba_of(const struct worker *w, int cluster);
+
+void server_hba_tick(struct proxy *p, usec_t now);
+watch_test server_hba_wanted;
+watch_parser server_hba_parse;
+watch_done server_hba_done;
+
+#endif

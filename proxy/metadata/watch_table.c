@@ -1,0 +1,92 @@
+/* The background queries of the proxy. watch.h explains the members of a row. */
+#include "replication/base/embed_sql.h"
+#include "catalogs_private.h"
+#include "lock_waits.h"
+#include "metadata.h"
+
+/* clang-format off */
+EMBED_SQL(roles_sql, SQL_FILE("roles"));
+EMBED_SQL(roles_sql_public,
+          SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles")
+          SQL_TEXT(") SELECT * FROM (") SQL_FILE("roles")
+          SQL_TEXT(") r WHERE NOT has_table_privilege('pg_authid', 'SELECT')"));
+EMBED_SQL(password_settings_sql, SQL_FILE("password_settings"));
+EMBED_SQL(lock_waits_sql, SQL_FILE("blockers"));
+
+const struct watch_row watch_table[WATCH_NR] = {
+    [WATCH_ROLES] = {
+        .sql = roles_sql,
+        .per_cluster = true,
+        .period = 500 * USEC_PER_MS,
+        .timeout = 2 * USEC_PER_SEC,
+        .pause = {.duty = 16},
+        .wanted = roles_wanted,
+        .prepare = roles_prepare,
+        .parse = roles_parse,
+        .done = roles_done,
+        .check = {.name = "roles",
+                  .effect = "each login is verified by a new server connection, and pooled "
+                            "connections are replaced every 5 s"}},
+    [WATCH_HBA] = {
+        .sql = server_hba_state_sql,
+        .per_cluster = true,
+        .period = 500 * USEC_PER_MS,
+        .timeout = 2 * USEC_PER_SEC,
+        .tick = server_hba_tick,
+        .wanted = server_hba_wanted,
+        .parse = server_hba_parse,
+        .done = server_hba_done,
+        .check = {.name = "hba", .effect = "logins are refused"}},
+    /* A failure is reported by auth_query, which follows on the same connection. */
+    [WATCH_PASSWORD_SETTINGS] = {
+        .sql = password_settings_sql,
+        .per_cluster = true,
+        .timeout = 10 * USEC_PER_SEC,
+        .pause = {.after_success = 30 * USEC_PER_SEC},
+        .parse = verifiers_parse_settings},
+    [WATCH_CODE] = {
+        .sql = catalog_sql_code,
+        .period = CATALOG_WATCH_BOUND / 2,
+        .timeout = CATALOG_WATCH_BOUND,
+        .pause = {.after_failure = 5 * USEC_PER_SEC, .duty = 16},
+        .tick = code_checks_tick,
+        .wanted = code_checks_wanted,
+        .prepare = code_checks_prepare,
+        .parse = code_checks_parse,
+        .check = {.name = "code",
+                  .effect = "server connections are reset at every change of session",
+                  .result_expires = true}},
+    [WATCH_DATABASES] = {
+        .sql = catalog_sql_moved,
+        .per_cluster = true,
+        .period = USEC_PER_SEC,
+        .timeout = 10 * USEC_PER_SEC,
+        .pause = {.after_success = CATALOG_WATCH_FRESH, .after_failure = CATALOG_WATCH_FRESH},
+        .wanted = catalogs_in_use,
+        .parse = catalogs_parse_databases,
+        .check = {.name = "databases",
+                  .effect = "the catalog of each database in use is checked separately"}},
+    /* Two run at once, so that one large catalog does not hold up all others. */
+    [WATCH_CATALOG] = {
+        .sql = catalog_sql_version,
+        .period = USEC_PER_SEC,
+        .timeout = 30 * USEC_PER_SEC,
+        .running_max = 2,
+        .precedes = catalogs_precedes,
+        .tick = catalogs_tick,
+        .wanted = catalogs_wanted,
+        .parse = catalogs_parse_version,
+        .done = catalogs_done,
+        .check = {.name = "catalog",
+                  .effect = "the session's state is queried after every transaction"}},
+    [WATCH_LOCKS] = {
+        .sql = lock_waits_sql,
+        .timeout = USEC_PER_SEC,
+        .pause = {.after_success = 150 * USEC_PER_MS},
+        .prepare = lock_waits_prepare,
+        .parse = lock_waits_parse,
+        .done = lock_waits_done,
+        .check = {.name = "locks",
+                  .effect = "a pool whose connections all wait for locks does not use its reserve"}},
+};
+/* clang-format on */
