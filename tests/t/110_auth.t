@@ -285,9 +285,12 @@ sub ask_for_nobody
 }
 eventually_ok(
     sub {
-        ask_for_nobody()->close for 1 .. 200;
+        # They leave at the end of the round: a client that has left before its packet is read starts no query.
+        my @leaving = map { ask_for_nobody() } 1 .. 200;
         my $client = ask_for_nobody();
-        return !$client->silent_for(0.05) && !$client->login && $client->{error}{M} =~ /too many logins wait for auth_query/;
+        my $waits = $client->silent_for(0.05);
+        $_->close for @leaving;
+        return !$waits && !$client->login && $client->{error}{M} =~ /too many logins wait for auth_query/;
     },
     'the queue of auth_query has a bound');
 $holder->terminate;
