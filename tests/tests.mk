@@ -75,7 +75,7 @@ $(B)/unit/test_classify_oracle.t $(B)/classify_oracle: TEST_LIBS += -lpg_query
 # ---- Tests -----------------------------------------------------------------------------------------------------
 
 export TANIST_BUILD := $(abspath $(B))
-# Files, or groups of tests/schedule. E2E_JOBS of them run at once (default: one more than there are cores).
+# Files, or groups of tests/schedule. About E2E_JOBS of them run at once (default: one more than there are cores).
 TESTS ?= all
 RUN_E2E = tests/tools/run-e2e $(if $(E2E_JOBS),--jobs $(E2E_JOBS))
 PROVE_SKIPS := PERL5LIB=tests/lib$${PERL5LIB:+:$$PERL5LIB} prove --harness SkipHarness
@@ -96,10 +96,12 @@ check-all: deps ## every end-to-end test but those of check-release, in parallel
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
 	@$(MAKE) --no-print-directory e2e TESTS=all
 
-# For CI: the end-to-end files of check-release whose paths differ from the commit CI_BASE; all of them without one.
-check-changed:
-	@[ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page
-	@$(MAKE) --no-print-directory e2e TESTS=release-changed E2E_JOBS=2
+# For CI, after `make check`: all other end-to-end runs in one queue, so that no core idles while a part ends. The files of check-release
+# run if their paths differ from the commit CI_BASE, or if there is none.
+e2e-ci: all build-tests
+	@failed=0; [ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page || failed=1; \
+	newest=$$(tests/tools/server-version 18 $(SERVER_CACHE)) || failed=1; \
+	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest versions} rest: all ^check && exit $$failed
 
 check-upgrade: all ## the last release, built from git, is taken over by this one
 	tests/release/check-upgrade
@@ -107,7 +109,7 @@ check-upgrade: all ## the last release, built from git, is taken over by this on
 # Goes on after a failure. PostgreSQL 13, 14 and 16 need micromamba.
 check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@failed=; for part in 'e2e TESTS=release E2E_JOBS=2' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17}' TESTS=versions' \
+	@failed=; for part in 'e2e TESTS=release' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17}' TESTS=versions' \
 	  check-upgrade check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
 	  $(MAKE) --no-print-directory $$part || failed+="FAILED: make $$part\n"; done; printf "$$failed"; [ -z "$$failed" ]
 
@@ -156,18 +158,29 @@ check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, direc
 	$(PROVE_SKIPS) --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
 
 # Sanitized builds are compiled for one run, which -O2 would not repay.
-asan tsan: export CFLAGS := -Og -g1
-
-asan: ## unit tests and some end-to-end tests under address and undefined sanitizers
-	$(MAKE) $(JOBS) SAN=address all build-tests
-	$(MAKE) SAN=address unit sim SEEDS=1..100
-	$(SAN_DIFF) $(MAKE) SAN=address e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_ASAN)"
-
 THREADED_UNITS := $(basename $(notdir $(shell grep -l 'pthread_create\|uv_thread_create\|loop_start' $(UNIT_SRC))))
+WITH_ASAN := SAN=address B=$(B)-address CFLAGS='-Og -g1'
+WITH_TSAN := SAN=thread B=$(B)-thread CFLAGS='-Og -g1' UNIT_BIN='$(THREADED_UNITS:%=$(B)-thread/unit/%.t)'
+E2E_ASAN = asan: TANIST_BUILD=$(TANIST_BUILD)-address $(SAN_DIFF) $(TESTS_SAN) $(TESTS_ASAN)
+E2E_TSAN = tsan: TANIST_BUILD=$(TANIST_BUILD)-thread $(SAN_DIFF) $(TESTS_SAN) $(TESTS_TSAN)
 
-tsan: ## the unit tests that have threads, and other end-to-end tests, under the thread sanitizer
-	$(MAKE) $(JOBS) SAN=thread UNIT_BIN='$(THREADED_UNITS:%=$$(B)/unit/%.t)' all $(B)-thread/tanist-test $(B)-thread/diff unit
-	$(SAN_DIFF) $(MAKE) SAN=thread e2e E2E_JOBS=$(or $(E2E_JOBS),$(shell nproc)) TESTS="$(TESTS_SAN) $(TESTS_TSAN)"
+asan-build:
+	$(MAKE) $(JOBS) $(WITH_ASAN) all build-tests
+
+asan-unit: asan-build
+	$(MAKE) $(WITH_ASAN) unit sim SEEDS=1..100
+
+asan: asan-unit ## unit tests and some end-to-end tests under address and undefined sanitizers
+	@$(RUN_E2E) $(E2E_ASAN)
+
+tsan-build:
+	$(MAKE) $(JOBS) $(WITH_TSAN) PROGRAMS='$(filter-out sim,$(PROGRAMS))' all build-tests
+
+tsan-unit: tsan-build
+	$(MAKE) $(WITH_TSAN) unit
+
+tsan: tsan-unit ## the unit tests that have threads, and other end-to-end tests, under the thread sanitizer
+	@$(RUN_E2E) $(E2E_TSAN)
 
 memcheck: all ## the short end-to-end run under valgrind
 	TANIST_WRAPPER="valgrind -q --leak-check=full --show-leak-kinds=definite --errors-for-leak-kinds=definite --error-exitcode=99" \
@@ -197,8 +210,13 @@ fuzz-run: $(FUZZ_BIN)
 	  grep -E 'number_of_executed_units' $(B)/fuzz-$$n.log; done
 
 # Regression of the seed corpora only, without new input: fast enough for CI.
-fuzz-seeds:
-	$(MAKE) $(JOBS) SAN=fuzz B=$(B)-seeds CFLAGS='-O0 -g1' fuzz-build fuzz-seeds-run
+WITH_SEEDS := SAN=fuzz B=$(B)-seeds CFLAGS='-O0 -g1'
+
+fuzz-seeds-build:
+	$(MAKE) $(JOBS) $(WITH_SEEDS) fuzz-build
+
+fuzz-seeds: fuzz-seeds-build
+	$(MAKE) $(WITH_SEEDS) fuzz-seeds-run
 
 fuzz-seeds-run: $(FUZZ_BIN)
 	@for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; echo "== $$n"; $$f -entropic=0 -runs=0 tests/fuzz/corpus/$$n 2>&1 | tail -1; \
@@ -312,7 +330,7 @@ check-install: all ## what 'make' and 'make install' do on a machine of one's ow
 compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
-.PHONY: check-upgrade check-all check-release check-changed
+.PHONY: check-upgrade check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
