@@ -14,7 +14,7 @@
 #include "replication/cluster/cluster_retire.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/service/manager_private.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 static struct cluster_env env_of(struct manager *m)
 {
@@ -128,7 +128,7 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
     m->channels = channels_new(m);
     BUG_ON(!m->events || !m->actions || !m->query || !m->channels);
     if (conf->coordination.etcd[0]) {
-        m->store = store_new(&loop->uv, &conf->coordination, e);
+        m->store = etcd_new(&loop->uv, &conf->coordination, e);
         if (!m->store)
             return e->code;
     }
@@ -167,7 +167,7 @@ static void closed_one(void *arg)
         return;
     m->closing = 1; /* stays so: nothing is accepted any more */
     if (m->store)
-        store_close(m->store, closed_all, m);
+        etcd_close(m->store, closed_all, m);
     else
         closed_all(m);
 }
@@ -256,7 +256,7 @@ static int check_reload(const struct manager *m, const struct repl_conf *conf, s
 int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e)
 {
     loop_assert_owner(m->loop);
-    if (check_reload(m, conf, e) != 0 || (m->store && store_reload(m->store, e) != 0))
+    if (check_reload(m, conf, e) != 0 || (m->store && etcd_reload(m->store, e) != 0))
         return e->code;
     const struct cluster_env env = env_of(m);
     for (int i = m->n_clusters; i < conf->n_clusters; i++) {

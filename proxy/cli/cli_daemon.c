@@ -15,7 +15,7 @@
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/pg/resolver.h"
 #include "replication/service/node_check.h"
-#include "replication/service/store_check.h"
+#include "replication/service/etcd_check.h"
 #include "cli_ask.h"
 #include "cli_check_tls.h"
 #include "cli_conn.h"
@@ -374,7 +374,7 @@ int cli_check(const struct cli *cli)
     int bad = check_tls(c);
     if (cli->live)
         bad +=
-            check_live(cli, c) + store_check(&c->repl, cli->timeout_s ? cli->timeout_s : 5, stderr);
+            check_live(cli, c) + etcd_check(&c->repl, cli->timeout_s ? cli->timeout_s : 5, stderr);
     config_unref(c);
     if (bad == 0)
         fprintf(stderr, "%s: no errors\n", cli->src.file ? cli->src.file : "configuration");

@@ -14,7 +14,7 @@ struct cluster_env {
     struct publish *publish;
     struct actions *actions;
     struct cluster_wishes *wishes; /* of all clusters */
-    struct store *store;           /* NULL: alone */
+    struct etcd *store;            /* NULL: alone */
 };
 
 /* Reads the journal. Returns owned, or NULL with e set. */

@@ -6,7 +6,7 @@
 #include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 /* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */
 static const usec_t CLAIM_RETRY = 200 * USEC_PER_MS;
@@ -176,7 +176,7 @@ static void claim_identifier(struct cluster *c)
     a->claim_under_way = true;
     /* No cluster's name begins with a dot. */
     snprintf(place, sizeof(place), ".system/%llu", (unsigned long long)identifier);
-    store_txn(c->store, place, &t, on_claim_answer, c);
+    etcd_txn(c->store, place, &t, on_claim_answer, c);
 }
 
 const char *cluster_claim_trouble(const struct cluster *c)

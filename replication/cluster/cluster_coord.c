@@ -18,7 +18,7 @@
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
 #include "replication/core/coordination/member_status.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
 
@@ -149,12 +149,12 @@ static void log_etcd(struct cluster *c)
 {
     static const usec_t FIRST = USEC_PER_SEC, AGAIN = 60 * USEC_PER_SEC;
     struct cluster_member_status *s = &c->member_status;
-    const char *trouble = store_trouble(c->store);
+    const char *trouble = etcd_trouble(c->store);
     const usec_t now = clock_now(c->clock);
     if (!trouble[0]) {
         if (s->etcd_logged)
             log_event(LOG_NOTICE, "etcd.works", LOG_KV({"cluster", c->conf.name}), 1, "%s answers",
-                      store_endpoint(c->store));
+                      etcd_endpoint(c->store));
         s->etcd_logged = false;
         s->etcd_log_at = 0;
     } else if (!s->etcd_log_at) {
@@ -171,10 +171,10 @@ static void watch_quota(struct cluster *c)
 {
     static const usec_t AGAIN = 3600 * USEC_PER_SEC;
     const usec_t now = clock_now(c->clock);
-    const struct store_usage u = store_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->store);
     char text[256];
     struct strbuf b;
-    store_measure(c->store);
+    etcd_measure(c->store);
     strbuf_init(&b, text, sizeof(text));
     if (now < c->member_status.quota_log_at || !coord_quota_low(u.size, u.quota, &b))
         return;
@@ -329,7 +329,7 @@ void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
         cluster_failsafe_load(c);
         c->member_status.on_answer = on_answer;
         c->forwarded_commands = cluster_forwarded_commands_new();
-        store_bell(c->store, c->conf.name, on_bell, c);
+        etcd_watch(c->store, c->conf.name, on_bell, c);
     }
     set_policy(c, conf);
     cluster_agree_configure(c, conf);

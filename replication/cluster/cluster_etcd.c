@@ -5,13 +5,13 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 static void send_forwarded_command(struct cluster *c)
 {
     struct register_txn t;
     if (forwarded_commands_next(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &t))
-        store_txn(c->store, c->conf.name, &t, c->forwarded_commands->on_answer, c);
+        etcd_txn(c->store, c->conf.name, &t, c->forwarded_commands->on_answer, c);
 }
 
 void cluster_etcd_send(struct cluster *c)
@@ -22,7 +22,7 @@ void cluster_etcd_send(struct cluster *c)
         return;
     const usec_t now = clock_now(c->clock), look_at = coord_look_at(c->coord);
     if (coord_next(c->coord, now, cluster_random(), &t)) {
-        store_txn(c->store, c->conf.name, &t, c->member_status.on_answer, c);
+        etcd_txn(c->store, c->conf.name, &t, c->member_status.on_answer, c);
     } else if (!c->member_status.parting) {
         /* The bell may tell of a step of a failover: the next tick is too late for that. */
         if (look_at != USEC_NEVER && look_at > now)

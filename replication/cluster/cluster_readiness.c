@@ -4,7 +4,7 @@
 #include "replication/base/bug.h"
 #include "replication/core/coordination/member_status.h"
 #include "replication/core/decide/split_brain.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 /* After a promotion, replicas reconnect and members renew their write leases within this time. */
 static const usec_t JUST_CHANGED = 3 * USEC_PER_SEC;
@@ -120,7 +120,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     struct cluster_readiness *s = &c->readiness;
     const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
     const int primary = cluster_rank(c, &unplanned, &s->candidates);
-    const struct store_usage etcd = c->store ? store_usage(c->store) : (struct store_usage){0};
+    const struct etcd_usage etcd = c->store ? etcd_usage(c->store) : (struct etcd_usage){0};
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,

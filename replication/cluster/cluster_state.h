@@ -125,7 +125,7 @@ struct cluster_history {
 struct cluster_node_run;
 struct name_watch;
 struct strbuf;
-struct store;
+struct etcd;
 
 /* This daemon's place among several (cluster_coord.c). */
 struct cluster_member_status {
@@ -288,7 +288,7 @@ struct cluster {
     struct publish *publish;
     struct actions *actions;
     struct cluster_wishes *wishes;
-    struct store *store; /* NULL: this daemon is alone */
+    struct etcd *store; /* NULL: this daemon is alone */
 
     /* What is configured. Found nodes follow the configured ones; `names` have discover = on. */
     struct cluster_conf conf;

@@ -7,26 +7,26 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "patroni_text.h"
-#include "replication/etcd/store_http.h"
+#include "replication/etcd/etcd_http.h"
 
 static const usec_t TIMING_INTERVAL = 10 * USEC_PER_SEC;
 static const struct patroni_timing TIMING_DEFAULT = {.ttl = 30 * USEC_PER_SEC,
                                                      .loop_wait = 10 * USEC_PER_SEC};
 
 static void send_get(struct patroni_api *a, const char *path,
-                     void (*on_end)(void *arg, const struct store_http_end *end))
+                     void (*on_end)(void *arg, const struct etcd_http_end *end))
 {
     char url[sizeof(a->conf->patroni) + 16];
     const size_t n = strlen(a->conf->patroni);
     BUG_ON(a->call || n == 0);
     snprintf(url, sizeof(url), "%.*s%s", (int)(n - (a->conf->patroni[n - 1] == '/')),
              a->conf->patroni, path);
-    const struct store_post get = {
-        .url = url, .token = "", .patience_ms = a->timeout_ms, .on_end = on_end, .arg = a};
-    a->call = store_http_post(a->http, &get);
+    const struct etcd_post get = {
+        .url = url, .token = "", .timeout_ms = a->timeout_ms, .on_end = on_end, .arg = a};
+    a->call = etcd_http_post(a->http, &get);
 }
 
-static void on_config(void *arg, const struct store_http_end *end)
+static void on_config(void *arg, const struct etcd_http_end *end)
 {
     struct patroni_api *a = arg;
     struct patroni_timing timing = TIMING_DEFAULT;
@@ -36,7 +36,7 @@ static void on_config(void *arg, const struct store_http_end *end)
         a->timing = timing;
 }
 
-static void log_state(const struct patroni_api *a, const struct store_http_end *end)
+static void log_state(const struct patroni_api *a, const struct etcd_http_end *end)
 {
     const enum patroni_state state = a->known.state;
     const bool fine = state == PATRONI_LEADER || state == PATRONI_NOT_LEADER;
@@ -51,7 +51,7 @@ static void log_state(const struct patroni_api *a, const struct store_http_end *
               3, "Patroni of %s: %s", a->conf->name, detail);
 }
 
-static void on_leader(void *arg, const struct store_http_end *end)
+static void on_leader(void *arg, const struct etcd_http_end *end)
 {
     struct patroni_api *a = arg;
     const enum patroni_state was = a->known.state;
@@ -75,9 +75,9 @@ void patroni_api_poll(struct patroni_api *a, const struct patroni_poll *poll)
     if (!a->conf->patroni[0] || a->call || (a->sent_at && now - a->sent_at < poll->interval))
         return;
     if (!a->http) {
-        const struct store_http_files files = {.ca = a->ca_file, .cert = "", .key = ""};
+        const struct etcd_http_files files = {.ca = a->ca_file, .cert = "", .key = ""};
         struct err e = {0};
-        a->http = store_http_new(a->loop, &files, &e);
+        a->http = etcd_http_new(a->loop, &files, &e);
         BUG_ON(!a->http); /* only without memory */
     }
     str_copy(a->ca_file, sizeof(a->ca_file), poll->ca_file);
@@ -96,7 +96,7 @@ static void on_http_closed(void *arg)
 void patroni_api_close(struct patroni_api *a)
 {
     if (a->http)
-        store_http_close(a->http, on_http_closed, NULL);
+        etcd_http_close(a->http, on_http_closed, NULL);
     a->http = NULL;
     a->call = NULL;
 }

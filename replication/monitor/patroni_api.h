@@ -7,8 +7,8 @@
 #include "replication/core/observe/patroni.h"
 #include "replication/conf/repl_conf.h"
 
-struct store_call;
-struct store_http;
+struct etcd_call;
+struct etcd_http;
 
 struct patroni_api {
     uv_loop_t *loop;
@@ -24,9 +24,9 @@ struct patroni_api {
     usec_t timing_at;
 
     /* NULL until the first request. */
-    struct store_http *http;
+    struct etcd_http *http;
     /* The request in progress, or NULL. */
-    struct store_call *call;
+    struct etcd_call *call;
     usec_t sent_at;
     char ca_file[REPL_CONNINFO_MAX];
     uint64_t system_identifier;

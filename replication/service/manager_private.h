@@ -22,7 +22,7 @@ struct manager {
     const struct clock *clock;
     struct publish *publish;
     struct actions *actions;
-    struct store *store; /* NULL: this daemon is alone */
+    struct etcd *store; /* NULL: this daemon is alone */
     struct events *events;
     struct query_service *query;
     struct channels *channels;

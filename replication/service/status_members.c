@@ -2,7 +2,7 @@
 #include "replication/core/coordination/member_status.h"
 #include "manager_private.h"
 #include "status.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 /* The tanists that serve a cluster. */
 
@@ -17,12 +17,12 @@ static void cell_age(struct table *t, usec_t age)
 /* Appends what keeps this member from using etcd as it should. */
 static void add_own_reason(const struct cluster *c, const struct member_status *s, struct strbuf *b)
 {
-    const struct store_usage u = store_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->store);
     const bool failsafe = !coord_counted(c->coord) && cluster_failsafe_describe(c, b);
     const char *trouble = cluster_claim_trouble(c);
     if (s->state == MEMBER_SILENT || s->failsafe)
         trouble =
-            c->coord->trouble ? coord_trouble_text(c->coord->trouble) : store_trouble(c->store);
+            c->coord->trouble ? coord_trouble_text(c->coord->trouble) : etcd_trouble(c->store);
     else if (failsafe || cluster_describe_difference(c, b))
         return;
     if (trouble)
@@ -45,7 +45,7 @@ static const char *reason(const struct cluster *c, const struct member_status *s
 static void own_cells(struct table *t, const struct cluster *c, const struct member_status *s,
                       usec_t now)
 {
-    const struct store_usage u = store_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->store);
     const uint64_t bytes[] = {u.size, u.quota};
     if (s->here)
         table_cell(t, failsafe_state_name(failsafe_state_of(c->coord, now)));

@@ -11,7 +11,7 @@
 #include "replication/base/str.h"
 #include "replication/core/coordination/coord_text.h"
 #include "replication/core/coordination/forwarded_command.h"
-#include "replication/etcd/store_text.h"
+#include "replication/etcd/etcd_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -24,19 +24,19 @@ static const char OWN_SETTINGS[] =
 
 /* ---- The gateway's JSON ---- */
 
-static void check_failure(const struct store_failure *f)
+static void check_failure(const struct etcd_failure *f)
 {
     BUG_ON(!f->why[0] || !memchr(f->why, 0, sizeof(f->why)));
-    (void)store_text_wants_login(f);
+    (void)etcd_text_wants_login(f);
 }
 
 static void read_json(const char *text, size_t n)
 {
     struct register_answer a;
-    struct store_failure f = {0};
+    struct etcd_failure f = {0};
     uint64_t term = 0;
     char *memory = NULL;
-    if (store_text_answer(text, n, "/t", "c", &a, &term, &memory, &f)) {
+    if (etcd_text_answer(text, n, "/t", "c", &a, &term, &memory, &f)) {
         BUG_ON(a.outcome == REGISTER_UNKNOWN || a.revision <= 0 || a.n_rows > REGISTER_ROWS_MAX);
         for (int i = 0; i < a.n_rows; i++)
             BUG_ON(a.rows[i].revision <= 0 || strlen(a.rows[i].key) + strlen(a.rows[i].value) > n);
@@ -46,16 +46,16 @@ static void read_json(const char *text, size_t n)
     }
     free(memory);
 
-    f = (struct store_failure){0};
-    char *token = store_text_token(text, n, &f);
+    f = (struct etcd_failure){0};
+    char *token = etcd_text_token(text, n, &f);
     if (!token)
         check_failure(&f);
     free(token);
 
-    f = (struct store_failure){0};
-    if (!store_text_watched(text, n, &f))
+    f = (struct etcd_failure){0};
+    if (!etcd_text_watched(text, n, &f))
         check_failure(&f);
-    BUG_ON(store_text_metric(text, n, "quota") > INT64_MAX);
+    BUG_ON(etcd_text_metric(text, n, "quota") > INT64_MAX);
 }
 
 /* ---- The values of keys ---- */

@@ -107,7 +107,7 @@ void sim_daemon_start(struct sim *s, struct sim_daemon *d)
                                     .publish = publish,
                                     .actions = &p->actions,
                                     .wishes = &p->wishes,
-                                    .store = s->store.on ? (struct store *)(void *)d : NULL};
+                                    .store = s->store.on ? (struct etcd *)(void *)d : NULL};
     d->cluster = cluster_new(&env, sim_settings_of(s, d), 0, &e);
     if (!d->cluster)
         BUG(e.text);

@@ -136,9 +136,9 @@ static void claim_identifier(struct sim *s, struct sim_request *r)
 
 /* ---- requests ---- */
 
-WRAP(store_txn);
-void __wrap_store_txn(struct store *store, const char *cluster, const struct register_txn *t,
-                      store_answer_cb done, void *arg)
+WRAP(etcd_txn);
+void __wrap_etcd_txn(struct etcd *store, const char *cluster, const struct register_txn *t,
+                     etcd_answer_cb done, void *arg)
 {
     struct sim *s = sim_world;
     const struct sim_daemon *d = (const void *)store;
@@ -167,8 +167,8 @@ void __wrap_store_txn(struct store *store, const char *cluster, const struct reg
         sim_push(s, delay, at);
 }
 
-WRAP(store_bell);
-void __wrap_store_bell(struct store *store, const char *cluster, void (*on_watch)(void *arg),
+WRAP(etcd_watch);
+void __wrap_etcd_watch(struct etcd *store, const char *cluster, void (*on_watch)(void *arg),
                        void *arg)
 {
     struct sim_daemon *d = (void *)store;
@@ -178,21 +178,21 @@ void __wrap_store_bell(struct store *store, const char *cluster, void (*on_watch
 }
 
 /* The model has no quota, and says nothing for people. */
-WRAP(store_measure);
-void __wrap_store_measure(struct store *store)
+WRAP(etcd_measure);
+void __wrap_etcd_measure(struct etcd *store)
 {
     (void)store;
 }
 
-WRAP(store_usage);
-struct store_usage __wrap_store_usage(const struct store *store)
+WRAP(etcd_usage);
+struct etcd_usage __wrap_etcd_usage(const struct etcd *store)
 {
     (void)store;
-    return (struct store_usage){0};
+    return (struct etcd_usage){0};
 }
 
-WRAP(store_trouble);
-const char *__wrap_store_trouble(const struct store *store)
+WRAP(etcd_trouble);
+const char *__wrap_etcd_trouble(const struct etcd *store)
 {
     (void)store;
     return "";

@@ -3,7 +3,7 @@
 #define TANIST_SIM_STORE_H
 
 #include "daemon.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 enum { SIM_DAEMONS_MAX = 5, SIM_REQUESTS_MAX = 256 };
 
@@ -28,7 +28,7 @@ struct sim_request {
     bool of_system;
     /* Who waits for the answer. */
     uint64_t boot;
-    store_answer_cb done;
+    etcd_answer_cb done;
     void *arg;
     struct register_txn txn; /* its values are offsets: */
     uint32_t values[REGISTER_OPS_MAX];

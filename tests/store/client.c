@@ -13,13 +13,13 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 enum { WORDS_MAX = 32, LINE_SIZE = 65536 };
 
 static uv_loop_t loop;
 static uv_pipe_t input;
-static struct store *store;
+static struct etcd *store;
 static char line[LINE_SIZE];
 static size_t line_n;
 
@@ -65,7 +65,7 @@ static void ask(char *const *words, int n, struct question *q)
         i += *words[i] == '+' ? 2 : 1;
     }
     q->sent_ns = uv_hrtime();
-    store_txn(store, words[2], &t, on_answer, q);
+    etcd_txn(store, words[2], &t, on_answer, q);
 }
 
 static void obey(const char *text)
@@ -86,12 +86,12 @@ static void obey(const char *text)
     if (n == 2 && strcmp(words[0], "bell") == 0) {
         static char cluster[64]; /* the name is needed until the end */
         str_copy(cluster, sizeof(cluster), words[1]);
-        store_bell(store, cluster, on_ring, cluster);
+        etcd_watch(store, cluster, on_ring, cluster);
         free(q);
         return;
     }
-    const char *endpoint = store_endpoint(store);
-    printf("status %s %s\n", *endpoint ? endpoint : "-", store_trouble(store));
+    const char *endpoint = etcd_endpoint(store);
+    printf("status %s %s\n", *endpoint ? endpoint : "-", etcd_trouble(store));
     free(q);
 }
 
@@ -113,7 +113,7 @@ static void on_input(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
     (void)buf;
     if (n < 0) {
         uv_close((uv_handle_t *)s, NULL);
-        store_close(store, on_closed, NULL);
+        etcd_close(store, on_closed, NULL);
         return;
     }
     line_n += (size_t)n;
@@ -155,7 +155,7 @@ int main(int argc, char **argv)
         set(&conf, argv[i]);
     setvbuf(stdout, NULL, _IOLBF, 0);
     uv_loop_init(&loop);
-    store = store_new(&loop, &conf, &e);
+    store = etcd_new(&loop, &conf, &e);
     if (!store) {
         fprintf(stderr, "%s\n", e.text);
         return 1;

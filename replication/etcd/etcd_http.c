@@ -1,4 +1,4 @@
-#include "store_http.h"
+#include "etcd_http.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -8,17 +8,17 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/list.h"
-#include "store_name.h"
+#include "etcd_name.h"
 
-struct store_http {
+struct etcd_http {
     uv_loop_t *loop;
     uv_timer_t timer;
     /* For the first call that waits for addresses. */
     uv_timer_t name_timer;
     int n_names;
-    struct store_name names[STORE_HOSTS_MAX];
+    struct etcd_name names[ETCD_HOSTS_MAX];
     CURLM *multi; /* NULL: closed */
-    struct store_http_files files;
+    struct etcd_http_files files;
     struct list calls;
     int handles;
     void (*done)(void *arg);
@@ -28,18 +28,18 @@ struct store_http {
 /* One of libcurl's sockets. */
 struct socket_watch {
     uv_poll_t poll;
-    struct store_http *http;
+    struct etcd_http *http;
     curl_socket_t fd;
 };
 
-struct store_call {
+struct etcd_call {
     struct list_node node;
-    struct store_http *http;
-    struct store_post post;
+    struct etcd_http *http;
+    struct etcd_post post;
     CURL *easy;
     struct curl_slist *headers, *addresses;
     /* NULL: the URL has a numeric address. */
-    struct store_name *name;
+    struct etcd_name *name;
     long port;
     /* Until when it waits for addresses, in ms of the loop; 0: libcurl has it. */
     uint64_t wait_until;
@@ -52,7 +52,7 @@ struct store_call {
 
 /* ---- Ends and callbacks: never inside a call of libcurl, because they may make or cancel requests ----------------------- */
 
-static void call_free(struct store_call *c)
+static void call_free(struct etcd_call *c)
 {
     curl_easy_cleanup(c->easy);
     curl_slist_free_all(c->headers);
@@ -62,24 +62,24 @@ static void call_free(struct store_call *c)
     free(c);
 }
 
-static void call_unlink(struct store_call *c)
+static void call_unlink(struct etcd_call *c)
 {
     list_remove(&c->http->calls, &c->node);
     if (!c->wait_until)
         (void)curl_multi_remove_handle(c->http->multi, c->easy);
 }
 
-void store_http_cancel(struct store_call *c)
+void etcd_http_cancel(struct etcd_call *c)
 {
     call_unlink(c);
     call_free(c);
 }
 
 /* A call with a whole line that nobody has seen yet. */
-static struct store_call *next_line(struct store_http *h, const char **line, size_t *n)
+static struct etcd_call *next_line(struct etcd_http *h, const char **line, size_t *n)
 {
     LIST_FOR_EACH (at, &h->calls) {
-        struct store_call *c = LIST_ENTRY(at, struct store_call, node);
+        struct etcd_call *c = LIST_ENTRY(at, struct etcd_call, node);
         const size_t left = c->in_size - c->in_used;
         const char *end = c->post.on_line && left ? memchr(c->in + c->in_used, '\n', left) : NULL;
         if (!end)
@@ -92,21 +92,21 @@ static struct store_call *next_line(struct store_http *h, const char **line, siz
     return NULL;
 }
 
-static void call_end(struct store_call *c, CURLcode rc)
+static void call_end(struct etcd_call *c, CURLcode rc)
 {
     long status = 0, os_errno = 0;
     (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
     (void)curl_easy_getinfo(c->easy, CURLINFO_OS_ERRNO, &os_errno);
-    const struct store_http_end end = {.whole = rc == CURLE_OK,
-                                       .refused =
-                                           rc == CURLE_COULDNT_CONNECT && os_errno == ECONNREFUSED,
-                                       .status = status,
-                                       .sent = c->body_sent > 0,
-                                       .text = c->in ? c->in : "",
-                                       .n = c->in_size,
-                                       .why = c->too_long ? "the answer is too long"
-                                              : c->why[0] ? c->why
-                                                          : curl_easy_strerror(rc)};
+    const struct etcd_http_end end = {.whole = rc == CURLE_OK,
+                                      .refused =
+                                          rc == CURLE_COULDNT_CONNECT && os_errno == ECONNREFUSED,
+                                      .status = status,
+                                      .sent = c->body_sent > 0,
+                                      .text = c->in ? c->in : "",
+                                      .n = c->in_size,
+                                      .why = c->too_long ? "the answer is too long"
+                                             : c->why[0] ? c->why
+                                                         : curl_easy_strerror(rc)};
     if (c->name && rc != CURLE_OK)
         c->name->suspect = true;
     call_unlink(c);
@@ -114,12 +114,12 @@ static void call_end(struct store_call *c, CURLcode rc)
     call_free(c);
 }
 
-static void deliver(struct store_http *h)
+static void deliver(struct etcd_http *h)
 {
     const char *line;
     size_t n;
     int left;
-    struct store_call *c;
+    struct etcd_call *c;
     while (h->multi && (c = next_line(h, &line, &n)) != NULL)
         c->post.on_line(c->post.arg, line, n);
     for (CURLMsg *m; h->multi && (m = curl_multi_info_read(h->multi, &left)) != NULL;) {
@@ -128,7 +128,7 @@ static void deliver(struct store_http *h)
         const CURLcode rc = m->data.result;
         char *private = NULL;
         BUG_ON(curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &private) != CURLE_OK);
-        call_end((struct store_call *)(void *)private, rc);
+        call_end((struct etcd_call *)(void *)private, rc);
     }
 }
 
@@ -136,7 +136,7 @@ static void deliver(struct store_http *h)
 
 static void on_handle_closed(void *http)
 {
-    struct store_http *h = http;
+    struct etcd_http *h = http;
     if (--h->handles > 0)
         return;
     void (*done)(void *) = h->done;
@@ -148,7 +148,7 @@ static void on_handle_closed(void *http)
 static void on_watch_closed(uv_handle_t *handle)
 {
     struct socket_watch *w = handle->data;
-    struct store_http *h = w->http;
+    struct etcd_http *h = w->http;
     free(w);
     on_handle_closed(h);
 }
@@ -158,7 +158,7 @@ static void on_timer_closed(uv_handle_t *handle)
     on_handle_closed(handle->data);
 }
 
-static void act(struct store_http *h, curl_socket_t fd, int events)
+static void act(struct etcd_http *h, curl_socket_t fd, int events)
 {
     int running;
     (void)curl_multi_socket_action(h->multi, fd, events, &running);
@@ -182,7 +182,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 static int want_timer(CURLM *multi, long ms, void *arg)
 {
     (void)multi;
-    struct store_http *h = arg;
+    struct etcd_http *h = arg;
     if (ms < 0)
         uv_timer_stop(&h->timer);
     else
@@ -190,7 +190,7 @@ static int want_timer(CURLM *multi, long ms, void *arg)
     return 0;
 }
 
-static struct socket_watch *watch_new(struct store_http *h, curl_socket_t fd)
+static struct socket_watch *watch_new(struct etcd_http *h, curl_socket_t fd)
 {
     struct socket_watch *w = calloc(1, sizeof(*w));
     BUG_ON(!w);
@@ -206,7 +206,7 @@ static struct socket_watch *watch_new(struct store_http *h, curl_socket_t fd)
 static int want_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *known)
 {
     (void)easy;
-    struct store_http *h = arg;
+    struct etcd_http *h = arg;
     struct socket_watch *w = known;
     if (what == CURL_POLL_REMOVE) {
         if (w) {
@@ -231,7 +231,7 @@ static int want_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *
  * a body that comes from a function and cannot be rewound. */
 static size_t on_body(char *to, size_t size, size_t n, void *arg)
 {
-    struct store_call *c = arg;
+    struct etcd_call *c = arg;
     const size_t left = c->body_size - c->body_sent, room = size * n;
     const size_t take = left < room ? left : room;
     memcpy(to, c->post.body + c->body_sent, take);
@@ -242,14 +242,14 @@ static size_t on_body(char *to, size_t size, size_t n, void *arg)
 /* Returning less than what came ends the request. */
 static size_t on_answer(char *from, size_t size, size_t n, void *arg)
 {
-    struct store_call *c = arg;
+    struct etcd_call *c = arg;
     const size_t came = size * n;
     if (c->in_used) {
         memmove(c->in, c->in + c->in_used, c->in_size - c->in_used);
         c->in_size -= c->in_used;
         c->in_used = 0;
     }
-    if (c->in_size + came > STORE_ANSWER_MAX) {
+    if (c->in_size + came > ETCD_ANSWER_MAX) {
         c->too_long = true;
         return 0;
     }
@@ -263,7 +263,7 @@ static size_t on_answer(char *from, size_t size, size_t n, void *arg)
     return came;
 }
 
-static void add_header(struct store_call *c, const char *line)
+static void add_header(struct etcd_call *c, const char *line)
 {
     struct curl_slist *longer = curl_slist_append(c->headers, line);
     BUG_ON(!longer);
@@ -272,7 +272,7 @@ static void add_header(struct store_call *c, const char *line)
 
 #define SET(option, value) BUG_ON(curl_easy_setopt(c->easy, option, value) != CURLE_OK)
 
-static void set_headers(struct store_call *c, const struct store_post *p)
+static void set_headers(struct etcd_call *c, const struct etcd_post *p)
 {
     add_header(c, "Content-Type: application/json");
     add_header(c, "Expect:");
@@ -290,18 +290,18 @@ static void set_headers(struct store_call *c, const struct store_post *p)
     SET(CURLOPT_HTTPHEADER, c->headers);
 }
 
-static void set_transport(struct store_call *c, const struct store_post *p)
+static void set_transport(struct etcd_call *c, const struct etcd_post *p)
 {
-    const struct store_http_files *files = &c->http->files;
+    const struct etcd_http_files *files = &c->http->files;
     SET(CURLOPT_NOSIGNAL, 1L);
     SET(CURLOPT_PROXY, ""); /* whatever the environment says */
     SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    SET(CURLOPT_CONNECTTIMEOUT_MS, (long)STORE_CONNECT_MS);
-    if (p->patience_ms) {
-        SET(CURLOPT_TIMEOUT_MS, (long)p->patience_ms);
+    SET(CURLOPT_CONNECTTIMEOUT_MS, (long)ETCD_CONNECT_MS);
+    if (p->timeout_ms) {
+        SET(CURLOPT_TIMEOUT_MS, (long)p->timeout_ms);
     } else {
         SET(CURLOPT_LOW_SPEED_LIMIT, 1L);
-        SET(CURLOPT_LOW_SPEED_TIME, (long)STORE_SILENCE_S);
+        SET(CURLOPT_LOW_SPEED_TIME, (long)ETCD_SILENCE_S);
     }
     if (files->ca[0])
         SET(CURLOPT_CAINFO, files->ca);
@@ -313,7 +313,7 @@ static void set_transport(struct store_call *c, const struct store_post *p)
 
 /* ---- Host names ---------------------------------------------------------------------------------------------------- */
 
-static void call_begin(struct store_call *c)
+static void call_begin(struct etcd_call *c)
 {
     if (c->name) {
         char *entry = NULL;
@@ -329,18 +329,18 @@ static void call_begin(struct store_call *c)
 
 static void on_name_known(void *arg)
 {
-    struct store_http *h = arg;
+    struct etcd_http *h = arg;
     LIST_FOR_EACH (at, &h->calls) {
-        struct store_call *c = LIST_ENTRY(at, struct store_call, node);
+        struct etcd_call *c = LIST_ENTRY(at, struct etcd_call, node);
         if (c->wait_until && c->name->addresses[0])
             call_begin(c);
     }
 }
 
-static struct store_call *first_waiting(struct store_http *h)
+static struct etcd_call *first_waiting(struct etcd_http *h)
 {
     LIST_FOR_EACH (at, &h->calls) {
-        struct store_call *c = LIST_ENTRY(at, struct store_call, node);
+        struct etcd_call *c = LIST_ENTRY(at, struct etcd_call, node);
         if (c->wait_until)
             return c;
     }
@@ -350,8 +350,8 @@ static struct store_call *first_waiting(struct store_http *h)
 /* Ends one call at a time, because its callback may start or cancel others. */
 static void on_name_timer(uv_timer_t *t)
 {
-    struct store_http *h = t->data;
-    struct store_call *c = first_waiting(h);
+    struct etcd_http *h = t->data;
+    struct etcd_call *c = first_waiting(h);
     const uint64_t now = uv_now(h->loop);
     if (!c)
         return;
@@ -362,21 +362,21 @@ static void on_name_timer(uv_timer_t *t)
     call_end(c, CURLE_COULDNT_RESOLVE_HOST);
 }
 
-static struct store_name *find_name(struct store_http *h, const char *host)
+static struct etcd_name *find_name(struct etcd_http *h, const char *host)
 {
     for (int i = 0; i < h->n_names; i++)
         if (strcmp(h->names[i].host, host) == 0)
             return &h->names[i];
-    BUG_ON(h->n_names == STORE_HOSTS_MAX);
-    struct store_name *n = &h->names[h->n_names++];
-    store_name_init(n, h->loop, host, on_name_known, h);
+    BUG_ON(h->n_names == ETCD_HOSTS_MAX);
+    struct etcd_name *n = &h->names[h->n_names++];
+    etcd_name_init(n, h->loop, host, on_name_known, h);
     h->handles++;
     return n;
 }
 
-static void set_name(struct store_call *c, const char *url)
+static void set_name(struct etcd_call *c, const char *url)
 {
-    char host[STORE_HOST_MAX];
+    char host[ETCD_HOST_MAX];
     unsigned char ipv4[4];
     const char *start = strstr(url, "://");
     BUG_ON(!start);
@@ -388,12 +388,12 @@ static void set_name(struct store_call *c, const char *url)
         return;
     c->port = strtol(start + n + 1, NULL, 10);
     c->name = find_name(c->http, host);
-    store_name_refresh(c->name);
+    etcd_name_refresh(c->name);
 }
 
-struct store_call *store_http_post(struct store_http *h, const struct store_post *p)
+struct etcd_call *etcd_http_post(struct etcd_http *h, const struct etcd_post *p)
 {
-    struct store_call *c = calloc(1, sizeof(*c));
+    struct etcd_call *c = calloc(1, sizeof(*c));
     BUG_ON(!c);
     c->http = h;
     c->post = *p;
@@ -418,7 +418,7 @@ struct store_call *store_http_post(struct store_http *h, const struct store_post
     if (!c->name || c->name->addresses[0]) {
         call_begin(c);
     } else {
-        c->wait_until = uv_now(h->loop) + STORE_CONNECT_MS;
+        c->wait_until = uv_now(h->loop) + ETCD_CONNECT_MS;
         uv_timer_start(&h->name_timer, on_name_timer, 0, 0);
     }
     return c;
@@ -426,10 +426,9 @@ struct store_call *store_http_post(struct store_http *h, const struct store_post
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */
 
-struct store_http *store_http_new(uv_loop_t *loop, const struct store_http_files *files,
-                                  struct err *e)
+struct etcd_http *etcd_http_new(uv_loop_t *loop, const struct etcd_http_files *files, struct err *e)
 {
-    struct store_http *h = calloc(1, sizeof(*h));
+    struct etcd_http *h = calloc(1, sizeof(*h));
     if (!h || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK ||
         !(h->multi = curl_multi_init())) {
         free(h);
@@ -450,10 +449,10 @@ struct store_http *store_http_new(uv_loop_t *loop, const struct store_http_files
     return h;
 }
 
-void store_http_close(struct store_http *h, void (*done)(void *arg), void *arg)
+void etcd_http_close(struct etcd_http *h, void (*done)(void *arg), void *arg)
 {
     LIST_FOR_EACH (at, &h->calls) {
-        store_http_cancel(LIST_ENTRY(at, struct store_call, node));
+        etcd_http_cancel(LIST_ENTRY(at, struct etcd_call, node));
     }
     (void)curl_multi_cleanup(h->multi);
     h->multi = NULL;
@@ -463,5 +462,5 @@ void store_http_close(struct store_http *h, void (*done)(void *arg), void *arg)
     uv_close((uv_handle_t *)&h->timer, on_timer_closed);
     uv_close((uv_handle_t *)&h->name_timer, on_timer_closed);
     for (int i = 0; i < h->n_names; i++)
-        store_name_close(&h->names[i], on_handle_closed);
+        etcd_name_close(&h->names[i], on_handle_closed);
 }

@@ -1,4 +1,4 @@
-#include "store_text.h"
+#include "etcd_text.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -47,7 +47,7 @@ static json_t *full_key(const char *prefix, const char *cluster, const char *key
     return encode(text, (size_t)n);
 }
 
-/* All registers of the cluster: what begins with its place and a slash. The byte after the slash is the zero. */
+/* All keys of the cluster: what begins with its place and a slash. The byte after the slash is the zero. */
 static json_t *cluster_range(const char *prefix, const char *cluster)
 {
     return json_pack("{s:o, s:o}", "key", full_key(prefix, cluster, "/"), "range_end",
@@ -86,7 +86,7 @@ static char *text_of(json_t *root)
     return text;
 }
 
-char *store_text_txn(const char *prefix, const char *cluster, const struct register_txn *t)
+char *etcd_text_txn(const char *prefix, const char *cluster, const struct register_txn *t)
 {
     json_t *compare = json_array(), *success = json_array(), *failure = json_array();
     for (int i = 0; i < t->n_compares; i++)
@@ -101,20 +101,20 @@ char *store_text_txn(const char *prefix, const char *cluster, const struct regis
         json_pack("{s:o, s:o, s:o}", "compare", compare, "success", success, "failure", failure));
 }
 
-char *store_text_watch(const char *prefix, const char *cluster)
+char *etcd_text_watch(const char *prefix, const char *cluster)
 {
     return text_of(json_pack("{s:o}", "create_request", cluster_range(prefix, cluster)));
 }
 
-char *store_text_login(const char *user, const char *password)
+char *etcd_text_login(const char *user, const char *password)
 {
     return text_of(json_pack("{s:s, s:s}", "name", user, "password", password));
 }
 
 /* ---- Answers ------------------------------------------------------------------------------------------------------- */
 
-static bool fail(struct store_failure *f, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
-static bool fail(struct store_failure *f, int code, const char *fmt, ...)
+static bool fail(struct etcd_failure *f, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
+static bool fail(struct etcd_failure *f, int code, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -140,7 +140,7 @@ static int64_t number_at(const json_t *o, const char *name)
 
 /* {"error":..,"message":..,"code":N}, and of streams {"error":{"grpc_code":N,"message":..}}. Newer ones leave out the first error, or
  * call the second code "code". */
-static bool is_error(const json_t *root, struct store_failure *f)
+static bool is_error(const json_t *root, struct etcd_failure *f)
 {
     const json_t *error = json_object_get(root, "error");
     const json_t *at = json_is_object(error) ? error : root;
@@ -175,16 +175,16 @@ static const struct {
 };
 
 /* The advice goes first: it survives a truncation, and the quoted answer ends the text. */
-static void add_advice(struct store_failure *f)
+static void add_advice(struct etcd_failure *f)
 {
-    const struct store_failure plain = *f;
+    const struct etcd_failure plain = *f;
     for (size_t i = 0; i < ARRAY_LEN(advices); i++)
         if (strstr(plain.why, advices[i].words))
             fail(f, plain.code, "%s. Error: %s", advices[i].advice, plain.why);
 }
 
 /* Quotes the printable start of text, which need not end with a NUL. */
-static void fail_not_json(struct store_failure *f, const char *text, size_t n)
+static void fail_not_json(struct etcd_failure *f, const char *text, size_t n)
 {
     enum { QUOTED_MAX = 100 };
     size_t quoted = 0;
@@ -196,7 +196,7 @@ static void fail_not_json(struct store_failure *f, const char *text, size_t n)
         fail(f, 0, "the answer is not etcd's JSON: %s", n ? "(not text)" : "(empty)");
 }
 
-static json_t *load(const char *text, size_t n, struct store_failure *f)
+static json_t *load(const char *text, size_t n, struct etcd_failure *f)
 {
     json_error_t e;
     json_t *root = json_loadb(text, n, 0, &e);
@@ -224,7 +224,7 @@ static bool read_row(const json_t *kv, const char *place, struct register_row *r
 }
 
 static bool read_rows(const json_t *range, const char *place, struct register_answer *a, char *to,
-                      struct store_failure *f)
+                      struct etcd_failure *f)
 {
     const json_t *kvs = json_object_get(range, "kvs");
     if (json_array_size(kvs) > REGISTER_ROWS_MAX)
@@ -240,9 +240,9 @@ static bool read_rows(const json_t *range, const char *place, struct register_an
     return true;
 }
 
-bool store_text_answer(const char *text, size_t n, const char *prefix, const char *cluster,
-                       struct register_answer *a, uint64_t *term, char **memory,
-                       struct store_failure *f)
+bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char *cluster,
+                      struct register_answer *a, uint64_t *term, char **memory,
+                      struct etcd_failure *f)
 {
     char place[512];
     *a = (struct register_answer){.outcome = REGISTER_UNKNOWN};
@@ -281,7 +281,7 @@ bool store_text_answer(const char *text, size_t n, const char *prefix, const cha
     return ok;
 }
 
-char *store_text_token(const char *text, size_t n, struct store_failure *f)
+char *etcd_text_token(const char *text, size_t n, struct etcd_failure *f)
 {
     json_t *root = load(text, n, f);
     if (!root)
@@ -296,7 +296,7 @@ char *store_text_token(const char *text, size_t n, struct store_failure *f)
     return NULL;
 }
 
-bool store_text_watched(const char *line, size_t n, struct store_failure *f)
+bool etcd_text_watched(const char *line, size_t n, struct etcd_failure *f)
 {
     json_t *root = load(line, n, f);
     if (!root)
@@ -311,7 +311,7 @@ bool store_text_watched(const char *line, size_t n, struct store_failure *f)
     return goes_on;
 }
 
-uint64_t store_text_metric(const char *text, size_t n, const char *name)
+uint64_t etcd_text_metric(const char *text, size_t n, const char *name)
 {
     char start[128], number[32];
     const size_t length = (size_t)snprintf(start, sizeof(start), "\n%s ", name);
@@ -326,9 +326,9 @@ uint64_t store_text_metric(const char *text, size_t n, const char *name)
     return value > 0 && value < 0x1p63 ? (uint64_t)value : 0;
 }
 
-bool store_text_wants_login(const struct store_failure *f)
+bool etcd_text_wants_login(const struct etcd_failure *f)
 {
-    return f->code == STORE_CODE_TOKEN ||
-           (f->code == STORE_CODE_INVALID && (strstr(f->why, "user name is empty") ||
-                                              strstr(f->why, "revision of auth store is old")));
+    return f->code == ETCD_CODE_TOKEN ||
+           (f->code == ETCD_CODE_INVALID && (strstr(f->why, "user name is empty") ||
+                                             strstr(f->why, "revision of auth store is old")));
 }

@@ -1,4 +1,4 @@
-#include "store_name.h"
+#include "etcd_name.h"
 
 #include <string.h>
 
@@ -10,7 +10,7 @@ enum { LOOKUP_GAP_MIN_MS = 1000, LOOKUP_GAP_MAX_MS = 60000 };
 
 static void on_name_answer(void *arg, const struct resolver_answer *answer)
 {
-    struct store_name *n = arg;
+    struct etcd_name *n = arg;
     struct strbuf b;
     n->answered_at = uv_now(n->resolver.wake.loop);
     n->suspect = false;
@@ -28,16 +28,16 @@ static void on_name_answer(void *arg, const struct resolver_answer *answer)
     n->on_known(n->arg);
 }
 
-void store_name_init(struct store_name *n, uv_loop_t *loop, const char *host,
-                     void (*on_known)(void *arg), void *arg)
+void etcd_name_init(struct etcd_name *n, uv_loop_t *loop, const char *host,
+                    void (*on_known)(void *arg), void *arg)
 {
-    *n = (struct store_name){
+    *n = (struct etcd_name){
         .error = "the name server has not answered yet", .on_known = on_known, .arg = arg};
     BUG_ON(!str_copy(n->host, sizeof(n->host), host));
     resolver_init(&n->resolver, loop, on_name_answer, n);
 }
 
-void store_name_refresh(struct store_name *n)
+void etcd_name_refresh(struct etcd_name *n)
 {
     const uint64_t gap = n->suspect || !n->addresses[0] ? LOOKUP_GAP_MIN_MS : LOOKUP_GAP_MAX_MS;
     const bool due = !n->answered_at || uv_now(n->resolver.wake.loop) - n->answered_at >= gap;
@@ -47,11 +47,11 @@ void store_name_refresh(struct store_name *n)
 
 static void on_resolver_closed(void *arg)
 {
-    const struct store_name *n = arg;
+    const struct etcd_name *n = arg;
     n->on_closed(n->arg);
 }
 
-void store_name_close(struct store_name *n, void (*on_closed)(void *arg))
+void etcd_name_close(struct etcd_name *n, void (*on_closed)(void *arg))
 {
     n->on_closed = on_closed;
     resolver_close(&n->resolver, on_resolver_closed);

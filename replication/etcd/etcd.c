@@ -1,4 +1,4 @@
-#include "store.h"
+#include "etcd.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -9,37 +9,37 @@
 #include "replication/base/list.h"
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf_coordination.h"
-#include "store_http.h"
-#include "store_text.h"
+#include "etcd_http.h"
+#include "etcd_text.h"
 
-enum { BELL_PAUSE_MIN_MS = 100, BELL_PAUSE_MAX_MS = 5000 };
+enum { WATCH_PAUSE_MIN_MS = 100, WATCH_PAUSE_MAX_MS = 5000 };
 
-static_assert((int)COORDINATION_URLS_MAX <= (int)STORE_HOSTS_MAX,
+static_assert((int)COORDINATION_URLS_MAX <= (int)ETCD_HOSTS_MAX,
               "each endpoint may have its own host");
 
-enum store_login {
+enum etcd_login {
     LOGIN_WANTED = 1, /* before anything else */
     LOGIN_DONE,
     LOGIN_NEEDLESS /* no user is configured, or authentication is off there */
 };
 
-struct store {
+struct etcd {
     struct coordination_conf conf;
     char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
     int n_urls, at; /* at: the endpoint that is asked next */
     int answered;   /* the one that answered last; -1: none */
     char password[COORDINATION_PASSWORD_MAX];
-    enum store_login login;
+    enum etcd_login login;
     char *token; /* "" but for LOGIN_DONE */
-    struct store_http *http;
-    uv_timer_t reopen; /* bells */
-    struct list requests, bells;
+    struct etcd_http *http;
+    uv_timer_t reopen; /* watches */
+    struct list requests, watches;
 
     /* The newest that any endpoint has shown. */
-    uint64_t store, term;
+    uint64_t cluster_id, term;
     int64_t revision;
 
-    struct store_usage usage;
+    struct etcd_usage usage;
     /* When it is asked for next, in ms of the loop. */
     uint64_t measure_at;
 
@@ -54,8 +54,8 @@ struct store {
 
 struct request {
     struct list_node node;
-    struct store *store;
-    struct store_call *call;
+    struct etcd *etcd;
+    struct etcd_call *call;
     char cluster[TOPO_NAME_MAX], *body;
     bool changes;
     bool renewed; /* logged in for it once: a second time would not help */
@@ -64,54 +64,54 @@ struct request {
     int64_t
         at_revision; /* what had been seen when it was sent: an answer that knows less is stale */
     uint64_t at_term;
-    store_answer_cb done;
+    etcd_answer_cb done;
     void *arg;
 };
 
-struct bell {
+struct watch {
     struct list_node node;
-    struct store *store;
-    struct store_call *call; /* NULL: closed until open_at */
+    struct etcd *etcd;
+    struct etcd_call *call; /* NULL: closed until open_at */
     char cluster[TOPO_NAME_MAX];
     int endpoint;
     uint64_t open_at; /* ms of the loop */
     uint64_t pause;
-    void (*ring)(void *arg);
+    void (*on_change)(void *arg);
     void *arg;
 };
 
 /* ---- Endpoints ----------------------------------------------------------------------------------------------------- */
 
-static void bell_close(struct bell *b, uint64_t pause);
+static void watch_close(struct watch *b, uint64_t pause);
 
-static void set_trouble(struct store *s, int endpoint, const char *why)
+static void set_trouble(struct etcd *s, int endpoint, const char *why)
 {
     snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.310s", s->urls[endpoint], why);
 }
 
-/* Whatever failed there, the next endpoint is asked from now on; the bells go along. */
-static void leave_endpoint(struct store *s, int endpoint)
+/* Whatever failed there, the next endpoint is asked from now on; the watches go along. */
+static void leave_endpoint(struct etcd *s, int endpoint)
 {
     if (s->at != endpoint || s->n_urls == 1)
         return;
     s->at = (endpoint + 1) % s->n_urls;
-    LIST_FOR_EACH (at, &s->bells) {
-        struct bell *b = LIST_ENTRY(at, struct bell, node);
+    LIST_FOR_EACH (at, &s->watches) {
+        struct watch *b = LIST_ENTRY(at, struct watch, node);
         if (b->call && b->endpoint == endpoint)
-            bell_close(b, 0);
+            watch_close(b, 0);
     }
 }
 
-static void post(struct store *s, const char *path, struct store_post *p, struct store_call **call)
+static void post(struct etcd *s, const char *path, struct etcd_post *p, struct etcd_call **call)
 {
     char url[COORDINATION_URL_MAX + 32];
     snprintf(url, sizeof(url), "%s%s", s->urls[s->at], path);
     p->url = url;
     p->token = s->token;
-    *call = store_http_post(s->http, p);
+    *call = etcd_http_post(s->http, p);
 }
 
-static void set_login(struct store *s, enum store_login login, char *token)
+static void set_login(struct etcd *s, enum etcd_login login, char *token)
 {
     if (s->token) {
         explicit_bzero(s->token, strlen(s->token));
@@ -128,9 +128,9 @@ static void request_send(struct request *r);
 
 static void request_answer(struct request *r, const struct register_answer *a)
 {
-    const store_answer_cb done = r->done;
+    const etcd_answer_cb done = r->done;
     void *arg = r->arg;
-    list_remove(&r->store->requests, &r->node);
+    list_remove(&r->etcd->requests, &r->node);
     free(r->body);
     free(r);
     done(arg, a);
@@ -139,7 +139,7 @@ static void request_answer(struct request *r, const struct register_answer *a)
 static void request_fail(struct request *r, const char *why)
 {
     struct register_answer a = {.outcome = REGISTER_UNKNOWN};
-    r->store->writes_fail |= r->changes;
+    r->etcd->writes_fail |= r->changes;
     (void)str_copy(a.why, sizeof(a.why), why);
     request_answer(r, &a);
 }
@@ -148,47 +148,47 @@ static void request_fail(struct request *r, const char *why)
  * would hide that the first one was done. */
 static void request_elsewhere(struct request *r, bool harmless, const char *why)
 {
-    struct store *s = r->store;
+    struct etcd *s = r->etcd;
     set_trouble(s, r->endpoint, why);
     leave_endpoint(s, r->endpoint);
     const uint64_t spent = uv_now(s->reopen.loop) - r->began;
-    if (harmless && ++r->tries < s->n_urls && spent + STORE_PATIENCE_MS <= STORE_TOTAL_MS)
+    if (harmless && ++r->tries < s->n_urls && spent + ETCD_TIMEOUT_MS <= ETCD_TOTAL_MS)
         request_send(r);
     else
         request_fail(r, s->trouble);
 }
 
 /* A reading may come from a member that is behind; what changes something went through the consensus, and if it shows less than
- * before, the store itself went back. */
+ * before, etcd itself went back. */
 static bool is_stale(const struct request *r, const struct register_answer *a, uint64_t term)
 {
-    return !r->changes && a->store == r->store->store &&
+    return !r->changes && a->store == r->etcd->cluster_id &&
            (a->revision < r->at_revision || term < r->at_term);
 }
 
-static void learn_marks(struct store *s, const struct request *r, const struct register_answer *a,
+static void learn_marks(struct etcd *s, const struct request *r, const struct register_answer *a,
                         uint64_t term)
 {
-    const bool other = a->store != s->store || a->revision < r->at_revision;
-    s->store = a->store;
+    const bool other = a->store != s->cluster_id || a->revision < r->at_revision;
+    s->cluster_id = a->store;
     s->revision = other || a->revision > s->revision ? a->revision : s->revision;
     s->term = other || term > s->term ? term : s->term;
 }
 
-static void on_txn_end(void *arg, const struct store_http_end *end)
+static void on_txn_end(void *arg, const struct etcd_http_end *end)
 {
     struct request *r = arg;
-    struct store *s = r->store;
+    struct etcd *s = r->etcd;
     struct register_answer a;
-    struct store_failure f;
+    struct etcd_failure f;
     char *memory;
     uint64_t term;
     r->call = NULL;
     if (!end->whole) {
         request_elsewhere(r, !end->sent || !r->changes, end->why);
-    } else if (!store_text_answer(end->text, end->n, s->conf.prefix, r->cluster, &a, &term, &memory,
-                                  &f)) {
-        if (store_text_wants_login(&f) && s->conf.user[0] && !r->renewed) {
+    } else if (!etcd_text_answer(end->text, end->n, s->conf.prefix, r->cluster, &a, &term, &memory,
+                                 &f)) {
+        if (etcd_text_wants_login(&f) && s->conf.user[0] && !r->renewed) {
             r->renewed = true;
             set_login(s, LOGIN_WANTED, NULL);
             request_send(r);
@@ -209,19 +209,19 @@ static void on_txn_end(void *arg, const struct store_http_end *end)
     }
 }
 
-static void on_login_end(void *arg, const struct store_http_end *end)
+static void on_login_end(void *arg, const struct etcd_http_end *end)
 {
     struct request *r = arg;
-    struct store_failure f = {0};
+    struct etcd_failure f = {0};
     r->call = NULL;
-    char *token = end->whole ? store_text_token(end->text, end->n, &f) : NULL;
-    if (token || f.code == STORE_CODE_STATE) {
-        set_login(r->store, token ? LOGIN_DONE : LOGIN_NEEDLESS, token);
+    char *token = end->whole ? etcd_text_token(end->text, end->n, &f) : NULL;
+    if (token || f.code == ETCD_CODE_STATE) {
+        set_login(r->etcd, token ? LOGIN_DONE : LOGIN_NEEDLESS, token);
         r->renewed = true;
         request_send(r);
-    } else if (f.code == STORE_CODE_INVALID) { /* wrong everywhere */
-        set_trouble(r->store, r->endpoint, f.why);
-        request_fail(r, r->store->trouble);
+    } else if (f.code == ETCD_CODE_INVALID) { /* wrong everywhere */
+        set_trouble(r->etcd, r->endpoint, f.why);
+        request_fail(r, r->etcd->trouble);
     } else {
         request_elsewhere(r, true, end->whole ? f.why : end->why);
     }
@@ -229,15 +229,15 @@ static void on_login_end(void *arg, const struct store_http_end *end)
 
 static void request_send(struct request *r)
 {
-    struct store *s = r->store;
+    struct etcd *s = r->etcd;
     r->endpoint = s->at;
     r->at_revision = s->revision;
     r->at_term = s->term;
     const bool login = s->login == LOGIN_WANTED;
-    struct store_post p = {.patience_ms = STORE_PATIENCE_MS, .on_end = on_txn_end, .arg = r};
+    struct etcd_post p = {.timeout_ms = ETCD_TIMEOUT_MS, .on_end = on_txn_end, .arg = r};
     if (login) {
-        p.body = store_text_login(s->conf.user, s->password);
-        p.patience_ms = STORE_LOGIN_MS;
+        p.body = etcd_text_login(s->conf.user, s->password);
+        p.timeout_ms = ETCD_LOGIN_MS;
         p.on_end = on_login_end;
     } else {
         p.body = strdup(r->body);
@@ -246,14 +246,14 @@ static void request_send(struct request *r)
     post(s, login ? "/v3/auth/authenticate" : "/v3/kv/txn", &p, &r->call);
 }
 
-void store_txn(struct store *s, const char *cluster, const struct register_txn *t,
-               store_answer_cb done, void *arg)
+void etcd_txn(struct etcd *s, const char *cluster, const struct register_txn *t,
+              etcd_answer_cb done, void *arg)
 {
     BUG_ON(s->closing);
     struct request *r = calloc(1, sizeof(*r));
     BUG_ON(!r || !str_copy(r->cluster, sizeof(r->cluster), cluster));
-    r->store = s;
-    r->body = store_text_txn(s->conf.prefix, cluster, t);
+    r->etcd = s;
+    r->body = etcd_text_txn(s->conf.prefix, cluster, t);
     r->changes = t->n_changes > 0;
     r->began = uv_now(s->reopen.loop);
     r->done = done;
@@ -262,17 +262,17 @@ void store_txn(struct store *s, const char *cluster, const struct register_txn *
     request_send(r);
 }
 
-/* ---- Bells --------------------------------------------------------------------------------------------------------- */
+/* ---- Watches --------------------------------------------------------------------------------------------------------- */
 
 static void on_reopen(uv_timer_t *t);
 
-/* One timer for the bell that is due first. */
-static void schedule_bells(struct store *s)
+/* One timer for the watch that is due first. */
+static void schedule_watches(struct etcd *s)
 {
     const uint64_t now = uv_now(s->reopen.loop);
     uint64_t first = UINT64_MAX;
-    LIST_FOR_EACH (at, &s->bells) {
-        const struct bell *b = LIST_ENTRY(at, struct bell, node);
+    LIST_FOR_EACH (at, &s->watches) {
+        const struct watch *b = LIST_ENTRY(at, struct watch, node);
         if (!b->call && b->open_at < first)
             first = b->open_at;
     }
@@ -282,104 +282,104 @@ static void schedule_bells(struct store *s)
         uv_timer_start(&s->reopen, on_reopen, first > now ? first - now : 0, 0);
 }
 
-static void bell_close(struct bell *b, uint64_t pause)
+static void watch_close(struct watch *b, uint64_t pause)
 {
     if (b->call)
-        store_http_cancel(b->call);
+        etcd_http_cancel(b->call);
     b->call = NULL;
-    b->open_at = uv_now(b->store->reopen.loop) + pause;
-    schedule_bells(b->store);
+    b->open_at = uv_now(b->etcd->reopen.loop) + pause;
+    schedule_watches(b->etcd);
 }
 
 /* The reason is left to the next transaction, whose error says more. */
-static void bell_failed(struct bell *b)
+static void watch_failed(struct watch *b)
 {
     const uint64_t pause = b->pause;
-    b->pause = pause * 2 < BELL_PAUSE_MAX_MS ? pause * 2 : BELL_PAUSE_MAX_MS;
-    bell_close(b, pause);
-    leave_endpoint(b->store, b->endpoint);
+    b->pause = pause * 2 < WATCH_PAUSE_MAX_MS ? pause * 2 : WATCH_PAUSE_MAX_MS;
+    watch_close(b, pause);
+    leave_endpoint(b->etcd, b->endpoint);
 }
 
-static void on_bell_line(void *arg, const char *line, size_t n)
+static void on_watch_line(void *arg, const char *line, size_t n)
 {
-    struct bell *b = arg;
-    struct store_failure f;
-    if (store_text_watched(line, n, &f)) {
-        b->pause = BELL_PAUSE_MIN_MS;
-        b->ring(b->arg);
+    struct watch *b = arg;
+    struct etcd_failure f;
+    if (etcd_text_watched(line, n, &f)) {
+        b->pause = WATCH_PAUSE_MIN_MS;
+        b->on_change(b->arg);
     } else {
-        bell_failed(b);
+        watch_failed(b);
     }
 }
 
-static void on_bell_end(void *arg, const struct store_http_end *end)
+static void on_watch_end(void *arg, const struct etcd_http_end *end)
 {
-    struct bell *b = arg;
+    struct watch *b = arg;
     (void)end;
     b->call = NULL;
-    bell_failed(b);
+    watch_failed(b);
 }
 
-static void bell_open(struct bell *b)
+static void watch_open(struct watch *b)
 {
-    struct store *s = b->store;
+    struct etcd *s = b->etcd;
     if (s->login == LOGIN_WANTED) { /* transactions see to it */
-        bell_close(b, BELL_PAUSE_MIN_MS);
+        watch_close(b, WATCH_PAUSE_MIN_MS);
         return;
     }
     b->endpoint = s->at;
-    struct store_post p = {.body = store_text_watch(s->conf.prefix, b->cluster),
-                           .on_line = on_bell_line,
-                           .on_end = on_bell_end,
-                           .arg = b};
+    struct etcd_post p = {.body = etcd_text_watch(s->conf.prefix, b->cluster),
+                          .on_line = on_watch_line,
+                          .on_end = on_watch_end,
+                          .arg = b};
     post(s, "/v3/watch", &p, &b->call);
 }
 
 static void on_reopen(uv_timer_t *t)
 {
-    struct store *s = t->data;
+    struct etcd *s = t->data;
     const uint64_t now = uv_now(t->loop);
-    LIST_FOR_EACH (at, &s->bells) {
-        struct bell *b = LIST_ENTRY(at, struct bell, node);
+    LIST_FOR_EACH (at, &s->watches) {
+        struct watch *b = LIST_ENTRY(at, struct watch, node);
         if (!b->call && b->open_at <= now)
-            bell_open(b);
+            watch_open(b);
     }
-    schedule_bells(s);
+    schedule_watches(s);
 }
 
-void store_bell(struct store *s, const char *cluster, void (*ring)(void *arg), void *arg)
+void etcd_watch(struct etcd *s, const char *cluster, void (*on_change)(void *arg), void *arg)
 {
     BUG_ON(s->closing);
-    struct bell *b = calloc(1, sizeof(*b));
+    struct watch *b = calloc(1, sizeof(*b));
     BUG_ON(!b || !str_copy(b->cluster, sizeof(b->cluster), cluster));
-    b->store = s;
-    b->pause = BELL_PAUSE_MIN_MS;
-    b->ring = ring;
+    b->etcd = s;
+    b->pause = WATCH_PAUSE_MIN_MS;
+    b->on_change = on_change;
     b->arg = arg;
-    list_push_back(&s->bells, &b->node);
-    bell_close(b, 0);
+    list_push_back(&s->watches, &b->node);
+    watch_close(b, 0);
 }
 
 /* ---- The quota ----------------------------------------------------------------------------------------------------- */
 
 /* A failed request leaves the last figures. */
-static void on_metrics_end(void *arg, const struct store_http_end *end)
+static void on_metrics_end(void *arg, const struct etcd_http_end *end)
 {
-    struct store_usage *u = &((struct store *)arg)->usage;
+    struct etcd_usage *u = &((struct etcd *)arg)->usage;
     u->asked = false;
     if (!end->whole)
         return;
-    u->size = store_text_metric(end->text, end->n, "etcd_mvcc_db_total_size_in_bytes");
-    u->quota = store_text_metric(end->text, end->n, "etcd_server_quota_backend_bytes");
+    u->size = etcd_text_metric(end->text, end->n, "etcd_mvcc_db_total_size_in_bytes");
+    u->quota = etcd_text_metric(end->text, end->n, "etcd_server_quota_backend_bytes");
 }
 
-/* The metrics need no login, and before etcd 3.6 nothing else tells the quota. */
-void store_measure(struct store *s)
+/* The metrics need no login, and before etcd 3.6 nothing else reports the quota. */
+void etcd_measure(struct etcd *s)
 {
-    enum { EVERY_MS = 60000, PATIENCE_MS = 5000 };
+    enum { EVERY_MS = 60000, TIMEOUT_MS = 5000 };
     const uint64_t now = uv_now(s->reopen.loop);
-    struct store_post p = {.patience_ms = PATIENCE_MS, .on_end = on_metrics_end, .arg = s};
-    struct store_call *call;
+    struct etcd_post p = {.timeout_ms = TIMEOUT_MS, .on_end = on_metrics_end, .arg = s};
+    struct etcd_call *call;
     if (s->closing || s->usage.asked || now < s->measure_at)
         return;
     s->usage.asked = true;
@@ -387,21 +387,21 @@ void store_measure(struct store *s)
     post(s, "/metrics", &p, &call);
 }
 
-struct store_usage store_usage(const struct store *s)
+struct etcd_usage etcd_usage(const struct etcd *s)
 {
     return s->usage;
 }
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */
 
-int store_reload(struct store *s, struct err *e)
+int etcd_reload(struct etcd *s, struct err *e)
 {
     if (coordination_password(&s->conf, s->password, e) != 0)
         return err_wrap(e, "[coordination]: password_file");
     return 0;
 }
 
-static int prepare(struct store *s, struct err *e)
+static int prepare(struct etcd *s, struct err *e)
 {
     const char *setting = "";
     if (coordination_check(&s->conf, &setting, e) != 0)
@@ -409,10 +409,10 @@ static int prepare(struct store *s, struct err *e)
     s->n_urls = coordination_urls(&s->conf, s->urls, e);
     if (s->n_urls <= 0)
         return err_set(e, ERR_INVALID, "[coordination]: etcd has no URL");
-    return store_reload(s, e);
+    return etcd_reload(s, e);
 }
 
-static void store_free(struct store *s)
+static void etcd_free(struct etcd *s)
 {
     if (s->token)
         explicit_bzero(s->token, strlen(s->token));
@@ -421,20 +421,20 @@ static void store_free(struct store *s)
     free(s);
 }
 
-struct store *store_new(uv_loop_t *loop, const struct coordination_conf *conf, struct err *e)
+struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, struct err *e)
 {
-    struct store *s = calloc(1, sizeof(*s));
+    struct etcd *s = calloc(1, sizeof(*s));
     BUG_ON(!s);
     s->conf = *conf;
     s->answered = -1;
     set_login(s, conf->user[0] ? LOGIN_WANTED : LOGIN_NEEDLESS, NULL);
-    const struct store_http_files files = {s->conf.ca_file, s->conf.cert_file, s->conf.key_file};
-    if (prepare(s, e) != 0 || !(s->http = store_http_new(loop, &files, e))) {
-        store_free(s);
+    const struct etcd_http_files files = {s->conf.ca_file, s->conf.cert_file, s->conf.key_file};
+    if (prepare(s, e) != 0 || !(s->http = etcd_http_new(loop, &files, e))) {
+        etcd_free(s);
         return NULL;
     }
     list_init(&s->requests);
-    list_init(&s->bells);
+    list_init(&s->watches);
     BUG_ON(uv_timer_init(loop, &s->reopen) != 0);
     s->reopen.data = s;
     return s;
@@ -442,12 +442,12 @@ struct store *store_new(uv_loop_t *loop, const struct coordination_conf *conf, s
 
 static void on_part_closed(void *arg)
 {
-    struct store *s = arg;
+    struct etcd *s = arg;
     if (--s->parts > 0)
         return;
     void (*done)(void *) = s->done;
     void *done_arg = s->done_arg;
-    store_free(s);
+    etcd_free(s);
     done(done_arg);
 }
 
@@ -456,7 +456,7 @@ static void on_timer_closed(uv_handle_t *handle)
     on_part_closed(handle->data);
 }
 
-void store_close(struct store *s, void (*done)(void *arg), void *arg)
+void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
 {
     BUG_ON(s->closing);
     s->closing = true;
@@ -466,20 +466,20 @@ void store_close(struct store *s, void (*done)(void *arg), void *arg)
     LIST_FOR_EACH (at, &s->requests) {
         request_fail(LIST_ENTRY(at, struct request, node), "the etcd client is being closed");
     }
-    LIST_FOR_EACH (at, &s->bells) {
-        free(LIST_ENTRY(at, struct bell, node));
+    LIST_FOR_EACH (at, &s->watches) {
+        free(LIST_ENTRY(at, struct watch, node));
     }
-    list_init(&s->bells);
-    store_http_close(s->http, on_part_closed, s);
+    list_init(&s->watches);
+    etcd_http_close(s->http, on_part_closed, s);
     uv_close((uv_handle_t *)&s->reopen, on_timer_closed);
 }
 
-const char *store_endpoint(const struct store *s)
+const char *etcd_endpoint(const struct etcd *s)
 {
     return s->answered < 0 ? "" : s->urls[s->answered];
 }
 
-const char *store_trouble(const struct store *s)
+const char *etcd_trouble(const struct etcd *s)
 {
     return s->trouble;
 }

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/etcd/store_text.h"
+#include "replication/etcd/etcd_text.h"
 
 /* base64 of /tanist/c/state, /tanist/c/member/a, /tanist/c/ and /tanist/c0 */
 #define STATE  "L3RhbmlzdC9jL3N0YXRl"
@@ -26,7 +26,7 @@ static void requests(void **state)
 {
     (void)state;
     const struct register_txn look = {0};
-    assert_text(store_text_txn("/tanist", "c", &look),
+    assert_text(etcd_text_txn("/tanist", "c", &look),
                 "{\"compare\":[],\"success\":[{\"request_range\":" ALL "}],"
                 "\"failure\":[{\"request_range\":" ALL "}]}");
     const struct register_txn change = {
@@ -35,7 +35,7 @@ static void requests(void **state)
         .compares = {{"state", 9007199254740993}, {"member/a", 0}},
         .changes = {{"member/a", "ab"}, {"state", NULL}},
     };
-    assert_text(store_text_txn("/tanist", "c", &change),
+    assert_text(etcd_text_txn("/tanist", "c", &change),
                 "{\"compare\":[{\"target\":\"MOD\",\"result\":\"EQUAL\",\"key\":\"" STATE "\","
                 "\"mod_revision\":\"9007199254740993\"},"
                 "{\"target\":\"MOD\",\"result\":\"EQUAL\",\"key\":\"" MEMBER "\","
@@ -43,8 +43,8 @@ static void requests(void **state)
                 "\"success\":[{\"request_put\":{\"key\":\"" MEMBER "\",\"value\":\"YWI=\"}},"
                 "{\"request_delete_range\":{\"key\":\"" STATE "\"}},{\"request_range\":" ALL "}],"
                 "\"failure\":[{\"request_range\":" ALL "}]}");
-    assert_text(store_text_watch("/tanist", "c"), "{\"create_request\":" ALL "}");
-    assert_text(store_text_login("a\"b", "c"), "{\"name\":\"a\\\"b\",\"password\":\"c\"}");
+    assert_text(etcd_text_watch("/tanist", "c"), "{\"create_request\":" ALL "}");
+    assert_text(etcd_text_login("a\"b", "c"), "{\"name\":\"a\\\"b\",\"password\":\"c\"}");
 }
 
 #define HEADER                                                                 \
@@ -52,14 +52,14 @@ static void requests(void **state)
     "\"revision\":\"12\",\"raft_term\":\"3\"}"
 
 static struct register_answer a;
-static struct store_failure f;
+static struct etcd_failure f;
 static uint64_t term;
 static char *memory;
 
 static bool answer(const char *text)
 {
-    f = (struct store_failure){0};
-    return store_text_answer(text, strlen(text), "/tanist", "c", &a, &term, &memory, &f);
+    f = (struct etcd_failure){0};
+    return etcd_text_answer(text, strlen(text), "/tanist", "c", &a, &term, &memory, &f);
 }
 
 static void answers(void **state)
@@ -137,7 +137,7 @@ static void too_many_registers(void **state)
 
 static bool watched(const char *text)
 {
-    return store_text_watched(text, strlen(text), &f);
+    return etcd_text_watched(text, strlen(text), &f);
 }
 
 static void watches_and_logins(void **state)
@@ -153,26 +153,26 @@ static void watches_and_logins(void **state)
     assert_false(watched("{\"error\":{\"grpc_code\":14,\"message\":\"no leader\"}}"));
 
     static const char ok[] = "{" HEADER ",\"token\":\"abc.7\"}", off[] = "{\"code\":9}";
-    char *token = store_text_token(ok, strlen(ok), &f);
+    char *token = etcd_text_token(ok, strlen(ok), &f);
     assert_text(token, "abc.7");
-    assert_null(store_text_token(off, strlen(off), &f));
-    assert_int_equal(f.code, STORE_CODE_STATE);
+    assert_null(etcd_text_token(off, strlen(off), &f));
+    assert_int_equal(f.code, ETCD_CODE_STATE);
 
     answer("{\"message\":\"etcdserver: invalid auth token\",\"code\":16}");
-    assert_true(store_text_wants_login(&f));
+    assert_true(etcd_text_wants_login(&f));
     answer("{\"message\":\"etcdserver: user name is empty\",\"code\":3}");
-    assert_true(store_text_wants_login(&f));
+    assert_true(etcd_text_wants_login(&f));
     answer("{\"message\":\"etcdserver: authentication failed\",\"code\":3}");
-    assert_false(store_text_wants_login(&f));
+    assert_false(etcd_text_wants_login(&f));
 }
 
 /* The bytes behind the answer are not part of it. */
 static void quotes_only_the_answer(void **state)
 {
     (void)state;
-    assert_null(store_text_token("no JSONsecret", strlen("no JSON"), &f));
+    assert_null(etcd_text_token("no JSONsecret", strlen("no JSON"), &f));
     assert_string_equal(f.why, "the answer is not etcd's JSON: no JSON");
-    assert_null(store_text_token("a\033[2J", 5, &f));
+    assert_null(etcd_text_token("a\033[2J", 5, &f));
     assert_string_equal(f.why, "the answer is not etcd's JSON: a");
 }
 
@@ -181,13 +181,13 @@ static void metrics(void **state)
     static const char text[] = "# HELP quota Bytes.\nquota_old 5\nquota 2.147483648e+09\noff -1\n"
                                "odd NaN\nsize 20480";
     (void)state;
-    assert_int_equal(store_text_metric(text, strlen(text), "quota"), 2147483648);
-    assert_int_equal(store_text_metric(text, strlen(text), "size"), 20480);
-    assert_int_equal(store_text_metric(text, strlen(text) - 2, "size"), 204);
-    assert_int_equal(store_text_metric(text, strlen(text), "off"), 0);
-    assert_int_equal(store_text_metric(text, strlen(text), "odd"), 0);
-    assert_int_equal(store_text_metric(text, strlen(text), "missing"), 0);
-    assert_int_equal(store_text_metric(NULL, 0, "size"), 0);
+    assert_int_equal(etcd_text_metric(text, strlen(text), "quota"), 2147483648);
+    assert_int_equal(etcd_text_metric(text, strlen(text), "size"), 20480);
+    assert_int_equal(etcd_text_metric(text, strlen(text) - 2, "size"), 204);
+    assert_int_equal(etcd_text_metric(text, strlen(text), "off"), 0);
+    assert_int_equal(etcd_text_metric(text, strlen(text), "odd"), 0);
+    assert_int_equal(etcd_text_metric(text, strlen(text), "missing"), 0);
+    assert_int_equal(etcd_text_metric(NULL, 0, "size"), 0);
 }
 
 int main(void)

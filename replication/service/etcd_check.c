@@ -1,4 +1,4 @@
-#include "store_check.h"
+#include "etcd_check.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "replication/cluster/cluster_agree.h"
 #include "replication/conf/repl_conf_coordination.h"
 #include "replication/core/coordination/member_status.h"
-#include "replication/etcd/store.h"
+#include "replication/etcd/etcd.h"
 
 enum { RETRY_MS = 100 };
 
@@ -16,7 +16,7 @@ struct check_result {
     bool answered, failed;
     char why[REGISTER_WHY_MAX];
     /* The identity of the etcd cluster. */
-    uint64_t store;
+    uint64_t cluster_id;
     /* The recorded settings; empty: none. */
     char settings[COORD_SETTINGS_MAX];
 };
@@ -28,7 +28,7 @@ struct check {
     uv_loop_t loop;
     struct check_result result;
     /* The identity of the first endpoint that answered; 0: none has. */
-    uint64_t first_store;
+    uint64_t first_cluster_id;
 };
 
 static void on_check_answer(void *arg, const struct register_answer *a)
@@ -36,7 +36,7 @@ static void on_check_answer(void *arg, const struct register_answer *a)
     struct check_result *r = arg;
     r->answered = true;
     r->failed = a->outcome == REGISTER_UNKNOWN;
-    r->store = a->store;
+    r->cluster_id = a->store;
     r->settings[0] = '\0';
     (void)str_copy(r->why, sizeof(r->why), r->failed ? a->why : "");
     for (int i = 0; i < a->n_rows; i++)
@@ -47,7 +47,7 @@ static void on_check_answer(void *arg, const struct register_answer *a)
 
 /* Sends a write whose condition never holds, since no key has revision 1. etcd checks the permission and its quota all the same.
  * A name lookup or a TLS handshake may outlast one request, so a failure is retried until the deadline. */
-static void try_write(struct check *k, struct store *s, const char *place, uint64_t deadline_ns)
+static void try_write(struct check *k, struct etcd *s, const char *place, uint64_t deadline_ns)
 {
     static const struct register_txn never = {.n_compares = 1,
                                               .n_changes = 1,
@@ -56,7 +56,7 @@ static void try_write(struct check *k, struct store *s, const char *place, uint6
     for (;;) {
         k->result.answered = false;
         uv_update_time(&k->loop);
-        store_txn(s, place, &never, on_check_answer, &k->result);
+        etcd_txn(s, place, &never, on_check_answer, &k->result);
         while (!k->result.answered)
             (void)uv_run(&k->loop, UV_RUN_ONCE);
         if (!k->result.failed || uv_hrtime() >= deadline_ns)
@@ -82,44 +82,44 @@ static void warn_of_difference(const struct check *k, const char *cluster)
     free(own);
 }
 
-static void warn_of_quota(struct check *k, struct store *s, const char *url)
+static void warn_of_quota(struct check *k, struct etcd *s, const char *url)
 {
     char text[256];
     struct strbuf b;
-    store_measure(s);
-    while (store_usage(s).asked)
+    etcd_measure(s);
+    while (etcd_usage(s).asked)
         (void)uv_run(&k->loop, UV_RUN_ONCE);
     strbuf_init(&b, text, sizeof(text));
-    if (coord_quota_low(store_usage(s).size, store_usage(s).quota, &b))
+    if (coord_quota_low(etcd_usage(s).size, etcd_usage(s).quota, &b))
         fprintf(k->out, "warning: etcd %s: %s\n", url, text);
 }
 
 /* Returns false if the endpoint is of no use. */
-static bool ask_endpoint(struct check *k, struct store *s, const char *url)
+static bool ask_endpoint(struct check *k, struct etcd *s, const char *url)
 {
     const uint64_t deadline_ns = uv_hrtime() + (uint64_t)k->timeout_s * 1000000000;
     try_write(k, s, ".system/0", deadline_ns);
     for (int i = 0; i < k->conf->n_clusters && !k->result.failed; i++) {
         try_write(k, s, k->conf->clusters[i].name, deadline_ns);
-        if (!k->first_store)
+        if (!k->first_cluster_id)
             warn_of_difference(k, k->conf->clusters[i].name);
     }
     if (k->result.failed) {
         fprintf(k->out, "error: etcd %s\n", k->result.why);
         return false;
     }
-    if (k->first_store && k->first_store != k->result.store) {
+    if (k->first_cluster_id && k->first_cluster_id != k->result.cluster_id) {
         fprintf(k->out, "error: etcd %s: belongs to another etcd cluster than the URLs before it\n",
                 url);
         return false;
     }
-    k->first_store = k->result.store;
+    k->first_cluster_id = k->result.cluster_id;
     fprintf(k->out, "etcd %s: ok\n", url);
     warn_of_quota(k, s, url);
     return true;
 }
 
-static void on_store_closed(void *arg)
+static void on_etcd_closed(void *arg)
 {
     (void)arg;
 }
@@ -129,18 +129,18 @@ static bool check_endpoint(struct check *k, const char *url)
     struct err e = {0};
     struct coordination_conf one = k->conf->coordination;
     (void)str_copy(one.etcd, sizeof(one.etcd), url);
-    struct store *s = store_new(&k->loop, &one, &e);
+    struct etcd *s = etcd_new(&k->loop, &one, &e);
     if (!s) {
         fprintf(k->out, "error: %s\n", e.text);
         return false;
     }
     const bool good = ask_endpoint(k, s, url);
-    store_close(s, on_store_closed, NULL);
+    etcd_close(s, on_etcd_closed, NULL);
     (void)uv_run(&k->loop, UV_RUN_DEFAULT);
     return good;
 }
 
-int store_check(const struct repl_conf *conf, int timeout_s, FILE *out)
+int etcd_check(const struct repl_conf *conf, int timeout_s, FILE *out)
 {
     char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
     struct err e = {0};
