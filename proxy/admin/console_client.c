@@ -89,13 +89,13 @@ static void post_command(struct client *c, const char *sql, enum answer_form for
         return;
     }
     k->w = c->w;
-    k->slot = c->slot;
+    k->slot = c->links.slot;
     k->serial = c->session.serial;
-    k->admin = c->rights == RIGHTS_ADMIN;
-    k->stats = c->rights >= RIGHTS_STATS;
+    k->admin = c->id.rights == RIGHTS_ADMIN;
+    k->stats = c->id.rights >= RIGHTS_STATS;
     k->form = form;
-    str_copy(k->user, sizeof(k->user), c->user);
-    str_copy(k->database, sizeof(k->database), c->database);
+    str_copy(k->user, sizeof(k->user), c->id.user);
+    str_copy(k->database, sizeof(k->database), c->id.database);
     memcpy(k->sql, sql, n);
     k->msg.run = on_command;
     c->console.busy = true;

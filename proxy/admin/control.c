@@ -137,8 +137,8 @@ static void kill_client(struct client *c)
 /* Closing one client may close any other, so they are found by slot. */
 static void kill_clients(struct worker *w, const struct control_req *r)
 {
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
+    for (uint32_t i = 0; i < w->clients.n_slots; i++) {
+        struct client *c = w->clients.slots[i];
         if (!c || c->state == CLIENT_CONSOLE || !c->group || !meant(r, c->group))
             continue;
         kill_client(c);
@@ -163,8 +163,8 @@ static void kill_servers(struct pool *p)
 
 static bool kill_one(struct worker *w, uint64_t id)
 {
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
+    for (uint32_t i = 0; i < w->clients.n_slots; i++) {
+        struct client *c = w->clients.slots[i];
         if (!c || c->session.serial != id)
             continue;
         kill_client(c);
@@ -207,16 +207,16 @@ static void on_order(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     const struct control_req *r = &k->req;
     struct pool_group *g, *tmp;
-    if (!k->counting && !w->stopping) {
+    if (!k->counting && !w->life.stopping) {
         change_gates(&w->control, r, k->at);
-        HASH_ITER(hh, w->groups, g, tmp)
+        HASH_ITER(hh, w->pools.groups, g, tmp)
         control_apply(&w->control, g); /* before anybody is closed, which would let others go on */
         if (r->op == CONTROL_KILL)
             kill_clients(w, r);
         if (r->op == CONTROL_KILL_CLIENT)
             k->left = kill_one(w, r->client);
     }
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (!meant(r, g) || r->op == CONTROL_KILL_CLIENT)
             continue;

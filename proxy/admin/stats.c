@@ -153,7 +153,7 @@ void stats_rows_pools(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
     const usec_t now = worker_now();
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         struct elsewhere e = elsewhere(g, now); /* in the first row */
         for (int i = 0; i < POOL_SLOTS; i++) {
@@ -180,7 +180,7 @@ static void cells_group(struct table *t, const struct group_stats *s)
 void stats_rows_stats(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         table_cell(t, g->database);
         cells_group(t, &g->stats);
@@ -190,7 +190,7 @@ void stats_rows_stats(struct worker *w, struct table *t)
 void stats_rows_users(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         table_cell(t, g->database);
         table_cell(t, g->user);
@@ -265,18 +265,18 @@ static void cells_client(struct worker *w, struct table *t, const struct client 
     const usec_t wait =
         client_is_waiting(c) && !c->session.server ? now - c->session.lease.wait.since : 0;
     table_cell(t, "C");
-    table_cell(t, c->user);
-    table_cell(t, c->database);
-    table_cell(t, relay_kind_name((enum relay_kind)c->replication));
+    table_cell(t, c->id.user);
+    table_cell(t, c->id.database);
+    table_cell(t, relay_kind_name((enum relay_kind)c->id.replication));
     table_cell(t, client_state_name(c));
-    cells_address(t, c->peer);
+    cells_address(t, c->id.peer);
     cells_local(t, &c->st);
-    cells_time(t, c->connected_at, now);
+    cells_time(t, c->id.connected_at, now);
     cells_time(t, c->activity.request_at, now);
     table_cell_i64(t, wait / USEC_PER_SEC);
     table_cell_i64(t, wait % USEC_PER_SEC);
     table_cell_u64(t, 0);
-    table_cellf(t, "%d:%u", w->id, c->slot);
+    table_cellf(t, "%d:%u", w->id, c->links.slot);
     const struct server *server = server_of(c);
     if (server)
         table_cellf(t, "%d:%llu", w->id, (unsigned long long)server->id);
@@ -302,8 +302,8 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
 void stats_rows_clients(struct worker *w, struct table *t)
 {
     const usec_t now = worker_now();
-    LIST_FOR_EACH (n, &w->clients)
-        row_client(w, t, LIST_ENTRY(n, struct client, all), now);
+    LIST_FOR_EACH (n, &w->clients.all)
+        row_client(w, t, LIST_ENTRY(n, struct client, links.all), now);
 }
 
 static void cells_server(struct worker *w, struct table *t, const struct server *s, usec_t now)
@@ -326,7 +326,7 @@ static void cells_server(struct worker *w, struct table *t, const struct server 
     table_cellf(t, "%d:%llu", w->id, (unsigned long long)s->id);
     const struct client *c = s->lease ? client_of(s->lease) : NULL;
     if (c)
-        table_cellf(t, "%d:%u", w->id, c->slot);
+        table_cellf(t, "%d:%u", w->id, c->links.slot);
     else
         table_cell(t, "");
     table_cell_u64(t, s->pid);
@@ -369,7 +369,7 @@ static void rows_of(struct worker *w, struct table *t, const struct list *l, ser
 static void rows_servers(struct worker *w, struct table *t, server_row_fn row)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     for (int i = 0; i < POOL_SLOTS; i++) {
         if (!g->pools[i])
             continue;
@@ -387,8 +387,8 @@ void stats_rows_servers(struct worker *w, struct table *t)
 void stats_rows_sockets(struct worker *w, struct table *t)
 {
     const usec_t now = worker_now();
-    LIST_FOR_EACH (n, &w->clients) {
-        const struct client *c = LIST_ENTRY(n, struct client, all);
+    LIST_FOR_EACH (n, &w->clients.all) {
+        const struct client *c = LIST_ENTRY(n, struct client, links.all);
         cells_client(w, t, c, now);
         cells_buffers(t, &c->st);
     }
@@ -399,7 +399,7 @@ static uint64_t servers_on(struct worker *w, int cluster, int node)
 {
     struct pool_group *g, *tmp;
     uint64_t n = 0;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->cluster == cluster && g->pools[node])
         n += g->pools[node]->idle.count + g->pools[node]->busy.count + g->pools[node]->login.count;
     return n;
@@ -415,7 +415,7 @@ void stats_rows_nodes(struct worker *w, struct table *t)
             table_cell(t, topo->nodes[i].name);
             table_cell_u64(t, s->reads);
             table_cell_u64(t, s->writes);
-            table_cell_u64(t, w->in_flight[cl][i]);
+            table_cell_u64(t, w->pools.in_flight[cl][i]);
             table_cell_u64(t, servers_on(w, cl, i));
             table_cell_u64(t, s->connects);
             table_cell_u64(t, s->connect_failures);
@@ -429,7 +429,7 @@ void stats_rows_traffic(struct worker *w, struct table *t)
         uint64_t queries, query_time, waiting;
     } groups[REPL_CLUSTERS_MAX] = {0};
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         groups[g->cluster].queries += g->stats.queries;
         groups[g->cluster].query_time += g->stats.query_time;
@@ -497,10 +497,10 @@ static void row_memory(struct table *t, const char *name, size_t size, const siz
 
 void stats_rows_memory(struct worker *w, struct table *t)
 {
-    const struct slab *const slabs[] = {&w->client_slab, &w->requests.slab, &w->begin_slab};
+    const struct slab *const slabs[] = {&w->clients.slab, &w->requests.slab, &w->transactions.slab};
     const struct pstmt_cache *p = &w->pstmts;
     size_t servers = 0, statements = 0;
-    LIST_FOR_EACH (n, &w->pools) {
+    LIST_FOR_EACH (n, &w->pools.all) {
         const struct pool *pool = LIST_ENTRY(n, struct pool, all);
         const struct list *lists[] = {&pool->idle, &pool->busy, &pool->login};
         for (size_t i = 0; i < ARRAY_LEN(lists); i++)

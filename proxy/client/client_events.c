@@ -45,7 +45,7 @@ enum { SLOTS_MIN = 4096 };
 static void on_stream_ready(struct stream *st)
 {
     struct client *c = CONTAINER_OF(st, struct client, st);
-    c->state = CLIENT_STARTUP;
+    client_move(c, CLIENT_STARTUP);
 }
 
 static void on_readable(struct stream *st)
@@ -205,7 +205,7 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
 static usec_t spares(const struct lease *l, usec_t now)
 {
     const struct client *c = client_of(l);
-    return client_lends(c, now) ? now - c->ready_at : -1;
+    return client_lends(c, now) ? now - c->activity.ready_at : -1;
 }
 
 static void ended(struct lease *l, struct server *s, const char *why)
@@ -251,20 +251,20 @@ static void bury(struct loop_free *f)
     struct client *c = CONTAINER_OF(f, struct client, links.deferred_free);
     client_login_free(c);
     free(c->id.names);
-    slab_put(&c->w->client_slab, c);
+    slab_put(&c->w->clients.slab, c);
 }
 
 static bool slots_grow(struct worker *w)
 {
-    const uint32_t n = w->n_slots ? w->n_slots * 2 : SLOTS_MIN;
+    const uint32_t n = w->clients.n_slots ? w->clients.n_slots * 2 : SLOTS_MIN;
     if (n > WORKER_CLIENTS_MAX || !waits_reserve(&w->waits, n))
         return false;
-    struct client **slots = realloc(w->slots, n * sizeof(struct client *));
+    struct client **slots = realloc(w->clients.slots, n * sizeof(struct client *));
     if (!slots)
         return false;
-    memset(slots + w->n_slots, 0, (n - w->n_slots) * sizeof(struct client *));
-    w->slots = slots;
-    w->n_slots = n;
+    memset(slots + w->clients.n_slots, 0, (n - w->clients.n_slots) * sizeof(struct client *));
+    w->clients.slots = slots;
+    w->clients.n_slots = n;
     return true;
 }
 
@@ -272,31 +272,31 @@ static bool slots_grow(struct worker *w)
  * of a connection that has ended is not given to the next ones. */
 static bool slot_take(struct worker *w, struct client *c)
 {
-    const size_t used = w->clients.count;
-    if (used >= w->n_slots / 2 && !slots_grow(w) && used >= w->n_slots)
+    const size_t used = w->clients.all.count;
+    if (used >= w->clients.n_slots / 2 && !slots_grow(w) && used >= w->clients.n_slots)
         return false;
-    while (w->slots[w->next_slot % w->n_slots])
-        w->next_slot++;
-    c->slot = w->next_slot++ % w->n_slots;
-    w->slots[c->slot] = c;
+    while (w->clients.slots[w->clients.next_slot % w->clients.n_slots])
+        w->clients.next_slot++;
+    c->links.slot = w->clients.next_slot++ % w->clients.n_slots;
+    w->clients.slots[c->links.slot] = c;
     return true;
 }
 
 static void unmake(struct client *c)
 {
     struct worker *w = c->w;
-    if (w->slots && w->slots[c->slot] == c)
-        w->slots[c->slot] = NULL;
+    if (w->clients.slots && w->clients.slots[c->links.slot] == c)
+        w->clients.slots[c->links.slot] = NULL;
     client_request_end(c);
     free(c->id.names);
-    slab_put(&w->client_slab, c);
+    slab_put(&w->clients.slab, c);
 }
 
 struct client *client_new(struct worker *w, int fd, const struct client_entry *entry)
 {
     struct err e;
     char peer[64];
-    struct client *c = slab_get(&w->client_slab);
+    struct client *c = slab_get(&w->clients.slab);
     if (!c) {
         close(fd);
         return NULL;
@@ -304,34 +304,30 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
     c->w = w;
     c->links.task.run = on_woken;
     c->links.deferred_free.free = bury;
-    c->entry.tls = entry->tls;
-    c->rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
-    c->entry.needs_tls = entry->needs_tls;
-    c->entry.offers_binding = entry->offers_binding;
-    c->route_mode = entry->route_mode;
-    c->state = entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP;
+    c->entry = *entry;
+    c->id.rights = entry->local_admin ? RIGHTS_ADMIN : RIGHTS_NONE;
+    client_move(c, entry->forwarded ? CLIENT_FORWARDED : CLIENT_STARTUP);
     c->session.lease.ops = &lease_ops;
     c->id.key_len = STARTUP_KEY_MIN;
     session_init(&c->session, w, &session_ops);
-    c->connected_at = worker_now();
+    c->id.connected_at = worker_now();
     c->deadline = w->conf->tanist.client_login_timeout
-                      ? c->connected_at + w->conf->tanist.client_login_timeout
+                      ? c->id.connected_at + w->conf->tanist.client_login_timeout
                       : 0;
     stream_name(fd, false, peer, sizeof(peer));
-    c->peer = peer;
     client_request_init(c);
-    if (!client_set_names(c, "", "", "") || !client_request_take(c) || !slot_take(w, c) ||
+    if (!client_set_names(c, peer, "", "", "") || !client_request_take(c) || !slot_take(w, c) ||
         crypto_random(c->id.key, sizeof(c->id.key)) < 0) {
         close(fd);
         unmake(c);
         return NULL;
     }
-    c->id.key_pid = cancel_pid(w->proxy->member, w->id, c->slot);
+    c->id.key_pid = cancel_pid(w->proxy->member, w->id, c->links.slot);
     if (stream_open(&c->st, &stream_ops, &w->loop, fd, &e) < 0) {
         unmake(c);
         return NULL;
     }
-    list_push_back(&w->clients, &c->all);
+    list_push_back(&w->clients.all, &c->links.all);
     wait_init(&c->session.lease.wait, &w->waits);
     if (c->deadline)
         wait_check_at(&c->session.lease.wait, c->deadline);

@@ -46,7 +46,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                                          : 0,
         .canceled_at = c->batch->canceled_at,
         .cancel_sent_at = running ? c->session.server->cancel_sent_at : 0,
-        .ready_at = c->ready_at,
+        .ready_at = c->activity.ready_at,
     };
     return poolpolicy_client_over(&v, &t, now);
 }
@@ -83,7 +83,7 @@ static void end_session(struct client *c, enum poolpolicy_over over, bool by_ses
 {
     const bool idle = by_session && over == POOLPOLICY_OVER_IDLE_TRANSACTION;
     LOG_AT(LOG_INFO, "client.timeout",
-           LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database},
+           LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                   {"setting", idle ? "idle_in_transaction_session_timeout" : ends[over].setting}),
            "%s", ends[over].what);
     c->group->stats.timeouts++;
@@ -171,13 +171,13 @@ static void look(struct client *c, usec_t now)
 /* By slot, not by the list: closing one client may close any other. Their number is a power of two. */
 void client_timeouts_tick(struct worker *w, usec_t now)
 {
-    const uint32_t n = w->n_slots < SWEEP_MAX ? w->n_slots : SWEEP_MAX;
-    const uint32_t from = w->sweep + n <= w->n_slots ? w->sweep : 0;
-    size_t left = w->clients.count;
-    w->sweep = from + n;
+    const uint32_t n = w->clients.n_slots < SWEEP_MAX ? w->clients.n_slots : SWEEP_MAX;
+    const uint32_t from = w->clients.sweep + n <= w->clients.n_slots ? w->clients.sweep : 0;
+    size_t left = w->clients.all.count;
+    w->clients.sweep = from + n;
     for (uint32_t i = from; i < from + n && left > 0; i++) {
-        if (UNLIKELY(w->slots[i] != NULL)) {
-            look(w->slots[i], now);
+        if (UNLIKELY(w->clients.slots[i] != NULL)) {
+            look(w->clients.slots[i], now);
             left--;
         }
     }

@@ -63,7 +63,7 @@ struct worker {
     struct waits waits;
 
     /* Owner: proxy/pool. */
-    struct list pools;
+    struct worker_pools pools;
     struct spread spread[REPL_CLUSTERS_MAX];
     struct rule_states rules;
     struct pstmt_cache pstmts;
@@ -92,7 +92,7 @@ struct worker {
     struct worker_routing routing;
 
     /* Owner: proxy/client. */
-    struct list clients;
+    struct worker_clients clients;
     struct doubt_owed owed; /* by the server that is lost at this moment */
 
     /* Owner: proxy/admin. */
@@ -103,19 +103,6 @@ struct worker {
     struct prng prng;
     struct gather gather;
     uint8_t buf[WORKER_BUF];
-
-    uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
-    struct list cancels;
-    struct client **slots;
-    uint32_t n_slots;
-    uint32_t next_slot;
-    uint32_t sweep;
-    struct slab client_slab;
-    struct slab begin_slab;
-    struct pool_group *groups;
-    struct list syncing;
-    struct list synced;
-    bool stopping;
 };
 
 /* A number for a client or a server that no other one of the process gets. */

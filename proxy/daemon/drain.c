@@ -28,7 +28,7 @@ static bool rests(const struct server *s, usec_t now)
 {
     const struct client *c = client_of(s->lease);
     return c->state == CLIENT_READY && c->session.tx == 'I' && !batch_opened(c->batch) &&
-           pipeline_empty(&s->pl) && now - c->ready_at >= REST;
+           pipeline_empty(&s->pl) && now - c->activity.ready_at >= REST;
 }
 
 /* Servers that may not go on under the present snapshot: idle ones are closed, those in use are counted, or cut. */
@@ -87,7 +87,7 @@ static int sweep(struct worker *w, int cluster, bool cut)
     const bool held = t && t->writer == TOPO_NO_WRITER;
     struct pool_group *g, *tmp;
     int left = 0;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (g->cluster != cluster)
             continue;
@@ -125,7 +125,7 @@ static void check_waits(struct worker *w, int cluster)
 static void reroute(struct worker *w, int cluster, const uint8_t *changes)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     for (int i = 0; g->cluster == cluster && i < POOL_SLOTS; i++) {
         if (!g->pools[i] || (i < TOPO_NODES_MAX && !changes[i]))
             continue;
@@ -160,7 +160,7 @@ static void move_places(struct worker *w, int cluster, const struct topology *ol
 static void want_welcomes(struct worker *w, int cluster)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->cluster == cluster)
         pool_want_welcome(g);
 }

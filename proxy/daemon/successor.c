@@ -12,7 +12,7 @@
 #include "replication/base/str.h"
 #include "replication/manager.h"
 #include "proxy/admin/control.h"
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/http/http.h"
 #include "cancel_inlet.h"
 #include "listener.h"

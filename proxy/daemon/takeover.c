@@ -10,7 +10,7 @@
 #include "replication/base/log.h"
 #include "replication/publish/publish.h"
 #include "proxy/core/cancel_key.h"
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/metadata/server_hba.h"
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"

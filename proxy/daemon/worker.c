@@ -12,7 +12,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/pool/cancel.h"
-#include "proxy/client/arrival.h"
+#include "proxy/client/login/arrival.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/client_events.h"
@@ -43,8 +43,8 @@ enum { JANITOR_MS = 100 };
 static void end_moved_clients(struct loop_task *task)
 {
     struct worker *w = CONTAINER_OF(task, struct worker, life.end_moved);
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
+    for (uint32_t i = 0; i < w->clients.n_slots; i++) {
+        struct client *c = w->clients.slots[i];
         if (!c || !c->group || !c->group->moved)
             continue;
         /* A request that is about to run again may finish, so this runs once more behind it. */
@@ -58,7 +58,7 @@ static void end_moved_clients(struct loop_task *task)
 static void end_moved(struct worker *w)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->moved)
         pool_group_reconnect(g, worker_now());
     end_moved_clients(&w->life.end_moved);
@@ -100,7 +100,7 @@ static void adopt_config(struct worker *w, struct config_mail *m)
     free(m);
     w->weak = client_weak_policy(c);
     rule_states_configure(w);
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     pool_group_configure(g, c);
     spread_configure(w);
     end_moved(w);
@@ -169,15 +169,17 @@ static void drop_session(const struct arrival *a)
 /* Who cannot be a client is closed there. */
 static bool becomes_client(struct worker *w, const struct arrival *a)
 {
-    return a->session ? client_arrives(w, a->fd, a->session, a->n)
-                      : client_new(w, a->fd, &a->entry) != NULL;
+    struct client *c = client_new(w, a->fd, &a->entry);
+    if (c && a->session)
+        client_arrives(c, a->session, a->n);
+    return c != NULL;
 }
 
 static void take_arrival(struct worker *w, const struct arrival *a)
 {
-    if (w->stopping)
+    if (w->life.stopping)
         close(a->fd);
-    if (w->stopping || !becomes_client(w, a))
+    if (w->life.stopping || !becomes_client(w, a))
         forget_arrival(w, a);
     drop_session(a);
 }
@@ -218,7 +220,7 @@ void worker_give_client(struct worker *w, int fd, const struct client_entry *ent
 void worker_give_session(struct worker *w, int fd, uint8_t *session, size_t n)
 {
     proxy_count_client(w->proxy, 1);
-    give(w, &(struct arrival){.fd = fd, .session = session, .n = n});
+    give(w, &(struct arrival){.fd = fd, .entry.exempt = true, .session = session, .n = n});
 }
 
 /* -- life --------------------------------------------------------------------------------------------------------------- */
@@ -262,21 +264,21 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->server_tls = p->server_tls;
     tls_ctx_ref(w->server_tls);
     prng_init(&w->prng, seed);
-    list_init(&w->clients);
+    list_init(&w->clients.all);
     list_init(&w->logins.all);
-    list_init(&w->pools);
+    list_init(&w->pools.all);
     list_init(&w->idle_closings);
-    list_init(&w->cancels);
-    list_init(&w->syncing);
-    list_init(&w->synced);
+    list_init(&w->pools.cancels);
+    list_init(&w->listen.syncing);
+    list_init(&w->listen.synced);
     w->life.end_moved.run = end_moved_clients;
     rule_states_configure(w);
     /* Logins that were closed for new ones keep their objects until the loop next waits. */
-    slab_init(&w->client_slab, "clients", sizeof(struct client),
+    slab_init(&w->clients.slab, "clients", sizeof(struct client),
               2 * ((size_t)p->conf->tanist.max_client_conn + ADMISSION_LOGINS_EXTRA));
-    slab_init(&w->requests.slab, "requests", sizeof(struct kept_request), w->client_slab.max);
-    slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->client_slab.max);
-    slab_init(&w->begin_slab, "transactions", sizeof(struct txn_kept), w->client_slab.max);
+    slab_init(&w->requests.slab, "requests", sizeof(struct kept_request), w->clients.slab.max);
+    slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->clients.slab.max);
+    slab_init(&w->transactions.slab, "transactions", sizeof(struct txn_kept), w->clients.slab.max);
     pstmt_cache_init(&w->pstmts);
     loop_on_mail(&w->loop, on_mail);
     return w;
@@ -304,7 +306,7 @@ static void on_leave(struct loop_msg *m, struct loop *on)
     free(m);
     const bool first = !w->life.leaving;
     w->life.leaving = true;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     g->moved = true;
     /* This message repeats. Each reconnect would discard the logins that waiting clients need. */
     if (first)
@@ -355,12 +357,12 @@ static void on_hand_over(struct loop_msg *m, struct loop *on)
     w->life.heir = l->heir;
     w->life.overdue = l->overdue;
     free(l);
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     g->moved = true; /* so that each client is looked at when its transaction ends */
-    for (uint32_t i = 0; i < w->n_slots; i++)
-        if (w->slots[i])
-            (void)client_moves_on(w->slots[i]);
-    HASH_ITER(hh, w->groups, g, tmp)
+    for (uint32_t i = 0; i < w->clients.n_slots; i++)
+        if (w->clients.slots[i])
+            (void)client_moves_on(w->clients.slots[i]);
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     close_spare(g);
 }
 
@@ -379,9 +381,9 @@ static void on_stop(struct loop_msg *m, struct loop *on)
 {
     struct worker *w = on->data;
     free(m);
-    w->stopping = true;
-    while (!list_empty(&w->clients)) {
-        struct client *c = LIST_ENTRY(list_first(&w->clients), struct client, all);
+    w->life.stopping = true;
+    while (!list_empty(&w->clients.all)) {
+        struct client *c = LIST_ENTRY(list_first(&w->clients.all), struct client, links.all);
         client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
                      "terminating connection because tanist is shutting down", NULL);
     }
@@ -431,11 +433,11 @@ void worker_free(struct worker *w)
     rule_states_fini(w);
     while (w->requests.n_spare > 0)
         inbuf_free(&w->requests.spare[--w->requests.n_spare]);
-    slab_fini(&w->client_slab);
-    slab_fini(&w->begin_slab);
+    slab_fini(&w->clients.slab);
+    slab_fini(&w->transactions.slab);
     slab_fini(&w->requests.slab);
     slab_fini(&w->shared.slab);
-    free(w->slots);
+    free(w->clients.slots);
     tls_ctx_unref(w->server_tls);
     config_unref(w->conf);
     loop_fini(&w->loop);

@@ -22,8 +22,8 @@ static void give_up(struct client *c)
 /* By slot, not by the list: what happens to one client may close any other. */
 static void each_with_server(struct worker *w, int cluster, void (*f)(struct client *c))
 {
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
+    for (uint32_t i = 0; i < w->clients.n_slots; i++) {
+        struct client *c = w->clients.slots[i];
         if (c && c->session.server && c->group->cluster == cluster)
             f(c);
     }

@@ -69,7 +69,7 @@ static void on_role_update(void *owner, const void *copy)
     struct worker *w = owner;
     struct role_update *u = *(struct role_update *const *)copy;
     w->proxy->metadata->copies[w->id][u->cluster].roles = u->status;
-    if (!w->stopping)
+    if (!w->life.stopping)
         w->proxy->metadata->ops->on_roles(w, u);
     update_unref(u, 1);
 }

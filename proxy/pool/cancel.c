@@ -31,7 +31,7 @@ static void on_end(struct courier *c, const struct err *why)
     struct cancel *k = CONTAINER_OF(c, struct cancel, courier);
     struct server *s = k->s;
     (void)why;
-    list_remove(&k->w->cancels, &k->node);
+    list_remove(&k->w->pools.cancels, &k->node);
     if (!s || --s->cancels > 0)
         return;
     if (s->state == SERVER_CANCELING)
@@ -46,7 +46,7 @@ void cancel_forget(struct server *s)
 {
     if (s->cancels == 0)
         return;
-    LIST_FOR_EACH (n, &s->w->cancels) {
+    LIST_FOR_EACH (n, &s->w->pools.cancels) {
         struct cancel *k = LIST_ENTRY(n, struct cancel, node);
         if (k->s == s)
             k->s = NULL;
@@ -56,8 +56,8 @@ void cancel_forget(struct server *s)
 
 void cancel_end_all(struct worker *w)
 {
-    while (!list_empty(&w->cancels)) {
-        struct cancel *k = LIST_ENTRY(list_first(&w->cancels), struct cancel, node);
+    while (!list_empty(&w->pools.cancels)) {
+        struct cancel *k = LIST_ENTRY(list_first(&w->pools.cancels), struct cancel, node);
         k->s = NULL;
         courier_end(&k->courier);
     }
@@ -86,5 +86,5 @@ void cancel_server(struct server *s)
         return;
     }
     s->cancels++;
-    list_push_back(&s->w->cancels, &k->node);
+    list_push_back(&s->w->pools.cancels, &k->node);
 }

@@ -39,7 +39,7 @@ static void learn_settings(struct pool_group *g)
 void group_catalog_adopt(struct worker *w, int cluster, const char *dbname, struct catalog_ref *ref)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->cluster == cluster && strcmp(g->dbname, dbname) == 0) {
         const bool is_new = g->catalog != ref;
         catalog_unref(g->catalog);

@@ -168,7 +168,7 @@ void password_queue_add(void *owner, const void *copy)
     struct worker *w = owner;
     const struct password_job *job = copy;
     const int cluster = job->request->key.subject.cluster;
-    if (!w->password_queue && !w->stopping)
+    if (!w->password_queue && !w->life.stopping)
         w->password_queue = queue_new(w);
     struct password_queue *v = w->password_queue;
     const bool has_room =

@@ -40,7 +40,7 @@ void pool_set_demand(struct pool *p, int demand)
 
 void pool_set_budgets(struct worker *w)
 {
-    LIST_FOR_EACH (n, &w->pools)
+    LIST_FOR_EACH (n, &w->pools.all)
         pool_set_limits(LIST_ENTRY(n, struct pool, all), w->conf);
 }
 
@@ -70,7 +70,7 @@ static COLD struct pool *pool_make(struct pool_group *g, const struct topology *
         list_init(&p->recent[kind]);
     uv_timer_init(&g->w->loop.uv, &p->recheck);
     p->recheck.data = p;
-    list_push_back(&g->w->pools, &p->all);
+    list_push_back(&g->w->pools.all, &p->all);
     g->pools[node] = p;
     pool_set_limits(p, g->w->conf);
     return p;

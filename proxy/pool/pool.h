@@ -177,7 +177,7 @@ void pool_group_configure(struct pool_group *g, const struct config *c);
 /* False: clients or servers are there. Else it is gone, and its counts with it. */
 bool pool_group_forget(struct pool_group *g);
 void pool_groups_fini(struct worker *w);
-/* Nodes have other indexes now: pools move along, and w->in_flight is counted again. */
+/* Nodes have other indexes now: pools move along, and w->pools.in_flight is counted again. */
 void pool_groups_move(struct worker *w, int cluster, const struct topology *t);
 
 /* The shared copy of these parameters, with a reference. NULL without memory. */

@@ -75,7 +75,7 @@ static void pool_discard(struct pool *p, const char *why)
     stuck_forget(p);
     if (p->group->welcome_at == p)
         p->group->welcome_at = NULL;
-    list_remove(&p->group->w->pools, &p->all);
+    list_remove(&p->group->w->pools.all, &p->all);
     uv_close((uv_handle_t *)&p->recheck, on_pool_closed);
 }
 
@@ -87,7 +87,7 @@ static bool pool_empty(const struct pool *p)
 
 static void group_free(struct pool_group *g, const char *why)
 {
-    HASH_DEL(g->w->groups, g);
+    HASH_DEL(g->w->pools.groups, g);
     for (int i = 0; i < POOL_SLOTS; i++)
         if (g->pools[i])
             pool_discard(g->pools[i], why);
@@ -124,7 +124,7 @@ bool pool_group_forget(struct pool_group *g)
 static bool forget_one(struct worker *w)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (pool_group_forget(g))
         return true;
     return false;
@@ -144,8 +144,8 @@ struct pool_group *pool_group_get(struct worker *w, const struct database_conf *
              forced ? "\x1f" : "", replication ? "\x1f" : "",
              replication ? relay_kind_name(replication) : "");
     struct pool_group *g = NULL;
-    HASH_FIND_STR(w->groups, key, g);
-    if (g || (HASH_COUNT(w->groups) >= GROUPS_MAX && !forget_one(w)))
+    HASH_FIND_STR(w->pools.groups, key, g);
+    if (g || (HASH_COUNT(w->pools.groups) >= GROUPS_MAX && !forget_one(w)))
         return g;
     g = calloc(1, sizeof(*g));
     if (g)
@@ -168,7 +168,7 @@ struct pool_group *pool_group_get(struct worker *w, const struct database_conf *
     list_init(&g->params);
     pool_group_configure(g, w->conf);
     w->watch->made(g);
-    HASH_ADD_STR(w->groups, key, g);
+    HASH_ADD_STR(w->pools.groups, key, g);
     if (!replication) /* nothing of it is looked at */
         catalogs_want(w, cluster, g->dbname);
     return g;
@@ -177,7 +177,7 @@ struct pool_group *pool_group_get(struct worker *w, const struct database_conf *
 void pool_groups_fini(struct worker *w)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     group_free(g, "shutting down");
 }
 
@@ -209,8 +209,8 @@ static void group_move(struct pool_group *g, const struct topology *t)
 void pool_groups_move(struct worker *w, int cluster, const struct topology *t)
 {
     struct pool_group *g, *tmp;
-    memset(w->in_flight[cluster], 0, sizeof(w->in_flight[cluster]));
-    HASH_ITER(hh, w->groups, g, tmp)
+    memset(w->pools.in_flight[cluster], 0, sizeof(w->pools.in_flight[cluster]));
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (g->cluster != cluster)
             continue;
@@ -219,7 +219,7 @@ void pool_groups_move(struct worker *w, int cluster, const struct topology *t)
             if (!g->pools[i])
                 continue;
             LIST_FOR_EACH (n, &g->pools[i]->busy)
-                w->in_flight[cluster][i] +=
+                w->pools.in_flight[cluster][i] +=
                     LIST_ENTRY(n, struct server, node)->state == SERVER_LINKED;
         }
     }

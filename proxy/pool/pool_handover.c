@@ -28,7 +28,7 @@ struct offer {
 static struct pool_group *find_group(struct worker *w, const char *key)
 {
     struct pool_group *g = NULL;
-    HASH_FIND_STR(w->groups, key, g);
+    HASH_FIND_STR(w->pools.groups, key, g);
     return g;
 }
 
@@ -108,7 +108,7 @@ static void on_question(struct loop_msg *m, struct loop *on)
     struct worker *w = on->data;
     struct pool *p = find_pool(w, o->key, o->node);
     struct server *s = NULL;
-    if (w->stopping) {
+    if (w->life.stopping) {
         free(o);
         return;
     }
@@ -201,7 +201,7 @@ static bool evict_here(struct worker *w, const struct limit *at, const struct li
 {
     const usec_t now = worker_now();
     struct server *best = NULL;
-    LIST_FOR_EACH (n, &w->pools) {
+    LIST_FOR_EACH (n, &w->pools.all) {
         const struct pool *p = LIST_ENTRY(n, struct pool, all);
         if (p->limit == of || pool_demand(p) > 0 || !shares(p, at))
             continue;
@@ -245,7 +245,7 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
         free(v);
         return;
     }
-    const bool done = w->stopping || evict_here(w, v->at, v->of);
+    const bool done = w->life.stopping || evict_here(w, v->at, v->of);
     v->hops++;
     struct worker *next =
         done || v->hops >= x->n_workers ? v->from : x->workers[(w->id + 1) % x->n_workers];

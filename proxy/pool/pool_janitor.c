@@ -214,12 +214,12 @@ void pool_groups_tick(struct worker *w, usec_t now)
 {
     struct pool_group *g, *tmp;
     int rooms = 0;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         pool_want_welcome(g);
         keep_group_warm(g, now);
     }
-    LIST_FOR_EACH (n, &w->pools) {
+    LIST_FOR_EACH (n, &w->pools.all) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
         expire_servers(p, now);
         tend_key(p, now);

@@ -34,7 +34,7 @@ static void forget_user(struct pool_group *g)
 {
     struct pool_group *heir, *tmp;
     const struct group_stats s = g->stats;
-    HASH_ITER(hh, g->w->groups, heir, tmp)
+    HASH_ITER(hh, g->w->pools.groups, heir, tmp)
     if (heir != g && strcmp(heir->database, g->database) == 0) {
         if (pool_group_forget(g))
             counters_inherit(&heir->stats, &s);
@@ -47,7 +47,7 @@ static void forget_user(struct pool_group *g)
 void pool_groups_rest(struct worker *w, usec_t now)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         role_key_rest(g);
         if (g->n_clients > 0 || g->stats.logins != g->logins_seen) {

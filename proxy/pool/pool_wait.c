@@ -139,7 +139,7 @@ static bool window_allows_login(struct pool *p)
 
 static bool wants(const struct pool *p, usec_t now)
 {
-    if (p->group->w->stopping || p->group->paused)
+    if (p->group->w->life.stopping || p->group->paused)
         return false;
     if (p->group->replication) /* a server that logs in has its client */
         return pool_demand(p) > 0;

@@ -12,7 +12,7 @@
 #include "group_role.h"
 #include "server.h"
 #include "proxy/conf/auth_file.h"
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/context/worker.h"
 
 void role_key_doubt(struct pool_group *g)
@@ -208,7 +208,7 @@ static void on_key(struct loop_msg *m, struct loop *on)
     struct key_note *n = CONTAINER_OF(m, struct key_note, msg);
     struct worker *w = on->data;
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (takes_note(g, n) && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
         g->role.due = true;
     creds_clear(&n->creds);
@@ -220,7 +220,7 @@ static void on_refused_key(struct loop_msg *m, struct loop *on)
 {
     struct key_note *n = CONTAINER_OF(m, struct key_note, msg);
     const struct worker *w = on->data;
-    for (struct pool_group *g = w->groups; g; g = g->hh.next)
+    for (struct pool_group *g = w->pools.groups; g; g = g->hh.next)
         if (g->cluster == n->cluster && !g->replication && strcmp(g->user, n->user) == 0 &&
             strcmp(g->dbname, n->dbname) == 0 && role_key_is_password(g) &&
             g->creds.accepted_at <= n->creds.accepted_at && creds_equal(&g->creds, &n->creds))

@@ -52,7 +52,7 @@ void roles_adopt(struct worker *w, const struct role_update *update)
 {
     struct pool_group *g, *tmp;
     bool changed = false;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (g->cluster != update->cluster || g->replication)
             continue;
@@ -66,7 +66,7 @@ void roles_adopt(struct worker *w, const struct role_update *update)
     }
     if (changed)
         w->watch->roles_moved(w, update->cluster);
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->cluster == update->cluster && g->role.asked) {
         g->role.asked = false;
         pool_want_welcome(g);
@@ -110,7 +110,7 @@ bool roles_admit(struct server *s)
 void roles_list_pools(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (g->replication)
             continue;

@@ -79,7 +79,7 @@ void rule_state_offer(struct worker *w, struct rule_state *s)
 {
     if (!list_empty(&s->queue))
         atomic_fetch_or(&s->limit->wanted, UINT64_C(1) << w->id);
-    for (int i = 0; i < w->proxy->n_workers && !w->stopping; i++) {
+    for (int i = 0; i < w->proxy->n_workers && !w->life.stopping; i++) {
         const uint64_t wanted = atomic_load(&s->limit->wanted);
         if (!wanted || !take_slot(s->limit))
             return;

@@ -239,7 +239,7 @@ static struct list *list_of(struct server *s)
 static void forget_link(struct server *s)
 {
     struct worker *w = s->w;
-    uint32_t *n = &w->in_flight[s->pool->group->cluster][s->pool->node];
+    uint32_t *n = &w->pools.in_flight[s->pool->group->cluster][s->pool->node];
     BUG_ON(*n == 0);
     (*n)--;
     spread_unlink(s);
@@ -344,7 +344,7 @@ void server_link(struct server *s, struct lease *l)
     spread_link(s, l);
     s->tx = 'I';
     s->setups = 0;
-    s->w->in_flight[s->pool->group->cluster][s->pool->node]++;
+    s->w->pools.in_flight[s->pool->group->cluster][s->pool->node]++;
 }
 
 void server_relink(struct server *s, struct lease *to)

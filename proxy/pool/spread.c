@@ -73,7 +73,7 @@ static void look_at(struct worker *w, int cluster)
     }
     for (int i = 0; i < TOPO_NODES_MAX; i++)
         limit_unref(before[i]);
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (g->cluster == cluster)
         spread_group(g);
 }
@@ -166,7 +166,7 @@ static void on_elsewhere(struct loop_msg *m, struct loop *on)
 {
     struct worker *w = on->data;
     free(m);
-    if (!w->stopping)
+    if (!w->life.stopping)
         check_queues(w);
 }
 

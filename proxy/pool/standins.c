@@ -226,9 +226,9 @@ static void on_visit(struct loop_msg *m, struct loop *on)
 {
     struct guard *g = CONTAINER_OF(m, struct guard, visit.msg);
     const struct worker *w = on->data;
-    if (w->stopping)
+    if (w->life.stopping)
         return;
-    LIST_FOR_EACH (n, &w->pools) {
+    LIST_FOR_EACH (n, &w->pools.all) {
         const struct pool *p = LIST_ENTRY(n, struct pool, all);
         if (p->group->cluster != g->primary.cluster ||
             strcmp(p->group->dbname, g->primary.dbname) != 0)

@@ -39,7 +39,7 @@ static void on_lock_waits(void *owner, const void *copy)
 {
     struct worker *w = owner;
     const struct lock_waits *k = copy;
-    LIST_FOR_EACH (n, &w->pools) {
+    LIST_FOR_EACH (n, &w->pools.all) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
         if (p->group->id != k->group || strcmp(p->name, k->node) != 0)
             continue;

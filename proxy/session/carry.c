@@ -1,6 +1,6 @@
 #include "carry.h"
 
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/core/session/signature.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"

@@ -1,4 +1,4 @@
-/* A session as a value: written down between two transactions (core/session/carried.h), and taken up by another process. Worker's thread. */
+/* A session as a value: written down between two transactions (core/takeover/carried.h), and taken up by another process. Worker's thread. */
 #ifndef TANIST_SESSION_CARRY_H
 #define TANIST_SESSION_CARRY_H
 

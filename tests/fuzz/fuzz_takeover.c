@@ -7,7 +7,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/cluster/journal.h"
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/net/passage.h"
 #include "script.h"
 

@@ -9,7 +9,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/cancel_key.h"
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/daemon/worker.h"
 #include "proxy/net/passage.h"
 #include "configs.h"

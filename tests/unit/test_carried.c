@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "replication/base/prng.h"
 
 enum { ROOM = 4096 };

@@ -39,7 +39,7 @@ static bool judge_by_file(struct client *c)
 {
     static const struct err none;
     const struct config *conf = c->w->conf;
-    const char *secret = auth_file_secret(conf->secrets, c->user);
+    const char *secret = auth_file_secret(conf->secrets, c->id.user);
     if (!secret && *conf->auth.auth_query)
         return false;
     c->login->creds.read_at = worker_now();
@@ -55,7 +55,7 @@ void auth_fetch(struct client *c)
 {
     if (judge_by_file(c))
         return;
-    struct login_request r = lookups_request(c, LOOKUP_VERIFIER, c->user);
+    struct login_request r = lookups_request(c, LOOKUP_VERIFIER, c->id.user);
     r.stranger = !failure_delay_knows(c);
     r.may_do_without = c->login->by_rule || c->login->method == METHOD_PASSWORD;
     r.done = on_verifier;
@@ -67,5 +67,5 @@ bool auth_tells_role(const struct client *c)
     const enum auth_method method = c->login->method;
     return (method == METHOD_SCRAM || method == METHOD_MD5 || method == METHOD_PASSWORD) &&
            !c->login->without_verifier && verifiers_by_default_query(c->w->conf) &&
-           !auth_file_secret(c->w->conf->secrets, c->user);
+           !auth_file_secret(c->w->conf->secrets, c->id.user);
 }

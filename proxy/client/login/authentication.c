@@ -30,7 +30,7 @@ static const char *mismatch_reason(const struct login *l)
 void client_auth_refuse_password(struct client *c, const char *reason)
 {
     char text[160];
-    snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->user);
+    snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->id.user);
     client_auth_refuse(c, ERRRESP_INVALID_PASSWORD, text, reason);
 }
 
@@ -91,7 +91,7 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
         return;
     if (e && e->code != 0 && e->code != ERR_NOTFOUND) {
         char text[ERR_TEXT_MAX + 128];
-        snprintf(text, sizeof(text), "cannot look up user \"%s\": %s", c->user, e->text);
+        snprintf(text, sizeof(text), "cannot look up user \"%s\": %s", c->id.user, e->text);
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, text,
                      strcmp(e->sqlstate, "42501") == 0
                          ? "Set method = server in section [auth], or grant the monitor's role "
@@ -114,7 +114,7 @@ void client_auth_without_verifier(struct client *c)
     if (c->state != CLIENT_AUTH || !c->login)
         return;
     c->login->without_verifier = true;
-    c->state = CLIENT_RULES;
+    client_move(c, CLIENT_RULES);
     client_wake(c);
 }
 
@@ -129,7 +129,7 @@ static void check_password(struct client *c, struct slice pw)
         l->creds.kind = CRED_MD5;
         str_copy(l->creds.md5, sizeof(l->creds.md5), l->md5);
     } else if (l->md5[0]) {
-        if (md5auth_hash(c->user, pw.p, hash) == 0 && crypto_equal(hash, l->md5, MD5AUTH_TEXT))
+        if (md5auth_hash(c->id.user, pw.p, hash) == 0 && crypto_equal(hash, l->md5, MD5AUTH_TEXT))
             rc = 0;
         l->creds.kind = CRED_MD5;
         str_copy(l->creds.md5, sizeof(l->creds.md5), l->md5);
@@ -163,18 +163,18 @@ static void on_password(struct client *c, const uint8_t *body, size_t n)
 static void admit_if_listed(struct client *c)
 {
     char text[160];
-    if (auth_file_secret(c->w->conf->secrets, c->user)) {
+    if (auth_file_secret(c->w->conf->secrets, c->id.user)) {
         client_login_enter(c);
         return;
     }
-    snprintf(text, sizeof(text), "trust authentication failed for user \"%s\"", c->user);
+    snprintf(text, sizeof(text), "trust authentication failed for user \"%s\"", c->id.user);
     client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION, text, "add the user to auth_file");
 }
 
 void client_auth_begin(struct client *c)
 {
-    c->state = CLIENT_AUTH;
-    if ((c->login->console && c->rights == RIGHTS_ADMIN) || c->login->method == METHOD_TRUST) {
+    client_move(c, CLIENT_AUTH);
+    if ((c->login->console && c->id.rights == RIGHTS_ADMIN) || c->login->method == METHOD_TRUST) {
         client_login_enter(c);
         return;
     }

@@ -65,7 +65,7 @@ static struct failure_delay *lock_table(const struct client *c)
 /* Writes what counts as one address into the zeroed `out`: an IPv4 address, an IPv6 /64, or a user of the Unix socket. */
 static void write_origin(const struct client *c, char out[ORIGIN_MAX])
 {
-    const char *port = strrchr(c->peer, ':');
+    const char *port = strrchr(c->id.peer, ':');
     char text[ORIGIN_MAX];
     struct in6_addr ip;
     struct ucred peer;
@@ -75,8 +75,9 @@ static void write_origin(const struct client *c, char out[ORIGIN_MAX])
             snprintf(out, ORIGIN_MAX, "uid %u", (unsigned)peer.uid);
         return;
     }
-    const int brackets = c->peer[0] == '[';
-    snprintf(text, sizeof(text), "%.*s", (int)(port - c->peer) - 2 * brackets, c->peer + brackets);
+    const int brackets = c->id.peer[0] == '[';
+    snprintf(text, sizeof(text), "%.*s", (int)(port - c->id.peer) - 2 * brackets,
+             c->id.peer + brackets);
     if (!brackets || inet_pton(AF_INET6, text, &ip) != 1) {
         (void)str_copy(out, ORIGIN_MAX, text);
     } else if (IN6_IS_ADDR_V4MAPPED(&ip)) {
@@ -99,7 +100,7 @@ static struct throttle_keys make_keys(const struct client *c)
     uint8_t address[CRYPTO_KEY], user[CRYPTO_KEY];
     struct throttle_keys keys = {0};
     write_origin(c, in.origin);
-    (void)str_copy(in.user, sizeof(in.user), c->user);
+    (void)str_copy(in.user, sizeof(in.user), c->id.user);
     if (crypto_sha256(&in, sizeof(in.seed) + sizeof(in.origin), address) == 0 &&
         crypto_sha256(&in, sizeof(in), user) == 0) {
         memcpy(&keys.address, address, sizeof(keys.address));
@@ -148,7 +149,7 @@ static void on_resume(struct loop_msg *m, struct loop *on)
     const uint64_t due = own->due;
     own->due = 0;
     uv_mutex_unlock(&w->proxy->failure_delay->lock);
-    for (int i = 0; i < WAIT_LISTS && !w->stopping; i++)
+    for (int i = 0; i < WAIT_LISTS && !w->life.stopping; i++)
         if (due >> i & 1)
             resume_list(&own->lists[i]);
 }
@@ -158,7 +159,7 @@ static void wake_waiters(struct failure_delay *d, const struct client *c)
 {
     const unsigned list = c->login->delay.keys.address % WAIT_LISTS;
     /* The other loops may have ended when this worker stops. */
-    for (int i = 0; i < c->w->proxy->n_workers && !c->w->stopping; i++) {
+    for (int i = 0; i < c->w->proxy->n_workers && !c->w->life.stopping; i++) {
         struct waiters *other = &d->waiters[i];
         if (other->lists[list].count > 0 && (other->due || loop_post(&other->w->loop, &other->msg)))
             other->due |= UINT64_C(1) << list;
@@ -241,7 +242,7 @@ bool failure_delay_admits(struct client *c)
         l->held_at = now;
     if (logs)
         LOG_AT(LOG_WARNING, "client.auth.delayed",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database}),
                "logins from this address are delayed after repeated failures (auth_failure_delay)");
     if (l->state == DELAY_NONE)
         client_auth_refuse(c, ERRRESP_TOO_MANY_CONNECTIONS,

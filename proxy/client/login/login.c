@@ -61,11 +61,11 @@ void client_login_send(struct client *c, const struct writer *w)
 static void enter_console(struct client *c)
 {
     const struct admin_conf *a = &c->w->conf->admin;
-    if (config_list_has(a->admin_users, c->user))
-        c->rights = RIGHTS_ADMIN;
-    else if (c->rights == RIGHTS_NONE && config_list_has(a->stats_users, c->user))
-        c->rights = RIGHTS_STATS;
-    if (c->rights == RIGHTS_NONE) {
+    if (config_list_has(a->admin_users, c->id.user))
+        c->id.rights = RIGHTS_ADMIN;
+    else if (c->id.rights == RIGHTS_NONE && config_list_has(a->stats_users, c->id.user))
+        c->id.rights = RIGHTS_STATS;
+    if (c->id.rights == RIGHTS_NONE) {
         client_fatal(c, ERRRESP_INSUFFICIENT_PRIVILEGE, "this user may not connect to the console",
                      "Add it to admin_users or stats_users in section [admin].");
         return;
@@ -83,29 +83,30 @@ static void enter_console(struct client *c)
     client_write_key(c, &w);
     encode_ready(&w, TX_IDLE);
     client_login_send(c, &w);
-    c->state = CLIENT_CONSOLE;
+    client_move(c, CLIENT_CONSOLE);
     c->deadline = 0;
     client_login_free(c);
 }
 
 const struct database_conf *client_login_database(const struct client *c)
 {
-    return config_login_database(c->w->conf, c->database, c->replication == RELAY_PHYSICAL);
+    return config_login_database(c->w->conf, c->id.database, c->id.replication == RELAY_PHYSICAL);
 }
 
 /* There are so many clients of its database or user that it is refused; else it is counted. */
 static bool is_crowded(struct client *c)
 {
     const struct config *conf = c->w->conf;
-    const int max[LIMIT_NODE] = {[LIMIT_USER] = config_max_user_clients(conf, c->user),
-                                 [LIMIT_DB] = config_max_db_clients(conf, c->database)};
-    const int full = limits_client_comes(c->w->proxy->limits, c->database, c->user, max);
+    const int max[LIMIT_NODE] = {[LIMIT_USER] = config_max_user_clients(conf, c->id.user),
+                                 [LIMIT_DB] = config_max_db_clients(conf, c->id.database)};
+    const int full = limits_client_comes(c->w->proxy->limits, c->id.database, c->id.user, max);
     char text[160];
     if (full == LIMIT_NODE)
         return false;
     const bool db = full == LIMIT_DB;
     snprintf(text, sizeof(text), "too many clients of %s \"%s\" (max_%s_client_connections = %d)",
-             db ? "database" : "user", db ? c->database : c->user, db ? "db" : "user", max[full]);
+             db ? "database" : "user", db ? c->id.database : c->id.user, db ? "db" : "user",
+             max[full]);
     client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, text, NULL);
     return true;
 }
@@ -114,7 +115,7 @@ static bool is_crowded(struct client *c)
 static void refuse_no_login(struct client *c)
 {
     char text[160];
-    snprintf(text, sizeof(text), "role \"%s\" is not permitted to log in", c->user);
+    snprintf(text, sizeof(text), "role \"%s\" is not permitted to log in", c->id.user);
     client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION, text, NULL);
 }
 
@@ -145,14 +146,14 @@ void client_login_enter(struct client *c)
         return;
     }
     struct pool_group *g =
-        pool_group_get(c->w, db, c->database, c->user, (enum relay_kind)c->replication);
+        pool_group_get(c->w, db, c->id.database, c->id.user, (enum relay_kind)c->id.replication);
     if (!g) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
         return;
     }
     if (g->disabled) {
         char text[160];
-        snprintf(text, sizeof(text), "database \"%s\" is disabled", c->database);
+        snprintf(text, sizeof(text), "database \"%s\" is disabled", c->id.database);
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, text, NULL);
         return;
     }
@@ -162,7 +163,7 @@ void client_login_enter(struct client *c)
     g->n_clients++;
     g->stats.logins++;
     const struct role_seen role = g->forced ? l->forced_role : l->role;
-    c->role = role.oid;
+    client_role_learn(c, role.oid);
     if (role.known)
         roles_expect(g, role.oid);
     if (l->creds.kind != CRED_NONE)
@@ -171,9 +172,9 @@ void client_login_enter(struct client *c)
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
         return;
     }
-    c->state = CLIENT_WELCOME;
+    client_move(c, CLIENT_WELCOME);
     client_login_free(c);
-    if (c->replication)
+    if (c->id.replication)
         relay_begin(c);
     else
         client_login_welcome(c);
@@ -247,7 +248,7 @@ static void send_params(struct client *c)
 /* They are tried on a server before the client is told that it is in. */
 static void verify_params(struct client *c)
 {
-    c->state = CLIENT_VERIFYING;
+    client_move(c, CLIENT_VERIFYING);
     struct pool *p = pool_of_any(c->group);
     if (!p) {
         wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
@@ -268,8 +269,7 @@ static void go_on_arrived(struct client *c)
 {
     if (client_role_replaced(c))
         return;
-    c->state = CLIENT_READY;
-    c->ready_at = worker_now();
+    client_move(c, CLIENT_READY);
     wait_reset(&c->session.lease.wait);
     if (listen_any(&c->session)) /* what came in between is lost */
         client_on_missed(&c->session, 0);
@@ -303,7 +303,7 @@ void client_login_welcome(struct client *c)
         return;
     }
     /* Another client may have verified the same parameters meanwhile. */
-    c->state = CLIENT_WELCOME;
+    client_move(c, CLIENT_WELCOME);
     if (!home_seek(c))
         return;
     if (!session_begin(&c->session)) {
@@ -322,16 +322,14 @@ void client_login_welcome(struct client *c)
     encode_ready(&w, TX_IDLE);
     if (c->session.params->unflushed)
         client_async_begin(c);
-    c->state = CLIENT_READY;
-    if (c->role == 0)
-        c->role = g->role.now.role;
+    client_move(c, CLIENT_READY);
+    client_role_learn(c, g->role.now.role);
     c->deadline = 0;
     wait_reset(&c->session.lease.wait);
-    c->ready_at = worker_now();
     client_login_send(c, &w);
     if (c->w->conf->tanist.log_connections)
         LOG_AT(LOG_INFO, "client.login",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database}),
                "client logged in");
     client_wake(c);
 }
@@ -343,7 +341,7 @@ void client_login_refused(struct client *c, const struct err *e)
         client_wake(c); /* it can do without a home */
     else if (e && c->state == CLIENT_ARRIVING)
         go_on_arrived(c); /* its first statement gets the error, if that still holds */
-    else if (!e && c->replication)
+    else if (!e && c->id.replication)
         relay_begin(c);
     else if (!e || (c->state == CLIENT_VERIFYING && !pool_error_is_final(e)))
         client_login_welcome(c); /* another node may take it */
@@ -369,7 +367,7 @@ static void on_verified(struct server *s, const struct err *e)
     struct client *c = client_of(s->lease);
     if (!e) {
         session_verified(&c->session);
-        c->state = CLIENT_WELCOME;
+        client_move(c, CLIENT_WELCOME);
         client_let_go(c);
         client_login_welcome(c);
         return;
@@ -378,7 +376,7 @@ static void on_verified(struct server *s, const struct err *e)
     if (setup_may_retry(&c->session, slice_of(e->sqlstate), false)) {
         setup_count_failure(&c->session);
         client_let_go(c);
-        c->state = CLIENT_WELCOME;
+        client_move(c, CLIENT_WELCOME);
         client_login_welcome(c);
         return;
     }

@@ -127,4 +127,8 @@ void client_login_refused(struct client *c, const struct err *e);
 /* Wipes and frees client.login, if there is one. */
 void client_login_free(struct client *c);
 
+/* Copies the names, cut to 63 bytes each. Without memory it returns false and keeps the old ones. */
+bool client_set_names(struct client *c, const char *peer, const char *user, const char *database,
+                      const char *application_name) MUST_CHECK;
+
 #endif

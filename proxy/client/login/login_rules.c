@@ -54,9 +54,9 @@ static void refuse_by_line(const struct attempt *a)
     BUG_ON(r->outcome == HBA_NEEDS_ROLES);
     strbuf_init(&b, text, sizeof(text));
     strbuf_addf(&b, "%s \"%s\", user \"%s\"", beginnings[r->outcome][replication], a->host,
-                a->c->user);
+                a->c->id.user);
     if (!replication)
-        strbuf_addf(&b, ", database \"%s\"", a->c->database);
+        strbuf_addf(&b, ", database \"%s\"", a->c->id.database);
     strbuf_adds(&b, a->request.tls ? ", SSL encryption" : ", no encryption");
     client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text,
                        r->outcome == HBA_UNSUPPORTED ? r->reason
@@ -79,7 +79,7 @@ static void refuse_identity(const struct attempt *a, const char *reason)
         if (strcmp(names[i].method, method) == 0)
             words = names[i].words;
     snprintf(text, sizeof(text), "%s authentication failed for user \"%s\"",
-             words ? words : "password", a->c->user);
+             words ? words : "password", a->c->id.user);
     client_auth_refuse(a->c, words ? ERRRESP_INVALID_AUTHORIZATION : ERRRESP_INVALID_PASSWORD, text,
                        reason);
 }
@@ -90,7 +90,7 @@ static void refuse_identity(const struct attempt *a, const char *reason)
  * before it had a name, so only the socket can say that it is local. */
 static bool read_address(struct attempt *a)
 {
-    const char *peer = a->c->peer, *port = strrchr(peer, ':');
+    const char *peer = a->c->id.peer, *port = strrchr(peer, ':');
     if (!port) {
         int domain = 0;
         socklen_t n = sizeof(domain);
@@ -169,7 +169,7 @@ static bool find_line(struct attempt *a)
 static bool check_name(const struct attempt *a, const char *name)
 {
     const char *map = a->choice.result.rule->map;
-    struct hba_login login = {.user = a->c->user};
+    struct hba_login login = {.user = a->c->id.user};
     struct hba_result r = hba_map_user(a->rules, map, name, &login);
     char reason[TEXT_MAX];
     if (r.outcome == HBA_NEEDS_ROLES) {
@@ -256,12 +256,12 @@ static bool check_role(const struct attempt *a)
     struct client *c = a->c;
     const struct database_conf *db = c->login->console ? NULL : client_login_database(c);
     char text[TEXT_MAX];
-    if ((!db || db->user[0]) && auth_file_secret(c->w->conf->secrets, c->user))
+    if ((!db || db->user[0]) && auth_file_secret(c->w->conf->secrets, c->id.user))
         return true;
-    const struct login_value *role = find_role(a, c->user);
+    const struct login_value *role = find_role(a, c->id.user);
     if (!role || role->can_login)
         return role != NULL;
-    snprintf(text, sizeof(text), "role \"%s\" %s", c->user,
+    snprintf(text, sizeof(text), "role \"%s\" %s", c->id.user,
              role->exists ? "is not permitted to log in" : "does not exist");
     client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text, NULL);
     return false;
@@ -290,12 +290,13 @@ static bool find_oids(const struct attempt *a)
 {
     struct client *c = a->c;
     struct login *l = c->login;
-    const struct database_conf *db = l->console || c->replication ? NULL : client_login_database(c);
+    const struct database_conf *db =
+        l->console || c->id.replication ? NULL : client_login_database(c);
     if (db && db->user[0] && !find_oid(a, db->user, &l->forced_role))
         return false;
     const bool needs_own =
         (db && !db->user[0]) || l->method == METHOD_SERVER || l->without_verifier;
-    return !needs_own || auth_tells_role(c) || find_oid(a, c->user, &l->role);
+    return !needs_own || auth_tells_role(c) || find_oid(a, c->id.user, &l->role);
 }
 
 /* -- the step --------------------------------------------------------------------------------------------------------- */
@@ -340,12 +341,12 @@ static bool is_served(struct client *c)
 {
     char text[160];
     if (!client_login_database(c)) {
-        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->database);
+        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->id.database);
         client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
         return false;
     }
     const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
-    if (!reason || c->route_mode == ROUTE_REPLICA)
+    if (!reason || c->entry.route_mode == ROUTE_REPLICA)
         return true;
     /* Another member may serve the client better, and 57P03 makes drivers try their next host. */
     client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
@@ -358,17 +359,17 @@ void client_rules_apply(struct client *c)
     const struct config *conf = c->w->conf;
     struct login *l = c->login;
     struct attempt a = {.c = c,
-                        .request = {.user = c->user,
-                                    .database = c->database,
+                        .request = {.user = c->id.user,
+                                    .database = c->id.database,
                                     .tls = c->st.tls != NULL,
-                                    .replication = (enum relay_kind)c->replication}};
-    c->state = CLIENT_RULES;
-    l->console = hba_choice_is_console(c->database);
+                                    .replication = (enum relay_kind)c->id.replication}};
+    client_move(c, CLIENT_RULES);
+    l->console = hba_choice_is_console(c->id.database);
     l->cluster = hba_choice_cluster(conf, &a.request);
     l->method = (enum auth_method)conf->auth.method;
     l->by_rule = false;
     l->rule[0] = '\0';
-    const bool local_admin = l->console && c->rights == RIGHTS_ADMIN;
+    const bool local_admin = l->console && c->id.rights == RIGHTS_ADMIN;
     if (hba_choice_applies(conf) && !local_admin && !pass_rules(&a))
         return;
     if (local_admin || ((l->console || is_served(c)) && find_oids(&a)))

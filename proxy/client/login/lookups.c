@@ -38,7 +38,7 @@ struct login_request lookups_request(const struct client *c, enum login_kind kin
         .key = {.kind = (uint8_t)kind, .subject.cluster = (uint8_t)c->login->cluster},
         .since = worker_now(),
         .from = &c->w->loop,
-        .slot = c->slot,
+        .slot = c->links.slot,
         .serial = c->session.serial};
     str_copy(r.key.subject.user, sizeof(r.key.subject.user), name);
     return r;
@@ -75,7 +75,7 @@ const struct login_value *lookups_get(struct client *c, enum login_kind kind, co
             return r->value;
         }
     err_clear(e);
-    wanted.since = c->connected_at;
+    wanted.since = c->id.connected_at;
     wanted.done = on_lookup;
     if (lookups_send(c, &wanted))
         lookups_wait(c);

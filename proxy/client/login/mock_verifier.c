@@ -89,7 +89,7 @@ int mock_verifier_scram(const struct client *c, struct scram_verifier *out)
 {
     const struct crypto_key *key = salt_key_of(c);
     const uint32_t iterations = usual_kind(c).iterations;
-    if (!key || scram_verifier_mock(key, c->user, out) < 0)
+    if (!key || scram_verifier_mock(key, c->id.user, out) < 0)
         return ERR_STATE;
     if (iterations)
         out->iterations = iterations;
@@ -106,7 +106,7 @@ bool mock_verifier_text(const struct client *c, char text[SCRAM_VERIFIER_TEXT_MA
         return true;
     const struct slice secret = {(const char *)c->w->proxy->mock_key.b, CRYPTO_KEY};
     (void)str_copy(text, SCRAM_VERIFIER_TEXT_MAX, "md5");
-    return crypto_md5_hex(secret, slice_of(c->user), text + strlen(text)) == 0;
+    return crypto_md5_hex(secret, slice_of(c->id.user), text + strlen(text)) == 0;
 }
 
 /* The verifier is the same for the same password and cluster. */
@@ -115,7 +115,7 @@ static bool make_verifier(const struct client *c, const char *password, struct d
     struct scram_verifier v;
     char md5[MD5AUTH_ROOM];
     if (c->login->method == METHOD_MD5)
-        return md5auth_hash(c->user, password, md5) == 0 &&
+        return md5auth_hash(c->id.user, password, md5) == 0 &&
                str_copy(k->verifier, sizeof(k->verifier), md5);
     if (mock_verifier_scram(c, &v) < 0)
         return false;
@@ -132,14 +132,14 @@ static bool make_verifier(const struct client *c, const char *password, struct d
 const char *mock_verifier_of_password(const struct client *c, const char *secret)
 {
     struct derived *k = &c->w->proxy->mock_verifiers
-                             ->derived[c->w->id][slice_hash(slice_of(c->user)) % DERIVED_MAX];
+                             ->derived[c->w->id][slice_hash(slice_of(c->id.user)) % DERIVED_MAX];
     const uint64_t hash = slice_hash(slice_of(secret)) + (uint64_t)c->login->method +
                           ((uint64_t)c->login->cluster << 8);
-    if (k->secret != hash || strcmp(k->user, c->user) != 0) {
+    if (k->secret != hash || strcmp(k->user, c->id.user) != 0) {
         *k = (struct derived){.secret = hash};
         /* As in PostgreSQL and pgbouncer, an empty password never matches. */
         k->found = *secret && make_verifier(c, secret, k);
-        (void)str_copy(k->user, sizeof(k->user), c->user);
+        (void)str_copy(k->user, sizeof(k->user), c->id.user);
     }
     return k->found ? k->verifier : NULL;
 }

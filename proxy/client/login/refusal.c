@@ -18,7 +18,7 @@ void client_auth_refuse(struct client *c, int code, const char *text, const char
         char number[24];
         snprintf(number, sizeof(number), "%" PRIu64, left_out);
         LOG_AT(LOG_WARNING, "client.auth.failed",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database},
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                       {"rule", c->login && c->login->rule[0] ? c->login->rule : NULL},
                       {"left_out", left_out ? number : NULL}),
                "%s%s%s", text, reason ? ": " : "", reason ? reason : "");

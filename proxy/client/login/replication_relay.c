@@ -29,8 +29,8 @@ static struct pool *choose(struct client *c)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const bool barred = worker_bars(c->w, c->group->cluster, worker_now());
-    int node = t && c->route_mode != ROUTE_REPLICA && !barred ? t->writer : -1;
-    for (int i = 0; t && c->route_mode == ROUTE_REPLICA && i < t->n_nodes && node < 0; i++)
+    int node = t && c->entry.route_mode != ROUTE_REPLICA && !barred ? t->writer : -1;
+    for (int i = 0; t && c->entry.route_mode == ROUTE_REPLICA && i < t->n_nodes && node < 0; i++)
         if (t->nodes[i].role == ROLE_REPLICA && t->nodes[i].unreadable == READ_OK &&
             !((c->group->forbidden | spread_reserved(&c->w->spread[c->group->cluster])) >> i & 1))
             node = i;
@@ -74,15 +74,14 @@ static void granted(struct lease *l, struct server *s)
     client_write_key(c, &w);
     encode_ready(&w, TX_IDLE);
     BUG_ON(w.bad);
-    c->state = CLIENT_RELAY;
-    c->activity.request_at = worker_now();
+    client_move(c, CLIENT_RELAY);
     stream_send(&c->st, out, w.n);
     if (c->in.n > 0)
         stream_send(&s->st, c->in.p, c->in.n);
     inbuf_free(&c->in);
     if (c->w->conf->tanist.log_connections)
         LOG_AT(LOG_INFO, "client.login",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}),
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database}),
                "client logged in for %s replication, from node %s",
                relay_kind_name(s->pool->group->replication), s->pool->name);
 }
@@ -193,8 +192,8 @@ void relay_begin(struct client *c)
     struct pool *p = choose(c);
     if (!p) {
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
-                     c->route_mode == ROUTE_REPLICA ? "there is no replica to connect to now"
-                                                    : "there is no primary now",
+                     c->entry.route_mode == ROUTE_REPLICA ? "there is no replica to connect to now"
+                                                          : "there is no primary now",
                      "Check SHOW NODES.");
         return;
     }

@@ -25,7 +25,7 @@ void server_password_begin(struct client *c)
     uint8_t out[16];
     struct writer w = writer_of(out, sizeof(out));
     const bool asked_anyway = c->login->method == METHOD_PASSWORD && !c->login->by_rule;
-    if (!asked_anyway && !c->st.tls && strcmp(c->peer, "unix") != 0 &&
+    if (!asked_anyway && !c->st.tls && strcmp(c->id.peer, "unix") != 0 &&
         c->w->conf->auth.cleartext_passwords != CLEARTEXT_ALLOW) {
         client_auth_refuse(c, ERRRESP_INVALID_AUTHORIZATION,
                            "this login needs TLS, because the password is sent in clear",
@@ -68,8 +68,8 @@ static void apply_outcome(struct client *c, const struct password_outcome *r,
         return;
     case PASSWORD_UNAVAILABLE:
         LOG_AT(LOG_WARNING, "auth.verdict.failed",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s",
-               r->err.text);
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database}),
+               "%s", r->err.text);
         failure_delay_refund(c);
         client_refuse_login(c, &r->err);
         return;
@@ -110,18 +110,18 @@ static bool fill_subject(const struct client *c, struct login_subject *s)
     if (!l->console && (!db || config_database_cluster(c->w->conf, db) != l->cluster))
         return false;
     s->methods = methods_of(l);
-    s->physical = !l->console && c->replication == RELAY_PHYSICAL;
+    s->physical = !l->console && c->id.replication == RELAY_PHYSICAL;
     s->password_only = l->console || db->user[0];
     str_copy(s->database, sizeof(s->database),
              l->console      ? CONSOLE_DATABASE
              : db->dbname[0] ? db->dbname
-                             : c->database);
+                             : c->id.database);
     return true;
 }
 
 void server_password_check(struct client *c, struct slice password)
 {
-    struct login_request r = lookups_request(c, LOOKUP_PASSWORD, c->user);
+    struct login_request r = lookups_request(c, LOOKUP_PASSWORD, c->id.user);
     r.role = c->login->role.oid;
     r.address = c->login->delay.keys.address;
     r.deadline = c->deadline ? c->deadline : r.since + PASSWORD_WAIT;

@@ -27,6 +27,30 @@
 enum { OUT_MAX = 12 * 1024, INPUT_MAX = 2 * LOGIN_MESSAGE_MAX };
 static_assert(INPUT_MAX + LOGIN_MESSAGE_MAX <= WORKER_BUF, "kept input and one read fit");
 
+bool client_set_names(struct client *c, const char *peer, const char *user, const char *database,
+                      const char *application_name)
+{
+    enum { NAME_ROOM = 64 };
+    const char *const from[] = {peer, user, database, application_name};
+    const char **const to[] = {&c->id.peer, &c->id.user, &c->id.database, &c->id.application_name};
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(from); i++)
+        n += strnlen(from[i], NAME_ROOM - 1) + 1;
+    char *names = malloc(n), *at = names;
+    if (!names)
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(from); i++) {
+        const size_t len = strnlen(from[i], NAME_ROOM - 1);
+        memcpy(at, from[i], len);
+        at[len] = 0;
+        *to[i] = at;
+        at += len + 1;
+    }
+    free(c->id.names);
+    c->id.names = names;
+    return true;
+}
+
 /* What a parameter says itself counts for more than "options". */
 static bool take_params(struct client *c, const struct startup *s, struct params *params)
 {
@@ -59,7 +83,7 @@ static bool make_login(struct client *c, const struct startup *s)
     const size_t head = offsetof(struct login, params),
                  used = offsetof(struct params, kv) + params.len;
     c->login = calloc(1, head + used + 1);
-    if (!c->login || (app && !client_set_names(c, c->user, c->database, app))) {
+    if (!c->login || (app && !client_set_names(c, c->id.peer, c->id.user, c->id.database, app))) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
         return false;
     }
@@ -79,7 +103,7 @@ static void on_startup(struct client *c, const struct startup *s)
         return;
     }
     if ((stop_fails_login_check(&c->w->proxy->stop, s) || c->w->life.leaving) &&
-        c->rights != RIGHTS_ADMIN) {
+        c->id.rights != RIGHTS_ADMIN) {
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, "tanist is shutting down", NULL);
         return;
     }
@@ -91,7 +115,7 @@ static void on_startup(struct client *c, const struct startup *s)
     if (!database || !*database)
         database = user;
     /* Longer names are cut, as every identifier is. */
-    if (!client_set_names(c, user, database, "")) {
+    if (!client_set_names(c, c->id.peer, user, database, "")) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the login", NULL);
         return;
     }
@@ -102,7 +126,7 @@ static void on_startup(struct client *c, const struct startup *s)
                      "Valid values are: \"false\", 0, \"true\", 1, \"database\".");
         return;
     }
-    c->replication = (uint8_t)kind;
+    c->id.replication = (uint8_t)kind;
     if (!make_login(c, s))
         return;
     c->id.minor = (uint8_t)(s->minor < STARTUP_MINOR ? s->minor : STARTUP_MINOR);
@@ -128,7 +152,7 @@ static void begin_tls(struct client *c, bool direct)
     }
     if (direct)
         tls_need_alpn(t);
-    c->state = CLIENT_TLS;
+    client_move(c, CLIENT_TLS);
     stream_start_tls(&c->st, t);
 }
 
@@ -202,13 +226,13 @@ static size_t on_first_packet(struct client *c, const uint8_t *p, size_t n)
             client_close(c, "cancel request");
             return 0;
         }
-        c->state = CLIENT_AUTH; /* nothing more is expected of it */
+        client_move(c, CLIENT_AUTH); /* nothing more is expected of it */
         return s.total;
     case STARTUP_V3:
         on_startup(c, &s);
         return s.total;
     case STARTUP_BAD:
-        LOG_AT(LOG_WARNING, "client.startup.bad", LOG_KV({"peer", c->peer}), "%s", s.reason);
+        LOG_AT(LOG_WARNING, "client.startup.bad", LOG_KV({"peer", c->id.peer}), "%s", s.reason);
         client_fatal(c, (int)s.code, s.reason, NULL);
         return 0;
     case STARTUP_NONE:
@@ -216,7 +240,7 @@ static size_t on_first_packet(struct client *c, const uint8_t *p, size_t n)
     case STARTUP_KIND_NR:
     default:
         log_info("client.startup.tls", "%s began with a TLS handshake, and this port has no TLS",
-                 c->peer); /* it could read nothing but TLS */
+                 c->id.peer); /* it could read nothing but TLS */
         client_close(c, "TLS handshake on a port without TLS");
         return 0;
     }
@@ -244,17 +268,14 @@ static bool read_forwarded(struct client *c)
     stream_set_least(&c->st, 0);
     if (kind < FORWARDED_ITSELF || recv(c->st.fd, p, f.total, 0) != (ssize_t)f.total) {
         if (n > 0)
-            LOG_AT(LOG_WARNING, "client.proxy.bad", LOG_KV({"peer", c->peer}),
+            LOG_AT(LOG_WARNING, "client.proxy.bad", LOG_KV({"peer", c->id.peer}),
                    "a connection from a proxy does not begin with a header of the PROXY protocol");
         client_close(c, "no PROXY header");
         return false;
     }
-    if (kind == FORWARDED_CLIENT)
-        c->peer = f.peer;
-    c->state = CLIENT_STARTUP;
-    if (client_set_names(c, "", "", ""))
+    client_move(c, CLIENT_STARTUP);
+    if (client_set_names(c, kind == FORWARDED_CLIENT ? f.peer : c->id.peer, "", "", ""))
         return true;
-    c->peer = "";
     client_close(c, "no memory");
     return false;
 }

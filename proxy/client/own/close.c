@@ -47,7 +47,8 @@ void client_close(struct client *c, const char *why)
     struct worker *w = c->w;
     if (w->conf->tanist.log_connections)
         LOG_AT(LOG_INFO, "client.closed",
-               LOG_KV({"peer", c->peer}, {"user", c->user}, {"database", c->database}), "%s", why);
+               LOG_KV({"peer", c->id.peer}, {"user", c->id.user}, {"database", c->id.database}),
+               "%s", why);
     wait_fini(&c->session.lease.wait);
     spread_give(c->w, &c->session.lease);
     if (gather_to(&w->gather, &c->st))
@@ -63,7 +64,7 @@ void client_close(struct client *c, const char *why)
     BUG_ON(c->session.server != NULL);
     close_relay(c);
     lease_forget_last(&c->session.lease);
-    c->state = CLIENT_CLOSED;
+    client_move(c, CLIENT_CLOSED);
     loop_unschedule(&w->loop, &c->links.task);
     stream_close(&c->st);
     tls_ctx_unref(c->entry.tls);
@@ -85,10 +86,10 @@ void client_close(struct client *c, const char *why)
     client_async_end(c);
     if (c->group) {
         c->group->n_clients--;
-        limits_client_goes(w->proxy->limits, c->database, c->user);
+        limits_client_goes(w->proxy->limits, c->id.database, c->id.user);
     }
-    list_remove(&w->clients, &c->all);
-    w->slots[c->slot] = NULL;
+    list_remove(&w->clients.all, &c->links.all);
+    w->clients.slots[c->links.slot] = NULL;
     atomic_fetch_sub_explicit(&w->n_clients, 1, memory_order_relaxed);
     if (list_linked(&c->admission.in_logins))
         list_remove(&w->logins.all, &c->admission.in_logins);

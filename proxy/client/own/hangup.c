@@ -82,7 +82,7 @@ static bool has_work(struct client *c, usec_t now)
         return relay_goes_on(c, gone, now);
     const bool logged_in = c->state == CLIENT_READY || c->state == CLIENT_ARRIVING ||
                            c->state == CLIENT_WELCOME || c->state == CLIENT_VERIFYING;
-    if (!logged_in || c->replication)
+    if (!logged_in || c->id.replication)
         return false;
     return gone ? now - c->hangup.at < GRACE && has_effects_to_send(c) : is_owed_answers(c, now);
 }

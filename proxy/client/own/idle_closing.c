@@ -68,7 +68,7 @@ static bool is_meant(const struct lap *l, const struct pool_group *g)
 static void count_clients(struct lap *l, struct worker *w)
 {
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     l->clients += is_meant(l, g) ? g->n_clients : 0;
     /* Its own session does not count: a database may be the template while one is in it. */
     const struct client *c = w == l->from ? client_find(w, l->slot, l->serial) : NULL;
@@ -98,7 +98,7 @@ static void close_servers(const struct lap *l, struct worker *w)
 {
     const struct topology *t = worker_topo(w, l->cluster);
     struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     {
         if (!is_meant(l, g))
             continue;
@@ -114,8 +114,8 @@ static void close_servers(const struct lap *l, struct worker *w)
  * slot. */
 static void end_clients(const struct lap *l, struct worker *w)
 {
-    for (uint32_t i = 0; i < w->n_slots; i++) {
-        struct client *c = w->slots[i];
+    for (uint32_t i = 0; i < w->clients.n_slots; i++) {
+        struct client *c = w->clients.slots[i];
         if (c && is_meant(l, c->group))
             client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
                          "terminating connection due to administrator command", NULL);
@@ -127,7 +127,7 @@ static void forget(const struct lap *l, struct worker *w)
     struct pool_group *g, *tmp;
     if (l->command.force)
         end_clients(l, w);
-    HASH_ITER(hh, w->groups, g, tmp)
+    HASH_ITER(hh, w->pools.groups, g, tmp)
     if (is_meant(l, g))
         (void)pool_group_forget(g);
 }
@@ -151,7 +151,7 @@ static void on_lap(struct loop_msg *m, struct loop *on)
     struct lap *l = CONTAINER_OF(m, struct lap, msg);
     struct worker *w = on->data;
     const struct proxy *p = w->proxy;
-    if (w->stopping) {
+    if (w->life.stopping) {
         free(l);
         return;
     }
@@ -282,13 +282,13 @@ void idle_closing_begin(struct client *c, struct slice sql)
     if (!v)
         return;
     *v = (struct idle_closing){.id = worker_serial(w),
-                               .slot = c->slot,
+                               .slot = c->links.slot,
                                .serial = c->session.serial,
                                .cluster = c->group->cluster,
                                .command = command,
                                .state = IDLE_CLOSING_RUNS};
     list_push_back(&w->idle_closings, &v->node);
-    log_debug("database.vacated", "a command of %s needs exclusive use of database %s", c->peer,
+    log_debug("database.vacated", "a command of %s needs exclusive use of database %s", c->id.peer,
               command.database);
     check(w, v, worker_now());
 }

@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "proxy/core/session/carried.h"
+#include "proxy/core/takeover/carried.h"
 #include "proxy/net/passage.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/role_key.h"
@@ -24,22 +24,22 @@ static bool may_go(const struct client *c)
     return c->state == CLIENT_READY && !c->input.view && !c->st.tls && !c->st.dead &&
            stream_kept(&c->st) == 0 && c->in.n == 0 && c->input.forward_left == 0 &&
            !batch_opened(c->batch) && !c->batch->started && c->answers.skip == SKIP_NOTHING &&
-           c->tx.end == TX_KEPT && !c->doubt && !c->tx.replay && !c->replication &&
+           c->tx.end == TX_KEPT && !c->doubt && !c->tx.replay && !c->id.replication &&
            !c->termination.event.at && c->answers.notes.n == 0 && c->batch->held_n == 0;
 }
 
 static void fill(const struct client *c, const struct carried_key *key, struct carried *k)
 {
-    *k = (struct carried){.user = slice_of(c->user),
-                          .database = slice_of(c->database),
+    *k = (struct carried){.user = slice_of(c->id.user),
+                          .database = slice_of(c->id.database),
                           .application = slice_of(c->id.application_name),
-                          .peer = slice_of(c->peer),
+                          .peer = slice_of(c->id.peer),
                           .pid = c->id.key_pid,
                           .key_len = c->id.key_len,
                           .minor = c->id.minor,
-                          .route_mode = (uint8_t)c->route_mode,
-                          .role = c->role,
-                          .connected_at = c->connected_at,
+                          .route_mode = (uint8_t)c->entry.route_mode,
+                          .role = c->admission.role,
+                          .connected_at = c->id.connected_at,
                           .level = (uint8_t)c->own.level,
                           .route = (uint8_t)c->own.route,
                           .has_max_lag = c->own.has_max_lag,

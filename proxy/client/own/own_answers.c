@@ -155,7 +155,7 @@ void client_say_in_doubt(struct client *c)
 
 void client_answered(struct client *c)
 {
-    c->activity.lost_runs = 0;
+    client_count_run(c, false);
     answer_and_skip(c);
     client_wake(c);
 }
@@ -175,7 +175,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
         txn_stop_idle_move(c);
         return;
     }
-    c->ready_at = worker_now();
+    client_ready_since(c, worker_now());
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
     if (c->session.deferred) /* as any error in a block, it stays failed until the client ends it */
         client_lose_transaction(c, TX_LOST_TOLD);

@@ -3,10 +3,13 @@
 #define TANIST_CLIENT_ROLE_CHANGED_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct client;
 struct worker;
 
+/* Binds the session to the first OID that is known of its role. At the login, none may be (0). */
+void client_role_learn(struct client *c, uint32_t oid);
 /* The session's role may not log in any more, or has lost its name: ends it if it is in no transaction. */
 bool client_roles_end(struct client *c);
 /* Ends a session whose role is not its pool's any more, also within a transaction, and returns true

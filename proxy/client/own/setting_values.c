@@ -9,6 +9,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
+#include "proxy/core/takeover/carried.h"
 
 enum { FIRST = SETTINGS_UNKNOWN + 1, LAST = SETTINGS_LAST_WRITABLE, MESSAGE_MAX = 200 };
 
@@ -131,8 +132,12 @@ void setting_values_discard(struct client *c)
             apply(c, (enum settings_name)i, startup_value(c, (enum settings_name)i));
 }
 
-void setting_values_arrive(struct client *c)
+void setting_values_arrive(struct client *c, const struct carried *k)
 {
+    c->own = (struct own_settings){.level = (enum consistency)k->level,
+                                   .route = k->route,
+                                   .has_max_lag = k->has_max_lag,
+                                   .max_lag = k->max_lag};
     /* The carried state does not say how a value was set. */
     c->own.answered = (uint8_t)((c->own.level ? 1U << SETTINGS_CONSISTENCY : 0) |
                                 (c->own.route ? 1U << SETTINGS_ROUTE : 0) |

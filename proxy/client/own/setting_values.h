@@ -12,6 +12,7 @@
 #include "replication/base/attrs.h"
 #include "proxy/core/session/settings.h"
 
+struct carried;
 struct client;
 struct params;
 struct session;
@@ -33,7 +34,7 @@ bool setting_values_set(struct client *c, enum settings_name name, const char *v
  * start-up parameter is invalid: the client was refused. */
 bool setting_values_login(struct client *c, struct writer *w) MUST_CHECK;
 /* Call when a session of another process has arrived, with client.own as it was carried. */
-void setting_values_arrive(struct client *c);
+void setting_values_arrive(struct client *c, const struct carried *k);
 /* session_ops.review_settings: applies what a transaction has set, and undoes invalid values with a
  * warning. */
 void setting_values_review(struct session *ss, struct params *seen);

@@ -63,8 +63,8 @@ static void close_server(struct client *c)
 static void retry_request(struct client *c, const struct err *e)
 {
     LOG_AT(LOG_WARNING, "server.setup.failed",
-           LOG_KV({"node", c->session.server->pool->name}, {"user", c->user},
-                  {"database", c->database}, {"sqlstate", e->sqlstate}),
+           LOG_KV({"node", c->session.server->pool->name}, {"user", c->id.user},
+                  {"database", c->id.database}, {"sqlstate", e->sqlstate}),
            "server connection closed, the request goes to another one: %s", e->text);
     setup_count_failure(&c->session);
     close_server(c);
@@ -85,7 +85,7 @@ static void fail_request(struct client *c, const struct errresp *e)
     if (c->state == CLIENT_CLOSED)
         return;
     if (!c->batch->cancel_sent)
-        log_warning("client.params.refused", "%s: %s", c->peer, e->message);
+        log_warning("client.params.refused", "%s: %s", c->id.peer, e->message);
     if (!batch_opened(c->batch))
         client_batch_reset(c, false);
     client_error(c, (int)e->code, e->message, e->hint);
@@ -124,7 +124,7 @@ static void end_failed_request(struct client *c)
     }
     setup_on_failed(ss);
     input_inspect_anew(&c->input);
-    c->ready_at = worker_now();
+    client_ready_since(c, worker_now());
     client_batch_reset(c, false);
     client_skip_request(c);
     client_wake(c);

@@ -96,7 +96,7 @@ static void log_end(const struct client *c, enum doubt_verdict v)
                        : v == DOUBT_IS_LOST    ? "not committed"
                                                : "unknown";
     LOG_AT(v == DOUBT_IS_UNKNOWN ? LOG_WARNING : LOG_INFO, "commit.resolved",
-           LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
+           LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                   {"outcome", what}),
            "a commit whose answer was lost: %s", what);
 }
@@ -229,7 +229,7 @@ static bool send_question(struct client *c)
 
 void client_doubt_unsynced(struct client *c)
 {
-    log_debug("commit.unsynced", "a commit of %s was not waited for", c->peer);
+    log_debug("commit.unsynced", "a commit of %s was not waited for", c->id.peer);
     if (make(c)) {
         c->doubt->on_server = true;
         if (send_question(c))

@@ -30,7 +30,7 @@ void client_retry(struct client *c)
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
     txn_on_server_gone(c);
     client_let_go(c);
-    log_debug("client.retried", "a statement of %s runs again on the primary", c->peer);
+    log_debug("client.retried", "a statement of %s runs again on the primary", c->id.peer);
     if (c->state != CLIENT_CLOSED)
         client_run_again(c, true);
 }

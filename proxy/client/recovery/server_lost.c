@@ -95,7 +95,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
-        c->activity.lost_runs++;
+        client_count_run(c, true);
     if (UNLIKELY(c->session.defines) && c->session.reads_state)
         client_publish_ddl(c);
     txn_undo_session(c);
@@ -104,7 +104,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     }
     if (c->state == CLIENT_VERIFYING) {
-        c->state = CLIENT_WELCOME;
+        client_move(c, CLIENT_WELCOME);
         wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
         pool_want_welcome(c->group);
         return;
@@ -114,7 +114,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     }
     listen_live(&c->session);
-    LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->peer}), "%s", why);
+    LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->id.peer}), "%s", why);
     freshness_primary(&c->session.floor, false,
                       worker_now()); /* whatever became of it, later reads must not be older */
     if (UNLIKELY(c->tx.replay != NULL) &&

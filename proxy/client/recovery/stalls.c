@@ -23,7 +23,7 @@ struct poolpolicy_use stalls_use(const struct lease *l)
         return (struct poolpolicy_use){0};
     const bool reader = c->session.tx != TX_IDLE && !c->tx.has_written &&
                         c->session.pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION;
-    return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->ready_at};
+    return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->activity.ready_at};
 }
 
 void stalls_on_blocked(struct lease *l)

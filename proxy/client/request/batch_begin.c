@@ -55,7 +55,7 @@ bool client_batch_reads(const struct client *c)
  * not commit before the Sync. An empty SELECT stands in for the reads that a replica has run. */
 static bool reopen_pipeline(struct client *c)
 {
-    return LIKELY(!c->continues_pipeline) ||
+    return LIKELY(!c->requests.continues_pipeline) ||
            internal_send(c->session.server, &setup_pipelined, "SELECT");
 }
 
@@ -104,8 +104,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
-    session_batch_begins(&c->session);
-    c->activity.request_at = c->batch->started = now;
+    client_batch_starts(c, now, true);
     wait_reset(&c->session.lease.wait);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)

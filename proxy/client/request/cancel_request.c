@@ -40,12 +40,12 @@ static struct client *find(const struct worker *w, uint32_t pid, const struct ca
 {
     if (pid >= KEY_PID_VIRTUAL) {
         const uint32_t slot = pid & ((1U << KEY_SLOT_BITS) - 1);
-        struct client *c = slot < w->n_slots ? w->slots[slot] : NULL;
+        struct client *c = slot < w->clients.n_slots ? w->clients.slots[slot] : NULL;
         if (c && c->id.key_pid == pid && same_key(c, k))
             return c; /* else one that got its key from the process before this one */
     }
-    LIST_FOR_EACH (n, &w->clients) {
-        struct client *c = LIST_ENTRY(n, struct client, all);
+    LIST_FOR_EACH (n, &w->clients.all) {
+        struct client *c = LIST_ENTRY(n, struct client, links.all);
         if (c->id.key_pid == pid && same_key(c, k))
             return c;
     }
@@ -153,7 +153,7 @@ bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_
                           .key = *key,
                           .worker = worker, /* It is 0 for a dedicated backend, so all are asked. */
                           .from = w,
-                          .from_slot = canceller->slot,
+                          .from_slot = canceller->links.slot,
                           .from_serial = canceller->session.serial};
     f->msg.run = on_forward;
     f->task.run = deliver;

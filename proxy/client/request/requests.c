@@ -48,7 +48,7 @@
 static bool must_leave(struct client *c, uint8_t type, unsigned before)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (!c->batch->read || c->route_mode == ROUTE_REPLICA || !t ||
+    if (!c->batch->read || c->entry.route_mode == ROUTE_REPLICA || !t ||
         c->session.server->pool->node == t->writer || c->session.server->pl.skipping)
         return false;
     if (client_batch_reads(c))
@@ -78,7 +78,7 @@ static void on_left(struct server *s, const struct err *refused)
     const bool errored = c->batch->error != BATCH_FINE;
     session_batch_cut(&c->session);
     input_inspect_anew(&c->input);
-    c->continues_pipeline &= c->batch->completed > 0;
+    c->requests.continues_pipeline &= c->batch->completed > 0;
     if (c->session.tx != TX_IDLE)
         client_route_settle(c, c->session.server, worker_now());
     txn_settle_part(c);
@@ -95,7 +95,7 @@ static void on_left(struct server *s, const struct err *refused)
 static struct step leave(struct client *c, unsigned before)
 {
     static const struct internal sync = {.form = INTERNAL_SYNC, .answer.then = on_left};
-    c->continues_pipeline = c->session.tx == TX_IDLE && !(before & CLASS_TX);
+    c->requests.continues_pipeline = c->session.tx == TX_IDLE && !(before & CLASS_TX);
     if (!internal_send(c->session.server, &sync, ""))
         return forward_no_room(c);
     phase_move(c, PHASE_LEAVING);
@@ -168,10 +168,7 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
     const usec_t now = worker_now();
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
         return STEP_AWAITS_WRITE_LEASE;
-    session_batch_begins(&c->session);
-    c->batch->started = now;
-    if (c->session.tx == TX_IDLE)
-        c->activity.request_at = now;
+    client_batch_starts(c, now, c->session.tx == TX_IDLE);
     c->route_reason = RR_GOES_ON;
     c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
     client_aim(c);
@@ -410,7 +407,7 @@ static enum step_stop step_all(struct client *c)
             client_replay_used(c, c->input.view, s.used);
         input_advance(&c->input, s.used);
         c->batch->used += s.used;
-        c->continues_pipeline = false;
+        c->requests.continues_pipeline = false;
         amid = c->input.inspected + s.used == inspected;
     }
 }

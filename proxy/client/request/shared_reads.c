@@ -50,7 +50,7 @@ static bool needs_nothing(const struct client *c)
     const struct session *ss = &c->session;
     return !(ss->touches | ss->releases | ss->asks) && ss->subs.count == 0 && !ss->sql->naming &&
            !ss->lease.home && !ss->lease.place && !client_rules_matched(c) &&
-           !c->continues_pipeline && !c->tx.replay;
+           !c->requests.continues_pipeline && !c->tx.replay;
 }
 
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
@@ -208,8 +208,7 @@ static void account_request(struct client *c, usec_t sent_at)
 {
     struct frame f = {0};
     const struct inbuf request = client_retain_input(c);
-    session_batch_begins(&c->session);
-    c->activity.request_at = c->batch->started = sent_at;
+    client_batch_starts(c, sent_at, true);
     wait_reset(&c->session.lease.wait);
     input_inspect_anew(&c->input);
     c->batch->sent = BATCH_OPEN;

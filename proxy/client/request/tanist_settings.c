@@ -64,7 +64,8 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
         show_max_lag(c, out, cap);
         return;
     case SETTINGS_ROUTE:
-        str_copy(out, cap, setting_values_route_name(c->own.route ? c->own.route : c->route_mode));
+        str_copy(out, cap,
+                 setting_values_route_name(c->own.route ? c->own.route : c->entry.route_mode));
         return;
     case SETTINGS_FLOOR:
         if (freshness_settled(&c->session.floor))
@@ -207,7 +208,7 @@ static bool prepare(struct client *c, const struct msg_parse *m)
     const bool done = session_parse_locally(ss, m);
     if (done && m->name.n > 0)
         session_parsed(ss, &(struct classification){.touches = TOUCH_SETTINGS});
-    c->own.has_prepared = true;
+    c->requests.prepared_setting = true;
     if (done)
         client_say_empty(c, MSG_B_PARSE_COMPLETE);
     else
@@ -272,13 +273,11 @@ static bool is_setting(const struct pstmt *p, struct settings_command *k)
     return p && settings_parse((struct slice){p->sql, p->sql_len}, p->backslash, k);
 }
 
-bool client_settings_prepared(const struct client *c)
+void client_settings_arrive(struct client *c)
 {
     struct settings_command k;
     for (const struct named *n = c->session.named.all; n; n = n->hh.next)
-        if (is_setting(n->stmt, &k))
-            return true;
-    return false;
+        c->requests.prepared_setting |= is_setting(n->stmt, &k);
 }
 
 /* Returns false where the Parse of a name may fail. The usual path reports that. */
@@ -321,7 +320,7 @@ static bool read_request(const struct client *c, const struct frame *f, struct r
                               &r->command) &&
                decode_string(body, f->body_len, &sql) == 0;
     if (f->type != MSG_F_PARSE)
-        return UNLIKELY(c->own.has_prepared) && uses_prepared(c, f, r);
+        return UNLIKELY(c->requests.prepared_setting) && uses_prepared(c, f, r);
     if (decode_parse(body, f->body_len, &r->parse) < 0)
         return false;
     r->name = r->parse.name;

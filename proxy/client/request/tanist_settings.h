@@ -17,7 +17,7 @@ struct frame;
 /* Returns true, with the result in *out, if the batch that begins with f at the head of the view is one of these. */
 bool client_settings(struct client *c, const struct frame *f, struct step *out);
 
-/* Returns true if one of the session's named statements is one of these. */
-bool client_settings_prepared(const struct client *c);
+/* Finds these among the named statements of a session that another process has sent. */
+void client_settings_arrive(struct client *c);
 
 #endif

@@ -147,7 +147,8 @@ static void fail_connection(struct client *c, int error)
     }
     const bool refused = !p->full && p->last_error.code;
     if (p->group->paused)
-        snprintf(text, sizeof(text), "database \"%s\" is paused (query_wait_timeout)", c->database);
+        snprintf(text, sizeof(text), "database \"%s\" is paused (query_wait_timeout)",
+                 c->id.database);
     else if (refused)
         snprintf(text, sizeof(text), "no login to node %s succeeded (query_wait_timeout): %s",
                  p->name, p->last_error.text);
@@ -299,7 +300,8 @@ static void notify(struct client *c)
     if (!p)
         snprintf(text, sizeof(text), "this request is held: %s", route_reason_text(name_of(c)));
     else if (c->group->paused)
-        snprintf(text, sizeof(text), "database \"%s\" is paused, this request waits", c->database);
+        snprintf(text, sizeof(text), "database \"%s\" is paused, this request waits",
+                 c->id.database);
     else
         snprintf(text, sizeof(text),
                  "no server connection to node %s is free, this request waits (%s)", p->name,
@@ -391,8 +393,8 @@ const struct wait_ops wait_reasons_ops = {.begun = on_begun, .ended = on_ended, 
 void wait_reasons_reload(struct worker *w)
 {
     const usec_t now = worker_now();
-    LIST_FOR_EACH (n, &w->clients)
-        plan_check(LIST_ENTRY(n, struct client, all), now);
+    LIST_FOR_EACH (n, &w->clients.all)
+        plan_check(LIST_ENTRY(n, struct client, links.all), now);
 }
 
 bool wait_reasons_cancel(struct client *c)

@@ -53,7 +53,7 @@ static void settle_batch(struct client *c, uint8_t status)
     if (UNLIKELY(c->tx.lock_request != NULL))
         replica_locks_settle(c, status == TX_IDLE);
     txn_note_batch(c, status);
-    c->ready_at = now;
+    client_ready_since(c, now);
     if (!c->on_replica)
         publish_heard(w->proxy->publish, w->id, c->group->cluster, now);
     if (status == TX_IDLE) {
@@ -126,7 +126,7 @@ void client_on_ready(struct client *c, uint8_t status)
 {
     struct server *s = c->session.server;
     session_batch_ends(&c->session, status);
-    c->activity.lost_runs = 0;
+    client_count_run(c, false);
     settle_batch(c, status);
     if (UNLIKELY(c->tx.replay != NULL) && !client_replay_on_ready(c, status))
         return;
@@ -144,11 +144,11 @@ void client_on_ready(struct client *c, uint8_t status)
     if (UNLIKELY(c->group->role.leaves) && client_roles_end(c))
         return;
     if (c->shared)
-        shared_reads_pass_on(c, c->ready_at);
+        shared_reads_pass_on(c, c->activity.ready_at);
     else if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
-        client_let_go_at(c, c->ready_at);
+        client_let_go_at(c, c->activity.ready_at);
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
-             client_lends(c, c->ready_at))
+             client_lends(c, c->activity.ready_at))
         client_lend(&c->session.lease);
     if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
         client_deliver_notes(c);

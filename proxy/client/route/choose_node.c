@@ -112,7 +112,7 @@ static void count_load(const struct client *c, int n_nodes, uint32_t load[TOPO_N
 {
     const struct pool_group *g = c->group;
     for (int i = 0; i < n_nodes; i++)
-        load[i] = c->w->in_flight[g->cluster][i] +
+        load[i] = c->w->pools.in_flight[g->cluster][i] +
                   (g->pools[i] && !g->paused ? (uint32_t)g->pools[i]->waiters.count : 0);
 }
 
@@ -238,7 +238,7 @@ static void warn_of_loss(struct client *c)
                  what);
     }
     log_event(LOG_WARNING, "floor.lost",
-              LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
+              LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                      {f->lost ? "lsn" : "xid", what}),
               4, "%s", text);
     client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
@@ -359,8 +359,8 @@ void client_route_note(const struct client *c, const struct route_out *r)
                            ? t->nodes[r->node].name
                            : kinds[r->kind];
     LOG_AT(LOG_INFO, "route.chosen",
-           LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database}, {"node", node},
-                  {"reason", route_reason_token(r->reason)},
+           LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
+                  {"node", node}, {"reason", route_reason_token(r->reason)},
                   {"class", classify_reason_name(c->batch->reason)}),
            "%s: %s", route_reason_text(r->reason), classify_reason_text(c->batch->reason));
 }

@@ -44,8 +44,8 @@ static void answer(struct client *c, const struct lone_command *command, const c
         w = writer_of(out, sizeof(out));
     }
     encode_ready(&w, tx);
-    c->ready_at = worker_now();
-    txn_set_status(c, tx, c->ready_at);
+    client_ready_since(c, worker_now());
+    txn_set_status(c, tx, c->activity.ready_at);
     c->group->stats.queries++;
     stream_send(&c->st, out, w.n);
     client_batch_reset(c, false);
@@ -114,7 +114,7 @@ bool client_begin_answers(struct client *c, size_t end)
     const struct lone_command *command = NULL;
     struct slice sql = {(const char *)c->input.view + FRAME_HEADER, end - FRAME_HEADER};
     if (c->input.view[0] != MSG_F_QUERY) {
-        if (c->continues_pipeline || !read_command(c, end, &extended))
+        if (c->requests.continues_pipeline || !read_command(c, end, &extended))
             return false;
         command = &extended;
         sql = (struct slice){b->stmt->sql, b->stmt->sql_len};

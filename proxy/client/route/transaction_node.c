@@ -81,7 +81,7 @@ static enum txnode_waited replica_wait_judge(const struct client *c, usec_t now)
     const usec_t since = replica_wait_since(c), waited = since ? now - since : 0;
     const usec_t idle = session_timeouts_of(c).idle;
     /* The replica takes the wait for idle time, and must not end the session for it. */
-    if (idle && since && 2 * waited >= c->ready_at + idle - since)
+    if (idle && since && 2 * waited >= c->activity.ready_at + idle - since)
         return TXNODE_WAITED_LONG;
     if (waited < c->w->conf->routing.read_only_wait)
         return TXNODE_PATIENT;
@@ -97,7 +97,7 @@ static void note_stranded(struct client *c)
     struct pool_group *g = c->group;
     *(txn_lasts(&c->txn) ? &g->snapshots_leave_until : &g->read_only_leave_until) =
         worker_now() + WORKER_LEARNED_FOR;
-    log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->peer);
+    log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->id.peer);
 }
 
 /* Answers the batch with an error. Before its first message the transaction fails on its server
@@ -357,7 +357,7 @@ bool client_begin_strands(struct client *c)
 
 void txn_release_idle(struct client *c, usec_t now)
 {
-    if (now - c->ready_at >= IDLE_MAX)
+    if (now - c->activity.ready_at >= IDLE_MAX)
         txn_release_replica(c);
 }
 

@@ -132,9 +132,8 @@ struct client {
     uint8_t route_reason; /* enum route_reason: why its batch got its node, or none */
     bool on_replica;
 
-    /* Owner: proxy/client/request. The next message continues a pipeline whose first statements a
-     * replica has run. */
-    bool continues_pipeline;
+    /* Owner: proxy/client/request. */
+    struct client_requests requests;
 
     /* Owner: proxy/client/response. This is st.received of the server connection at its link. */
     uint64_t received_at_link;
@@ -153,18 +152,6 @@ struct client {
 
     /* Owner: proxy/admin. */
     struct client_console console;
-
-    usec_t ready_at;
-    int route_mode;
-    enum client_rights rights;
-    uint32_t slot;
-    uint32_t role;
-    uint8_t replication;
-    const char *peer;
-    const char *user;
-    const char *database;
-    usec_t connected_at;
-    struct list_node all;
 };
 
 static inline struct client *client_with(struct session *ss)
@@ -176,11 +163,12 @@ static inline struct client *client_of(const struct lease *l)
     return CONTAINER_OF((struct lease *)(uintptr_t)l, struct client, session.lease);
 }
 
-/* What the start-up packet says, cut to 63 bytes each. False: no memory. */
-bool client_set_names(struct client *c, const char *user, const char *database,
-                      const char *application_name) MUST_CHECK;
 /* close.c: closes everything of it; its server is cleaned or closed. Idempotent. */
 void client_close(struct client *c, const char *why);
+
+/* Moves to another state along an edge of the table in client.c; nothing else changes the state. A
+ * closed client stays closed. A move without an edge is logged like a fault of client_check. */
+void client_move(struct client *c, enum client_state to);
 
 /* Puts the client into its worker's run queue: it goes on when the current event is over. Callable from anywhere, also for a
  * closed client. Other events may come first, so the caller leaves a state that is complete. */
@@ -205,6 +193,25 @@ static inline bool client_is_waiting(const struct client *c)
 static inline struct slice client_next(const struct client *c)
 {
     return (struct slice){(const char *)c->input.view, c->input.view_n};
+}
+
+/* Starts the clock of a batch that is about to be sent, and that of its request if it is new. */
+static inline void client_batch_starts(struct client *c, usec_t now, bool new_request)
+{
+    session_batch_begins(&c->session);
+    c->batch->started = now;
+    if (new_request)
+        c->activity.request_at = now;
+}
+/* Counts a run of the request that lost its server connection. An answer ends the series. */
+static inline void client_count_run(struct client *c, bool lost)
+{
+    c->activity.lost_runs = (uint8_t)(lost ? c->activity.lost_runs + 1 : 0);
+}
+/* Starts the clock of the idle time limits. */
+static inline void client_ready_since(struct client *c, usec_t now)
+{
+    c->activity.ready_at = now;
 }
 
 /* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */

@@ -27,8 +27,6 @@ struct own_settings {
     bool has_max_lag;
     /* Bit 1 << enum settings_name: the value comes from a SET that was answered here. */
     uint8_t answered;
-    /* The session has prepared such a statement, so a batch that begins with Bind may be one. */
-    bool has_prepared;
 };
 
 /* What the session had on the terminated server connection. */
@@ -138,6 +136,13 @@ struct client_answers {
     uint8_t skip, parsed;
     /* The transaction's enum classify_commit is kept only while worker.weak is set. */
     uint8_t commit_level;
+};
+
+struct client_requests {
+    /* The next message continues a pipeline whose first statements a replica has run. */
+    bool continues_pipeline;
+    /* The session has prepared a SET or SHOW of tanist.*, so a Bind may begin one. */
+    bool prepared_setting;
 };
 
 struct client_console {

@@ -34,7 +34,7 @@ static const struct {
 static COLD void report(struct client *c, const char *what, const char *detail)
 {
     if (!c->activity.inconsistent && c->state != CLIENT_CLOSED)
-        log_error("client.inconsistent", "client %s is in phase %s, but %s%s", c->peer,
+        log_error("client.inconsistent", "client %s is in phase %s, but %s%s", c->id.peer,
                   phases[c->phase].shown, what, detail);
     c->activity.inconsistent = true;
 }

@@ -14,7 +14,7 @@ enum consistency client_route_level(const struct client *c)
 /* A listener's fixed route holds whatever the session asks for. */
 int client_route_mode(const struct client *c)
 {
-    return c->route_mode == ROUTE_AUTO && c->own.route ? c->own.route : c->route_mode;
+    return c->entry.route_mode == ROUTE_AUTO && c->own.route ? c->own.route : c->entry.route_mode;
 }
 
 usec_t client_route_max_lag(const struct client *c)

@@ -27,9 +27,9 @@ static bool resolve_session(struct client *c, const char *application)
     const struct rule_set *set = &c->w->conf->rules;
     uint64_t candidates[RULES_MAX / 64], any = 0;
     char address[64];
-    peer_address(c->peer, address, sizeof(address));
-    const struct rule_session session = {.database = c->database,
-                                         .user = c->user,
+    peer_address(c->id.peer, address, sizeof(address));
+    const struct rule_session session = {.database = c->id.database,
+                                         .user = c->id.user,
                                          .application_name = application,
                                          .listener = routing_rules_listener(c->w->conf, c->st.fd),
                                          .address = address};

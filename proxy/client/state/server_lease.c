@@ -9,7 +9,7 @@
 bool client_lends(const struct client *c, usec_t now)
 {
     return c->state == CLIENT_READY && !batch_opened(c->batch) && !client_woken(c) &&
-           session_lends(&c->session, now - c->ready_at);
+           session_lends(&c->session, now - c->activity.ready_at);
 }
 
 void client_lend(struct lease *l)

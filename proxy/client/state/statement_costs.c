@@ -81,7 +81,7 @@ static void log_slow(const struct client *c, usec_t took)
     snprintf(waited, sizeof(waited), "%" PRId64, b->waited / USEC_PER_MS);
     snprintf(rows, sizeof(rows), "%" PRIu64, b->rows);
     LOG_AT(LOG_INFO, "statement.slow",
-           LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
+           LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                   {"node", t && node < t->n_nodes ? t->nodes[node].name : NULL}, {"ms", ms},
                   {"wait_ms", waited}, {"rows", rows},
                   {"reason", route_reason_token((enum route_reason)c->route_reason)}),

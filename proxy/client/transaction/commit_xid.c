@@ -152,7 +152,7 @@ bool client_xid_converts(const struct client *c, const struct frame *f)
 {
     const struct batch *b = c->batch;
     return f->type == 'Q' && c->session.tx == TX_IDLE && b->reason == REASON_DML &&
-           !c->continues_pipeline && b->n_statements == 1 &&
+           !c->requests.continues_pipeline && b->n_statements == 1 &&
            !(b->bits & (CLASS_TX | CLASS_SESSION)) && !c->session.touches &&
            wanted(c, RESOLVE_ALL) && f->total <= c->input.view_n &&
            is_plain(c, (const char *)c->input.view + FRAME_HEADER, f->body_len);

@@ -25,7 +25,7 @@ static void move_to(struct client *c, enum txn_place to)
 {
     if (UNLIKELY(!txn_place_leads_to(c->txn.place, to)))
         log_error("client.inconsistent", "the transaction of client %s goes from place %s to %s",
-                  c->peer, txn_place_name(c->txn.place), txn_place_name(to));
+                  c->id.peer, txn_place_name(c->txn.place), txn_place_name(to));
     c->txn.place = (uint8_t)to;
     if (txn_place_owes_begin(to))
         session_defer_begin(&c->session);
@@ -44,7 +44,7 @@ void txn_forget(struct client *c)
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     table_locks_release(c);
     if (c->txn.kept)
-        slab_put(&c->w->begin_slab, c->txn.kept);
+        slab_put(&c->w->transactions.slab, c->txn.kept);
     local_forget(c);
     move_to(c, TXN_NONE);
     c->txn = (struct txn){0};
@@ -127,7 +127,7 @@ static bool keep_text(struct client *c, struct slice sql)
 {
     struct txn *t = &c->txn;
     if (!t->kept)
-        t->kept = slab_get(&c->w->begin_slab);
+        t->kept = slab_get(&c->w->transactions.slab);
     if (!t->kept)
         return false;
     char *to = t->kept->sql;

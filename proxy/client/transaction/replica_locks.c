@@ -122,7 +122,8 @@ bool replica_locks_admit(struct client *c)
     if (r->state == LOCKS_NOTED && !c->on_replica) {
         wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
         r->asked_at = worker_now();
-        const struct standins_asker asker = {c->slot, c->session.serial, r->asked_at, on_standins};
+        const struct standins_asker asker = {c->links.slot, c->session.serial, r->asked_at,
+                                             on_standins};
         r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
     }
     if (r->state == LOCKS_ASKED)
@@ -175,7 +176,8 @@ static bool is_in_block(const struct client *c)
 bool replica_locks_divert(const struct client *c)
 {
     struct read_locks *locks = &c->w->proxy->read_locks;
-    if (LIKELY(read_locks_quiet(locks, c->ready_at)) || client_route_mode(c) == ROUTE_REPLICA)
+    if (LIKELY(read_locks_quiet(locks, c->activity.ready_at)) ||
+        client_route_mode(c) == ROUTE_REPLICA)
         return false;
     struct slotset tables = track_writes_reads(c);
     slotset_add(&tables, SLOT_ANY_TABLE);

@@ -36,7 +36,8 @@ enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now)
     if (limits.total && c->session.tx == TX_OPEN && c->tx.since &&
         now - c->tx.since >= limits.total)
         return POOLPOLICY_OVER_TRANSACTION;
-    if (limits.idle && idle && now - c->ready_at >= limits.idle && !stream_has_unread(&c->st))
+    if (limits.idle && idle && now - c->activity.ready_at >= limits.idle &&
+        !stream_has_unread(&c->st))
         return POOLPOLICY_OVER_IDLE_TRANSACTION;
     return POOLPOLICY_OVER_NONE;
 }

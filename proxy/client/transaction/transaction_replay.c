@@ -112,7 +112,7 @@ bool client_replay_runs(const struct client *c)
 static void note(const struct client *c, const char *outcome)
 {
     LOG_AT(LOG_INFO, "transaction.replayed",
-           LOG_KV({"client", c->peer}, {"user", c->user}, {"database", c->database},
+           LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                   {"outcome", outcome}),
            "a transaction that was lost with its server: %s", outcome);
 }

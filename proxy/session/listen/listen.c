@@ -255,7 +255,7 @@ bool listen_sync(struct session *ss)
     if (!ask_hub(w, m))
         return false;
     ss->sync_no = ++w->listen.sync_asked;
-    sync_move(ss, &w->syncing);
+    sync_move(ss, &w->listen.syncing);
     return true;
 }
 
@@ -274,12 +274,12 @@ static bool is_of(const struct session *ss, const struct hub_msg *m)
 static void on_synced(struct worker *w, const struct hub_msg *m)
 {
     struct list_node *n;
-    LIST_FOR_EACH (at, &w->syncing) {
+    LIST_FOR_EACH (at, &w->listen.syncing) {
         struct session *ss = CONTAINER_OF(at, struct session, of_sync);
         if (ss->sync_no <= m->number && is_of(ss, m))
-            sync_move(ss, &w->synced);
+            sync_move(ss, &w->listen.synced);
     }
-    while ((n = list_first(&w->synced)) != NULL) {
+    while ((n = list_first(&w->listen.synced)) != NULL) {
         struct session *ss = CONTAINER_OF(n, struct session, of_sync);
         sync_move(ss, NULL);
         void (*synced)(struct session *) = ss->synced;

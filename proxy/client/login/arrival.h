@@ -2,13 +2,12 @@
 #ifndef TANIST_CLIENT_ARRIVAL_H
 #define TANIST_CLIENT_ARRIVAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-struct worker;
+struct client;
 
-/* Another process has sent it: takes fd. Its session has passed carried_check. False: there is no client. */
-bool client_arrives(struct worker *w, int fd, const uint8_t *session, size_t n);
+/* Gives a new client its session, which has passed carried_check. It may close the client. */
+void client_arrives(struct client *c, const uint8_t *session, size_t n);
 
 #endif
