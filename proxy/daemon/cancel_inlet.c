@@ -8,7 +8,7 @@
 #include "replication/base/bug.h"
 #include "proxy/client/client_events.h"
 #include "proxy/context/proxy.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "worker.h"
 
 struct cancel_inlet {
@@ -20,10 +20,10 @@ struct cancel_inlet {
 static void on_message(uv_poll_t *h, int status, int events)
 {
     struct cancel_inlet *in = CONTAINER_OF(h, struct cancel_inlet, poll);
-    struct passage_msg m;
+    struct fdpass_msg m;
     struct err e = {0};
     (void)events;
-    const int rc = status < 0 ? ERR_IO : passage_recv(in->fd, &m, &e);
+    const int rc = status < 0 ? ERR_IO : fdpass_recv(in->fd, &m, &e);
     if (rc == ERR_EOF || rc == ERR_IO)
         uv_poll_stop(h);
     for (int i = 0; rc == 0 && i < m.n_fds; i++) {

@@ -2,7 +2,7 @@
  *
  * For each request that it cannot match, the new process sends one end of a socket pair
  * (members_set_elder), which the old one treats like an accepted connection. These messages have a
- * passage of their own: anybody can cause them, and "end" must never find its passage full.
+ * socket of their own: anybody can cause them, and "end" must never find its socket full.
  *
  * Owner: struct successor. Manager's thread. */
 #ifndef TANIST_PROXY_CANCEL_INLET_H

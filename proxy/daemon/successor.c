@@ -17,7 +17,7 @@
 #include "cancel_inlet.h"
 #include "listener.h"
 #include "proxy/net/inherited.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/shares.h"
 #include "proxy.h"
@@ -173,7 +173,7 @@ static void offer_cancels(struct successor *s)
     struct err e = {0};
     int theirs = -1;
     s->cancels = cancel_inlet_new(s->proxy, &theirs, &e);
-    if (!s->cancels || passage_send(s->way->fd, "cancels", TAKEOVER_VERSION, &theirs, 1, &e) < 0)
+    if (!s->cancels || fdpass_send(s->way->fd, "cancels", TAKEOVER_VERSION, &theirs, 1, &e) < 0)
         log_warning("cancel.failed", "cancel requests will not reach the old process: %s", e.text);
     if (theirs >= 0)
         close(theirs);
@@ -188,7 +188,7 @@ static void retire(struct successor *s)
         return;
     if (rc == 0)
         s->state = SUCCESSOR_DECIDES;
-    if (rc < 0 || passage_send(s->way->fd, "yours", TAKEOVER_VERSION, NULL, 0, &e) < 0)
+    if (rc < 0 || fdpass_send(s->way->fd, "yours", TAKEOVER_VERSION, NULL, 0, &e) < 0)
         fail(s, e.text);
     else
         offer_cancels(s);
@@ -197,13 +197,13 @@ static void retire(struct successor *s)
 /* Versions that do not know the message ignore it. */
 static void send_held_sockets(const struct successor *s)
 {
-    int fds[PASSAGE_FDS_MAX], held = 0;
+    int fds[FDPASS_FDS_MAX], held = 0;
     struct err e = {0};
-    const int n = listeners_fds(s->proxy->listeners, fds, PASSAGE_FDS_MAX);
+    const int n = listeners_fds(s->proxy->listeners, fds, FDPASS_FDS_MAX);
     for (int i = 0; i < n; i++)
         if (inherited_is_held(s->proxy->inherited, fds[i]))
             fds[held++] = fds[i];
-    if (held > 0 && passage_send(s->way->fd, "held", TAKEOVER_VERSION, fds, held, &e) < 0)
+    if (held > 0 && fdpass_send(s->way->fd, "held", TAKEOVER_VERSION, fds, held, &e) < 0)
         log_warning("takeover.parted", "%s", e.text);
 }
 
@@ -212,7 +212,7 @@ static void give_way(struct successor *s, uint32_t form)
     const struct proxy *p = s->proxy;
     struct err none = {0};
     s->state = SUCCESSOR_SERVES;
-    service_hands_over(passage_pid(s->way->fd));
+    service_hands_over(fdpass_pid(s->way->fd));
     /* systemd takes messages from the main process only. If that dies as our child, its exit status
      * must stay uncollected: systemd inherits it when we end. */
     release_child(s);
@@ -278,7 +278,7 @@ static void on_again(uv_timer_t *t)
         uv_timer_stop(t);
 }
 
-static void on_word(struct successor *s, const struct passage_msg *m)
+static void on_word(struct successor *s, const struct fdpass_msg *m)
 {
     const char *word = m->word;
     if (strcmp(word, "decide") == 0 && s->state == SUCCESSOR_MET)
@@ -294,11 +294,11 @@ static void on_word(struct successor *s, const struct passage_msg *m)
 static void on_successor(uv_poll_t *h, int status, int events)
 {
     struct successor *s = h->data;
-    struct passage_msg m = {.n_fds = 0};
+    struct fdpass_msg m = {.n_fds = 0};
     struct err e = {0};
     (void)events;
     const int rc = status < 0 ? err_set(&e, ERR_IO, "%s", uv_strerror(status))
-                              : passage_recv(s->way->fd, &m, &e);
+                              : fdpass_recv(s->way->fd, &m, &e);
     if (rc == ERR_AGAIN)
         return;
     if (rc < 0) {
@@ -337,12 +337,12 @@ static int check(const struct successor *s, struct err *e)
 
 static int send_sockets(const struct successor *s, int fd, struct err *e)
 {
-    int fds[PASSAGE_FDS_MAX];
-    int n = listeners_fds(s->proxy->listeners, fds, PASSAGE_FDS_MAX - 1);
+    int fds[FDPASS_FDS_MAX];
+    int n = listeners_fds(s->proxy->listeners, fds, FDPASS_FDS_MAX - 1);
     const int http = http_fd(s->proxy->http);
     if (http >= 0)
         fds[n++] = http;
-    return passage_send(fd, "sockets", TAKEOVER_VERSION, fds, n, e);
+    return fdpass_send(fd, "sockets", TAKEOVER_VERSION, fds, n, e);
 }
 
 int successor_meet(struct proxy *p, struct err *e)
@@ -357,7 +357,7 @@ int successor_meet(struct proxy *p, struct err *e)
         return err_set(e, ERR_NOMEM, "no memory");
     config_control_dir(s->proxy->conf, dir, sizeof(dir));
     takeover_path(dir, path, sizeof(path));
-    w->fd = passage_connect(path, e);
+    w->fd = fdpass_connect(path, e);
     if (w->fd < 0 || send_sockets(s, w->fd, e) < 0) {
         if (w->fd >= 0)
             close(w->fd);

@@ -14,7 +14,7 @@
 #include "proxy/metadata/server_hba.h"
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "proxy/pool/shares.h"
 #include "proxy.h"
 #include "worker.h"
@@ -53,7 +53,7 @@ int takeover_new(const struct config *c, struct takeover **out, struct err *e)
     config_control_dir(c, dir, sizeof(dir));
     takeover_path(dir, t->path, sizeof(t->path));
     t->fd = -1;
-    t->door = passage_listen(t->path, e);
+    t->door = fdpass_listen(t->path, e);
     if (t->door < 0) {
         free(t);
         return e->code;
@@ -72,10 +72,10 @@ static void close_door(struct takeover *t)
 }
 
 /* The next message must be this one. */
-static int expect(struct takeover *t, const char *word, int timeout_ms, struct passage_msg *m,
+static int expect(struct takeover *t, const char *word, int timeout_ms, struct fdpass_msg *m,
                   struct err *e)
 {
-    const int rc = passage_await(t->fd, timeout_ms, m, e);
+    const int rc = fdpass_await(t->fd, timeout_ms, m, e);
     if (rc < 0)
         return rc;
     if (m->number == TAKEOVER_VERSION && strcmp(m->word, word) == 0)
@@ -88,8 +88,8 @@ static int expect(struct takeover *t, const char *word, int timeout_ms, struct p
 
 int takeover_meet(struct takeover *t, struct inherited *in, struct err *e)
 {
-    struct passage_msg m;
-    t->fd = passage_accept(t->door, MEET_MS, e);
+    struct fdpass_msg m;
+    t->fd = fdpass_accept(t->door, MEET_MS, e);
     close_door(t);
     if (t->fd < 0)
         return t->fd;
@@ -101,8 +101,8 @@ int takeover_meet(struct takeover *t, struct inherited *in, struct err *e)
 
 int takeover_decide(struct takeover *t, struct err *e)
 {
-    struct passage_msg m;
-    const int rc = passage_send(t->fd, "decide", TAKEOVER_VERSION, NULL, 0, e);
+    struct fdpass_msg m;
+    const int rc = fdpass_send(t->fd, "decide", TAKEOVER_VERSION, NULL, 0, e);
     return rc < 0 ? rc : expect(t, "yours", DECIDE_MS, &m, e);
 }
 
@@ -123,7 +123,7 @@ static void part(struct takeover *t)
 static void say(struct takeover *t, const char *word, uint32_t number)
 {
     struct err e = {0};
-    if (t->fd < 0 || passage_send(t->fd, word, number, NULL, 0, &e) == 0)
+    if (t->fd < 0 || fdpass_send(t->fd, word, number, NULL, 0, &e) == 0)
         return;
     log_warning("takeover.parted", "%s", e.text);
     part(t);
@@ -155,7 +155,7 @@ static uint8_t *read_session(int fd, size_t *n, struct err *e)
     return NULL;
 }
 
-static void on_session(const struct takeover *t, const struct passage_msg *m)
+static void on_session(const struct takeover *t, const struct fdpass_msg *m)
 {
     struct err e = {0};
     struct carried k;
@@ -175,8 +175,8 @@ static void on_session(const struct takeover *t, const struct passage_msg *m)
 
 static int hear(struct takeover *t, struct err *e)
 {
-    struct passage_msg m;
-    const int rc = passage_recv(t->fd, &m, e);
+    struct fdpass_msg m;
+    const int rc = fdpass_recv(t->fd, &m, e);
     if (rc < 0)
         return rc;
     if (strcmp(m.word, "session") == 0 && m.n_fds == 2) {
@@ -281,7 +281,7 @@ bool takeover_elder(const struct takeover *t)
 int takeover_elder_pid(const struct takeover *t)
 {
     BUG_ON(!takeover_elder(t));
-    return passage_pid(t->fd);
+    return fdpass_pid(t->fd);
 }
 
 void takeover_close(struct takeover *t)

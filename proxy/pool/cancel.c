@@ -7,7 +7,7 @@
 #include "lease.h"
 #include "pool.h"
 #include "server.h"
-#include "proxy/net/courier.h"
+#include "proxy/net/oneshot.h"
 #include "proxy/wire/startup.h"
 #include "proxy/context/worker.h"
 
@@ -15,20 +15,20 @@ enum { CANCEL_TIMEOUT_MS = 10000 };
 
 /* The postmaster closes the connection once the signal is sent. */
 struct cancel {
-    struct courier courier;
+    struct oneshot oneshot;
     struct list_node node; /* in the worker's list */
     struct worker *w;
     struct server *s; /* its cancels count holds it back; NULL once it was closed */
 };
 
-static void on_closed(struct courier *c)
+static void on_closed(struct oneshot *c)
 {
-    free(CONTAINER_OF(c, struct cancel, courier));
+    free(CONTAINER_OF(c, struct cancel, oneshot));
 }
 
-static void on_end(struct courier *c, const struct err *why)
+static void on_end(struct oneshot *c, const struct err *why)
 {
-    struct cancel *k = CONTAINER_OF(c, struct cancel, courier);
+    struct cancel *k = CONTAINER_OF(c, struct cancel, oneshot);
     struct server *s = k->s;
     (void)why;
     list_remove(&k->w->pools.cancels, &k->node);
@@ -59,7 +59,7 @@ void cancel_end_all(struct worker *w)
     while (!list_empty(&w->pools.cancels)) {
         struct cancel *k = LIST_ENTRY(list_first(&w->pools.cancels), struct cancel, node);
         k->s = NULL;
-        courier_end(&k->courier);
+        oneshot_end(&k->oneshot);
     }
 }
 
@@ -75,12 +75,12 @@ void cancel_server(struct server *s)
         return;
     }
     *k = (struct cancel){.w = s->w, .s = s};
-    k->courier.patience_ms = CANCEL_TIMEOUT_MS;
-    k->courier.on_end = on_end;
-    k->courier.on_closed = on_closed;
-    k->courier.message = writer_of(k->courier.bytes, sizeof(k->courier.bytes));
-    startup_write_cancel(&k->courier.message, s->pid, s->key, s->key_len);
-    if (courier_start(&k->courier, &s->w->loop, (const struct sockaddr *)&addr, n, &e) < 0) {
+    k->oneshot.timeout_ms = CANCEL_TIMEOUT_MS;
+    k->oneshot.on_end = on_end;
+    k->oneshot.on_closed = on_closed;
+    k->oneshot.message = writer_of(k->oneshot.bytes, sizeof(k->oneshot.bytes));
+    startup_write_cancel(&k->oneshot.message, s->pid, s->key, s->key_len);
+    if (oneshot_start(&k->oneshot, &s->w->loop, (const struct sockaddr *)&addr, n, &e) < 0) {
         log_warning("cancel.failed", "cannot reach node %s: %s", s->pool->name, e.text);
         free(k);
         return;

@@ -8,7 +8,7 @@
 #include "replication/base/bug.h"
 #include "replication/cluster/journal.h"
 #include "proxy/core/takeover/carried.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "script.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -25,13 +25,13 @@ static const char AFTER_ARRIVAL[] = ":node-auth 10\n:wait 600\n:node-auth 5\n:wa
 
 static void read_message(const uint8_t *data, size_t size)
 {
-    struct passage_msg m;
+    struct fdpass_msg m;
     struct err e;
     int fds[2];
     BUG_ON(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, fds) != 0);
     BUG_ON(send(fds[0], data, size, 0) != (ssize_t)size);
-    if (passage_recv(fds[1], &m, &e) == 0)
-        BUG_ON(strlen(m.word) > PASSAGE_WORD_MAX);
+    if (fdpass_recv(fds[1], &m, &e) == 0)
+        BUG_ON(strlen(m.word) > FDPASS_WORD_MAX);
     BUG_ON(m.n_fds != 0);
     close(fds[0]);
     close(fds[1]);

@@ -11,7 +11,7 @@
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/takeover/carried.h"
 #include "proxy/daemon/worker.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "configs.h"
 #include "daemon.h"
 #include "fake_client.h"
@@ -212,14 +212,14 @@ static void add_arrival(int fd, struct slice session)
 static void hand_over(struct proxy *p)
 {
     static char session[2 * BYTES_MAX];
-    struct passage_msg m;
+    struct fdpass_msg m;
     struct err e;
     int fds[2];
     BUG_ON(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, fds) != 0);
     for (int i = 0; i < p->n_workers; i++)
         worker_hand_over(p->workers[i], dup(fds[0]), true);
     daemon_settle(p);
-    while (passage_recv(fds[1], &m, &e) == 0) {
+    while (fdpass_recv(fds[1], &m, &e) == 0) {
         const ssize_t n = pread(m.fds[1], session, sizeof(session), 0);
         BUG_ON(m.n_fds != 2 || n <= 0);
         close(m.fds[1]);

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "proxy/core/takeover/carried.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/role_key.h"
 #include "proxy/session/carry.h"
@@ -94,7 +94,7 @@ static bool hand_over(struct client *c)
         return false;
     stream_expect_any(&c->st);
     const int fds[] = {c->st.fd, session};
-    const int rc = passage_send(w->life.heir, "session", CARRIED_VERSION, fds, 2, &e);
+    const int rc = fdpass_send(w->life.heir, "session", CARRIED_VERSION, fds, 2, &e);
     close(session);
     if (rc < 0)
         return false; /* it is asked again, or stays */

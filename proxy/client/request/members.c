@@ -11,8 +11,8 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "proxy/core/cancel_key.h"
-#include "proxy/net/courier.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/oneshot.h"
+#include "proxy/net/fdpass.h"
 #include "proxy/wire/startup.h"
 
 enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256 };
@@ -38,7 +38,7 @@ struct request {
 
 /* ... and at one of them. */
 struct member {
-    struct courier courier;
+    struct oneshot oneshot;
     struct list_node node;
     struct members *m;
     struct request *r;
@@ -77,18 +77,18 @@ static void end_if_closed(struct members *m)
     m->closed(m->closed_arg);
 }
 
-static void on_closed(struct courier *c)
+static void on_closed(struct oneshot *c)
 {
-    struct member *k = CONTAINER_OF(c, struct member, courier);
+    struct member *k = CONTAINER_OF(c, struct member, oneshot);
     struct members *m = k->m;
     list_remove(&m->senders, &k->node);
     free(k);
     end_if_closed(m);
 }
 
-static void on_end(struct courier *c, const struct err *why)
+static void on_end(struct oneshot *c, const struct err *why)
 {
-    const struct member *k = CONTAINER_OF(c, struct member, courier);
+    const struct member *k = CONTAINER_OF(c, struct member, oneshot);
     if (why)
         log_debug("cancel.member.failed", "cannot pass a cancel request on to %s: %s", k->host,
                   why->text);
@@ -116,7 +116,7 @@ static bool start_to_member(struct member *k)
     const char *host, *port;
     struct err e;
     return split(k->host, &host, &port) &&
-           courier_start_by_name(&k->courier, k->m->loop, host, port, &e) == 0;
+           oneshot_start_by_name(&k->oneshot, k->m->loop, host, port, &e) == 0;
 }
 
 static bool start_to_elder(struct member *k)
@@ -125,10 +125,10 @@ static bool start_to_elder(struct member *k)
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) < 0)
         return false;
-    const int rc = passage_send(k->m->elder, "cancel", 0, &fds[1], 1, &e);
+    const int rc = fdpass_send(k->m->elder, "cancel", 0, &fds[1], 1, &e);
     close(fds[1]);
     if (rc == 0)
-        return courier_start_on(&k->courier, k->m->loop, fds[0], &e) == 0;
+        return oneshot_start_on(&k->oneshot, k->m->loop, fds[0], &e) == 0;
     close(fds[0]);
     return false;
 }
@@ -141,11 +141,11 @@ static void send_to(struct members *m, const char *address, struct request *r,
     if (!k)
         return;
     *k = (struct member){.m = m, .r = r};
-    k->courier.patience_ms = TIMEOUT_MS;
-    k->courier.on_end = on_end;
-    k->courier.on_closed = on_closed;
-    k->courier.message = writer_of(k->courier.bytes, sizeof(k->courier.bytes));
-    startup_write_cancel(&k->courier.message, c->pid | KEY_PID_PASSED_ON, c->key, c->key_len);
+    k->oneshot.timeout_ms = TIMEOUT_MS;
+    k->oneshot.on_end = on_end;
+    k->oneshot.on_closed = on_closed;
+    k->oneshot.message = writer_of(k->oneshot.bytes, sizeof(k->oneshot.bytes));
+    startup_write_cancel(&k->oneshot.message, c->pid | KEY_PID_PASSED_ON, c->key, c->key_len);
     str_copy(k->host, sizeof(k->host), address);
     if (!start(k)) {
         free(k);
@@ -245,6 +245,6 @@ void members_close(struct members *m, void (*done)(void *arg), void *arg)
     m->closed = done;
     m->closed_arg = arg;
     LIST_FOR_EACH (n, &m->senders)
-        courier_end(&LIST_ENTRY(n, struct member, node)->courier);
+        oneshot_end(&LIST_ENTRY(n, struct member, node)->oneshot);
     end_if_closed(m);
 }

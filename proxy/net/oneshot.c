@@ -1,14 +1,14 @@
-#include "courier.h"
+#include "oneshot.h"
 
 #include <netdb.h>
 
 static void on_timer_closed(uv_handle_t *h)
 {
-    struct courier *c = CONTAINER_OF((uv_timer_t *)h, struct courier, timer);
+    struct oneshot *c = CONTAINER_OF((uv_timer_t *)h, struct oneshot, timer);
     c->on_closed(c);
 }
 
-static void end(struct courier *c, const struct err *why)
+static void end(struct oneshot *c, const struct err *why)
 {
     if (c->ended)
         return;
@@ -21,14 +21,14 @@ static void end(struct courier *c, const struct err *why)
     c->on_end(c, why);
 }
 
-void courier_end(struct courier *c)
+void oneshot_end(struct oneshot *c)
 {
     end(c, NULL);
 }
 
 static void on_ready(struct stream *st)
 {
-    const struct courier *c = CONTAINER_OF(st, struct courier, st);
+    const struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
     stream_send(st, c->message.p, c->message.n);
 }
 
@@ -36,17 +36,17 @@ static void on_readable(struct stream *st)
 {
     uint8_t byte;
     if (stream_recv(st, &byte, 1, NULL) != ERR_AGAIN)
-        end(CONTAINER_OF(st, struct courier, st), NULL);
+        end(CONTAINER_OF(st, struct oneshot, st), NULL);
 }
 
 static void on_gone(struct stream *st)
 {
-    end(CONTAINER_OF(st, struct courier, st), NULL);
+    end(CONTAINER_OF(st, struct oneshot, st), NULL);
 }
 
 static void on_error(struct stream *st, const struct err *e)
 {
-    end(CONTAINER_OF(st, struct courier, st), e);
+    end(CONTAINER_OF(st, struct oneshot, st), e);
 }
 
 static const struct stream_ops ops = {.on_ready = on_ready,
@@ -57,16 +57,16 @@ static const struct stream_ops ops = {.on_ready = on_ready,
 
 static void on_timeout(uv_timer_t *t)
 {
-    end(CONTAINER_OF(t, struct courier, timer), NULL);
+    end(CONTAINER_OF(t, struct oneshot, timer), NULL);
 }
 
-static void start_timer(struct courier *c, struct loop *l)
+static void start_timer(struct oneshot *c, struct loop *l)
 {
     uv_timer_init(&l->uv, &c->timer);
-    uv_timer_start(&c->timer, on_timeout, (uint64_t)c->patience_ms, 0);
+    uv_timer_start(&c->timer, on_timeout, (uint64_t)c->timeout_ms, 0);
 }
 
-int courier_start(struct courier *c, struct loop *l, const struct sockaddr *addr,
+int oneshot_start(struct oneshot *c, struct loop *l, const struct sockaddr *addr,
                   socklen_t addr_len, struct err *e)
 {
     const int rc = stream_connect(&c->st, &ops, l, addr, addr_len, e);
@@ -75,7 +75,7 @@ int courier_start(struct courier *c, struct loop *l, const struct sockaddr *addr
     return rc;
 }
 
-int courier_start_on(struct courier *c, struct loop *l, int fd, struct err *e)
+int oneshot_start_on(struct oneshot *c, struct loop *l, int fd, struct err *e)
 {
     const int rc = stream_open(&c->st, &ops, l, fd, e);
     if (rc < 0)
@@ -87,7 +87,7 @@ int courier_start_on(struct courier *c, struct loop *l, int fd, struct err *e)
 
 static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
-    struct courier *c = CONTAINER_OF(req, struct courier, resolve);
+    struct oneshot *c = CONTAINER_OF(req, struct oneshot, resolve);
     struct loop *l = CONTAINER_OF(req->loop, struct loop, uv);
     struct err e;
     c->resolving = false;
@@ -102,7 +102,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
     uv_freeaddrinfo(list);
 }
 
-int courier_start_by_name(struct courier *c, struct loop *l, const char *host, const char *port,
+int oneshot_start_by_name(struct oneshot *c, struct loop *l, const char *host, const char *port,
                           struct err *e)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};

@@ -13,45 +13,45 @@
 #include <unistd.h>
 
 #include "proxy/net/inherited.h"
-#include "proxy/net/passage.h"
+#include "proxy/net/fdpass.h"
 
 static void words_and_descriptors(void **state)
 {
     (void)state;
     char path[64];
     struct err e = {0};
-    struct passage_msg m;
+    struct fdpass_msg m;
     int pipes[2];
     snprintf(path, sizeof(path), "/tmp/test_passage.%d", (int)getpid());
-    assert_true(passage_connect(path, &e) < 0);
-    const int door = passage_listen(path, &e);
+    assert_true(fdpass_connect(path, &e) < 0);
+    const int door = fdpass_listen(path, &e);
     assert_true(door >= 0);
-    const int a = passage_connect(path, &e), b = passage_accept(door, 1000, &e);
+    const int a = fdpass_connect(path, &e), b = fdpass_accept(door, 1000, &e);
     assert_true(a >= 0 && b >= 0);
-    assert_int_equal(passage_accept(door, 0, &e), ERR_TIMEOUT);
-    assert_int_equal(passage_recv(b, &m, &e), ERR_AGAIN);
+    assert_int_equal(fdpass_accept(door, 0, &e), ERR_TIMEOUT);
+    assert_int_equal(fdpass_recv(b, &m, &e), ERR_AGAIN);
     assert_int_equal(pipe(pipes), 0);
-    assert_int_equal(passage_send(a, "sockets", 7, pipes, 2, &e), 0);
-    assert_int_equal(passage_send(a, "end", 0, NULL, 0, &e), 0);
-    assert_int_equal(passage_await(b, 1000, &m, &e), 0);
+    assert_int_equal(fdpass_send(a, "sockets", 7, pipes, 2, &e), 0);
+    assert_int_equal(fdpass_send(a, "end", 0, NULL, 0, &e), 0);
+    assert_int_equal(fdpass_await(b, 1000, &m, &e), 0);
     assert_string_equal(m.word, "sockets");
     assert_int_equal(m.number, 7);
     assert_int_equal(m.n_fds, 2);
     assert_int_equal(write(m.fds[1], "x", 1), 1);
     char c;
     assert_int_equal(read(pipes[0], &c, 1), 1);
-    assert_int_equal(passage_recv(b, &m, &e), 0);
+    assert_int_equal(fdpass_recv(b, &m, &e), 0);
     assert_string_equal(m.word, "end");
     assert_int_equal(m.n_fds, 0);
     /* Neither what is too short, nor what is too long. */
     assert_int_equal(send(a, "x", 1, 0), 1);
-    assert_int_equal(passage_recv(b, &m, &e), ERR_PROTO);
+    assert_int_equal(fdpass_recv(b, &m, &e), ERR_PROTO);
     char much[100];
     memset(much, 'x', sizeof(much));
     assert_int_equal(send(a, much, sizeof(much), 0), sizeof(much));
-    assert_int_equal(passage_recv(b, &m, &e), ERR_PROTO);
+    assert_int_equal(fdpass_recv(b, &m, &e), ERR_PROTO);
     close(a);
-    assert_int_equal(passage_recv(b, &m, &e), ERR_EOF);
+    assert_int_equal(fdpass_recv(b, &m, &e), ERR_EOF);
     close(b);
     close(door);
     unlink(path);

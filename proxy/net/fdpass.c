@@ -1,4 +1,4 @@
-#include "passage.h"
+#include "fdpass.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,13 +11,13 @@
 #include "replication/base/str.h"
 
 struct head {
-    char word[PASSAGE_WORD_MAX + 1];
+    char word[FDPASS_WORD_MAX + 1];
     uint32_t number;
 };
 
 union control {
     struct cmsghdr align;
-    char room[CMSG_SPACE(sizeof(int) * PASSAGE_FDS_MAX)];
+    char room[CMSG_SPACE(sizeof(int) * FDPASS_FDS_MAX)];
 };
 
 static int open_socket(const char *path, struct sockaddr_un *un, struct err *e)
@@ -48,7 +48,7 @@ static int fail(int fd, int errnum, struct err *e, const char *what)
     return err_errno(e, errnum, "%s", what);
 }
 
-int passage_listen(const char *path, struct err *e)
+int fdpass_listen(const char *path, struct err *e)
 {
     struct sockaddr_un un;
     const int fd = open_socket(path, &un, e);
@@ -60,7 +60,7 @@ int passage_listen(const char *path, struct err *e)
     return fd;
 }
 
-int passage_accept(int fd, int timeout_ms, struct err *e)
+int fdpass_accept(int fd, int timeout_ms, struct err *e)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
     const int rc = poll(&p, 1, timeout_ms);
@@ -71,7 +71,7 @@ int passage_accept(int fd, int timeout_ms, struct err *e)
                      : take(other, e);
 }
 
-int passage_connect(const char *path, struct err *e)
+int fdpass_connect(const char *path, struct err *e)
 {
     struct sockaddr_un un;
     const int fd = open_socket(path, &un, e);
@@ -82,7 +82,7 @@ int passage_connect(const char *path, struct err *e)
     return take(fd, e);
 }
 
-int passage_pid(int fd)
+int fdpass_pid(int fd)
 {
     struct ucred cred = {.pid = 0};
     socklen_t n = sizeof(cred);
@@ -90,14 +90,13 @@ int passage_pid(int fd)
     return (int)cred.pid;
 }
 
-int passage_send(int fd, const char *word, uint32_t number, const int *fds, int n_fds,
-                 struct err *e)
+int fdpass_send(int fd, const char *word, uint32_t number, const int *fds, int n_fds, struct err *e)
 {
     struct head h = {.number = number};
     union control c = {.room = {0}};
     struct iovec iov = {.iov_base = &h, .iov_len = sizeof(h)};
     struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
-    BUG_ON(n_fds > PASSAGE_FDS_MAX || !str_copy(h.word, sizeof(h.word), word));
+    BUG_ON(n_fds > FDPASS_FDS_MAX || !str_copy(h.word, sizeof(h.word), word));
     if (n_fds > 0) {
         const size_t size = sizeof(int) * (size_t)n_fds;
         m.msg_control = c.room;
@@ -116,26 +115,26 @@ int passage_send(int fd, const char *word, uint32_t number, const int *fds, int 
     return err_errno(e, errno, "cannot send to the other process");
 }
 
-static void take_fds(struct msghdr *m, struct passage_msg *out)
+static void take_fds(struct msghdr *m, struct fdpass_msg *out)
 {
     for (struct cmsghdr *cm = CMSG_FIRSTHDR(m); cm; cm = CMSG_NXTHDR(m, cm)) {
         if (cm->cmsg_level != SOL_SOCKET || cm->cmsg_type != SCM_RIGHTS)
             continue;
         const size_t n = (cm->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        BUG_ON((size_t)out->n_fds + n > PASSAGE_FDS_MAX);
+        BUG_ON((size_t)out->n_fds + n > FDPASS_FDS_MAX);
         memcpy(out->fds + out->n_fds, CMSG_DATA(cm), n * sizeof(int));
         out->n_fds += (int)n;
     }
 }
 
-int passage_recv(int fd, struct passage_msg *out, struct err *e)
+int fdpass_recv(int fd, struct fdpass_msg *out, struct err *e)
 {
     struct head h;
     union control c;
     struct iovec iov = {.iov_base = &h, .iov_len = sizeof(h)};
     struct msghdr m = {
         .msg_iov = &iov, .msg_iovlen = 1, .msg_control = c.room, .msg_controllen = sizeof(c.room)};
-    *out = (struct passage_msg){.n_fds = 0};
+    *out = (struct fdpass_msg){.n_fds = 0};
     const ssize_t n = recvmsg(fd, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return err_set(e, ERR_AGAIN, "nothing came");
@@ -156,11 +155,11 @@ int passage_recv(int fd, struct passage_msg *out, struct err *e)
     return err_set(e, ERR_PROTO, "the other process uses another takeover protocol");
 }
 
-int passage_await(int fd, int timeout_ms, struct passage_msg *out, struct err *e)
+int fdpass_await(int fd, int timeout_ms, struct fdpass_msg *out, struct err *e)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
     const int rc = poll(&p, 1, timeout_ms);
     if (rc == 0)
         return err_set(e, ERR_TIMEOUT, "the other process does not answer");
-    return rc < 0 ? err_errno(e, errno, "poll") : passage_recv(fd, out, e);
+    return rc < 0 ? err_errno(e, errno, "poll") : fdpass_recv(fd, out, e);
 }

@@ -1,20 +1,20 @@
 /* One message over a connection of its own, which the other side closes when it has done what it can: a cancel request. Whoever sends
  * it embeds this; on one loop's thread. */
-#ifndef TANIST_PROXY_COURIER_H
-#define TANIST_PROXY_COURIER_H
+#ifndef TANIST_PROXY_ONESHOT_H
+#define TANIST_PROXY_ONESHOT_H
 
 #include "replication/base/bytes.h"
 #include "stream.h"
 
-enum { COURIER_MAX = 512 };
+enum { ONESHOT_MAX = 512 };
 
-struct courier {
-    uint8_t bytes[COURIER_MAX];
+struct oneshot {
+    uint8_t bytes[ONESHOT_MAX];
     struct writer message; /* of bytes; written before the start */
-    int patience_ms;       /* for all of it */
+    int timeout_ms;        /* for all of it */
     /* Once. Why it could not be sent; NULL: it was taken, or took too long, or was ended. */
-    void (*on_end)(struct courier *c, const struct err *why);
-    void (*on_closed)(struct courier *c); /* later: the memory may go */
+    void (*on_end)(struct oneshot *c, const struct err *why);
+    void (*on_closed)(struct oneshot *c); /* later: the memory may go */
     /* its own */
     struct stream st;
     uv_timer_t timer;
@@ -23,12 +23,12 @@ struct courier {
 };
 
 /* If they fail, no callback comes. */
-int courier_start(struct courier *c, struct loop *l, const struct sockaddr *addr,
+int oneshot_start(struct oneshot *c, struct loop *l, const struct sockaddr *addr,
                   socklen_t addr_len, struct err *e) MUST_CHECK;
-int courier_start_by_name(struct courier *c, struct loop *l, const char *host, const char *port,
+int oneshot_start_by_name(struct oneshot *c, struct loop *l, const char *host, const char *port,
                           struct err *e) MUST_CHECK;
 /* Takes fd, a connected socket, also on failure. */
-int courier_start_on(struct courier *c, struct loop *l, int fd, struct err *e) MUST_CHECK;
-void courier_end(struct courier *c); /* idempotent */
+int oneshot_start_on(struct oneshot *c, struct loop *l, int fd, struct err *e) MUST_CHECK;
+void oneshot_end(struct oneshot *c); /* idempotent */
 
 #endif
