@@ -126,7 +126,7 @@ static void successor_command(const struct cli *cli, struct again *a)
 }
 
 /* The daemon that runs gives us its sockets. */
-static int meet_daemon(const struct cli *cli, const struct config *c, struct proxy_heritage *h)
+static int meet_daemon(const struct cli *cli, const struct config *c, struct proxy_inherited *h)
 {
     struct cli_conn *conn = NULL;
     struct table *t = NULL;
@@ -164,7 +164,7 @@ int cli_serve(const struct cli *cli)
     raise_limits(c);
     struct again again = {.args = {NULL}};
     successor_command(cli, &again);
-    struct proxy_heritage h = {.sockets = calloc(1, sizeof(*h.sockets)), .successor = again.args};
+    struct proxy_inherited h = {.sockets = calloc(1, sizeof(*h.sockets)), .successor = again.args};
     int rc = h.sockets ? CLI_OK : CLI_NO_ANSWER;
     if (rc == CLI_OK)
         service_sockets(h.sockets);

@@ -278,7 +278,7 @@ static void drop_heritage(struct proxy *p)
 }
 
 int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
-              const struct proxy_heritage *heritage)
+              const struct proxy_inherited *inherited)
 {
     struct err e = {0};
     struct proxy *p = calloc(1, sizeof(*p));
@@ -287,9 +287,9 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
     p->conf = c;
     p->src = src;
     p->conninfo = conninfo;
-    p->inherited = heritage->sockets;
-    p->takeover = heritage->takeover;
-    p->successor_args = heritage->successor;
+    p->inherited = inherited->sockets;
+    p->takeover = inherited->takeover;
+    p->successor_args = inherited->successor;
     p->started_at = clock_now(clock_real());
     p->reloaded_at = clock_wall();
     log_set_level((enum log_level)c->tanist.log_level);

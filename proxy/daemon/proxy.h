@@ -5,15 +5,15 @@
 #include "proxy/context/proxy.h"
 
 /* What a process may be given by the one that starts it, or by the one before it. Owned; may be NULL. */
-struct proxy_heritage {
+struct proxy_inherited {
     struct inherited *sockets;
     struct takeover *takeover;
     char **successor; /* the command that takes over from this process (RESTART); lent */
 };
 
-/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the heritage. */
+/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the inherited sockets. */
 int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
-              const struct proxy_heritage *heritage);
+              const struct proxy_inherited *inherited);
 /* Lets clients in: behind that nothing can fail. */
 void proxy_open(struct proxy *p);
 /* Closes every connection now and ends the manager's loop. Idempotent. */

@@ -243,9 +243,9 @@ static void hand_over(const struct successor *s, bool overdue)
 {
     const struct proxy *p = s->proxy;
     for (int i = 0; i < p->n_workers; i++) {
-        const int heir = fcntl(s->way->fd, F_DUPFD_CLOEXEC, 0);
-        if (heir >= 0)
-            worker_hand_over(p->workers[i], heir, overdue);
+        const int successor_fd = fcntl(s->way->fd, F_DUPFD_CLOEXEC, 0);
+        if (successor_fd >= 0)
+            worker_hand_over(p->workers[i], successor_fd, overdue);
     }
 }
 

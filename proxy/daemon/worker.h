@@ -23,9 +23,9 @@ void worker_configure(struct worker *w);
 /* Ends idle sessions now, and the others with their transactions. The caller repeats it, because a
  * login may be under way. Any thread. */
 void worker_leave(struct worker *w);
-/* Like worker_leave, but sessions move to the process at the other end of `heir`. A session that
+/* Like worker_leave, but sessions move to the process at the other end of `successor_fd`. A session that
  * cannot move stays; if `overdue`, only for its transaction. Takes the descriptor. Any thread. */
-void worker_hand_over(struct worker *w, int heir, bool overdue);
+void worker_hand_over(struct worker *w, int successor_fd, bool overdue);
 
 /* Closes every client and server connection, then ends the loop. Any thread. */
 void worker_stop(struct worker *w);

@@ -128,7 +128,7 @@ void daemon_reset(void)
 
 void daemon_run(struct config *conf, void (*drive)(struct proxy *p))
 {
-    const struct proxy_heritage heritage = {.sockets = calloc(1, sizeof(struct inherited))};
+    const struct proxy_inherited heritage = {.sockets = calloc(1, sizeof(struct inherited))};
     BUG_ON(!heritage.sockets);
     driver = drive;
     config_ref(conf);
