@@ -1,4 +1,4 @@
-/* Commands that tell who uses what: each takes the call and answers it later. Manager's thread. */
+/* Commands that show who uses what: each takes the call and answers it later. Manager's thread. */
 #ifndef TANIST_PROXY_ADMIN_COSTS_H
 #define TANIST_PROXY_ADMIN_COSTS_H
 

@@ -13,8 +13,8 @@
 #include "proxy/client/login/hba_explain.h"
 #include "console_call.h"
 
-/* The login in question. The listener is borrowed from the present configuration, so none is kept while a lookup runs. */
-struct question {
+/* The login to explain. The listener is borrowed from the present configuration, so none is kept while a lookup runs. */
+struct login_case {
     struct hba_request request;
     const struct listen_conf *listener;
 };
@@ -40,7 +40,7 @@ static const struct {
     [METHOD_SERVER] = {"server", "the password, in clear text, which a login to a node judges"}};
 
 /* Returns NULL, or why no client can ask this. */
-static const char *read_question(const struct console_call *call, struct question *q)
+static const char *read_login_case(const struct console_call *call, struct login_case *q)
 {
     const struct console_parsed *p = &call->parsed;
     const struct config *c = call->proxy->conf;
@@ -61,7 +61,7 @@ static const char *read_question(const struct console_call *call, struct questio
     return NULL;
 }
 
-static const char *refusal_by_listener(const struct question *q)
+static const char *refusal_by_listener(const struct login_case *q)
 {
     if (q->request.tls)
         return q->listener->tls == TLS_OFF ? "the listener has no TLS" : NULL;
@@ -70,7 +70,7 @@ static const char *refusal_by_listener(const struct question *q)
                : NULL;
 }
 
-static const char *refusal_by_rule(const struct question *q, const struct hba_result *r)
+static const char *refusal_by_rule(const struct login_case *q, const struct hba_result *r)
 {
     if (r->outcome == HBA_NO_MATCH)
         return "no line matches";
@@ -87,7 +87,7 @@ static const char *refusal_by_rule(const struct question *q, const struct hba_re
 }
 
 /* What stops a login that the rules admit. */
-static const char *refusal_by_settings(const struct config *c, const struct question *q,
+static const char *refusal_by_settings(const struct config *c, const struct login_case *q,
                                        enum auth_method method)
 {
     const struct hba_request *r = &q->request;
@@ -156,9 +156,9 @@ static struct table *explanation_rows(const struct explanation *x)
     return t;
 }
 
-static bool refuse_question(struct console_call *call, struct question *q)
+static bool refuse_login_case(struct console_call *call, struct login_case *q)
 {
-    const char *invalid = read_question(call, q);
+    const char *invalid = read_login_case(call, q);
     if (invalid)
         console_answer_error(call, ERRRESP_INVALID_PARAMETER_VALUE, invalid, NULL);
     return invalid != NULL;
@@ -169,9 +169,9 @@ static void on_choice(void *arg, const struct hba_choice *choice, const struct e
     struct console_call *call = arg;
     const struct config *c = call->proxy->conf;
     struct explanation x = {.choice = choice};
-    struct question q;
+    struct login_case q;
     /* A reload may have removed the listener meanwhile. */
-    if (refuse_question(call, &q))
+    if (refuse_login_case(call, &q))
         return;
     if (choice) {
         const struct hba_rule *rule = choice->result.rule;
@@ -195,7 +195,7 @@ static void on_choice(void *arg, const struct hba_choice *choice, const struct e
 
 void explain_login(struct console_call *call)
 {
-    struct question q;
-    if (!refuse_question(call, &q))
+    struct login_case q;
+    if (!refuse_login_case(call, &q))
         hba_explain(call->proxy, &q.request, on_choice, call);
 }

@@ -9,7 +9,7 @@ struct proxy;
 /* absent: certainly not. Once, perhaps before known_database returns. */
 typedef void (*known_cb)(void *arg, bool absent);
 
-/* database: as clients call it. When no primary can tell, it is taken for there: PAUSE must work in an outage. */
+/* database: as clients call it. When no primary answers, it is assumed to exist: PAUSE must work in an outage. */
 void known_database(struct proxy *p, const char *database, known_cb cb, void *arg);
 
 #endif

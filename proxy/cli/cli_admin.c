@@ -247,7 +247,7 @@ static int gave_up(struct cli_conn *conn, int signo, int rc, const char *resume,
 {
     struct table *t = NULL;
     if (rc == 0)
-        rc = cli_conn_query(conn, resume, CLI_LOOK_TIMEOUT_S, &t, e);
+        rc = cli_conn_query(conn, resume, CLI_SHOW_TIMEOUT_S, &t, e);
     else if (rc == ERR_SERVER && strcmp(e->sqlstate, "57014") == 0)
         rc = 0;
     table_free(t);
@@ -327,7 +327,7 @@ int cli_stop(const struct cli *cli)
     struct err e = {0};
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHUTDOWN", CLI_LOOK_TIMEOUT_S, &t);
+        rc = cli_ask(cli, conn, "SHUTDOWN", CLI_SHOW_TIMEOUT_S, &t);
     if (rc == CLI_OK &&
         cli_conn_wait_gone(conn, cli->timeout_s ? cli->timeout_s : CLI_CHANGE_TIMEOUT_S, &e) != 0) {
         fputs("tanist: the daemon has not stopped yet\n", stderr);

@@ -43,7 +43,7 @@ int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
     if (!c)
         return CLI_USAGE;
     struct err e = {0};
-    int rc = cli_find_daemon(c, cli->timeout_s ? cli->timeout_s : CLI_LOOK_TIMEOUT_S, out, &e);
+    int rc = cli_find_daemon(c, cli->timeout_s ? cli->timeout_s : CLI_SHOW_TIMEOUT_S, out, &e);
     if (rc == ERR_NOTFOUND && cli_conn_find_forbidden((int)c->listens[0].port, &e) != 0)
         rc = e.code;
     config_unref(c);

@@ -1,4 +1,4 @@
-/* Colours of what is in a table: how bad is it? Pure. Nothing is told by colour alone. */
+/* Colours of what is in a table: how bad is it? Pure. Nothing is shown by colour alone. */
 #ifndef TANIST_PROXY_CLI_COLOUR_H
 #define TANIST_PROXY_CLI_COLOUR_H
 

@@ -135,7 +135,7 @@ static int meet_daemon(const struct cli *cli, const struct config *c, struct pro
     if (rc == CLI_OK && takeover_new(c, &h->takeover, &e) != 0)
         rc = cli_ask_complain(&e, NULL);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "TAKEOVER", CLI_LOOK_TIMEOUT_S, &t);
+        rc = cli_ask(cli, conn, "TAKEOVER", CLI_SHOW_TIMEOUT_S, &t);
     if (rc == CLI_OK && takeover_meet(h->takeover, h->sockets, &e) != 0)
         rc = cli_ask_complain(&e, NULL);
     table_free(t);

@@ -48,7 +48,7 @@ int cli_explain_login(const struct cli *cli)
     struct table *t = NULL;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, sql, CLI_LOOK_TIMEOUT_S, &t);
+        rc = cli_ask(cli, conn, sql, CLI_SHOW_TIMEOUT_S, &t);
     if (t && cli->format != CLI_TABLE)
         cli_print_rows(t, NULL, cli->format, stdout);
     else if (t)

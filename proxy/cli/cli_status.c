@@ -101,7 +101,7 @@ static bool several_clusters(const struct table *t)
     return false;
 }
 
-/* The reason is told where something is not as it should be. */
+/* The reason is shown where something is not as it should be. */
 static void print_nodes(const struct table *t, const struct cli_style *style, FILE *out)
 {
     static const char *const columns[] = {"cluster", "node",  "role",   "state", "readable",

@@ -26,11 +26,11 @@ static int take(const struct cli *cli, enum top_view view, struct top_sample *s)
     struct cli_conn *conn;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_LOOK_TIMEOUT_S, &s->clusters);
+        rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_SHOW_TIMEOUT_S, &s->clusters);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW STATS", CLI_LOOK_TIMEOUT_S, &s->stats);
+        rc = cli_ask(cli, conn, "SHOW STATS", CLI_SHOW_TIMEOUT_S, &s->stats);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, top_view_row(view)->command, CLI_LOOK_TIMEOUT_S, &s->rows);
+        rc = cli_ask(cli, conn, top_view_row(view)->command, CLI_SHOW_TIMEOUT_S, &s->rows);
     s->at = (double)clock_now(clock_real()) / USEC_PER_SEC;
     cli_conn_close(conn);
     return rc;

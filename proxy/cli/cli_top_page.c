@@ -46,10 +46,11 @@ static void print_head(const struct top_sample *before, const struct top_sample 
 {
     const struct table *c = now->clusters;
     for (int row = 0; row < table_n_rows(c); row++) {
-        const char *writer = table_value(c, row, "writer"), *advice = table_value(c, row, "advice");
+        const char *primary = table_value(c, row, "writer"),
+                   *advice = table_value(c, row, "advice");
         cli_text_printf(out, "%s: primary %s, epoch %s%s%s\n", table_value(c, row, "cluster"),
-                        writer ? writer : "none", table_value(c, row, "epoch"), advice ? ". " : "",
-                        advice ? advice : "");
+                        primary ? primary : "none", table_value(c, row, "epoch"),
+                        advice ? ". " : "", advice ? advice : "");
     }
     const double s = seconds(before, now);
     const int64_t queries =
@@ -115,15 +116,15 @@ void top_page(enum top_view view, const struct top_sample *before, const struct 
     static const struct {
         const char *const *columns;
         const char *note, *by[2];
-    } look[TOP_VIEW_NR] = {[TOP_POOLS] = {pools, NULL, {"cl_waiting", "cl_active"}},
-                           [TOP_CLIENTS] = {clients, NULL, {"wait", "wait_us"}},
-                           [TOP_STATEMENTS] = {statements, "statement", {"time_us", "calls"}},
-                           [TOP_EVENTS] = {events, "message", {"id", "id"}}};
+    } layouts[TOP_VIEW_NR] = {[TOP_POOLS] = {pools, NULL, {"cl_waiting", "cl_active"}},
+                              [TOP_CLIENTS] = {clients, NULL, {"wait", "wait_us"}},
+                              [TOP_STATEMENTS] = {statements, "statement", {"time_us", "calls"}},
+                              [TOP_EVENTS] = {events, "message", {"id", "id"}}};
     struct table *t = view == TOP_NODES
                           ? node_rows(before, now)
-                          : table_sorted(now->rows, look[view].by[0], look[view].by[1]);
+                          : table_sorted(now->rows, layouts[view].by[0], layouts[view].by[1]);
     print_head(before, now, out);
     if (t)
-        cli_print_people(t, look[view].columns, look[view].note, style, out);
+        cli_print_people(t, layouts[view].columns, layouts[view].note, style, out);
     table_free(t);
 }

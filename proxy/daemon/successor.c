@@ -251,7 +251,7 @@ static void hand_over(const struct successor *s, bool overdue)
 
 /* Sessions that cannot move have stop_timeout to end by themselves, as short ones do. After that,
  * each ends when its transaction has. */
-static void look_after_clients(const struct successor *s)
+static void manage_clients(const struct successor *s)
 {
     struct proxy *p = s->proxy;
     const usec_t now = clock_now(clock_real()), timeout = p->conf->tanist.stop_timeout;
@@ -273,7 +273,7 @@ static void on_again(uv_timer_t *t)
     else if (s->state == SUCCESSOR_FAILED)
         decide_again(s);
     else if (s->state == SUCCESSOR_SERVES)
-        look_after_clients(s);
+        manage_clients(s);
     else if (s->state == SUCCESSOR_NONE)
         uv_timer_stop(t);
 }

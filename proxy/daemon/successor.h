@@ -1,4 +1,4 @@
-/* The process that takes over from this one (takeover.h tells what the two say). Manager's thread. */
+/* The process that takes over from this one (takeover.h has their protocol). Manager's thread. */
 #ifndef TANIST_PROXY_SUCCESSOR_H
 #define TANIST_PROXY_SUCCESSOR_H
 
@@ -18,7 +18,7 @@ int successor_meet(struct proxy *p, struct err *e) MUST_CHECK;
 /* Writes the path by which this process was started: absolute, with its symbolic links unresolved,
  * so that RESTART runs the file that they lead to by then. Call it at the start. Any thread. */
 void successor_program(char *out, size_t cap);
-/* RESTART: starts it, and tells when it serves, or why not. Once, perhaps before the call returns. */
+/* RESTART: starts it, and reports when it serves, or why not. Once, perhaps before the call returns. */
 void successor_start(struct proxy *p, daemon_done done, void *arg);
 /* It is there, or has even taken over: nothing that it would not know of may change here. */
 bool successor_is_there(const struct successor *s);

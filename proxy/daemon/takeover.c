@@ -19,22 +19,22 @@
 #include "proxy.h"
 #include "worker.h"
 
-enum { MEET_MS = 5000, DECIDE_MS = 10000, LOOK_MS = 10, HEAR_MAX = 64 /* in one turn */ };
+enum { MEET_MS = 5000, DECIDE_MS = 10000, CHECK_MS = 10, RECEIVE_MAX = 64 /* in one turn */ };
 
-/* So long a writer may be missing before clients come to us all the same. */
-static const usec_t WRITER_WAIT = 3 * USEC_PER_SEC;
+/* Clients come to this process after this time even without a primary. */
+static const usec_t PRIMARY_WAIT = 3 * USEC_PER_SEC;
 /* Without etcd the other members must confirm the primary, which takes longer. */
 static const usec_t FAILSAFE_WAIT = 10 * USEC_PER_SEC;
-/* With auth_hba = server, the primary must tell its rules within this time. */
+/* With auth_hba = server, the primary must supply its rules within this time. */
 static const usec_t RULES_WAIT = 10 * USEC_PER_SEC;
 
 struct takeover {
     struct proxy *proxy;
     char path[CONF_PATH_MAX + 16];
-    int door; /* where the other one comes to; -1: it has come */
-    int fd;   /* to it; -1: it has ended */
+    int listen_fd; /* where the other one comes to; -1: it has come */
+    int fd;        /* to it; -1: it has ended */
     uv_poll_t poll;
-    uv_timer_t look;
+    uv_timer_t ready_check;
     bool started, serves;
     usec_t started_at;
 };
@@ -53,8 +53,8 @@ int takeover_new(const struct config *c, struct takeover **out, struct err *e)
     config_control_dir(c, dir, sizeof(dir));
     takeover_path(dir, t->path, sizeof(t->path));
     t->fd = -1;
-    t->door = fdpass_listen(t->path, e);
-    if (t->door < 0) {
+    t->listen_fd = fdpass_listen(t->path, e);
+    if (t->listen_fd < 0) {
         free(t);
         return e->code;
     }
@@ -62,13 +62,13 @@ int takeover_new(const struct config *c, struct takeover **out, struct err *e)
     return 0;
 }
 
-static void close_door(struct takeover *t)
+static void stop_listening(struct takeover *t)
 {
-    if (t->door < 0)
+    if (t->listen_fd < 0)
         return;
     unlink(t->path);
-    close(t->door);
-    t->door = -1;
+    close(t->listen_fd);
+    t->listen_fd = -1;
 }
 
 /* The next message must be this one. */
@@ -89,8 +89,8 @@ static int expect(struct takeover *t, const char *word, int timeout_ms, struct f
 int takeover_meet(struct takeover *t, struct inherited *in, struct err *e)
 {
     struct fdpass_msg m;
-    t->fd = fdpass_accept(t->door, MEET_MS, e);
-    close_door(t);
+    t->fd = fdpass_accept(t->listen_fd, MEET_MS, e);
+    stop_listening(t);
     if (t->fd < 0)
         return t->fd;
     const int rc = expect(t, "sockets", MEET_MS, &m, e);
@@ -173,7 +173,7 @@ static void on_session(const struct takeover *t, const struct fdpass_msg *m)
     worker_give_session(t->proxy->workers[to], m->fds[0], p, n);
 }
 
-static int hear(struct takeover *t, struct err *e)
+static int receive_message(struct takeover *t, struct err *e)
 {
     struct fdpass_msg m;
     const int rc = fdpass_recv(t->fd, &m, e);
@@ -201,8 +201,8 @@ static void on_elder(uv_poll_t *h, int status, int events)
     struct err e = {0};
     int rc = status < 0 ? ERR_EOF : 0;
     (void)events;
-    for (int i = 0; rc == 0 && i < HEAR_MAX; i++)
-        rc = hear(t, &e);
+    for (int i = 0; rc == 0 && i < RECEIVE_MAX; i++)
+        rc = receive_message(t, &e);
     if (rc == 0 || rc == ERR_AGAIN)
         return;
     if (rc == ERR_EOF)
@@ -213,7 +213,7 @@ static void on_elder(uv_poll_t *h, int status, int events)
 }
 
 /* Is there a primary for everybody who comes? */
-static bool has_writers(const struct proxy *p)
+static bool has_primaries(const struct proxy *p)
 {
     for (int i = 0; i < p->conf->repl.n_clusters; i++) {
         const struct topology *topo = publish_current(p->publish, i);
@@ -223,16 +223,16 @@ static bool has_writers(const struct proxy *p)
     return true;
 }
 
-static void on_look(uv_timer_t *h)
+static void on_ready_check(uv_timer_t *h)
 {
     struct takeover *t = h->data;
     struct proxy *p = t->proxy;
     const usec_t waited = clock_now(clock_real()) - t->started_at;
     bool lasting = false;
     const char *no_rules = takeover_elder(t) ? server_hba_missing(p, &lasting) : NULL;
-    const bool ready = has_writers(p) || !takeover_elder(t);
+    const bool ready = has_primaries(p) || !takeover_elder(t);
     const bool without_etcd = !ready && members_unheard(p->members);
-    const usec_t wait = without_etcd ? FAILSAFE_WAIT : WRITER_WAIT;
+    const usec_t wait = without_etcd ? FAILSAFE_WAIT : PRIMARY_WAIT;
     if ((!ready && waited < wait) || (no_rules && !lasting && waited < RULES_WAIT))
         return;
     uv_timer_stop(h);
@@ -259,13 +259,13 @@ void takeover_start(struct takeover *t, struct proxy *p)
     t->proxy = p;
     t->started = true;
     t->started_at = clock_now(clock_real());
-    t->poll.data = t->look.data = t;
+    t->poll.data = t->ready_check.data = t;
     publish_elder(p->publish, end_elder, t);
     shares_set_restarting(p->shares, true);
     BUG_ON(uv_poll_init(&p->loop.uv, &t->poll, t->fd) != 0);
     uv_poll_start(&t->poll, UV_READABLE, on_elder);
-    uv_timer_init(&p->loop.uv, &t->look);
-    uv_timer_start(&t->look, on_look, 0, LOOK_MS);
+    uv_timer_init(&p->loop.uv, &t->ready_check);
+    uv_timer_start(&t->ready_check, on_ready_check, 0, CHECK_MS);
 }
 
 bool takeover_waits(const struct takeover *t)
@@ -291,14 +291,14 @@ void takeover_close(struct takeover *t)
     if (t->serves)
         end_elder(t);
     part(t);
-    uv_close((uv_handle_t *)&t->look, NULL);
+    uv_close((uv_handle_t *)&t->ready_check, NULL);
 }
 
 void takeover_free(struct takeover *t)
 {
     if (!t)
         return;
-    close_door(t);
+    stop_listening(t);
     if (t->fd >= 0)
         close(t->fd);
     free(t);

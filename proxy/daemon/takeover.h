@@ -40,7 +40,7 @@ int takeover_new(const struct config *c, struct takeover **out, struct err *e) M
 int takeover_meet(struct takeover *t, struct inherited *in, struct err *e) MUST_CHECK;
 /* From now on nobody else decides, and the journal may be read. May wait for some seconds. */
 int takeover_decide(struct takeover *t, struct err *e) MUST_CHECK;
-/* The loop is about to run: the other one hears as soon as we can serve its clients. */
+/* The loop is about to run: the other one is notified as soon as we can serve its clients. */
 void takeover_start(struct takeover *t, struct proxy *p);
 /* We do not serve yet, and the other process serves all. False for NULL. */
 bool takeover_waits(const struct takeover *t);

@@ -4,7 +4,7 @@
 
 struct proxy;
 
-/* Looks at the files of each listener and of [server_tls], and logs a renewal or its failure. Call once a second. */
+/* Checks the files of each listener and of [server_tls], and logs a renewal or its failure. Call once a second. */
 void tls_renewal_tick(struct proxy *p);
 
 #endif

@@ -1,4 +1,4 @@
-/* The write lease to use the writer (replication/publish/publish.h), as a worker's clients see it. While there is none they wait where they are:
+/* The write lease for the primary (replication/publish/publish.h), as a worker's clients see it. While there is none they wait where they are:
  * for a server, with the next statement of a transaction, or for the answer to the last one. What has waited for client_hold counts
  * as lost, together with its server. Replicas go on. Worker's thread. */
 #ifndef TANIST_PROXY_WRITE_LEASE_H

@@ -321,14 +321,14 @@ static void health_on_worker(struct worker *w, struct table *t)
     (void)t;
 }
 
-struct health_question {
+struct health_ping {
     struct pulse *pulse;
     struct httpd_request *r;
 };
 
 static void health_on_pulse(void *arg, struct table *t)
 {
-    struct health_question *q = arg;
+    struct health_ping *q = arg;
     table_free(t);
     q->pulse->open--;
     q->pulse->since = clock_now(clock_real());
@@ -336,7 +336,7 @@ static void health_on_pulse(void *arg, struct table *t)
     free(q);
 }
 
-/* Every worker must answer. One that hangs leaves the question open, and the next ones are told. */
+/* Every worker must answer. One that hangs leaves the ping unanswered, and later requests report that. */
 void health_live(const struct exchange *x)
 {
     static const char *const columns[] = {"none"};
@@ -346,12 +346,12 @@ void health_live(const struct exchange *x)
         health_say(x->r, 503, "a worker thread does not answer");
         return;
     }
-    struct health_question *q = malloc(sizeof *q);
+    struct health_ping *q = malloc(sizeof *q);
     if (!q) {
         health_say(x->r, 503, "out of memory");
         return;
     }
-    *q = (struct health_question){.pulse = p, .r = x->r};
+    *q = (struct health_ping){.pulse = p, .r = x->r};
     if (p->open++ == 0)
         p->since = now;
     proxy_gather(x->proxy, columns, 1, health_on_worker, health_on_pulse, q);

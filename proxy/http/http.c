@@ -97,7 +97,7 @@ int http_prepare(struct http *h, const struct config *c, struct err *e)
     h->next.place = place;
     if (place_eq(&place, &h->place) || !place.port)
         return 0;
-    h->next.fd = door_open(&c->http, h->proxy->inherited, h->fd, e);
+    h->next.fd = http_listener_open(&c->http, h->proxy->inherited, h->fd, e);
     return h->next.fd < 0 ? h->next.fd : 0;
 }
 

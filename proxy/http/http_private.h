@@ -6,7 +6,7 @@
 
 #include "replication/base/clock.h"
 #include "proxy/admin/console.h"
-#include "door.h"
+#include "listener.h"
 #include "httpd.h"
 #include "outbuf.h"
 
@@ -29,7 +29,7 @@ struct exchange {
 
 /* Whether the workers have answered. */
 struct pulse {
-    int open;     /* questions */
+    int open;     /* unanswered pings */
     usec_t since; /* the first of them, or the last answer */
 };
 enum { PULSE_MAX_US = 5000000 };

@@ -114,7 +114,7 @@ static void on_sweep(uv_timer_t *t)
 
 static void set_due(struct link *l)
 {
-    l->due = clock_now(clock_real()) + HTTPD_PATIENCE_S * USEC_PER_SEC;
+    l->due = clock_now(clock_real()) + HTTPD_TIMEOUT_S * USEC_PER_SEC;
 }
 
 /* Closes the connection that has waited longest for its client, so that idle connections cannot
@@ -136,7 +136,7 @@ static void on_connection(void *arg, struct MHD_Connection *c, void **context,
 {
     struct httpd *h = arg;
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        const unsigned timeout_ms = HTTPD_PATIENCE_S * 1000;
+        const unsigned timeout_ms = HTTPD_TIMEOUT_S * 1000;
         struct link *l = calloc(1, sizeof(*l));
         if (!l)
             return; /* its requests are refused */

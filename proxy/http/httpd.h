@@ -21,7 +21,7 @@ enum {
     HTTPD_BODY_MAX = 256 * 1024,   /* of a request */
     HTTPD_UNSENT_MAX = 512 * 1024, /* of a stream whose client does not read */
     HTTPD_HEADERS_MAX = 6,
-    HTTPD_PATIENCE_S =
+    HTTPD_TIMEOUT_S =
         30, /* for a request to come, for an answer to be taken, between two requests */
 };
 
@@ -32,7 +32,7 @@ typedef void (*httpd_handler)(void *arg, struct httpd_request *r);
 int httpd_start(struct loop *loop, int fd, httpd_handler handler, void *arg, struct httpd **out,
                 struct err *e) MUST_CHECK;
 /* Sends what is answered as far as it goes at once, closes all connections, and frees itself. Requests under way may still be answered:
- * nobody hears it. Not from within the handler. */
+ * nobody receives it. Not from within the handler. */
 void httpd_stop(struct httpd *h);
 
 /* Borrowed until the answer. */

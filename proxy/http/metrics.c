@@ -21,7 +21,7 @@
 struct scrape;
 
 /* To all workers: rows with the same first columns become one. */
-struct question {
+struct metrics_query {
     struct scrape *of;
     enum metric_source to;
     int n_keys;
@@ -30,7 +30,7 @@ struct question {
 struct scrape {
     struct httpd_request *r;
     int waiting;
-    struct question questions[FROM_NR];
+    struct metrics_query queries[FROM_NR];
     struct table *tables[FROM_NR];
 };
 
@@ -112,7 +112,7 @@ static struct table *metrics_pools(const struct table *all)
     return t;
 }
 
-/* Each tanist tells of itself. */
+/* Each tanist reports on itself. */
 static struct table *metrics_members(const struct proxy *p)
 {
     static const char *const columns[] = {"cluster",  "decides",    "may_write",
@@ -158,7 +158,7 @@ static void metrics_finish(struct scrape *s)
 
 static void metrics_on_answer(void *arg, struct table *t)
 {
-    struct question *q = arg;
+    struct metrics_query *q = arg;
     struct scrape *s = q->of;
     struct table *merged = t ? merge_rows(t, q->n_keys) : NULL;
     table_free(t);
@@ -186,9 +186,9 @@ static void metrics_ask(struct proxy *p, struct scrape *s, enum metric_source to
                         const char *const *columns, int n_columns,
                         void (*rows)(struct worker *w, struct table *t))
 {
-    s->questions[to] = (struct question){.of = s, .to = to, .n_keys = n_keys};
+    s->queries[to] = (struct metrics_query){.of = s, .to = to, .n_keys = n_keys};
     s->waiting++;
-    proxy_gather(p, columns, n_columns, rows, metrics_on_answer, &s->questions[to]);
+    proxy_gather(p, columns, n_columns, rows, metrics_on_answer, &s->queries[to]);
 }
 
 #define METRICS_ASK(to, n_keys, what) \

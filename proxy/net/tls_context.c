@@ -32,7 +32,7 @@ struct tls_ctx {
     /* The mutex guards the pointer. OpenSSL's context behind it is never changed. */
     uv_mutex_t mutex;
     SSL_CTX *in_service;
-    /* The rest belongs to the caller of tls_ctx_renew. The stamps are those of the files in service, and of the last look. */
+    /* The rest belongs to the caller of tls_ctx_renew. The stamps are those of the files in service, and of the last check. */
     uint64_t loaded_stamp, seen_stamp;
     bool failure_reported;
 };

@@ -62,7 +62,7 @@ struct actions_run {
     struct err slot_error; /* SLOTS: of a step that has failed */
     struct term_fork fork; /* PROMOTE: as far as it is known */
     /* Of actions_clear_target(): how often it has asked, and what is left to do. */
-    int target_questions;
+    int target_queries;
     char target_plan[ACTIONS_TARGET_PLAN_MAX];
     enum actions_stage stage;
     int closing;

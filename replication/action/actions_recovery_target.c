@@ -89,7 +89,7 @@ enum actions_verdict actions_clear_target(struct actions_run *r, const struct pg
 {
     if (r->target_plan[0])
         return next_change(r);
-    if (r->target_questions++ == 0) {
+    if (r->target_queries++ == 0) {
         ask_plan(r, BY_FILES);
         return STEP_OPTIONAL;
     }

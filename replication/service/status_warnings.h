@@ -1,4 +1,4 @@
-/* The columns of SHOW CLUSTERS that tell of a danger to data, whether clients can write or not. For
+/* The columns of SHOW CLUSTERS that warn of a danger to data, whether clients can write or not. For
  * status.c only. */
 #ifndef TANIST_STATUS_WARNINGS_H
 #define TANIST_STATUS_WARNINGS_H

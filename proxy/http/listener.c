@@ -1,4 +1,4 @@
-#include "door.h"
+#include "listener.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -72,13 +72,13 @@ enum token_verdict token_check(const struct token *t, const char *authorization)
 /* ---- The socket --------------------------------------------------------------------------------------------------- */
 
 /* Only for the moment of bind: Linux would let any process of ours in that asks for it, too. */
-static void door_share(int fd, int on)
+static void share_port(int fd, int on)
 {
     if (fd >= 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
 }
 
-static int door_listen(const struct addrinfo *a, int beside)
+static int listen_at(const struct addrinfo *a, int beside)
 {
     enum { BACKLOG = 128 };
     const int on = 1, off = 0;
@@ -88,12 +88,12 @@ static int door_listen(const struct addrinfo *a, int beside)
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (a->ai_family == AF_INET6) /* * is both families */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    door_share(beside, 1);
-    door_share(fd, beside >= 0);
+    share_port(beside, 1);
+    share_port(fd, beside >= 0);
     const bool ok = bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0;
     const int saved = errno;
-    door_share(beside, 0);
-    door_share(fd, 0);
+    share_port(beside, 0);
+    share_port(fd, 0);
     if (ok)
         return fd;
     close(fd);
@@ -101,7 +101,7 @@ static int door_listen(const struct addrinfo *a, int beside)
     return -1;
 }
 
-int door_open(const struct http_conf *c, struct inherited *had, int beside, struct err *e)
+int http_listener_open(const struct http_conf *c, struct inherited *had, int beside, struct err *e)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC,
                                    .ai_socktype = SOCK_STREAM,
@@ -116,14 +116,14 @@ int door_open(const struct http_conf *c, struct inherited *had, int beside, stru
                        gai_strerror(rc));
     int fd = inherited_take(had, found->ai_addr);
     if (fd < 0)
-        fd = door_listen(found, beside);
+        fd = listen_at(found, beside);
     if (fd < 0 && any && errno == EAFNOSUPPORT) { /* a machine without IPv6 */
         const struct sockaddr_in ip4 = {.sin_family = AF_INET,
                                         .sin_port = htons((uint16_t)c->port)};
         const struct addrinfo a = {.ai_family = AF_INET,
                                    .ai_addr = (struct sockaddr *)(uintptr_t)&ip4,
                                    .ai_addrlen = sizeof ip4};
-        fd = door_listen(&a, beside);
+        fd = listen_at(&a, beside);
     }
     const int saved = errno;
     freeaddrinfo(found);

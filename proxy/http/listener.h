@@ -1,6 +1,6 @@
-/* Who may come in: the listening socket and the token of a configuration. Not pure (files, sockets); manager's thread. */
-#ifndef TANIST_PROXY_HTTP_DOOR_H
-#define TANIST_PROXY_HTTP_DOOR_H
+/* The listening socket and the token of a configuration. Not pure (files, sockets); manager's thread. */
+#ifndef TANIST_PROXY_HTTP_LISTENER_H
+#define TANIST_PROXY_HTTP_LISTENER_H
 
 #include <stdbool.h>
 
@@ -24,7 +24,7 @@ enum token_verdict token_check(const struct token *t, const char *authorization)
 
 /* Returns a socket that listens, or an error: one of had, if it is among them. beside: one of ours that will be closed and may have the same port, as with a change from
  * 127.0.0.1 to *; -1: none. */
-int door_open(const struct http_conf *c, struct inherited *had, int beside, struct err *e)
+int http_listener_open(const struct http_conf *c, struct inherited *had, int beside, struct err *e)
     MUST_CHECK;
 
 #endif

@@ -12,9 +12,9 @@
 #include "cli_screen.h"
 #include "cli_status.h"
 
-/* Commands that only look: once, or again and again (--watch, --follow). */
+/* Commands that only read: once, or again and again (--watch, --follow). */
 
-typedef int look_fn(const struct cli *cli, FILE *out);
+typedef int print_fn(const struct cli *cli, FILE *out);
 
 /* ---- Again and again ---------------------------------------------------------------------------------------------- */
 
@@ -26,7 +26,7 @@ static void pause_for(int seconds)
 }
 
 /* A daemon that is not there may be started again: that it is missing is said once, below what was there before. */
-static int look(const struct cli *cli, look_fn *once)
+static int print_or_watch(const struct cli *cli, print_fn *once)
 {
     if (!cli->watch_s)
         return once(cli, stdout);
@@ -51,7 +51,7 @@ struct view {
     const char *sql;
     const char *const *columns; /* without a width; NULL: all */
     const char *const *narrow;  /* on a terminal, the most important first */
-    const char *note;           /* of these, the one that is told below each row */
+    const char *note;           /* of these, the one that is shown below each row */
 };
 
 static int show(const struct cli *cli, const struct view *v, FILE *out)
@@ -60,7 +60,7 @@ static int show(const struct cli *cli, const struct view *v, FILE *out)
     struct table *t = NULL;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, v->sql, CLI_LOOK_TIMEOUT_S, &t);
+        rc = cli_ask(cli, conn, v->sql, CLI_SHOW_TIMEOUT_S, &t);
     if (t && cli->format != CLI_TABLE)
         cli_print_rows(t, NULL, cli->format, out);
     else if (t && cli->style.width)
@@ -128,7 +128,7 @@ static int explain(const struct cli *cli, FILE *out)
 static int ask_newer(struct cli_conn *conn, const char *sql, struct table **out)
 {
     struct err e = {0};
-    if (cli_conn_query(conn, sql, CLI_LOOK_TIMEOUT_S, out, &e) == 0 || e.code == ERR_SERVER)
+    if (cli_conn_query(conn, sql, CLI_SHOW_TIMEOUT_S, out, &e) == 0 || e.code == ERR_SERVER)
         return CLI_OK;
     return cli_ask_complain(&e, NULL);
 }
@@ -140,9 +140,9 @@ static int status(const struct cli *cli, FILE *out)
     struct table *slots = NULL;
     int rc = cli_ask_connect(cli, &conn);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_LOOK_TIMEOUT_S, &clusters);
+        rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_SHOW_TIMEOUT_S, &clusters);
     if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW NODES", CLI_LOOK_TIMEOUT_S, &nodes);
+        rc = cli_ask(cli, conn, "SHOW NODES", CLI_SHOW_TIMEOUT_S, &nodes);
     if (rc == CLI_OK)
         rc = ask_newer(conn, "SHOW PAUSES", &pauses);
     if (rc == CLI_OK)
@@ -194,7 +194,7 @@ static int events(const struct cli *cli, FILE *out)
 }
 
 /* Those that are newer than *last, which moves on. */
-static void print_news(const struct cli *cli, const struct table *t, int64_t *last)
+static void print_new_events(const struct cli *cli, const struct table *t, int64_t *last)
 {
     for (int row = 0; row < table_n_rows(t); row++) {
         const int64_t id = table_number(t, row, table_find(t, "id"));
@@ -215,8 +215,8 @@ static int follow_daemon(const struct cli *cli, int64_t *last)
     const int rc = cli_ask_connect(cli, &conn);
     if (rc != CLI_OK)
         return rc;
-    while (cli_conn_query(conn, "SHOW EVENTS", CLI_LOOK_TIMEOUT_S, &t, &e) == 0 && t) {
-        print_news(cli, t, last);
+    while (cli_conn_query(conn, "SHOW EVENTS", CLI_SHOW_TIMEOUT_S, &t, &e) == 0 && t) {
+        print_new_events(cli, t, last);
         table_free(t);
         pause_for(1);
     }
@@ -241,25 +241,25 @@ static int follow_events(const struct cli *cli)
 
 int cli_status(const struct cli *cli)
 {
-    return look(cli, status);
+    return print_or_watch(cli, status);
 }
 
 int cli_topology(const struct cli *cli)
 {
-    return look(cli, topology);
+    return print_or_watch(cli, topology);
 }
 
 int cli_events(const struct cli *cli)
 {
-    return cli->follow ? follow_events(cli) : look(cli, events);
+    return cli->follow ? follow_events(cli) : print_or_watch(cli, events);
 }
 
 int cli_pools(const struct cli *cli)
 {
-    return look(cli, pools);
+    return print_or_watch(cli, pools);
 }
 
 int cli_explain(const struct cli *cli)
 {
-    return look(cli, explain);
+    return print_or_watch(cli, explain);
 }
