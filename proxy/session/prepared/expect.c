@@ -50,15 +50,8 @@ static void on_closed(struct server *s, const struct pl_entry *e)
 {
     struct named *n = e->ref;
     if (e->fate != PL_DONE && !n->failed && session_at(s))
-        named_restore(&session_at(s)->named, n);
+        named_restore(e->ops == &expect_closed ? &session_at(s)->named : &session_at(s)->made, n);
     named_unref(n);
-}
-
-static void on_closed_made(struct server *s, const struct pl_entry *e)
-{
-    if (e->fate != PL_DONE && session_at(s))
-        named_restore(&session_at(s)->made, e->ref);
-    named_unref(e->ref);
 }
 
 /* The server has skipped what was to put that name there, or to drop it. */
@@ -162,7 +155,7 @@ const struct answer_ops expect_made = {.ended = on_parsed, .names_statement = tr
 const struct answer_ops expect_described = {.ended = on_described, .piece = on_description};
 const struct answer_ops expect_used = {.ended = on_used, .names_statement = true};
 const struct answer_ops expect_closed = {.ended = on_closed};
-const struct answer_ops expect_closed_made = {.ended = on_closed_made};
+const struct answer_ops expect_closed_made = {.ended = on_closed};
 const struct answer_ops expect_dropped = {.ended = on_dropped};
 const struct internal expect_given = {
     .answer = {.ended = on_given, .failed = on_given_failed, .error = ANSWER_ERROR_MAY_FAIL_SETUP}};
