@@ -29,6 +29,7 @@ enum wait_reason {
     WAIT_POSITION,    /* SHOW tanist.floor needs the LSN of the session's last write. */
     WAIT_COMMIT,      /* The outcome of a commit is in doubt. */
     WAIT_TERMINATION, /* A backend was terminated, by an operator or by a shutdown. */
+    WAIT_CATALOG,     /* A read was answered, its server is lost, and the catalog is outdated. */
 
     /* In the following waits the client keeps its server connection. They end if it loses that. */
     WAIT_OWN_REPLICA,     /* The transaction's replica lacks what the batch must see. */

@@ -130,6 +130,25 @@ sub follow_read
         });
 }
 
+# The catalog stays outdated, because its queries read this view. So do the session-state queries that follow reads meanwhile.
+sub outdate_catalog
+{
+    my $w = session('BEGIN', 'CREATE VIEW new_code AS SELECT 1');
+    $direct->value('BEGIN; LOCK pg_settings');
+    push @undo, sub { $direct->value('ROLLBACK') };
+    push @others, start($w, 'COMMIT');
+    return poll_until(sub { shown($w) ne 'sent' && !$w->silent_for(0) });
+}
+
+sub lose_answered_read
+{
+    my ($w) = @_;
+    start($w, "/* tanist: primary */ $READ");
+    poll_until(sub { shown($w) eq 'settling' });
+    $c->lose_connections(q(usename = 'app'));
+    return $w;
+}
+
 # A case has these keys:
 #   settings   what its daemon needs
 #   client     makes a client, before the obstacle is there
@@ -190,6 +209,9 @@ my %cases  = (
     TERMINATION => {
         client => sub { session('BEGIN', $WRITE) }, obstacle => \&stop_samples, cancel => 'ignored',
         enter  => 'SELECT pg_terminate_backend(pg_backend_pid())', shown => qr/^waiting/, seconds => 5, late => '40001' },
+    CATALOG => {
+        settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
+        shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '40001' },
     OWN_REPLICA => {
         client => sub { on_replica('BEGIN READ ONLY') }, obstacle => \&leave_replica_behind, settings => { routing => { freshness_wait => undef } },
         enter  => $READ, shown => qr/^read recent-write$/, limit => [ routing => 'read_only_wait' ], late => 'ok' },

@@ -41,6 +41,7 @@ static void test_due(void **state)
         {"failed after half a minute", 0, 119, 0, 30, 1, 0, true, false, false, false, false},
         {"two minutes later", 0, 120, 0, 30, 1, 0, true, false, false, false, true},
         {"there is an old one", 0, 59, 900, 0, 2, 0, false, true, false, false, false},
+        {"a client awaits a new one", 0, 2, 900, 0, 2, 0, true, true, false, false, true},
         {"it always fails", 0, 599, 900, 0, 99, 0, false, true, false, false, false},
         {"ten minutes later", 0, 600, 900, 0, 99, 0, false, true, false, false, true},
     };

@@ -4,6 +4,7 @@
 
 #include "replication/base/log.h"
 #include "proxy/core/commit/loss.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/listen/listen.h"
@@ -14,6 +15,7 @@
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/inspect.h"
 #include "retry.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -85,6 +87,47 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     client_answered(c);
 }
 
+/* Returns true for a single read that has succeeded, unless it has changed a setting. */
+static bool is_answered_read(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return b->bits == CLASS_READ && b->n_statements == 1 && b->sent == BATCH_WHOLE &&
+           loss_batch_done(b, c->session.tx) && client_request(c)->retained.n > 0 &&
+           session_unread_changes(&c->session) == TOUCH_SETTINGS;
+}
+
+static bool catalog_describes_read(const struct client *c)
+{
+    const struct catalog_ref *ref = c->group->catalog;
+    BUG_ON(c->session.lease.wait.reason != WAIT_CATALOG);
+    return ref && (ref->as_of > c->session.lease.wait.since ||
+                   !atomic_load_explicit(&ref->outdated, memory_order_relaxed));
+}
+
+bool server_lost_awaits_catalog(struct client *c, usec_t now)
+{
+    (void)now;
+    if (catalog_describes_read(c))
+        return false;
+    catalogs_want(c->w, c->group->cluster, c->group->dbname);
+    return true;
+}
+
+void server_lost_end_read(struct client *c)
+{
+    enum loss_verdict verdict = LOSS_ABORTED;
+    if (catalog_describes_read(c)) {
+        const struct classification k = client_reclassify(c);
+        if (k.bits != CLASS_READ && !c->on_replica)
+            verdict = LOSS_IN_DOUBT;
+        else if (k.bits == CLASS_READ && !(k.touches & ~(unsigned)TOUCH_CUSTOM))
+            verdict = LOSS_DONE;
+    }
+    wait_end(&c->session.lease.wait);
+    wait_reset(&c->session.lease.wait);
+    go_on(c, verdict, false, false);
+}
+
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
 {
     txn_on_server_gone(c); /* what has only read so far */
@@ -93,6 +136,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
                         !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
     const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
+    const bool answered_read = a == LOSS_ABORTED && is_answered_read(c);
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
         client_count_run(c, true);
@@ -122,5 +166,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)
         txn_forget(c);
-    go_on(c, a, plain, wrote);
+    if (answered_read)
+        client_wait(c, WAIT_CATALOG, QUEUE_OTHER);
+    else
+        go_on(c, a, plain, wrote);
 }

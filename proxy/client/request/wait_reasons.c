@@ -6,6 +6,7 @@
 #include "replication/manager.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/recovery/server_lost.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/rule_limits.h"
@@ -63,6 +64,11 @@ static usec_t client_hold(const struct client *c)
 {
     return c->doubt ? c->doubt->deadline
                     : c->session.lease.wait.held_at + c->w->conf->repl.failover.client_hold;
+}
+
+static usec_t client_hold_answered(const struct client *c)
+{
+    return c->session.lease.wait.since + c->w->conf->repl.failover.client_hold;
 }
 
 /* Routing has chosen among freshness_wait, catch_up_wait and monotonic_wait. */
@@ -227,6 +233,9 @@ static const struct reason reasons[WAIT_NR] = {
         .period = DOUBT_PAUSE},
     /* terminated_judge decides within five seconds. */
     [WAIT_TERMINATION] = {.go_on = termination_check, .period = 100 * USEC_PER_MS},
+    [WAIT_CATALOG] = {
+        .deadline = client_hold_answered, .blocked = server_lost_awaits_catalog,
+        .go_on = server_lost_end_read, .period = 100 * USEC_PER_MS},
     /* The request loop decides whether the transaction stays, moves or fails. */
     [WAIT_OWN_REPLICA] = {
         .deadline = read_only_wait, .sample = SAMPLE_AWAITED, .go_on = client_wake,

@@ -484,6 +484,23 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
     return rc == ERR_PROTO ? 0 : rc;
 }
 
+struct classification client_reclassify(struct client *c)
+{
+    const struct inbuf *kept = &client_request(c)->retained;
+    const struct classify_opts opts = opts_of(c);
+    struct classification k = anything;
+    struct slice sql;
+    BUG_ON(kept->n == 0 || c->batch->n_statements != 1);
+    if (c->batch->stmt) {
+        classify_stmt(c, c->batch->stmt);
+        k = c->batch->stmt->cls;
+    } else if (c->batch->form != BATCH_EXTENDED &&
+               decode_string(kept->p + FRAME_HEADER, kept->n - FRAME_HEADER, &sql) == 0) {
+        classify_sql(sql, catalog_of(c), &opts, &k);
+    }
+    return k;
+}
+
 void client_learn(struct client *c)
 {
     const struct inbuf *kept = &client_request(c)->retained;

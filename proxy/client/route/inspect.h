@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "proxy/core/sql/classify.h"
 #include "proxy/client/state/step.h"
 
 struct client;
@@ -29,6 +30,10 @@ struct scanned {
 /* Inspects the view up to a Sync, a Flush or a Query, or to its end if nothing more has come for a while. Returns STEP_GOES_ON if
  * the batch can be routed, else STEP_NEEDS_INPUT or STEP_CLOSED. */
 enum step_stop client_scan(struct client *c, struct scanned *out) MUST_CHECK;
+
+/* Classifies the only statement of a retained batch by the present catalog, and assumes no code
+ * that the catalog lacks. */
+struct classification client_reclassify(struct client *c);
 
 /* A replica refused the batch as a write: remember its statement. */
 void client_learn(struct client *c);

@@ -23,14 +23,15 @@ static usec_t doubled(usec_t first, unsigned times, usec_t max)
     return t < max ? t : max;
 }
 
-/* A second after the first failure, then twice as long each time. With one that is only old there is no hurry. What took long
+/* A second after the first failure, then twice as long each time. An old catalog that no client awaits is in no hurry. What took long
  * before it was given up has cost the node a lot. */
 static usec_t pause_of(const struct catalog_watch *w)
 {
     const usec_t costs = PAUSE_FACTOR * w->took;
     const usec_t pause =
-        w->loaded_at ? doubled(CATALOG_WATCH_FRESH, w->failures - 1, FAILED_SEC_MAX * USEC_PER_SEC)
-                     : doubled(USEC_PER_SEC, w->failures - 1, CATALOG_WATCH_FRESH);
+        w->loaded_at && !w->awaited
+            ? doubled(CATALOG_WATCH_FRESH, w->failures - 1, FAILED_SEC_MAX * USEC_PER_SEC)
+            : doubled(USEC_PER_SEC, w->failures - 1, CATALOG_WATCH_FRESH);
     return pause > costs ? pause : costs;
 }
 
