@@ -89,7 +89,7 @@ export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
 
 check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job (five minutes)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
+	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
 	@$(MAKE) --no-print-directory e2e TESTS=check
 
 check-all: deps ## every end-to-end test but those of check-release, in parallel
@@ -288,13 +288,16 @@ bench-classify: ## nanoseconds per statement of the classifier
 
 # ---- Lints -----------------------------------------------------------------------------------------------------
 
-lint: lint-calls lint-includes lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
+lint: lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
 
 lint-calls: $(B)/tanist ## calls go down the folders of tests/folders, and circles are small
 	@tests/tools/lint-calls $(B)
 
-lint-includes: ## pure folders, adapters of libraries, spelling of includes
+lint-includes: ## pure folders, adapters of libraries, spelling and direction of includes
 	@tests/tools/lint-includes
+
+lint-owners: ## one folder writes each part of a client, a worker and a cluster
+	@tests/tools/lint-owners
 
 lint-headers: ## every header compiles alone
 	@CC="$(CC)" CFLAGS="-std=c11 -D_GNU_SOURCE -iquote . $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
@@ -333,5 +336,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

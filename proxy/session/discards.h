@@ -18,21 +18,6 @@ struct strbuf;
 
 enum discard { DISCARD_SEQUENCES = 1, DISCARD_PLANS = 2, DISCARD_BOTH = 3 };
 
-struct discards {
-    /* The batch uses these caches: enum discard. */
-    uint8_t uses;
-    /* The batch is sent by its own session, and not among shared reads. */
-    bool alone;
-    /* The transaction has changed a setting that plans depend on. */
-    bool unsettled;
-    /* The id of the connection that has the session's latest numbers. */
-    uint64_t numbers_at;
-    /* The plans of the session are recorded under this number. */
-    uint64_t planner;
-    /* The result of params_plan_key, and a hash of its arguments. */
-    uint64_t key, key_of;
-};
-
 /* Notes which caches a statement of the batch uses. */
 void discards_note(struct session *ss, const struct classification *k);
 /* Returns what the newly linked connection must discard for the batch: enum discard. */

@@ -10,148 +10,11 @@
 #ifndef TANIST_SESSION_SESSION_H
 #define TANIST_SESSION_SESSION_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "replication/base/list.h"
-#include "proxy/core/route/freshness.h"
-#include "proxy/core/session/look.h"
-#include "proxy/core/sql/setting_names.h"
-#include "proxy/pool/lease.h"
-#include "proxy/pool/prepared.h"
-#include "proxy/pool/server.h"
+#include "proxy/session/state/session_state.h"
 #include "proxy/session/prepared/names.h"
 #include "discards.h"
-
-struct batch;
-struct classification;
-struct pool_group;
-struct params_ref;
-struct worker;
-
-struct session;
-
-/* The status of a transaction, with the letters of ReadyForQuery. */
-enum tx_status { TX_IDLE = 'I', TX_OPEN = 'T', TX_FAILED = 'E' };
-
-enum session_replayed { REPLAYED_NOT = 0, REPLAYED_ALL, REPLAYED_ONE /* in place of all */ };
-enum session_undo {
-    UNDO_NOT = 0, /* no, or the transaction has ended well */
-    UNDO_MAY,     /* one would */
-    UNDONE_MAYBE, /* one did, or was that of a savepoint: a COMMIT behind it counts */
-    UNDONE
-};
-
-enum session_refill { REFILL_NOTHING = 0, REFILL_LOCAL = 1, REFILL_SESSION = 2 };
-
-/* What may happen when SQL executes a statement that the session has prepared, by PREPARE or by Parse: see struct classification. */
-struct session_prepared {
-    unsigned touches, releases;
-    unsigned facts; /* enum classify_fact */
-    uint8_t defines;
-};
-
-/* What a session tells whoever has it. Each may close it. */
-struct session_ops {
-    /* Its server is as the batch needs it, which goes on. refused: the server does not take one of the session's settings. */
-    void (*matched)(struct session *ss, const struct err *refused);
-    /* All pipelined setup has succeeded. The callee closes nothing. */
-    void (*set_up)(struct session *ss);
-    /* At the end of a batch all is known of the session that had to be: it may hear ReadyForQuery. */
-    void (*looked)(struct session *ss);
-    /* These settings of its server become the session's next. The callee may correct them, and closes nothing. */
-    void (*review_settings)(struct session *ss, struct params *seen);
-    /* A notification on one of its channels; and the time for which some may have been missed (0: during a takeover). */
-    void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
-    void (*missed)(struct session *ss, unsigned ms);
-};
-
-struct session {
-    /* Lent by whoever has it. */
-    const struct session_ops *ops;
-    struct worker *w;
-    struct pool_group *group; /* NULL until its login */
-    const struct batch *batch;
-    struct batch_names *sql; /* of that batch */
-    uint64_t serial;
-
-    /* What it is, and stays between two transactions: carry.c writes it down for another process. */
-    struct params_ref *params; /* its settings, beyond the defaults of role and database */
-    struct params_ref *base;   /* the start-up parameters: what RESET leads to */
-    struct params_ref *told;   /* what the client was told of some of them: reports.h */
-    struct freshness floor;
-    struct named_map named; /* statements that it has by Parse */
-    struct named_map made;  /* by PREPARE */
-    struct pstmt *unnamed;  /* when all that was sent is done */
-    struct list subs;       /* channels that are heard for it elsewhere (listen.c) */
-    struct session_prepared prepared;
-    bool wrote; /* at all, so that some server may have its currval() */
-
-    /* The rest ties it to a transaction or a server, and means nothing while it rests (session_is_idle). */
-    uint8_t tx;        /* enum tx_status, as the client was told */
-    bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
-    bool tx_wrote;     /* since the transaction began */
-    uint8_t unasked;   /* transactions that wrote since it last asked for currval() */
-    bool matched;      /* the linked server has the session's names, and nobody else's */
-    bool awaiting;     /* a request waits for our Describe of its statement */
-    uint8_t cancelled; /* so often a cancel has hit our question */
-    /* Server connections on which the setup of its current request has failed (setup.h). */
-    uint8_t setup_failures;
-    struct lease lease; /* of a server, or of whatever else it waits for */
-    struct server *server;
-    uint64_t batch_no;          /* of the last batch that got a server */
-    struct pstmt *unnamed_done; /* as far as answers tell */
-    /* This continues the batch after listen_sync. It is NULL unless the batch waits for that. */
-    void (*synced)(struct session *ss);
-    /* The batch is answered, and its ReadyForQuery waits for the session-state query. */
-    bool reads_state;
-    /* The query of advisory_locks.c has returned a row. */
-    bool holds_locks;
-    unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
-    /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
-    struct look_names *modules;
-    struct discards discards;
-    /* The session has defined code that sets a custom setting whose name was not kept. */
-    bool defined_unnamed;
-    /* A Query that is too long to inspect is passing (named_settings.h). */
-    bool in_long_query;
-    struct setting_stream long_query;
-
-    /* What its transaction may have changed, and what a look at the server has found (state_query.c). */
-    struct look_names *names;   /* settings; NULL: none */
-    unsigned touches, releases; /* enum classify_touch */
-    unsigned facts;  /* FACT_ALL_SETTINGS: others than those of names; FACT_RESETS_ROLE */
-    unsigned pinned; /* what binds it: enum classify_touch, LOOK_STATE */
-    enum pin pin;    /* the same, as it is told */
-    uint8_t defines; /* enum classify_defines */
-    uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
-    /* A statement may have set tanist.* for the transaction only. */
-    bool local_tanist_setting;
-    /* The text of a statement was PREPARE. TOUCH_PREPARED alone may be a guess. */
-    bool ran_prepare;
-
-    /* Its channels (channels.c). */
-    bool unlistens;       /* the transaction may do more with them than add some */
-    bool unlisten;        /* the server listens to what is heard elsewhere now */
-    bool told_listening;  /* a LISTEN was answered; the server tells until the transaction ends */
-    uint8_t replayed;     /* enum session_replayed: they are on the server too, until then */
-    uint8_t undo;         /* enum session_undo: does a rollback take them away? */
-    struct list *sync_in; /* it waits for all that was sent before (listen_sync); NULL: not */
-    struct list_node of_sync;
-    uint64_t sync_no;
-};
-
-static inline struct session *session_of(const struct lease *l)
-{
-    return CONTAINER_OF((struct lease *)(uintptr_t)l, struct session, lease);
-}
-/* Whose server it is; NULL: nobody's. */
-static inline struct session *session_at(const struct server *s)
-{
-    return s->lease ? session_of(s->lease) : NULL;
-}
 
 /* -- the server connection (link.c) ----------------------------------------------------------------------------------- */
 
@@ -178,11 +41,6 @@ static inline void session_set_status(struct session *ss, enum tx_status status)
 {
     BUG_ON(status != TX_IDLE && status != TX_OPEN && status != TX_FAILED);
     ss->tx = (uint8_t)status;
-}
-/* Returns true if the linked connection is in a failed transaction. One whose BEGIN is deferred fails there later. */
-static inline bool session_failed(const struct session *ss)
-{
-    return ss->tx == TX_FAILED && !ss->deferred;
 }
 /* Says that the next batch must take the transaction's BEGIN to its server; and that no BEGIN is owed any more. */
 void session_defer_begin(struct session *ss);
@@ -280,11 +138,6 @@ bool session_precede(struct session *ss, struct slice next) MUST_CHECK;
 void session_init(struct session *ss, struct worker *w, const struct session_ops *ops);
 void session_free(struct session *ss);
 
-/* A command of a transaction in which its channels were put on the server is complete: that may have ended it. */
-void session_on_tag(struct session *ss, const char *tag, size_t n);
-/* A linked session is about to send a batch. If it listens and may write, what came from that server before must have been heard, so that it knows
- * its own. False: it waits, and the batch goes on then. */
-bool session_claims(struct session *ss) MUST_CHECK;
 enum session_sent { SESSION_SENT = 1, SESSION_WAIT, SESSION_FAILED };
 /* Makes the settings of the linked server equal to the session's, collected for the same packet as the statement; WAIT:
  * the server may refuse them, so the batch goes on when it has answered. */

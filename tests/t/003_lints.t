@@ -69,6 +69,7 @@ like(lint('calls', 'build'), qr{^[1-9].*run 'make' first}s, 'a missing object');
 
 # ---- lint-includes ----
 
+put('tests/folders', "replication/base\nproxy/pool\nproxy\nproxy/net/deeper\n");
 put($_, '') for qw(proxy/own.h replication/base/loop.h);
 put('proxy/net/deeper/crypto.c', qq{#include <openssl/ssl.h>\n#include "proxy/own.h"\n});
 put('proxy/core/quiet.c', qq{/* malloc(1) */\nchar q = '"', *s = "time(0)";\n});
@@ -81,6 +82,7 @@ for (
     [ 'replication/base/a.c', '#include <uv.h>',                    'replication/base may not include <uv.h>' ],
     [ 'proxy/wire/a.h',       '#include "replication/base/loop.h"', 'proxy/wire may not include replication/base/loop.h' ],
     [ 'replication/a.c',      '#include "proxy/own.h"',             'replication may not include proxy/own.h' ],
+    [ 'proxy/pool/a.h',       '#include "proxy/own.h"',             'includes proxy/own.h, but proxy/pool is below proxy' ],
     [ 'proxy/a.c',            '#include <libpq-fe.h>',              'only its adapter may include <libpq-fe.h>' ],
     [ 'proxy/own.c',          '#include <stdio.h>',                 'the first include must be "own.h"' ],
     [ 'proxy/client/a.c',     'void f(void) { c->session.tx = 1; }', 'only proxy/session may assign to a session' ],
@@ -91,6 +93,39 @@ for (
     is(lint('includes'), "1 $file:3: $complaint\n", $complaint);
     unlink $file;
 }
+
+# ---- lint-owners ----
+
+my $client = "    /* Owner: proxy/net. */\n    struct part a, b[2];\n\n    /* Owner: none. */\n    int free;\n";
+put('proxy/client/state/client.h', "struct client {\n$client};\n");
+put('proxy/context/worker.h', "struct worker {\n    /* Owner: proxy/net. */\n    struct list all;\n};\n");
+put('replication/cluster/cluster_state.h', "struct cluster {\n    /* Owner: proxy/net. */\n    int a;\n\n    int b;\n};\n");
+put('proxy/net/owner.c', "void f(struct client *c) { c->a.n = 1; }\n");
+put('proxy/reader.c', <<'END');
+void f(struct client *c) { const struct part *p = &c->a; c->free = c->a.n == 1; c->a.other->n++; /* c->a.n = 1 */ }
+void g(struct config *c) { c->a.n = 1; }
+void client_new(struct client *c) { c->a.n = 1; }
+END
+is(lint('owners'), '0 ', 'the owner, the constructor, readers and other structs pass');
+
+for (
+    [ 'head->a.n = 1;',                    'client.a' ],
+    [ 'head->b[i].n |= 1;',                'client.b' ],
+    [ '--k->c->a.n;',                      'client.a' ],
+    [ 'client_of(l)->a.n++;',              'client.a' ],
+    [ 'memset(&head->a, 0, 1);',           'client.a' ],
+    [ 'struct part *p = &head->a;',        'client.a' ],
+    [ 'list_push_back(&head->w->all, n);', 'worker.all' ],
+    [ 'm->clusters[i]->b = 1;',            'cluster.b' ],
+) {
+    my ($line, $part) = @$_;
+    put('proxy/writer.c', "void f(struct client *head)\n{\n    $line\n}\n");
+    is(lint('owners'), "1 proxy/writer.c:3: only proxy/net may write $part\n", $line);
+}
+unlink 'proxy/writer.c';
+
+put('proxy/client/state/client.h', "struct client {\n    int stray;\n$client};\n");
+is(lint('owners'), "1 proxy/client/state/client.h: client.stray has no owner\n", 'a member without an owner');
 
 chdir $top or die "$top: $!\n";
 done_testing();

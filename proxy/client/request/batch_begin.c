@@ -21,6 +21,7 @@
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
 #include "proxy/client/transaction/machine.h"
+#include "proxy/session/listen/channels.h"
 
 /* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
 static bool role_is_serializable(const struct client *c)

@@ -169,7 +169,7 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
         return STEP_AWAITS_WRITE_LEASE;
     client_batch_starts(c, now, c->session.tx == TX_IDLE);
-    c->route_reason = RR_GOES_ON;
+    client_route_stays(c);
     c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
     client_aim(c);
     return STEP_GOES_ON;

@@ -23,6 +23,7 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/shared_queue.h"
+#include "proxy/session/listen/channels.h"
 
 enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 

@@ -417,6 +417,12 @@ static bool needs_sample(const struct client *c, usec_t now)
            (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY);
 }
 
+void client_route_stays(struct client *c)
+{
+    BUG_ON(!c->session.server);
+    c->route_reason = RR_GOES_ON;
+}
+
 void client_route_answered(struct client *c, const struct server *s)
 {
     if (c->route_reason == RR_GOES_ON)

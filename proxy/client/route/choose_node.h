@@ -17,6 +17,8 @@ struct worker;
 /* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT and
  * ROUTE_HOLD the client waits. */
 struct route_out client_route(struct client *c);
+/* Takes the place of client_route for a client that has kept its server connection. */
+void client_route_stays(struct client *c);
 /* Counts the decision and, with log_routes, logs it without any SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);
 /* Returns true if a batch that got ROUTE_WAIT should go on waiting. */

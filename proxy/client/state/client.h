@@ -9,11 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "replication/base/list.h"
 #include "replication/base/loop.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/core/sql/classify.h"
-#include "proxy/core/route/route.h"
 #include "proxy/net/inbuf.h"
 #include "proxy/net/stream.h"
 #include "proxy/pool/lease.h"
@@ -56,28 +54,8 @@ enum client_state {
 
 enum {
     CLIENT_INSPECT_MAX = 1024 * 1024,
-
     CLIENT_PARSE_MAX =
         64 * 1024 * 1024, /* a Parse is read as a whole, because it may be needed again */
-};
-
-/* Where its reads went, for choose_node.c. */
-struct reads {
-    usec_t began;        /* the batch came to be routed */
-    usec_t turned_at;    /* it last looked for a better replica */
-    int64_t incarnation; /* of the replica that it is on; 0: not known */
-    uint32_t kept;       /* reads on its replica since turned_at */
-    uint32_t generation; /* balance_by = session: of spread.generation, for home */
-    int16_t home;        /* one more than the node that they stay on; 0: none */
-    /* What a replica must have for the batch, and how long the batch waits for one. */
-    struct route_need need;
-    usec_t wait;
-    /* See route_note_behind. */
-    usec_t behind_since;
-    /* The index + 1 of the node that served the last statement, or 0. */
-    int16_t last_node;
-    /* A statement since client_route_settle may have shown or made a commit. */
-    bool saw_data;
 };
 
 /* What is remembered of a client from one batch to the next. */

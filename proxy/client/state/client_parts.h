@@ -11,6 +11,7 @@
 #include "replication/base/loop.h"
 #include "proxy/core/commit/terminated.h"
 #include "proxy/core/route/freshness.h"
+#include "proxy/core/route/route.h"
 #include "proxy/net/inbuf.h"
 
 struct hangup {
@@ -136,6 +137,25 @@ struct client_answers {
     uint8_t skip, parsed;
     /* The transaction's enum classify_commit is kept only while worker.weak is set. */
     uint8_t commit_level;
+};
+
+/* Where its reads went, for choose_node.c. */
+struct reads {
+    usec_t began;        /* the batch came to be routed */
+    usec_t turned_at;    /* it last looked for a better replica */
+    int64_t incarnation; /* of the replica that it is on; 0: not known */
+    uint32_t kept;       /* reads on its replica since turned_at */
+    uint32_t generation; /* balance_by = session: of spread.generation, for home */
+    int16_t home;        /* one more than the node that they stay on; 0: none */
+    /* What a replica must have for the batch, and how long the batch waits for one. */
+    struct route_need need;
+    usec_t wait;
+    /* See route_note_behind. */
+    usec_t behind_since;
+    /* The index + 1 of the node that served the last statement, or 0. */
+    int16_t last_node;
+    /* A statement since client_route_settle may have shown or made a commit. */
+    bool saw_data;
 };
 
 struct client_requests {

@@ -14,7 +14,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "listen.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
 
 bool session_take_channels(struct session *ss, const struct look_seen *seen)
 {

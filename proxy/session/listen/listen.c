@@ -6,7 +6,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "listen_private.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
 
 enum { SUBS_MAX = 16384 };
 

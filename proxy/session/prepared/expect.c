@@ -4,7 +4,8 @@
 
 #include "proxy/pool/server.h"
 #include "proxy/net/gather.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
+#include "names.h"
 
 enum { REFUSAL_MAX = GATHER_SCRATCH / 2 };
 

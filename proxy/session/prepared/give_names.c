@@ -7,8 +7,9 @@
 #include "proxy/context/worker.h"
 #include "expect.h"
 #include "prepare.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
 #include "sql_names.h"
+#include "names.h"
 
 uint64_t session_made_id(const struct named *n)
 {

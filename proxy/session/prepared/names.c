@@ -6,7 +6,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/context/worker.h"
 #include "prepare.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
 
 struct pstmt *session_statement(const struct session *ss, struct slice name)
 {

@@ -9,7 +9,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
 #include "expect.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
 
 enum { COPIED_MAX = 32 * 1024 }; /* bytes of a Parse */
 

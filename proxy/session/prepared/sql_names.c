@@ -14,7 +14,8 @@
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
 #include "prepare.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
+#include "names.h"
 
 enum {
     NAMES_MAX = 1024, /* that a session may have by PREPARE, or a server under their own names */

@@ -2,7 +2,8 @@
 
 #include "proxy/pool/server.h"
 #include "expect.h"
-#include "proxy/session/session.h"
+#include "proxy/session/state/session_state.h"
+#include "names.h"
 
 bool unnamed_is_on_server(const struct session *ss)
 {
