@@ -9,7 +9,6 @@
 #include "replication/base/bug.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/session/setup_retry.h"
-#include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"

@@ -1,6 +1,5 @@
 #include "timeouts.h"
 
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/pool/pool.h"

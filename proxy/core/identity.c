@@ -1,6 +1,5 @@
 #include "identity.h"
 
-#include "replication/base/bug.h"
 #include "proxy/wire/errresp.h"
 #include "raw_name.h"
 

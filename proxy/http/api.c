@@ -1,7 +1,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/base/bug.h"
 #include "proxy/context/proxy.h"
 #include "command.h"
 #include "http_private.h"

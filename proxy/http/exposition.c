@@ -8,7 +8,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "proxy/admin/merge.h"
 #include "proxy/context/counters.h"
 #include "metrics_table.h"
 #include "outbuf.h"

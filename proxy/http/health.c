@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/base/attrs.h"
 #include "replication/base/conf.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"

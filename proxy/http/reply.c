@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "replication/base/attrs.h"
 #include "replication/base/table.h"
 #include "http_private.h"
 

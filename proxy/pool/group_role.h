@@ -15,7 +15,6 @@
 
 struct creds;
 struct err;
-struct pool;
 struct config;
 struct pool_group;
 struct role_update;

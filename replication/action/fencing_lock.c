@@ -5,7 +5,6 @@
 
 #include "advisory_lock.h"
 #include "replication/base/log.h"
-#include "replication/base/str.h"
 #include "replication/pg/probe.h"
 
 /* The first key of our locks; the second is the term. Both are int4 for the function and oid, without a sign, in pg_locks. */

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 

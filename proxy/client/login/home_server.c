@@ -1,6 +1,5 @@
 #include "home_server.h"
 
-#include "proxy/pool/cancel.h"
 #include "proxy/pool/home.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"

@@ -10,7 +10,6 @@
 #include "replication/base/list.h"
 
 struct client;
-struct server;
 
 /* At login. true: go on (with or without a home); false: a server logs in, the client is woken afterwards. */
 bool home_seek(struct client *c) MUST_CHECK;

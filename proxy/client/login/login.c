@@ -8,7 +8,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/net/tls.h"
-#include "proxy/pool/home.h"
 #include "proxy/metadata/password.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"

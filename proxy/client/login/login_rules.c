@@ -86,7 +86,7 @@ static void refuse_identity(const struct attempt *a, const char *reason)
 
 /* -- the line --------------------------------------------------------------------------------------------------------- */
 
-/* client.peer is "ADDRESS:PORT" or "[ADDRESS]:PORT", after a PROXY header too. It is "unix" also for a TCP connection that was reset
+/* client.id.peer is "ADDRESS:PORT" or "[ADDRESS]:PORT", after a PROXY header too. It is "unix" also for a TCP connection that was reset
  * before it had a name, so only the socket can say that it is local. */
 static bool read_address(struct attempt *a)
 {

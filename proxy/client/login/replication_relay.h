@@ -11,7 +11,6 @@
 #include <stdint.h>
 
 struct client;
-struct server;
 
 /* The client is authenticated: it waits for a server of its own, or hears why there is none. */
 void relay_begin(struct client *c);

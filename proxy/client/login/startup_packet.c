@@ -10,8 +10,6 @@
 #include "replication/base/log.h"
 #include "proxy/net/forwarded.h"
 #include "proxy/net/tls.h"
-#include "proxy/pool/cancel.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/startup.h"

@@ -9,7 +9,7 @@
 struct client;
 struct frame;
 
-/* Answers or drops f, the message at the head of the view. For PHASE_LOST, and while client.skip is set. */
+/* Answers or drops f, the message at the head of the view. For PHASE_LOST, and while client.answers.skip is set. */
 struct step client_lost_request(struct client *c, const struct frame *f);
 
 #endif

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"

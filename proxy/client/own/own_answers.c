@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "replication/base/bug.h"
-#include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"

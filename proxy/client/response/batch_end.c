@@ -1,6 +1,5 @@
 #include "batch_end.h"
 
-#include "proxy/metadata/catalogs.h"
 #include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"

@@ -9,7 +9,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"

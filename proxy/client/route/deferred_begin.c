@@ -1,10 +1,8 @@
 #include "deferred_begin.h"
 
-#include "replication/base/bug.h"
 #include "proxy/core/sql/lone_command.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"

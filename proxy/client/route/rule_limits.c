@@ -6,8 +6,6 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
-#include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
@@ -15,7 +13,6 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
-#include "proxy/client/state/rules.h"
 #include "proxy/client/state/rules_private.h"
 #include "proxy/client/state/server_lease.h"
 

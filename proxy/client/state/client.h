@@ -28,8 +28,6 @@ struct batch;
 struct client_rules;
 struct doubt;
 struct login;
-struct params_ref;
-struct pool;
 struct pool_group;
 struct server;
 struct shared_queue;

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "proxy/pool/pool.h"
-#include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 
 enum { RETAINED_MAX = 64 * 1024 };

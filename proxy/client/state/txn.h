@@ -12,7 +12,6 @@
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/sql/table_names.h"
 
-struct client;
 struct local_statements;
 
 enum { BEGIN_TEXT_MAX = 252 };

@@ -7,7 +7,6 @@
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/prepared/expect.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/frame.h"

@@ -7,6 +7,8 @@
 #include "replication/base/attrs.h"
 #include "proxy/client/state/txn.h"
 
+struct client;
+
 /* -- what other folders may ask ---------------------------------------------------------------- */
 
 /* As txn_lasts, but the default that a login has shown counts where the catalog leaves it open. */

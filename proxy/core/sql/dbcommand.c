@@ -1,7 +1,5 @@
 #include "dbcommand.h"
 
-#include "replication/base/attrs.h"
-
 static bool ends(const struct lex_token *t)
 {
     return t->kind == LEX_SEMI || t->kind == LEX_END || t->kind == LEX_ERROR;

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "mentions.h"
 

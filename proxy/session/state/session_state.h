@@ -16,7 +16,6 @@
 
 struct batch;
 struct batch_names;
-struct classification;
 struct pool_group;
 struct params_ref;
 struct worker;
