@@ -20,7 +20,7 @@ enum cli_exit {
     CLI_WAITING = 6, /* status: there is no primary, or something is paused */
 };
 
-enum { CLI_ARGS_MAX = 4, CLI_TEXT_MAX = 256 };
+enum { CLI_ARGS_MAX = 4 };
 
 struct cli {
     const char *sets[CONF_SETS_MAX];

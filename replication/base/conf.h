@@ -81,12 +81,7 @@ struct conf_diag {
     char text[ERR_TEXT_MAX];
 };
 
-enum {
-    CONF_DIAGS_MAX = 100,
-    CONF_SETS_MAX = 64,
-    CONF_INCLUDE_DEPTH_MAX = 8,
-    CONF_VALUE_MAX = 4096
-};
+enum { CONF_DIAGS_MAX = 100, CONF_SETS_MAX = 64, CONF_VALUE_MAX = 4096 };
 
 struct conf_source {
     const char *file; /* NULL: none */

@@ -101,7 +101,4 @@ typedef int (*pgconn_keyword_cb)(void *arg, const char *keyword, const char *val
 int pgconn_conninfo_each(const char *conninfo, pgconn_keyword_cb cb, void *arg, struct err *e)
     MUST_CHECK;
 
-/* For libpq's cancel and password files nothing is needed; versions older than this are not managed. */
-enum { PGCONN_VERSION_MANAGED = 130000 };
-
 #endif

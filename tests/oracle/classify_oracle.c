@@ -34,6 +34,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/prng.h"
 #include "replication/base/str.h"
+#include "tests/unit/catalog_answers.h"
 
 enum {
     STATEMENTS_MAX = 200000,

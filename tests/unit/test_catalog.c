@@ -10,6 +10,7 @@
 #include "proxy/core/sql/catalog.h"
 #include "replication/base/attrs.h"
 #include "replication/base/err.h"
+#include "catalog_answers.h"
 
 static void test_answers(void **state)
 {

@@ -18,6 +18,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
 #include "classify_catalog.h"
+#include "catalog_answers.h"
 
 enum {
     STATEMENTS_MAX = 20000,

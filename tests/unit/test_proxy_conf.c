@@ -12,6 +12,7 @@
 #include "proxy/conf/foreign.h"
 #include "proxy/conf/proxy_conf.h"
 #include "replication/base/log.h"
+#include "catalog_answers.h"
 
 static struct conf_diags diags;
 

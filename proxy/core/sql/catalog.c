@@ -345,16 +345,3 @@ uint64_t catalog_setting(const struct catalog *c, struct slice name)
     return (catalog_lookup(c, whole) & CATALOG_BIT_PORTABLE) |
            (catalog_lookup(c, prefix) & CATALOG_BIT_MODULE);
 }
-
-enum catalog_answer catalog_function(const struct catalog *c, struct slice name)
-{
-    uint64_t bits = catalog_lookup(c, name);
-    if (bits & CATALOG_BIT_UNSAFE)
-        return CATALOG_UNSAFE;
-    return bits & CATALOG_BIT_SAFE ? CATALOG_SAFE : CATALOG_ABSENT;
-}
-
-bool catalog_is_primary(const struct catalog *c, struct slice name)
-{
-    return (catalog_lookup(c, name) & CATALOG_BIT_PRIMARY) != 0;
-}

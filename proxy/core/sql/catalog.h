@@ -17,12 +17,6 @@
 #include "replication/base/str.h"
 #include "effects.h"
 
-enum catalog_answer {
-    CATALOG_ABSENT = 0, /* not known */
-    CATALOG_SAFE,       /* known, and safe on a replica */
-    CATALOG_UNSAFE,     /* known to be volatile, or built in as such */
-};
-
 struct catalog_slot {
     uint64_t flags;
     /* Index of its first word in text, and its length in bytes. */
@@ -182,10 +176,5 @@ uint64_t catalog_setting(const struct catalog *c, struct slice name);
 
 /* Returns the effects of the operators that a run of operator characters may hold. */
 unsigned catalog_operator(const struct catalog *c, struct slice run);
-
-/* Whether a function of this (folded) name may be called on a replica. */
-enum catalog_answer catalog_function(const struct catalog *c, struct slice name);
-/* Whether something of this name must be read on the primary. */
-bool catalog_is_primary(const struct catalog *c, struct slice name);
 
 #endif
