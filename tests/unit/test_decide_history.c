@@ -300,6 +300,7 @@ static void replica_is_compared_after_a_restart(void **state)
     } rows[] = {
         {10 * MB, 10 * MB, false, false, HISTORY_SHARED},
         {0, 9 * MB, true, false, HISTORY_UNCOMPARED},
+        {10 * MB, 9 * MB, false, false, HISTORY_UNCOMPARED},
         {11 * MB, 9 * MB, false, false, HISTORY_UNCOMPARED},
         {20 * MB, 11 * MB, false, false, HISTORY_UNCOMPARED},
         {20 * MB, 11 * MB, false, true, HISTORY_SHARED},

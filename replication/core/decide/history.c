@@ -194,7 +194,8 @@ static bool is_compared(const struct trial *t, int i, lsn_t start)
         return true;
     if (n->obs.role != ROLE_REPLICA || n->obs.unread_wal)
         return false;
-    if (view_position(t->v, i) <= start)
+    /* WAL that it has received and does not replay may be that of an earlier snapshot. */
+    if (n->obs.replay_lsn <= start && n->obs.receive_lsn <= n->obs.replay_lsn)
         return true;
     const int source = view_upstream(t->v, i);
     if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
