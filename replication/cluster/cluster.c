@@ -90,8 +90,8 @@ static void look_at_work(struct cluster *c)
     const int w = view_find(&c->view, c->memory.writer);
     const bool anew = w >= 0 && c->view.nodes[w].seen &&
                       !view_of_cluster(&c->view.nodes[w], c->memory.system_identifier);
-    if (planned_look(&c->planned, w < 0 ? &fine : &c->view.nodes[w].health, anew,
-                     clock_now(c->clock)))
+    if (planned_check(&c->planned, w < 0 ? &fine : &c->view.nodes[w].health, anew,
+                      clock_now(c->clock)))
         (void)cluster_journal(c, &c->memory, &e);
 }
 
@@ -107,7 +107,7 @@ static bool is_unrecorded(const struct cluster *c, const struct decision *d)
 {
     const struct view_node *n = d->writer >= 0 ? &c->view.nodes[d->writer] : NULL;
     return c->coord && n && !c->view.follows && n->timeline != c->memory.timeline &&
-           strcmp(n->name, c->coord->state.writer) == 0;
+           strcmp(n->name, c->coord->state.primary) == 0;
 }
 
 static void decide_steady(struct cluster *c)
@@ -122,7 +122,7 @@ static void decide_steady(struct cluster *c)
     cluster_history_judge(c, &policy);
     c->view.drained =
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
-    c->view.heard_at = cluster_heard_at(c);
+    c->view.heard_at = cluster_answered_at(c);
     decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock), d);
     if (d->start && too_soon(c)) {
         d->start = false;
@@ -293,8 +293,8 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     c->clock = env->clock;
     c->publish = env->publish;
     c->actions = env->actions;
-    c->wishes = env->wishes;
-    c->store = env->store;
+    c->sample_requests = env->wishes;
+    c->etcd = env->store;
     c->conf = conf->clusters[index];
     str_copy(c->journal.dir, sizeof(c->journal.dir), conf->state_dir);
     cluster_set_policies(c, conf);

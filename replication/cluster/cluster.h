@@ -13,8 +13,8 @@ struct cluster_env {
     const struct clock *clock;
     struct publish *publish;
     struct actions *actions;
-    struct cluster_wishes *wishes; /* of all clusters */
-    struct etcd *store;            /* NULL: alone */
+    struct sample_requests *wishes; /* of all clusters */
+    struct etcd *store;             /* NULL: alone */
 };
 
 /* Reads the journal. Returns owned, or NULL with e set. */

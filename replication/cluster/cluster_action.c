@@ -381,7 +381,7 @@ void cluster_repair(struct cluster *c)
     }
 }
 
-void cluster_rest(struct cluster *c, usec_t now)
+void cluster_pause_repairs(struct cluster *c, usec_t now)
 {
     for (int i = 0; i < c->view.n_nodes; i++) {
         if (c->view.nodes[i].obs.role == ROLE_REPLICA)

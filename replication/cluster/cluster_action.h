@@ -12,6 +12,6 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
  * failover. */
 void cluster_repair(struct cluster *c);
 /* Suspends the repairs of replicas for a few seconds. */
-void cluster_rest(struct cluster *c, usec_t now);
+void cluster_pause_repairs(struct cluster *c, usec_t now);
 
 #endif

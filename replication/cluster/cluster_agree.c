@@ -80,7 +80,7 @@ char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
     strbuf_init(&b, text, COORD_SETTINGS_MAX);
     coord_settings_add_lease(
         &b, (struct coord_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
-                                       .patience = conf->coordination.patience});
+                                       .lease_ttl = conf->coordination.patience});
     add_failover(&b, &conf->failover);
     for (int i = 0; i < conf->n_nodes; i++)
         if (strcmp(conf->nodes[i].cluster, cluster) == 0)
@@ -126,7 +126,7 @@ static uint64_t system_identifier(const struct cluster *c)
 }
 
 /* The value ends at the first control character: it goes into a line of the member key. */
-static void read_owner(const struct register_answer *answer, char owner[TOPO_NAME_MAX])
+static void read_owner(const struct kv_answer *answer, char owner[TOPO_NAME_MAX])
 {
     owner[0] = '\0';
     for (int i = 0; i < answer->n_rows; i++)
@@ -137,7 +137,7 @@ static void read_owner(const struct register_answer *answer, char owner[TOPO_NAM
             *p = '\0';
 }
 
-static void on_claim_answer(void *arg, const struct register_answer *answer)
+static void on_claim_answer(void *arg, const struct kv_answer *answer)
 {
     struct cluster *c = arg;
     struct cluster_agree *a = &c->member_status.agree;
@@ -146,7 +146,7 @@ static void on_claim_answer(void *arg, const struct register_answer *answer)
     if (c->close.pending || c->member_status.parting)
         return;
     const usec_t now = clock_now(c->clock);
-    if (answer->outcome == REGISTER_UNKNOWN) {
+    if (answer->outcome == KV_UNKNOWN) {
         str_copy(a->claim_trouble, sizeof(a->claim_trouble), answer->why);
         a->claim_at = now + CLAIM_RETRY;
         return;
@@ -164,19 +164,19 @@ static void claim_identifier(struct cluster *c)
 {
     struct cluster_agree *a = &c->member_status.agree;
     const uint64_t identifier = system_identifier(c);
-    const struct register_txn t = {.n_compares = 1,
-                                   .n_changes = 1,
-                                   .compares = {{.key = "cluster", .revision = 0}},
-                                   .changes = {{.key = "cluster", .value = c->conf.name}}};
+    const struct kv_txn t = {.n_compares = 1,
+                             .n_changes = 1,
+                             .compares = {{.key = "cluster", .revision = 0}},
+                             .changes = {{.key = "cluster", .value = c->conf.name}}};
     char place[TOPO_NAME_MAX];
-    if (!identifier || a->claim_under_way || !c->coord->store || c->coord->trouble ||
+    if (!identifier || a->claim_under_way || !c->coord->etcd_id || c->coord->trouble ||
         (identifier == a->identifier && clock_now(c->clock) < a->claim_at))
         return;
     a->identifier = identifier;
     a->claim_under_way = true;
     /* No cluster's name begins with a dot. */
     snprintf(place, sizeof(place), ".system/%llu", (unsigned long long)identifier);
-    etcd_txn(c->store, place, &t, on_claim_answer, c);
+    etcd_txn(c->etcd, place, &t, on_claim_answer, c);
 }
 
 const char *cluster_claim_trouble(const struct cluster *c)

@@ -15,7 +15,7 @@ struct cluster_agree {
     usec_t claim_at;
     bool claim_under_way;
     /* Why the last lookup failed; empty: it did not. */
-    char claim_trouble[REGISTER_WHY_MAX];
+    char claim_trouble[KV_WHY_MAX];
     /* All clusters of this daemon. One may be a physical copy of another, with the same identifier. */
     int n_siblings;
     char siblings[REPL_CLUSTERS_MAX][TOPO_NAME_MAX];

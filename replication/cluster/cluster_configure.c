@@ -177,18 +177,18 @@ static struct node *take_node(struct cluster *c, const char *name)
     return NULL;
 }
 
-/* How long a replica has been behind is known from the writer's past positions only: forgotten, it would look fresh. */
+/* A replica's lag time is computed from the primary's past positions. Without them it would seem fresh. */
 static void keep_history(struct view *to, const struct view *from)
 {
-    const int writer =
+    const int primary =
         from->history_of >= 0 ? view_find(to, from->nodes[from->history_of].name) : -1;
-    if (writer < 0)
+    if (primary < 0)
         return;
     to->history = from->history;
     to->inserted = from->inserted;
     to->sample = from->sample;
     to->visible = from->visible;
-    to->history_of = writer;
+    to->history_of = primary;
 }
 
 /* The view is made anew in the order of the configuration; what is known of a node moves with its name. Positions in
@@ -243,14 +243,14 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     memset(c->repairs.witness_at, 0, sizeof(c->repairs.witness_at));
     c->decision.kept = -1;
     keep_history(&c->view, old);
-    const int writer =
+    const int primary =
         c->topo.writer >= 0 ? view_find(&c->view, c->topo.nodes[c->topo.writer].name) : -1;
     for (int i = 0; i < n_nodes; i++)
         node_reconfigure(c->nodes[i], &confs[i], c->conf.monitor);
     free(confs);
     free(old);
     cluster_claim_nodes(c);
-    cluster_publish(c, writer, writer < 0, 0);
+    cluster_publish(c, primary, primary < 0, 0);
     cluster_probe_all(c);
     cluster_mark_dirty(c);
 }

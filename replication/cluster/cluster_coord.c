@@ -22,12 +22,12 @@
 
 static const usec_t PART_MAX = USEC_PER_SEC;
 
-/* ---- what the store shows ---- */
+/* ---- what etcd shows ---- */
 
 enum record_from {
-    /* Ours: we know better, but for the writer: it is the one that we wished for only from now on. */
+    /* The record is our own. Our memory is newer, except for the proposed primary, which counts only from now on. */
     FROM_US,
-    FROM_DECIDER,     /* whom we follow */
+    FROM_LEADER,      /* whom we follow */
     FROM_PREDECESSOR, /* whose work we go on with */
 };
 
@@ -56,17 +56,17 @@ static void take_record(struct cluster *c, enum record_from whom)
     free(r);
 }
 
-/* The promotion came after we had let go of the old writer: what its decider learned then holds for us, too. */
+/* The promotion came after we had drained the old primary, so what the leader learned then holds for us too. */
 static void take_fork(struct cluster *c)
 {
     const struct coord_state *s = &c->coord->state;
     c->fork = (struct term_fork){0};
-    if (!s->frontier || c->member_status.let_go_reign + 1 != s->reign)
+    if (!s->first_xid || c->member_status.drained_generation + 1 != s->generation)
         return;
-    c->fork.frontier = s->frontier;
+    c->fork.frontier = s->first_xid;
     c->fork.replayed = s->replayed;
-    c->fork.at = c->member_status.let_go_at;
-    str_copy(c->fork.node, sizeof(c->fork.node), s->writer);
+    c->fork.at = c->member_status.drained_at;
+    str_copy(c->fork.node, sizeof(c->fork.node), s->primary);
 }
 
 static void take_state(struct cluster *c)
@@ -75,24 +75,24 @@ static void take_state(struct cluster *c)
     if (c->member_status.revision == k->state_revision)
         return;
     const bool decides = cluster_authority(c) == AUTHORITY_HELD;
-    const bool anew = c->member_status.reign != k->state.reign;
+    const bool anew = c->member_status.generation != k->state.generation;
     c->member_status.revision = k->state_revision;
     if (anew && decides && assigned_overtakes(&k->state, &c->failover.memory))
         cluster_run_drop(c);
-    if (k->state.reign && (!decides || (anew && k->state.writer[0])))
-        take_record(c, decides ? FROM_US : FROM_DECIDER);
-    if (anew && k->state.writer[0] && !decides)
+    if (k->state.generation && (!decides || (anew && k->state.primary[0])))
+        take_record(c, decides ? FROM_US : FROM_LEADER);
+    if (anew && k->state.primary[0] && !decides)
         take_fork(c);
     /* A member that has only just learned who the primary is must check it before it sends writes there. */
-    if (!decides && k->state.writer[0] && !c->view.acknowledged.timeline)
+    if (!decides && k->state.primary[0] && !c->view.acknowledged.timeline)
         cluster_history_watch(c);
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
-    /* Any journal may have to found the store anew. Held clients do not wait for that. A new reign must be on disk before a
+    /* Any journal may be needed to fill an empty etcd. Held clients do not wait for that. A new generation must be on disk before a
      * promotion, or a restart in failsafe mode would confirm the old one. */
-    if ((k->state.writer[0] || anew) && coord_mark_before(c->member_status.journaled, k->newest))
+    if ((k->state.primary[0] || anew) && coord_mark_before(c->member_status.journaled, k->newest))
         cluster_journal_now(c);
     if (anew) {
-        c->member_status.reign = k->state.reign;
+        c->member_status.generation = k->state.generation;
         c->member_status.epoch = c->topo.epoch;
         cluster_probe_all(c);
     }
@@ -119,7 +119,7 @@ static void set_leader(struct cluster *c, uint64_t held)
                   : "another tanist is the leader, or may be soon");
     if (!has)
         cluster_run_drop(c);
-    else if (k->state.reign)
+    else if (k->state.generation)
         take_record(c, FROM_PREDECESSOR);
     cluster_mark_dirty(c);
 }
@@ -149,12 +149,12 @@ static void log_etcd(struct cluster *c)
 {
     static const usec_t FIRST = USEC_PER_SEC, AGAIN = 60 * USEC_PER_SEC;
     struct cluster_member_status *s = &c->member_status;
-    const char *trouble = etcd_trouble(c->store);
+    const char *trouble = etcd_trouble(c->etcd);
     const usec_t now = clock_now(c->clock);
     if (!trouble[0]) {
         if (s->etcd_logged)
             log_event(LOG_NOTICE, "etcd.works", LOG_KV({"cluster", c->conf.name}), 1, "%s answers",
-                      etcd_endpoint(c->store));
+                      etcd_endpoint(c->etcd));
         s->etcd_logged = false;
         s->etcd_log_at = 0;
     } else if (!s->etcd_log_at) {
@@ -171,10 +171,10 @@ static void watch_quota(struct cluster *c)
 {
     static const usec_t AGAIN = 3600 * USEC_PER_SEC;
     const usec_t now = clock_now(c->clock);
-    const struct etcd_usage u = etcd_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->etcd);
     char text[256];
     struct strbuf b;
-    etcd_measure(c->store);
+    etcd_measure(c->etcd);
     strbuf_init(&b, text, sizeof(text));
     if (now < c->member_status.quota_log_at || !coord_quota_low(u.size, u.quota, &b))
         return;
@@ -182,9 +182,9 @@ static void watch_quota(struct cluster *c)
     c->member_status.quota_log_at = now + AGAIN;
 }
 
-/* ---- questions and answers ---- */
+/* ---- requests and answers ---- */
 
-static void on_answer(void *arg, const struct register_answer *a)
+static void on_answer(void *arg, const struct kv_answer *a)
 {
     struct cluster *c = arg;
     struct coord *k = c->coord;
@@ -197,10 +197,10 @@ static void on_answer(void *arg, const struct register_answer *a)
     }
     log_trouble(c);
     log_etcd(c);
-    if (k->store)
+    if (k->etcd_id)
         watch_quota(c);
     check_leader_lease(c);
-    if (!k->trouble && k->store)
+    if (!k->trouble && k->etcd_id)
         take_state(c);
     cluster_run_recorded(c);
     cluster_forwarded_commands_see(c, a);
@@ -208,16 +208,16 @@ static void on_answer(void *arg, const struct register_answer *a)
     cluster_coord_tick(c);
 }
 
-static void on_bell(void *arg)
+static void on_watch(void *arg)
 {
     struct cluster *c = arg;
-    coord_ring(c->coord);
+    coord_watch_fired(c->coord);
     if (!c->close.pending && !c->member_status.parting)
         cluster_etcd_send(c);
 }
 
-/* Clients notice first that a writer is gone, and they may all be at members that do not decide. */
-static void look_at_writer(struct cluster *c)
+/* Clients are the first to notice that the primary is gone, and none of them may be connected to the leader. */
+static void check_primary(struct cluster *c)
 {
     const int w = c->topo.writer;
     const bool well = w < 0 || c->view.nodes[w].health.verdict == HEALTH_OK;
@@ -255,7 +255,7 @@ static void take_reported_lsn(struct cluster *c)
 static bool may_decide(const struct cluster *c)
 {
     const struct coord *k = c->coord;
-    const bool uncompared = k->state.reign && !k->agreement.revision;
+    const bool uncompared = k->state.generation && !k->agreement.revision;
     return c->member_status.may_decide && !c->retired &&
            !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
 }
@@ -268,19 +268,19 @@ void cluster_coord_tick(struct cluster *c)
     k->policy.decides = may_decide(c);
     cluster_agree_tick(c);
     check_leader_lease(c);
-    look_at_writer(c);
+    check_primary(c);
     watch_lag(c);
     take_reported_lsn(c);
     k->safe = cluster_quorum_safe(c);
-    coord_heard(k, publish_heard_at(c->publish, c->index));
-    const bool drained = c->member_status.reign == k->state.reign &&
+    coord_primary_answered(k, publish_heard_at(c->publish, c->index));
+    const bool drained = c->member_status.generation == k->state.generation &&
                          publish_all_drained(c->publish, c->index, c->member_status.epoch);
-    if (drained && k->drained != k->state.reign) {
-        c->member_status.let_go_reign = k->state.reign;
-        c->member_status.let_go_at = clock_now(c->clock);
-        coord_drained(k, k->state.reign);
+    if (drained && k->drained != k->state.generation) {
+        c->member_status.drained_generation = k->state.generation;
+        c->member_status.drained_at = clock_now(c->clock);
+        coord_drained(k, k->state.generation);
     }
-    /* A write lease is good for whatever writer the workers still use. Quorum mode has none, and does not wait for silent members. */
+    /* A write lease is good for whatever primary the workers still use. Quorum mode has none, and does not wait for silent members. */
     if (c->member_status.revision == k->state_revision && (drained || coord_counted(k)))
         coord_follow(k);
     publish_write_lease(c->publish, c->index, coord_write_lease(k));
@@ -288,7 +288,7 @@ void cluster_coord_tick(struct cluster *c)
     cluster_etcd_send(c);
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 static void name_self(struct coord_self *self, const struct coordination_conf *conf,
                       const char *version)
@@ -308,15 +308,15 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
     c->member_status.may_decide = conf->coordination.decide;
     p->decides = may_decide(c);
     p->counted = c->policy.quorum.k > 0;
-    p->patience = conf->coordination.patience;
+    p->lease_ttl = conf->coordination.patience;
     p->failsafe = failsafe;
     if (!p->counted) /* a silent member is waited for until its write lease has run out */
-        c->policy.failover.hold_timeout = p->patience + 2 * USEC_PER_SEC;
+        c->policy.failover.hold_timeout = p->lease_ttl + 2 * USEC_PER_SEC;
 }
 
 void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
 {
-    if (!c->store)
+    if (!c->etcd)
         return;
     if (!c->coord) {
         struct coord_self self;
@@ -329,7 +329,7 @@ void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
         cluster_failsafe_load(c);
         c->member_status.on_answer = on_answer;
         c->forwarded_commands = cluster_forwarded_commands_new();
-        etcd_watch(c->store, c->conf.name, on_bell, c);
+        etcd_watch(c->etcd, c->conf.name, on_watch, c);
     }
     set_policy(c, conf);
     cluster_agree_configure(c, conf);

@@ -79,9 +79,9 @@ static bool apply_verdict(struct cluster *c, struct name_watch *w, int i,
 static void publish_nodes(struct cluster *c)
 {
     const int was = c->topo.writer;
-    const int writer = was >= 0 ? view_find(&c->view, c->topo.nodes[was].name) : TOPO_NO_WRITER;
-    view_refresh(&c->view, writer, &c->policy.lag, clock_now(c->clock));
-    cluster_publish(c, writer, was >= 0 ? writer < 0 : c->topo.holding, 0);
+    const int primary = was >= 0 ? view_find(&c->view, c->topo.nodes[was].name) : TOPO_NO_WRITER;
+    view_refresh(&c->view, primary, &c->policy.lag, clock_now(c->clock));
+    cluster_publish(c, primary, was >= 0 ? primary < 0 : c->topo.holding, 0);
 }
 
 void cluster_discover(struct cluster *c)

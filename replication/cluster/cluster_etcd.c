@@ -9,24 +9,24 @@
 
 static void send_forwarded_command(struct cluster *c)
 {
-    struct register_txn t;
+    struct kv_txn t;
     if (forwarded_commands_next(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &t))
-        etcd_txn(c->store, c->conf.name, &t, c->forwarded_commands->on_answer, c);
+        etcd_txn(c->etcd, c->conf.name, &t, c->forwarded_commands->on_answer, c);
 }
 
 void cluster_etcd_send(struct cluster *c)
 {
-    struct register_txn t;
+    struct kv_txn t;
     BUG_ON(!c->coord);
     if (c->forwarded_commands->core.under_way)
         return;
-    const usec_t now = clock_now(c->clock), look_at = coord_look_at(c->coord);
+    const usec_t now = clock_now(c->clock), read_at = coord_read_at(c->coord);
     if (coord_next(c->coord, now, cluster_random(), &t)) {
-        etcd_txn(c->store, c->conf.name, &t, c->member_status.on_answer, c);
+        etcd_txn(c->etcd, c->conf.name, &t, c->member_status.on_answer, c);
     } else if (!c->member_status.parting) {
-        /* The bell may tell of a step of a failover: the next tick is too late for that. */
-        if (look_at != USEC_NEVER && look_at > now)
-            cluster_decide_in(c, look_at - now);
+        /* The watch may have reported a step of a failover, which must not wait for the next tick. */
+        if (read_at != USEC_NEVER && read_at > now)
+            cluster_decide_in(c, read_at - now);
         send_forwarded_command(c);
     }
 }
@@ -58,20 +58,20 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     free(r);
 }
 
-static bool says(const struct coord_state *s, const char *writer, bool holding)
+static bool says(const struct coord_state *s, const char *primary, bool holding)
 {
-    return strcmp(s->writer, writer) == 0 && s->holding == holding;
+    return strcmp(s->primary, primary) == 0 && s->holding == holding;
 }
 
-static bool propose(struct cluster *c, const char *writer, bool holding,
+static bool propose(struct cluster *c, const char *primary, bool holding,
                     const struct decide_memory *m)
 {
     struct coord_state *s = calloc(1, sizeof(*s));
     BUG_ON(!s);
-    str_copy(s->writer, sizeof(s->writer), writer);
+    str_copy(s->primary, sizeof(s->primary), primary);
     s->holding = holding;
-    if (strcmp(c->fork.node, writer) == 0) {
-        s->frontier = c->fork.frontier;
+    if (strcmp(c->fork.node, primary) == 0) {
+        s->first_xid = c->fork.frontier;
         s->replayed = c->fork.replayed;
     }
     record_text(c, m, s->record, sizeof(s->record));
@@ -87,22 +87,22 @@ bool cluster_recorded(struct cluster *c, const struct decide_memory *m)
     if (!k)
         return true;
     /* An assignment that is under way brings its own record. */
-    if (k->wished && !says(&k->wish, k->state.writer, k->state.holding))
+    if (k->has_pending && !says(&k->pending, k->state.primary, k->state.holding))
         return false;
-    return propose(c, k->state.writer, k->state.holding, m);
+    return propose(c, k->state.primary, k->state.holding, m);
 }
 
-void cluster_propose_writer(struct cluster *c, int writer, bool holding)
+void cluster_propose_primary(struct cluster *c, int primary, bool holding)
 {
     BUG_ON(!c->coord);
     const struct coord *k = c->coord;
-    const char *name = writer < 0 ? "" : c->view.nodes[writer].name;
+    const char *name = primary < 0 ? "" : c->view.nodes[primary].name;
     struct decide_memory m = failover_running(&c->failover) ? c->failover.memory : c->memory;
     const struct decide_publish what = {
-        .writer = writer, .holding = holding, .now = clock_now(c->clock), .began = c->ticks.began};
-    if (k->state.reign && says(&k->state, name, holding))
+        .writer = primary, .holding = holding, .now = clock_now(c->clock), .began = c->ticks.began};
+    if (k->state.generation && says(&k->state, name, holding))
         return;
-    if (k->wished && says(&k->wish, name, holding))
+    if (k->has_pending && says(&k->pending, name, holding))
         return;
     (void)decide_topology(&c->view, &c->memory, &c->topo, &what, &c->publishing.scratch);
     decide_remember(&m, &c->publishing.scratch);

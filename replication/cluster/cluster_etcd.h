@@ -11,8 +11,8 @@ void cluster_etcd_send(struct cluster *c);
 /* Returns true if the shared state in etcd contains m, or there is no etcd. Otherwise the write is
  * started when it can be: call again after the next answer. */
 bool cluster_recorded(struct cluster *c, const struct decide_memory *m);
-/* Starts to write `writer` (-1: none) into the shared state, unless it is there or on its way. The
+/* Starts to write `primary` (-1: none) into the shared state, unless it is there or on its way. The
  * cluster must have a coordination. */
-void cluster_propose_writer(struct cluster *c, int writer, bool holding);
+void cluster_propose_primary(struct cluster *c, int primary, bool holding);
 
 #endif

@@ -98,7 +98,7 @@ static usec_t lost_time(const struct cluster *c, int candidate)
     if (c->policy.quorum.k || from < 0 || c->view.history_of != from || !has)
         return 0;
     const struct view_node *n = &c->view.nodes[from];
-    const usec_t heard = cluster_heard_at(c), silent = cluster_silent_until(c);
+    const usec_t heard = cluster_answered_at(c), silent = cluster_silent_until(c);
     const usec_t told = heard > silent ? heard : silent;
     const usec_t seen = n->health.suspect_at ? n->health.suspect_at : n->obs.position_at;
     const usec_t end = told > seen ? told : seen;
@@ -226,7 +226,7 @@ static void do_notify(struct cluster *c, const struct failover_effect *fx)
     if (c->run.held_at)
         runs->held += (c->run.announced_at ? c->run.announced_at : now) - c->run.held_at;
     c->past.settle_until = now + SETTLE;
-    cluster_rest(c, now); /* what the run did shall show before it is repaired */
+    cluster_pause_repairs(c, now); /* what the run did shall show before it is repaired */
     /* Meanwhile nobody else repairs the node: rejoin_command would do the same at the same time. */
     if (good && planned && c->failover_conf.demote_command[0] && c->run.from >= 0 &&
         !c->failover.stepped_down &&
@@ -503,7 +503,7 @@ void cluster_run_drop(struct cluster *c)
     c->driver.drain_epoch = 0;
     if (cluster_term(c))
         err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
-                c->coord->state.writer, c->conf.name);
+                c->coord->state.primary, c->conf.name);
     else
         err_set(&e, ERR_CANCELED,
                 "this tanist has lost the leader's lease of cluster %s; the next leader may "

@@ -77,7 +77,7 @@ static void void_stale_file(const struct cluster *c)
     const struct failsafe *f = &c->coord->failsafe;
     char path[FILE_PATH_MAX];
     if (!c->journal.broken || c->retired || !f->id || f->withdrawn_from ||
-        (f->record.reign == c->coord->newest.reign && !f->unsaved))
+        (f->record.generation == c->coord->newest.generation && !f->unsaved))
         return;
     file_path(c, path);
     if (truncate(path, FAILSAFE_ID_BYTES) != 0)
@@ -209,7 +209,7 @@ static void send_query(struct cluster *c, usec_t now)
         control_query(newest_session(&c->member_status.failsafe), &q, on_messages);
     } else if (failsafe_revoke(k, now)) {
         format_oid(oid, k->failsafe.revoking.mark);
-        snprintf(text, sizeof(text), "%lld ms", (long long)(coord_patience(k) / USEC_PER_MS));
+        snprintf(text, sizeof(text), "%lld ms", (long long)(coord_lease_ttl(k) / USEC_PER_MS));
         q.sql = failsafe_sql_revoke;
         control_query(newest_session(&c->member_status.failsafe), &q, on_revoked);
     }
@@ -240,7 +240,7 @@ static void describe_waiting(const struct cluster *c, struct strbuf *b)
     if (s->trouble[0])
         strbuf_addf(b, "the primary does not take its session (%s)", s->trouble);
     else if (s->control.state == CONTROL_CLOSED)
-        strbuf_addf(b, "%s is not seen as the newest primary", c->coord->failsafe.record.writer);
+        strbuf_addf(b, "%s is not seen as the newest primary", c->coord->failsafe.record.primary);
     else if (missing)
         strbuf_addf(b, "member %s does not confirm the primary; start it, or etcd", missing);
     else

@@ -47,8 +47,8 @@ void cluster_respect_found_primary(struct cluster *c)
 static void log_verdict(const struct cluster *c, int i, enum patroni_verdict verdict)
 {
     const struct view_node *n = &c->view.nodes[i];
-    const bool is_news = verdict > PATRONI_WAIT || n->patroni > PATRONI_WAIT;
-    if (verdict != n->patroni && is_news && n->seen && n->obs.role == ROLE_PRIMARY)
+    const bool is_new = verdict > PATRONI_WAIT || n->patroni > PATRONI_WAIT;
+    if (verdict != n->patroni && is_new && n->seen && n->obs.role == ROLE_PRIMARY)
         log_event(verdict == PATRONI_ALLOWS ? LOG_NOTICE : LOG_WARNING, "patroni.verdict",
                   LOG_KV({"cluster", c->conf.name}, {"node", n->name}), 2, "%s %s", n->name,
                   patroni_verdict_text(verdict));

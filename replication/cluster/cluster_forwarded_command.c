@@ -97,7 +97,7 @@ void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, mana
     cluster_coord_tick(c);
 }
 
-static void tell_results(struct cluster *c)
+static void report_results(struct cluster *c)
 {
     struct forwarded_command *r = malloc(sizeof(*r));
     BUG_ON(!r);
@@ -148,14 +148,14 @@ static void start_job(struct cluster *c, const struct forwarded_command_job *j)
     cluster_command(c, &cmd, on_run, r);
 }
 
-/* ---- between the coordination and the store ---- */
+/* ---- between the coordination and etcd ---- */
 
-void cluster_forwarded_commands_see(struct cluster *c, const struct register_answer *a)
+void cluster_forwarded_commands_see(struct cluster *c, const struct kv_answer *a)
 {
     forwarded_commands_see(&c->forwarded_commands->core, c->coord, a, clock_now(c->clock));
 }
 
-static void on_forwarded_command_answer(void *arg, const struct register_answer *a)
+static void on_forwarded_command_answer(void *arg, const struct kv_answer *a)
 {
     struct cluster *c = arg;
     if (c->close.pending)
@@ -165,8 +165,8 @@ static void on_forwarded_command_answer(void *arg, const struct register_answer 
         cluster_parted(c);
         return;
     }
-    if (a->outcome == REGISTER_REFUSED)
-        coord_ring(c->coord);
+    if (a->outcome == KV_REFUSED)
+        coord_watch_fired(c->coord);
     cluster_forwarded_commands_work(c);
     cluster_coord_tick(c);
 }
@@ -176,10 +176,10 @@ void cluster_forwarded_commands_work(struct cluster *c)
     struct forwarded_command_job j;
     while (forwarded_commands_job(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &j))
         start_job(c, &j);
-    tell_results(c);
+    report_results(c);
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 struct cluster_forwarded_commands *cluster_forwarded_commands_new(void)
 {

@@ -39,7 +39,7 @@ static bool is_overruled(const struct cluster *c, int primary, usec_t now)
     if (c->coord && a->state == ACKNOWLEDGED_SET_BACK && start != a->incarnation &&
         start == c->memory.writer_start)
         return true;
-    const bool kept = c->coord ? c->coord->state.writer[0] != '\0' : c->topo.writer == primary;
+    const bool kept = c->coord ? c->coord->state.primary[0] != '\0' : c->topo.writer == primary;
     return a->state == ACKNOWLEDGED_SET_BACK && kept && now - a->set_back_at > OVERRULED_AFTER;
 }
 
@@ -175,7 +175,7 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
     const lsn_t kept = own ? own->lsn : c->view.acknowledged.kept;
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     const enum history_finding finding = history_judge(&c->memory, &c->view, policy);
-    if (finding == HISTORY_NO_NEWS)
+    if (finding == HISTORY_UNCHANGED)
         return;
     if (finding == HISTORY_SET_BACK_ACCEPTED) {
         log_loss(c, view_find(&c->view, c->memory.writer), kept, acknowledged);
@@ -207,15 +207,15 @@ void cluster_history_detach(struct cluster *c)
     }
 }
 
-void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer)
+void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int primary)
 {
     struct decide_memory *m = &c->memory;
-    if (writer < 0)
+    if (primary < 0)
         return;
-    const struct view_node *n = &c->view.nodes[writer];
+    const struct view_node *n = &c->view.nodes[primary];
     if (strcmp(n->name, m->writer) == 0 && n->timeline == m->timeline) {
         /* The journal pairs the position with this incarnation (add_position in cluster_publish.c). */
-        if (c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED && writer == c->topo.writer &&
+        if (c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED && primary == c->topo.writer &&
             !c->coord && m->writer_start != n->obs.postmaster_start) {
             m->writer_start = n->obs.postmaster_start;
             m->writer_lsn = c->view.acknowledged.lsn;
@@ -226,27 +226,27 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
      * snapshot changes that would bring the timeline into it. */
     if (c->history.announced_start == n->obs.postmaster_start &&
         c->history.announced_timeline == n->timeline) {
-        if (writer == c->topo.writer && strcmp(n->name, m->writer) == 0)
+        if (primary == c->topo.writer && strcmp(n->name, m->writer) == 0)
             decide_remember(m, &c->topo);
         return;
     }
     c->history.announced_start = n->obs.postmaster_start;
     c->history.announced_timeline = n->timeline;
     if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW) {
-        const lsn_t from = history_shared(&c->view, writer, m->timeline);
+        const lsn_t from = history_shared(&c->view, primary, m->timeline);
         const lsn_t to = history_acknowledged(&c->view, m);
-        log_loss(c, writer, from, to);
+        log_loss(c, primary, from, to);
         /* A switchover loses no commit, and neither does a promotion that the quorum has proven. */
         if (from && from < to && !policy->deliberate && !m->quorum.n &&
             m->kind != FAILOVER_SWITCHOVER)
             cluster_loss_record(c, from, to);
     }
     /* The members of a restored primary's quorum have another history. */
-    if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, writer))
+    if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, primary))
         m->quorum.n = 0;
     if (strcmp(n->name, m->target) == 0 || (policy->deliberate && m->writer[0]))
         history_admit(m, n->name);
     else
-        history_protect(m, &c->view, policy, writer);
+        history_protect(m, &c->view, policy, primary);
     show_marks(c);
 }

@@ -8,9 +8,9 @@
 void cluster_history_watch(struct cluster *c);
 /* Lets the leader mark the nodes that the rule refuses. Call it right before decide(), with the same policy. */
 void cluster_history_judge(struct cluster *c, const struct decide_policy *policy);
-/* Call it before the leader announces node `writer` outside of a failover. If that changes the cluster's history, the other nodes
+/* Call it before the leader announces node `primary` outside of a failover. If that changes the cluster's history, the other nodes
  * are protected from automatic rewinds, and the loss is logged. */
-void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int writer);
+void cluster_history_announce(struct cluster *c, const struct decide_policy *policy, int primary);
 /* Lets the leader detach the replicas whose WAL a refused primary would overwrite. That keeps both histories as they are, so it is
  * also done during maintenance. */
 void cluster_history_detach(struct cluster *c);

@@ -307,9 +307,10 @@ static void sample_round(struct cluster *c)
     c->samples.began_at = now;
     c->samples.pending = 0;
     for (int k = SAMPLE_OF_USE; k < SAMPLE_NR; k++)
-        atomic_fetch_and_explicit(&c->wishes->samples[k], ~BIT(c->index), memory_order_acq_rel);
+        atomic_fetch_and_explicit(&c->sample_requests->samples[k], ~BIT(c->index),
+                                  memory_order_acq_rel);
     const uint64_t shows =
-        atomic_fetch_and_explicit(&c->wishes->shows, ~BIT(c->index), memory_order_acq_rel);
+        atomic_fetch_and_explicit(&c->sample_requests->shows, ~BIT(c->index), memory_order_acq_rel);
     for (int i = 0; i < c->n_nodes; i++)
         if (c->samples.last_need == SAMPLE_AWAITED || is_behind(c, i))
             sample_in_round(c, i, (shows & BIT(c->index)) != 0);

@@ -34,30 +34,30 @@ static const char *fate_of_old_primary(const struct cluster *c)
                                               : "fenced until an operator rebuilds it";
 }
 
-void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b)
+void cluster_prepare_plan(const struct cluster *c, int primary, int next, struct strbuf *b)
 {
     strbuf_addf(b, "the old primary would be %s\n", fate_of_old_primary(c));
     if (restart_keeps_wal(c))
         strbuf_addf(b, "%s\n", KEPT_WAL);
-    if (writer < 0 || next < 0)
+    if (primary < 0 || next < 0)
         return;
-    if (c->policy.failover.step_down && roll_plan_limit_is_pending(&c->view.nodes[writer].obs))
+    if (c->policy.failover.step_down && roll_plan_limit_is_pending(&c->view.nodes[primary].obs))
         strbuf_addf(b,
                     "%s has a pending max_connections or the like, and does not start as a replica "
                     "with a lower one: use tanist roll\n",
-                    cluster_node_name(c, writer));
+                    cluster_node_name(c, primary));
     const struct view_node *n = &c->view.nodes[next];
     if (n->lag.known && n->lag.time > PREPARE_ROUND)
         strbuf_addf(b, "%s is %lld s behind in replay: writes go on until it has caught up\n",
                     n->name, (long long)(n->lag.time / USEC_PER_SEC));
-    const uint64_t absent = c->policy.failover.step_down ? 0 : view_absent(&c->view, writer);
+    const uint64_t absent = c->policy.failover.step_down ? 0 : view_absent(&c->view, primary);
     for (int i = 0; i < c->view.n_nodes; i++)
         if ((absent >> i & 1) && !c->view.nodes[i].obs.receiver_slot[0])
             strbuf_addf(
                 b,
                 "%s does not answer. If it streams as a superuser and without a slot, stop %s "
                 "before you start it, or it will need a rewind\n",
-                cluster_node_name(c, i), cluster_node_name(c, writer));
+                cluster_node_name(c, i), cluster_node_name(c, primary));
 }
 
 void cluster_prepare_end(struct cluster *c, const char *why)
@@ -70,7 +70,7 @@ void cluster_prepare_end(struct cluster *c, const char *why)
     c->past.runs[true][false].n++;
     log_event(LOG_ERROR, "switchover.aborted",
               LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, c->topo.writer)},
-                     {"from", c->preparing.writer},
+                     {"from", c->preparing.primary},
                      {"result", failover_result_name(FAILOVER_KEPT)}),
               4, "nothing was promoted, and no write was held: %s", why);
     err_set(&e, ERR_REFUSED, "aborted: %s", why);
@@ -90,7 +90,7 @@ static void end_for_node_command(struct cluster *c, const char *trouble)
 {
     struct err e = {0};
     err_set(&e, ERR_REFUSED, "node_command cannot stop %s (see tanist check --live): %s",
-            c->preparing.writer, trouble);
+            c->preparing.primary, trouble);
     cluster_prepare_end(c, e.text);
 }
 
@@ -107,13 +107,13 @@ static void on_status(struct cluster *c, int node, const struct node_report *r, 
         wait_for_replica(c);
 }
 
-/* A role that may not run CHECKPOINT only gets a longer pause. The status shows that node_command works before a writer is held,
+/* A role that may not run CHECKPOINT only gets a longer pause. The status shows that node_command works before writes are held,
  * and opens the ssh connection that the stop uses. */
 static void on_checkpoint(struct cluster *c, const struct cluster_sql *q, const struct err *e)
 {
     struct cluster_preparing *p = &c->preparing;
     const struct cluster_node_request r = {.action = NODE_ACTION_STATUS,
-                                           .node = view_find(&c->view, p->writer),
+                                           .node = view_find(&c->view, p->primary),
                                            .primary = -1,
                                            .timeout = STATUS_TIMEOUT,
                                            .done = on_status};
@@ -150,15 +150,15 @@ int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
         return rc;
     *p = (struct cluster_preparing){
         .command = *command, .accept_loss = r->accept_loss, .serial = p->serial + 1};
-    str_copy(p->writer, sizeof(p->writer), cluster_node_name(c, c->topo.writer));
+    str_copy(p->primary, sizeof(p->primary), cluster_node_name(c, c->topo.writer));
     str_copy(p->named, sizeof(p->named), r->named < 0 ? "" : cluster_node_name(c, r->named));
     log_event(LOG_NOTICE, "switchover.preparing",
               LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
               "waiting for %s to replay what %s has; writes go on",
-              p->named[0] ? p->named : "a replica", p->writer);
+              p->named[0] ? p->named : "a replica", p->primary);
     if (restart_keeps_wal(c))
         log_event(LOG_WARNING, "node.warning",
-                  LOG_KV({"cluster", c->conf.name}, {"node", p->writer}, {"action", "restart"}), 3,
+                  LOG_KV({"cluster", c->conf.name}, {"node", p->primary}, {"action", "restart"}), 3,
                   "%s", KEPT_WAL);
     if (c->policy.failover.step_down == STEP_DOWN_STOP)
         checkpoint(c);
@@ -176,7 +176,7 @@ static const char *overtaken(const struct cluster *c)
     if (c->policy.decide.mode == FAILOVER_FOLLOW)
         return "another manager changes this cluster";
     if (failover_running(&c->failover) || c->topo.writer < 0 ||
-        view_find(&c->view, p->writer) != c->topo.writer)
+        view_find(&c->view, p->primary) != c->topo.writer)
         return "the primary was lost meanwhile";
     return p->named[0] && view_find(&c->view, p->named) < 0 ? "the named node was removed" : NULL;
 }
@@ -199,8 +199,8 @@ void cluster_prepare_tick(struct cluster *c)
                                  .accept_loss = p->accept_loss};
     struct candidate_list list;
     struct err e = {0};
-    const int writer = cluster_rank(c, &r, &list);
-    switch (prepare_step(&p->wait, &c->view, writer, &list, now)) {
+    const int primary = cluster_rank(c, &r, &list);
+    switch (prepare_step(&p->wait, &c->view, primary, &list, now)) {
     case PREPARE_READY:
         r.level = p->wait.level;
         if (cluster_run_command(c, &r, &p->command, &e) == 0)

@@ -13,8 +13,8 @@ int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
 void cluster_prepare_tick(struct cluster *c);
 /* Ends the wait, if there is one, and answers its command with `why`. */
 void cluster_prepare_end(struct cluster *c, const char *why);
-/* Appends to the report of a dry run what the switchover from `writer` to `next` would wait for,
+/* Appends to the report of a dry run what the switchover from `primary` to `next` would wait for,
  * and which nodes it would miss. */
-void cluster_prepare_plan(const struct cluster *c, int writer, int next, struct strbuf *b);
+void cluster_prepare_plan(const struct cluster *c, int primary, int next, struct strbuf *b);
 
 #endif

@@ -258,7 +258,7 @@ void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_
     if (k && fits) {
         c->member_status.epoch_min = epoch_min;
         str_copy(c->member_status.wanted, sizeof(c->member_status.wanted), name);
-        cluster_propose_writer(c, writer, holding);
+        cluster_propose_primary(c, writer, holding);
     }
     cluster_publish(c, writer, holding, epoch_min);
 }

@@ -18,8 +18,8 @@ int cluster_journal(struct cluster *c, const struct decide_memory *m, struct err
 void cluster_journal_now(struct cluster *c);
 /* Publishes a snapshot if anything differs from the last one. A new epoch is journaled first. With
  * etcd, the shared state overrides the arguments. */
-void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min);
+void cluster_publish(struct cluster *c, int primary, bool holding, uint64_t epoch_min);
 /* Chooses the primary (-1: none). It is published as soon as all members can know it. */
-void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_min);
+void cluster_assign(struct cluster *c, int primary, bool holding, uint64_t epoch_min);
 
 #endif

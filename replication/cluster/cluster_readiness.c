@@ -32,17 +32,17 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     if (!k)
         return ETCD_UNUSED;
     /* A state without an answer of etcd comes from failsafe mode. */
-    if (failsafe_state_of(k, now) == FAILSAFE_ACTIVE || (!k->store && k->state.reign))
+    if (failsafe_state_of(k, now) == FAILSAFE_ACTIVE || (!k->etcd_id && k->state.generation))
         return ETCD_LOST;
-    const bool young = now - c->ticks.began < coord_patience(k) && !k->trouble;
-    if (!k->store || (!k->state.reign && k->trouble))
+    const bool young = now - c->ticks.began < coord_lease_ttl(k) && !k->trouble;
+    if (!k->etcd_id || (!k->state.generation && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
     /* The first write lease is on its way. */
     if (young && !coord_write_lease(k) && !coord_writes_barred(k))
         return ETCD_CONNECTING;
     /* A member renews no write lease while it drains, but still sees the leader renew its lease. */
     const bool answers =
-        now < k->write_lease_until || now - k->decider_changed_at < coord_patience(k);
+        now < k->write_lease_until || now - k->leader_changed_at < coord_lease_ttl(k);
     return !k->trouble && (answers || young) ? ETCD_CONNECTED : ETCD_LOST;
 }
 
@@ -52,8 +52,8 @@ static bool has_leader(const struct cluster *c, usec_t now)
     if (cluster_authority(c) == AUTHORITY_HELD)
         return true;
     BUG_ON(!k);
-    return k->decider[0] && k->decider_boot != k->self.boot &&
-           now - k->decider_changed_at < k->policy.vacancy;
+    return k->leader[0] && k->leader_boot != k->self.boot &&
+           now - k->leader_changed_at < k->policy.vacancy;
 }
 
 /* A member counts if it reports no doubt although it has had time for a whole probe of its own.
@@ -61,14 +61,14 @@ static bool has_leader(const struct cluster *c, usec_t now)
 static bool others_reach_primary(const struct cluster *c, int primary, usec_t now)
 {
     const struct coord *k = c->coord;
-    if (!k || primary < 0 || !k->state.writer[0])
+    if (!k || primary < 0 || !k->state.primary[0])
         return false;
     const usec_t probed = c->view.nodes[primary].health.suspect_at + k->policy.renew +
                           c->policy.health.check_interval + c->policy.health.check_timeout;
     for (int i = 0; i < k->n_members; i++) {
         const struct coord_member *m = &k->members[i];
         if (!m->doubts && !m->vanished && m->drained != COORD_GONE && m->changed_at > probed &&
-            now - m->changed_at < coord_patience(k))
+            now - m->changed_at < coord_lease_ttl(k))
             return true;
     }
     return false;
@@ -82,7 +82,7 @@ static enum login_scope refused_scope(const struct cluster *c, int primary)
 static enum readiness_primary primary_state(const struct cluster *c, int primary)
 {
     if (primary < 0) {
-        if (c->coord && c->coord->state.writer[0])
+        if (c->coord && c->coord->state.primary[0])
             return PRIMARY_NOT_CONFIGURED;
         if (c->view.looking)
             return PRIMARY_NOT_PROBED;
@@ -120,7 +120,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     struct cluster_readiness *s = &c->readiness;
     const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
     const int primary = cluster_rank(c, &unplanned, &s->candidates);
-    const struct etcd_usage etcd = c->store ? etcd_usage(c->store) : (struct etcd_usage){0};
+    const struct etcd_usage etcd = c->etcd ? etcd_usage(c->etcd) : (struct etcd_usage){0};
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,

@@ -69,7 +69,7 @@ static void answer(struct cluster *c, struct cluster_rebuild_wait *w, const stru
     done(w->arg, &e, text);
 }
 
-static void wait_for_news(struct cluster *c, int node, manager_done_cb done, void *arg)
+static void wait_for_progress(struct cluster *c, int node, manager_done_cb done, void *arg)
 {
     struct err e = {0};
     for (int i = 0; i < CLUSTER_WAITS_MAX; i++) {
@@ -100,7 +100,7 @@ void cluster_rebuild(struct cluster *c, const struct manager_cmd *cmd, manager_d
     } else if (cmd->kind == MANAGER_REBUILD) {
         begin(c, node, cmd->in_place, done, arg);
     } else {
-        wait_for_news(c, node, done, arg);
+        wait_for_progress(c, node, done, arg);
     }
 }
 

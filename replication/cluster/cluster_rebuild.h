@@ -9,7 +9,7 @@
  * failed, or with no text if the copy streams and the old data is gone. This member must lead. */
 void cluster_rebuild(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
                      void *arg);
-/* Answers those who wait, if there is news; all of them with e, unless that is NULL. */
+/* Answers the waiting commands whose rebuild has advanced. If e is not NULL, all of them fail with it. */
 void cluster_rebuild_answer(struct cluster *c, const struct err *e);
 /* Ends the copies that are being made. Returns false if there is none. */
 bool cluster_rebuild_cancel(struct cluster *c);

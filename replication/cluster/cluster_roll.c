@@ -29,7 +29,7 @@ static const char QUIET_SQL[] =
 /* A replica that has lost its primary sleeps for wal_retrieve_retry_interval. A reload wakes it. */
 static const char WAKE_SQL[] = "SELECT pg_catalog.pg_reload_conf()";
 
-/* One command, from the questions about the settings to its answer. */
+/* One command, from the queries for the settings to its answer. */
 struct cluster_roll {
     bool dry_run;
     manager_done_cb done;
@@ -38,7 +38,7 @@ struct cluster_roll {
     /* The configured nodes at the start, because a reload may move them. */
     int n_names;
     char names[TOPO_NODES_MAX][TOPO_NAME_MAX];
-    /* The number of nodes that have not told their limits. The plan is made when it is 0. */
+    /* The number of nodes that have not reported their limits. The plan is made when it is 0. */
     int reading;
     struct roll_limits limits[TOPO_NODES_MAX];
     struct roll steps;

@@ -226,8 +226,8 @@ enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slo
         .follow_mode = c->policy.decide.mode == FAILOVER_FOLLOW,
         .leads = cluster_authority(c) == AUTHORITY_HELD,
         .may_lead = k && c->member_status.may_decide && !coord_difference(k),
-        .writer = c->topo.writer,
-        .leader_seen_at = k && k->decider_changed_at ? k->decider_changed_at : c->ticks.began};
+        .primary = c->topo.writer,
+        .leader_seen_at = k && k->leader_changed_at ? k->leader_changed_at : c->ticks.began};
     return slots_keeper(l, &m);
 }
 

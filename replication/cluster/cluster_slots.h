@@ -18,7 +18,7 @@ void cluster_slots_keep(struct cluster *c);
 uint64_t cluster_slots_unattached(const struct cluster *c);
 /* Sets the slot and the dbname of an action that lets `node` stream from `upstream`. */
 void cluster_slots_choose(struct cluster *c, int node, int upstream, struct action *a);
-/* Appends to a report the slots that a change from `writer` to `next` would leave behind. */
-void cluster_slots_plan(const struct cluster *c, int writer, int next, struct strbuf *b);
+/* Appends to a report the slots that a change from `primary` to `next` would leave behind. */
+void cluster_slots_plan(const struct cluster *c, int primary, int next, struct strbuf *b);
 
 #endif

@@ -57,14 +57,14 @@ int cluster_start_action(struct cluster *c, struct action *a, action_done_cb don
 int cluster_rank(const struct cluster *c, const struct failover_request *r,
                  struct candidate_list *list)
 {
-    const int writer = cluster_last_primary(c);
+    const int primary = cluster_last_primary(c);
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
-        .writer_lsn = writer >= 0 && !view_is_refused(&c->view.nodes[writer])
-                          ? view_position(&c->view, writer)
+        .writer_lsn = primary >= 0 && !view_is_refused(&c->view.nodes[primary])
+                          ? view_position(&c->view, primary)
                           : c->memory.writer_lsn,
-        .writer = writer,
+        .writer = primary,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */
         .max_lag = c->policy.quorum.k ? UINT64_MAX : c->policy.failover.failover_max_lag,
@@ -72,7 +72,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };
     (void)candidate_rank(&c->view, &rules, list);
-    return writer;
+    return primary;
 }
 
 void cluster_probe_all(struct cluster *c)
@@ -93,9 +93,9 @@ uint32_t cluster_term(const struct cluster *c)
     return (uint32_t)c->member_status.term;
 }
 
-const char *cluster_decider(const struct cluster *c)
+const char *cluster_leader_name(const struct cluster *c)
 {
-    return c->coord->decider[0] ? c->coord->decider : "nobody";
+    return c->coord->leader[0] ? c->coord->leader : "nobody";
 }
 
 bool cluster_others_drained(const struct cluster *c)
@@ -104,16 +104,18 @@ bool cluster_others_drained(const struct cluster *c)
     const struct cluster_member_status *s = &c->member_status;
     if (!k)
         return true;
-    /* A snapshot from before the state may have an epoch that is high enough, and the old writer still. */
-    const bool here = s->reign == k->state.reign && strcmp(s->wanted, k->state.writer) == 0 &&
+    /* A snapshot from before the state may have a high enough epoch and still name the old primary. */
+    const bool here = s->generation == k->state.generation &&
+                      strcmp(s->wanted, k->state.primary) == 0 &&
                       publish_all_drained(c->publish, c->index, s->epoch);
-    return here && !k->wished && coord_barrier(k, k->state.reign, clock_now(c->clock), NULL);
+    return here && !k->has_pending &&
+           coord_barrier(k, k->state.generation, clock_now(c->clock), NULL);
 }
 
-usec_t cluster_heard_at(const struct cluster *c)
+usec_t cluster_answered_at(const struct cluster *c)
 {
     const usec_t here = publish_heard_at(c->publish, c->index);
-    const usec_t there = c->coord ? coord_heard_at(c->coord) : 0;
+    const usec_t there = c->coord ? coord_answered_at(c->coord) : 0;
     return here > there ? here : there;
 }
 

@@ -45,11 +45,11 @@ struct cluster_command {
     void *arg;
 };
 
-/* A switchover that waits for a replica to keep up, while command.active. No writer is held yet. */
+/* A switchover that waits for a replica to keep up, while command.active. Writes are not held yet. */
 struct cluster_preparing {
     struct cluster_command command;
     /* Names, because a reload may move the nodes. `named` is empty for any replica. */
-    char writer[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
+    char primary[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
     bool accept_loss;
     /* With node_command: a CHECKPOINT and a status come before the wait for a replica. */
     enum { PREPARING_REPLICA = 0, PREPARING_CHECKPOINT, PREPARING_STATUS } stage;
@@ -99,11 +99,11 @@ struct cluster_run {
     int from, to; /* nodes */
 };
 
-/* Wishes for samples, bit i: of cluster i. Set by any thread (fetch_or acq_rel), which then wakes the manager; cleared by the
- * manager when a round begins, so that one wake serves all that wish before it. */
-struct cluster_wishes {
+/* Sample requests; bit i is for cluster i. Any thread sets a bit (fetch_or acq_rel) and then wakes the manager. The manager
+ * clears it when a round begins, so that one wakeup serves all earlier requests. */
+struct sample_requests {
     _Atomic uint64_t samples[SAMPLE_NR];
-    _Atomic uint64_t shows; /* somebody waits for what the writer shows (core/observe/visible.h) */
+    _Atomic uint64_t shows; /* a read waits for the primary's snapshot (core/observe/visible.h) */
 };
 
 /* The shell's part of core/decide/history.h (cluster_history.c). */
@@ -129,18 +129,18 @@ struct etcd;
 
 /* This daemon's place among several (cluster_coord.c). */
 struct cluster_member_status {
-    int64_t revision; /* of the state that was taken last */
-    uint64_t reign;   /* of it, */
-    uint64_t epoch;   /* and the epoch of its first snapshot */
-    bool may_decide;  /* by the configuration, and no stop has begun */
-    uint64_t term;    /* in which we decided when it was looked at last; 0: we did not */
+    int64_t revision;    /* of the state that was taken last */
+    uint64_t generation; /* of it, */
+    uint64_t epoch;      /* and the epoch of its first snapshot */
+    bool may_decide;     /* by the configuration, and no stop has begun */
+    uint64_t term;       /* our leader term at the last check; 0: we did not lead */
     enum coord_trouble trouble;
-    char wanted[TOPO_NAME_MAX]; /* the writer that this daemon has chosen; empty: none */
-    uint64_t epoch_min;         /* for it */
-    uint64_t let_go_reign;      /* our workers have drained all before this reign, */
-    usec_t let_go_at;           /* since then */
-    bool record_awaited;        /* a run waits until its step is recorded */
-    bool parting;               /* no decisions any more */
+    char wanted[TOPO_NAME_MAX];  /* the primary that this daemon has chosen; empty: none */
+    uint64_t epoch_min;          /* for it */
+    uint64_t drained_generation; /* our workers have drained all earlier generations */
+    usec_t drained_at;           /* since then */
+    bool record_awaited;         /* a run waits until its step is recorded */
+    bool parting;                /* no decisions any more */
     usec_t part_until;
     struct coord_mark journaled;
     struct cluster_agree agree;
@@ -151,7 +151,7 @@ struct cluster_member_status {
     /* When a low quota may be logged again. */
     usec_t quota_log_at;
     /* Receives etcd's answers to the coordination's requests. */
-    void (*on_answer)(void *arg, const struct register_answer *a);
+    void (*on_answer)(void *arg, const struct kv_answer *a);
 };
 
 /* A forwarded command that this member runs as the leader. */
@@ -171,7 +171,7 @@ struct cluster_forwarded_commands {
     } asks[FORWARDED_COMMAND_ASKS_MAX];
     struct forwarded_command_run runs[FORWARDED_COMMAND_SLOTS];
     /* Receives etcd's answers to the requests of `core`. */
-    void (*on_answer)(void *arg, const struct register_answer *a);
+    void (*on_answer)(void *arg, const struct kv_answer *a);
 };
 
 /* The configuration as the pure core takes it (cluster_configure.c). */
@@ -287,8 +287,8 @@ struct cluster {
     const struct clock *clock;
     struct publish *publish;
     struct actions *actions;
-    struct cluster_wishes *wishes;
-    struct etcd *store; /* NULL: this daemon is alone */
+    struct sample_requests *sample_requests;
+    struct etcd *etcd; /* NULL: this daemon is alone */
 
     /* What is configured. Found nodes follow the configured ones; `names` have discover = on. */
     struct cluster_conf conf;
@@ -365,11 +365,11 @@ enum authority cluster_authority(const struct cluster *c);
 /* Returns the leader term that actions on nodes carry; 0 without etcd, or if another member leads. */
 uint32_t cluster_term(const struct cluster *c);
 /* Returns the leader's name (borrowed), or "nobody". The cluster must have a coordination. */
-const char *cluster_decider(const struct cluster *c);
+const char *cluster_leader_name(const struct cluster *c);
 /* Returns true if all other members have drained the previous primary, or there is no etcd. */
 bool cluster_others_drained(const struct cluster *c);
 /* Returns when the primary last answered a client of any member. */
-usec_t cluster_heard_at(const struct cluster *c);
+usec_t cluster_answered_at(const struct cluster *c);
 /* Asynchronous mode: returns until when silent members may have acknowledged commits, or 0. */
 usec_t cluster_silent_until(const struct cluster *c);
 

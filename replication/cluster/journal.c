@@ -64,8 +64,8 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
                     (unsigned long long)m->marks[i].lsn, history_name(m->marks[i].history),
                     m->marks[i].node);
     strbuf_addf(&b, "maintenance %d\n", r->maintenance ? 1 : 0);
-    if (r->mark.reign)
-        strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.reign,
+    if (r->mark.generation)
+        strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.generation,
                     (unsigned long long)r->mark.revision);
     if (r->planned)
         strbuf_addf(&b, "planned %d\n", r->planned);
@@ -111,7 +111,7 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
     else if (slice_eq(key, "planned") && n < PLANNED_NR)
         r->planned = (int)n;
     else if (slice_eq(key, "reign"))
-        r->mark.reign = n;
+        r->mark.generation = n;
     else if (slice_eq(key, "revision"))
         r->mark.revision = (int64_t)n;
     else if (slice_eq(key, "maintenance"))

@@ -100,7 +100,7 @@ struct lag_conf {
     usec_t eject_time;
 };
 
-/* Several tanists (store.h). Without endpoints this one is alone. */
+/* Several tanists (etcd/etcd.h). Without endpoints this one is alone. */
 struct coordination_conf {
     char etcd[1024]; /* URLs, separated by commas; empty: alone */
     char name

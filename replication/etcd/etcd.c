@@ -43,7 +43,7 @@ struct etcd {
     /* When it is asked for next, in ms of the loop. */
     uint64_t measure_at;
 
-    char trouble[REGISTER_WHY_MAX];
+    char trouble[KV_WHY_MAX];
     /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
     bool writes_fail;
     bool closing;
@@ -126,7 +126,7 @@ static void set_login(struct etcd *s, enum etcd_login login, char *token)
 
 static void request_send(struct request *r);
 
-static void request_answer(struct request *r, const struct register_answer *a)
+static void request_answer(struct request *r, const struct kv_answer *a)
 {
     const etcd_answer_cb done = r->done;
     void *arg = r->arg;
@@ -138,7 +138,7 @@ static void request_answer(struct request *r, const struct register_answer *a)
 
 static void request_fail(struct request *r, const char *why)
 {
-    struct register_answer a = {.outcome = REGISTER_UNKNOWN};
+    struct kv_answer a = {.outcome = KV_UNKNOWN};
     r->etcd->writes_fail |= r->changes;
     (void)str_copy(a.why, sizeof(a.why), why);
     request_answer(r, &a);
@@ -160,17 +160,17 @@ static void request_elsewhere(struct request *r, bool harmless, const char *why)
 
 /* A reading may come from a member that is behind; what changes something went through the consensus, and if it shows less than
  * before, etcd itself went back. */
-static bool is_stale(const struct request *r, const struct register_answer *a, uint64_t term)
+static bool is_stale(const struct request *r, const struct kv_answer *a, uint64_t term)
 {
-    return !r->changes && a->store == r->etcd->cluster_id &&
+    return !r->changes && a->etcd_id == r->etcd->cluster_id &&
            (a->revision < r->at_revision || term < r->at_term);
 }
 
-static void learn_marks(struct etcd *s, const struct request *r, const struct register_answer *a,
+static void learn_marks(struct etcd *s, const struct request *r, const struct kv_answer *a,
                         uint64_t term)
 {
-    const bool other = a->store != s->cluster_id || a->revision < r->at_revision;
-    s->cluster_id = a->store;
+    const bool other = a->etcd_id != s->cluster_id || a->revision < r->at_revision;
+    s->cluster_id = a->etcd_id;
     s->revision = other || a->revision > s->revision ? a->revision : s->revision;
     s->term = other || term > s->term ? term : s->term;
 }
@@ -179,7 +179,7 @@ static void on_txn_end(void *arg, const struct etcd_http_end *end)
 {
     struct request *r = arg;
     struct etcd *s = r->etcd;
-    struct register_answer a;
+    struct kv_answer a;
     struct etcd_failure f;
     char *memory;
     uint64_t term;
@@ -246,8 +246,8 @@ static void request_send(struct request *r)
     post(s, login ? "/v3/auth/authenticate" : "/v3/kv/txn", &p, &r->call);
 }
 
-void etcd_txn(struct etcd *s, const char *cluster, const struct register_txn *t,
-              etcd_answer_cb done, void *arg)
+void etcd_txn(struct etcd *s, const char *cluster, const struct kv_txn *t, etcd_answer_cb done,
+              void *arg)
 {
     BUG_ON(s->closing);
     struct request *r = calloc(1, sizeof(*r));

@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "replication/base/err.h"
-#include "replication/core/coordination/registers.h"
+#include "replication/core/coordination/kv.h"
 #include "replication/conf/repl_conf.h"
 
 struct etcd;
@@ -18,17 +18,17 @@ enum { ETCD_TIMEOUT_MS = 400, ETCD_LOGIN_MS = 1500, ETCD_TOTAL_MS = 2000 };
 
 /* Returns owned; NULL with e set when a setting cannot be used (a file that cannot be read). No network yet. */
 struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, struct err *e);
-/* Requests under way are answered with REGISTER_UNKNOWN before it returns; `done` when nothing of it is left. Nothing may be asked any
+/* Requests under way are answered with KV_UNKNOWN before it returns; `done` when nothing of it is left. Nothing may be asked any
  * more. It may be called from an answer or a watch. */
 void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg);
 
 /* Reads the password file again, for the next login. On an error the old password stays. */
 int etcd_reload(struct etcd *s, struct err *e) MUST_CHECK;
 
-typedef void (*etcd_answer_cb)(void *arg, const struct register_answer *a);
+typedef void (*etcd_answer_cb)(void *arg, const struct kv_answer *a);
 /* `cluster` is the place of the keys. The answer never comes before the return. */
-void etcd_txn(struct etcd *s, const char *cluster, const struct register_txn *t,
-              etcd_answer_cb done, void *arg);
+void etcd_txn(struct etcd *s, const char *cluster, const struct kv_txn *t, etcd_answer_cb done,
+              void *arg);
 /* on_change is called soon after a key of the cluster has changed, and whenever a change may have been missed. It may come needlessly,
  * or not at all while etcd is away: nothing may depend on it but speed. One watch for each cluster. */
 void etcd_watch(struct etcd *s, const char *cluster, void (*on_change)(void *arg), void *arg);

@@ -56,12 +56,12 @@ static json_t *cluster_range(const char *prefix, const char *cluster)
 
 static json_t *register_key(const char *prefix, const char *cluster, const char *key)
 {
-    char relative[REGISTER_KEY_MAX + 1];
+    char relative[KV_KEY_MAX + 1];
     snprintf(relative, sizeof(relative), "/%s", key);
     return full_key(prefix, cluster, relative);
 }
 
-static json_t *comparison(const char *prefix, const char *cluster, const struct register_compare *c)
+static json_t *comparison(const char *prefix, const char *cluster, const struct kv_compare *c)
 {
     char revision[24];
     snprintf(revision, sizeof(revision), "%" PRId64, c->revision);
@@ -69,7 +69,7 @@ static json_t *comparison(const char *prefix, const char *cluster, const struct 
                      register_key(prefix, cluster, c->key), "mod_revision", revision);
 }
 
-static json_t *change(const char *prefix, const char *cluster, const struct register_change *c)
+static json_t *change(const char *prefix, const char *cluster, const struct kv_change *c)
 {
     json_t *key = register_key(prefix, cluster, c->key);
     if (!c->value)
@@ -86,7 +86,7 @@ static char *text_of(json_t *root)
     return text;
 }
 
-char *etcd_text_txn(const char *prefix, const char *cluster, const struct register_txn *t)
+char *etcd_text_txn(const char *prefix, const char *cluster, const struct kv_txn *t)
 {
     json_t *compare = json_array(), *success = json_array(), *failure = json_array();
     for (int i = 0; i < t->n_compares; i++)
@@ -210,7 +210,7 @@ static json_t *load(const char *text, size_t n, struct etcd_failure *f)
 }
 
 /* Keys outside the place are not ours; etcd does not send any. */
-static bool read_row(const json_t *kv, const char *place, struct register_row *row, char **to)
+static bool read_row(const json_t *kv, const char *place, struct kv_row *row, char **to)
 {
     const char *key = decode(text_at(kv, "key"), to);
     if (!key || strncmp(key, place, strlen(place)) != 0)
@@ -218,18 +218,18 @@ static bool read_row(const json_t *kv, const char *place, struct register_row *r
     const char *value = decode(text_at(kv, "value"), to);
     if (!value)
         return false;
-    *row = (struct register_row){
+    *row = (struct kv_row){
         .key = key + strlen(place), .value = value, .revision = number_at(kv, "mod_revision")};
     return row->revision > 0;
 }
 
-static bool read_rows(const json_t *range, const char *place, struct register_answer *a, char *to,
+static bool read_rows(const json_t *range, const char *place, struct kv_answer *a, char *to,
                       struct etcd_failure *f)
 {
     const json_t *kvs = json_object_get(range, "kvs");
-    if (json_array_size(kvs) > REGISTER_ROWS_MAX)
+    if (json_array_size(kvs) > KV_ROWS_MAX)
         return fail(f, 0, "%zu keys below %s, and the limit is %d", json_array_size(kvs), place,
-                    REGISTER_ROWS_MAX);
+                    KV_ROWS_MAX);
     size_t i;
     const json_t *kv;
     json_array_foreach(kvs, i, kv)
@@ -241,11 +241,10 @@ static bool read_rows(const json_t *range, const char *place, struct register_an
 }
 
 bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char *cluster,
-                      struct register_answer *a, uint64_t *term, char **memory,
-                      struct etcd_failure *f)
+                      struct kv_answer *a, uint64_t *term, char **memory, struct etcd_failure *f)
 {
     char place[512];
-    *a = (struct register_answer){.outcome = REGISTER_UNKNOWN};
+    *a = (struct kv_answer){.outcome = KV_UNKNOWN};
     *memory = NULL;
     json_t *root = load(text, n, f);
     if (!root)
@@ -259,7 +258,7 @@ bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char
                     : NULL;
     a->revision = number_at(header, "revision");
     *term = 0;
-    bool ok = str_to_u64(text_at(header, "cluster_id"), &a->store) && a->revision > 0 &&
+    bool ok = str_to_u64(text_at(header, "cluster_id"), &a->etcd_id) && a->revision > 0 &&
               str_to_u64(text_at(header, "raft_term"), term) && range;
     if (!ok) {
         fail(f, 0, "the answer lacks its header or its range");
@@ -270,8 +269,7 @@ bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char
         ok = read_rows(range, place, a, *memory, f);
     }
     if (ok) {
-        a->outcome =
-            json_is_true(json_object_get(root, "succeeded")) ? REGISTER_DONE : REGISTER_REFUSED;
+        a->outcome = json_is_true(json_object_get(root, "succeeded")) ? KV_DONE : KV_REFUSED;
     } else {
         a->n_rows = 0;
         free(*memory);

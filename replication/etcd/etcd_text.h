@@ -7,10 +7,10 @@
 
 #include <stddef.h>
 
-#include "replication/core/coordination/registers.h"
+#include "replication/core/coordination/kv.h"
 
 /* Return owned (free). Keys are PREFIX/CLUSTER/KEY; both branches of a transaction end with a range over all of them. */
-char *etcd_text_txn(const char *prefix, const char *cluster, const struct register_txn *t);
+char *etcd_text_txn(const char *prefix, const char *cluster, const struct kv_txn *t);
 char *etcd_text_watch(const char *prefix, const char *cluster);
 /* User and password must be UTF-8. */
 char *etcd_text_login(const char *user, const char *password);
@@ -20,15 +20,14 @@ enum { ETCD_CODE_INVALID = 3, ETCD_CODE_STATE = 9, ETCD_CODE_TOKEN = 16 };
 
 /* Why there is no clean answer. */
 struct etcd_failure {
-    int code;                   /* 0: the text is no error of etcd's */
-    char why[REGISTER_WHY_MAX]; /* for people */
+    int code;             /* 0: the text is no error of etcd's */
+    char why[KV_WHY_MAX]; /* for people */
 };
 
 /* The answer to a transaction. True: a->outcome is DONE or REFUSED, and its texts live in *memory (owned; free). False: f says
  * why it does not count. */
 bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char *cluster,
-                      struct register_answer *a, uint64_t *term, char **memory,
-                      struct etcd_failure *f);
+                      struct kv_answer *a, uint64_t *term, char **memory, struct etcd_failure *f);
 /* The token of a login, owned; NULL with f set. */
 char *etcd_text_token(const char *text, size_t n, struct etcd_failure *f);
 /* One line of a watch: false with f set if the watch is over, though its connection may stay open. */

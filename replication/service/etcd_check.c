@@ -14,7 +14,7 @@ enum { RETRY_MS = 100 };
 /* What one transaction brought. */
 struct check_result {
     bool answered, failed;
-    char why[REGISTER_WHY_MAX];
+    char why[KV_WHY_MAX];
     /* The identity of the etcd cluster. */
     uint64_t cluster_id;
     /* The recorded settings; empty: none. */
@@ -31,12 +31,12 @@ struct check {
     uint64_t first_cluster_id;
 };
 
-static void on_check_answer(void *arg, const struct register_answer *a)
+static void on_check_answer(void *arg, const struct kv_answer *a)
 {
     struct check_result *r = arg;
     r->answered = true;
-    r->failed = a->outcome == REGISTER_UNKNOWN;
-    r->cluster_id = a->store;
+    r->failed = a->outcome == KV_UNKNOWN;
+    r->cluster_id = a->etcd_id;
     r->settings[0] = '\0';
     (void)str_copy(r->why, sizeof(r->why), r->failed ? a->why : "");
     for (int i = 0; i < a->n_rows; i++)
@@ -49,10 +49,10 @@ static void on_check_answer(void *arg, const struct register_answer *a)
  * A name lookup or a TLS handshake may outlast one request, so a failure is retried until the deadline. */
 static void try_write(struct check *k, struct etcd *s, const char *place, uint64_t deadline_ns)
 {
-    static const struct register_txn never = {.n_compares = 1,
-                                              .n_changes = 1,
-                                              .compares = {{.key = "check", .revision = 1}},
-                                              .changes = {{.key = "check", .value = "never"}}};
+    static const struct kv_txn never = {.n_compares = 1,
+                                        .n_changes = 1,
+                                        .compares = {{.key = "check", .revision = 1}},
+                                        .changes = {{.key = "check", .value = "never"}}};
     for (;;) {
         k->result.answered = false;
         uv_update_time(&k->loop);

@@ -37,7 +37,7 @@ struct manager {
     _Atomic uint64_t disk_hints;
     /* Bit i: node i has refused a server connection (login_check.h). Likewise. */
     _Atomic uint64_t login_hints[REPL_CLUSTERS_MAX];
-    struct cluster_wishes wishes;
+    struct sample_requests wishes;
 
     bool started, freed;
     int closing;

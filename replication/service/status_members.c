@@ -17,12 +17,11 @@ static void cell_age(struct table *t, usec_t age)
 /* Appends what keeps this member from using etcd as it should. */
 static void add_own_reason(const struct cluster *c, const struct member_status *s, struct strbuf *b)
 {
-    const struct etcd_usage u = etcd_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->etcd);
     const bool failsafe = !coord_counted(c->coord) && cluster_failsafe_describe(c, b);
     const char *trouble = cluster_claim_trouble(c);
     if (s->state == MEMBER_SILENT || s->failsafe)
-        trouble =
-            c->coord->trouble ? coord_trouble_text(c->coord->trouble) : etcd_trouble(c->store);
+        trouble = c->coord->trouble ? coord_trouble_text(c->coord->trouble) : etcd_trouble(c->etcd);
     else if (failsafe || cluster_describe_difference(c, b))
         return;
     if (trouble)
@@ -45,7 +44,7 @@ static const char *reason(const struct cluster *c, const struct member_status *s
 static void own_cells(struct table *t, const struct cluster *c, const struct member_status *s,
                       usec_t now)
 {
-    const struct etcd_usage u = etcd_usage(c->store);
+    const struct etcd_usage u = etcd_usage(c->etcd);
     const uint64_t bytes[] = {u.size, u.quota};
     if (s->here)
         table_cell(t, failsafe_state_name(failsafe_state_of(c->coord, now)));
@@ -79,7 +78,7 @@ static void member_row(struct table *t, const struct cluster *c, int i)
     cell_age(t, s.decides_since);
     table_cell_bool(t, s.may_decide);
     table_cell(t, member_state_name(s.state));
-    table_cell(t, s.writer);
+    table_cell(t, s.primary);
     cell_age(t, s.write_lease_age);
     table_cell(t, lost[0] ? lost : NULL);
     table_cell(t, s.version);

@@ -27,12 +27,12 @@ static void repair_row(struct table *t, const struct cluster *c, int i)
         table_cell_i64(t, percent);
     else
         table_cell(t, NULL);
-    if (elsewhere && !c->coord->decider[0])
+    if (elsewhere && !c->coord->leader[0])
         table_cell(t, "waits for a leader, which repairs nodes: see tanist status");
     else if (elsewhere)
         table_cellf(
             t, "is left to the leader, %s: tanist status and the dashboard there show its repair",
-            cluster_decider(c));
+            cluster_leader_name(c));
     else if (percent >= 0)
         table_cellf(t, "%s: %d %%", node_repair_text(state), percent);
     else

@@ -32,16 +32,16 @@ static void check_failure(const struct etcd_failure *f)
 
 static void read_json(const char *text, size_t n)
 {
-    struct register_answer a;
+    struct kv_answer a;
     struct etcd_failure f = {0};
     uint64_t term = 0;
     char *memory = NULL;
     if (etcd_text_answer(text, n, "/t", "c", &a, &term, &memory, &f)) {
-        BUG_ON(a.outcome == REGISTER_UNKNOWN || a.revision <= 0 || a.n_rows > REGISTER_ROWS_MAX);
+        BUG_ON(a.outcome == KV_UNKNOWN || a.revision <= 0 || a.n_rows > KV_ROWS_MAX);
         for (int i = 0; i < a.n_rows; i++)
             BUG_ON(a.rows[i].revision <= 0 || strlen(a.rows[i].key) + strlen(a.rows[i].value) > n);
     } else {
-        BUG_ON(a.outcome != REGISTER_UNKNOWN || a.n_rows != 0 || memory);
+        BUG_ON(a.outcome != KV_UNKNOWN || a.n_rows != 0 || memory);
         check_failure(&f);
     }
     free(memory);
@@ -86,14 +86,14 @@ static bool rewrite_member(const char *text, struct strbuf *b)
     struct coord_member m;
     if (!coord_read_member(text, NOW, &m))
         return false;
-    BUG_ON(m.heard_at < 0 || m.heard_at > NOW);
+    BUG_ON(m.answered_at < 0 || m.answered_at > NOW);
     coord_write_member(&m, NOW, b);
     return true;
 }
 
 static void round_trip(rewriter *rewrite, const char *text)
 {
-    static char first[REGISTER_VALUE_MAX], second[REGISTER_VALUE_MAX];
+    static char first[KV_VALUE_MAX], second[KV_VALUE_MAX];
     struct strbuf a, b;
     strbuf_init(&a, first, sizeof(first));
     strbuf_init(&b, second, sizeof(second));
@@ -112,16 +112,16 @@ static void read_settings(const char *text)
     const struct coord_settings_pair pair = {.own = OWN_SETTINGS, .recorded = text};
     BUG_ON((coord_settings_compare(pair, &b) == COORD_EQUAL) != (b.n == 0));
     BUG_ON(coord_settings_digest(text) == 0);
-    BUG_ON(coord_settings_lease(text, (struct coord_lease_rules){0}).patience < 0);
+    BUG_ON(coord_settings_lease(text, (struct coord_lease_rules){0}).lease_ttl < 0);
     (void)coord_settings_has_node(text, "b@10.0.0.1");
 }
 
 /* ---- A member that learns from them ---- */
 
 /* Cuts the keys and values of one answer out of text. Returns the rest, or NULL. */
-static char *cut_answer(char *text, struct register_answer *a)
+static char *cut_answer(char *text, struct kv_answer *a)
 {
-    while (text && a->n_rows < REGISTER_ROWS_MAX) {
+    while (text && a->n_rows < KV_ROWS_MAX) {
         char *key = text, *value = strchr(key, '\n');
         if (!value)
             return NULL;
@@ -131,8 +131,7 @@ static char *cut_answer(char *text, struct register_answer *a)
             *text++ = '\0';
         if (!*key)
             break;
-        a->rows[a->n_rows++] =
-            (struct register_row){.key = key, .value = value, .revision = a->revision};
+        a->rows[a->n_rows++] = (struct kv_row){.key = key, .value = value, .revision = a->revision};
     }
     return text;
 }
@@ -143,7 +142,7 @@ static void learn_series(char *text)
     static struct forwarded_commands forwarded_commands;
     static struct forwarded_command result;
     struct coord_policy policy;
-    struct register_txn txn;
+    struct kv_txn txn;
     struct forwarded_command_job job;
     coord_policy_default(&policy);
     coord_init(&c, &(struct coord_self){.name = "m1", .boot = 1}, &policy);
@@ -152,7 +151,7 @@ static void learn_series(char *text)
     BUG_ON(forwarded_commands_ask(&forwarded_commands, "switchover", NOW) < 0);
     for (int i = 1; text && i <= ANSWERS_MAX; i++) {
         const usec_t now = NOW + i * USEC_PER_SEC;
-        struct register_answer a = {.outcome = REGISTER_DONE, .store = 1, .revision = i};
+        struct kv_answer a = {.outcome = KV_DONE, .etcd_id = 1, .revision = i};
         text = cut_answer(text, &a);
         if (forwarded_commands_next(&forwarded_commands, &c, now, &txn)) {
             forwarded_commands_learn(&forwarded_commands, &c, &a, now);
@@ -161,11 +160,11 @@ static void learn_series(char *text)
             forwarded_commands_see(&forwarded_commands, &c, &a, now);
         }
         coord_follow(&c);
-        coord_ring(&c);
+        coord_watch_fired(&c);
         BUG_ON(c.n_members > COORD_MEMBERS_MAX);
         BUG_ON(c.trouble && coord_authority(&c, now) == AUTHORITY_HELD);
         (void)coord_write_lease(&c);
-        (void)coord_barrier(&c, c.state.reign, now, NULL);
+        (void)coord_barrier(&c, c.state.generation, now, NULL);
         (void)coord_silent_until(&c);
         (void)coord_dissenter(&c, now);
         (void)forwarded_commands_result(&forwarded_commands, &c, now, &result);

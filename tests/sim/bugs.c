@@ -56,7 +56,7 @@ void sim_bugs_quorum_step(struct sim *s, struct cluster *c, struct quorum_step *
         r->c[0] = r->c[r->n - 1];
         r->n = 1;
     }
-    /* The order goes first, and the record follows at one of the next looks. */
+    /* The action is sent first, and a later check records it. */
     if (s->bug != SIM_BUG_EARLY_YIELD || step->reason != QUORUM_YIELDED || sim_chance(s, 30))
         return;
     const struct quorum_record was = c->memory.quorum;
@@ -90,7 +90,7 @@ void sim_bugs_seen(const struct sim *s, const struct cluster *c, int i, struct o
     const enum failover_state st = failover_state_of(&c->failover);
     const struct view_node *n = &c->view.nodes[i];
     const bool early = st == FAILOVER_STEADY && s->now / SIM_SEC % 2 == 0;
-    /* A question may wait in a server that stands still; its answer tells of the moment it comes. */
+    /* A query may wait in a frozen server, so its answer describes the moment of its arrival. */
     if (s->bug == SIM_BUG_NO_SETTLE)
         o->received_at = o->sent_at;
     if (s->bug == SIM_BUG_IGNORE_LIMITS)
@@ -130,11 +130,11 @@ bool __wrap_decide_topology(const struct view *v, const struct decide_memory *m,
 }
 
 WRAP(prepare_step);
-enum prepare_verdict __wrap_prepare_step(struct prepare *p, const struct view *v, int writer,
+enum prepare_verdict __wrap_prepare_step(struct prepare *p, const struct view *v, int primary,
                                          const struct candidate_list *list, usec_t now)
 {
     return sim_world->bug == SIM_BUG_NO_PREPARE ? PREPARE_READY
-                                                : __real_prepare_step(p, v, writer, list, now);
+                                                : __real_prepare_step(p, v, primary, list, now);
 }
 
 WRAP(node_repair_starts_primary);

@@ -1,11 +1,11 @@
-/* Planted bugs of several daemons: what a careless member status would do with the store. */
+/* Planted bugs of several daemons: what a careless member would do with etcd. */
 #include <string.h>
 
 #include "replication/cluster/cluster_failover.h"
 #include "sim.h"
 
 WRAP(coord_next);
-bool __wrap_coord_next(struct coord *c, usec_t now, uint64_t random, struct register_txn *t)
+bool __wrap_coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t)
 {
     const enum sim_bug bug = sim_world->bug;
     if (!__real_coord_next(c, now, random, t))
@@ -18,16 +18,16 @@ bool __wrap_coord_next(struct coord *c, usec_t now, uint64_t random, struct regi
     return true;
 }
 
-/* The answer shows a state that no bell has told of. */
-static void be_deaf(struct sim_notes *a, const struct coord *k, struct register_answer *r)
+/* The answer shows a state that no watch has reported. */
+static void be_deaf(struct sim_notes *a, const struct coord *k, struct kv_answer *r)
 {
     for (int i = 0; i < r->n_rows; i++) {
         if (strcmp(r->rows[i].key, "state") != 0)
             continue;
-        if (a->told || !a->state.key || k->leader_until)
+        if (a->notified || !a->state.key || k->leader_until)
             a->state = r->rows[i];
         r->rows[i] = a->state;
-        a->told = false;
+        a->notified = false;
     }
 }
 
@@ -37,11 +37,11 @@ static void spoil_learned(const struct sim *s, struct sim_daemon *d, enum coord_
 {
     struct coord *k = d->cluster->coord;
     if (s->bug == SIM_BUG_LATE_WRITE_LEASE && asked == COORD_RENEW && done)
-        k->write_lease_until = sim_daemon_now(s, d) + k->policy.patience;
+        k->write_lease_until = sim_daemon_now(s, d) + k->policy.lease_ttl;
     if (s->bug == SIM_BUG_UNEQUAL_LEADER)
         k->agreement.differs = false;
     if (s->bug == SIM_BUG_OWN_LEASE)
-        k->agreement.lease = (struct coord_lease_rules){k->policy.counted, k->policy.patience};
+        k->agreement.lease = (struct coord_lease_rules){k->policy.counted, k->policy.lease_ttl};
     if (s->bug == SIM_BUG_NEWCOMER_LEADS &&
         k->failsafe.roster.mark != k->failsafe.record.roster.mark)
         k->failsafe.released = k->failsafe.roster.mark;
@@ -53,32 +53,32 @@ static void spoil_learned(const struct sim *s, struct sim_daemon *d, enum coord_
         k->n_members = n;
 }
 
-/* Who is there when a writer is assigned is who must let go of it. */
+/* Only the members that exist when a primary is assigned have to drain it. */
 static void list_members(struct sim_notes *a, const struct coord *k)
 {
-    if (a->listed_reign == k->state.reign || !k->state.writer[0])
+    if (a->listed_generation == k->state.generation || !k->state.primary[0])
         return;
-    a->listed_reign = k->state.reign;
+    a->listed_generation = k->state.generation;
     a->n_listed = k->n_members;
     for (int i = 0; i < a->n_listed; i++)
         a->listed[i] = k->members[i].boot;
 }
 
 WRAP(coord_learn);
-void __wrap_coord_learn(struct coord *c, const struct register_answer *a, usec_t now)
+void __wrap_coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
 {
-    static struct register_answer deaf;
+    static struct kv_answer deaf;
     struct sim_daemon *d = sim_current();
     const enum coord_ask asked = c->asked;
     if (asked == COORD_RECORD)
-        d->process.notes.blind = a->outcome == REGISTER_UNKNOWN;
+        d->process.notes.blind = a->outcome == KV_UNKNOWN;
     if (sim_world->bug == SIM_BUG_DEAF_WATCH) {
         deaf = *a;
         be_deaf(&d->process.notes, c, &deaf);
         a = &deaf;
     }
     __real_coord_learn(c, a, now);
-    spoil_learned(sim_world, d, asked, a->outcome == REGISTER_DONE);
+    spoil_learned(sim_world, d, asked, a->outcome == KV_DONE);
     list_members(&d->process.notes, c);
 }
 
@@ -111,9 +111,9 @@ void __wrap_failsafe_learn(struct coord *c, const struct failsafe_answer *a,
 void sim_bugs_watch(const struct sim *s, struct sim_daemon *d, bool of_state)
 {
     struct coord *k = d->cluster->coord;
-    d->process.notes.told = d->process.notes.told || of_state;
+    d->process.notes.notified = d->process.notes.notified || of_state;
     if (s->bug == SIM_BUG_BELL_WRITE_LEASE && k->write_lease_until)
-        k->write_lease_until = sim_daemon_now(s, d) + k->policy.patience;
+        k->write_lease_until = sim_daemon_now(s, d) + k->policy.lease_ttl;
 }
 
 static bool is_listed(const struct sim_notes *a, uint64_t boot)
@@ -125,18 +125,18 @@ static bool is_listed(const struct sim_notes *a, uint64_t boot)
 }
 
 WRAP(coord_barrier);
-bool __wrap_coord_barrier(const struct coord *c, uint64_t reign, usec_t now, const char **who)
+bool __wrap_coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who)
 {
     static struct coord trial;
     int n = 0;
     if (sim_world->bug != SIM_BUG_EARLY_LIST)
-        return __real_coord_barrier(c, reign, now, who);
+        return __real_coord_barrier(c, generation, now, who);
     trial = *c;
     for (int i = 0; i < trial.n_members; i++)
         if (is_listed(&sim_current()->process.notes, trial.members[i].boot))
             trial.members[n++] = trial.members[i];
     trial.n_members = n;
-    return __real_coord_barrier(&trial, reign, now, who);
+    return __real_coord_barrier(&trial, generation, now, who);
 }
 
 WRAP(cluster_run_drop);

@@ -228,7 +228,7 @@ void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover
     if (d->cluster->view.tilt)
         sim_check_fail(s, "no effect in TILT", "%s", failover_effect_name(fx->kind));
     /* Paused with its clock it does not know that another one decides; the store and the nodes refuse it. */
-    if (s->clock_stood && sim_decider(s) != d)
+    if (s->clock_stood && sim_leader(s) != d)
         return;
     sim_check_step(s, fx);
     if (fx->kind == FX_PROMOTE)
@@ -365,9 +365,9 @@ static bool strays(const struct sim *s, int i, int w)
 
 bool sim_check_calm(struct sim *s)
 {
-    const struct cluster *c = sim_decider(s)->cluster;
+    const struct cluster *c = sim_leader(s)->cluster;
     const int w = c->topo.writer;
-    if (w < 0 || !sim_decider(s)->alive || failover_running(&c->failover) ||
+    if (w < 0 || !sim_leader(s)->alive || failover_running(&c->failover) ||
         s->now - s->check.acked_at > 3 * SIM_SEC || !sim_check_all_serve(s, w))
         return false;
     for (int i = 0; i < s->n_nodes; i++)
@@ -378,7 +378,7 @@ bool sim_check_calm(struct sim *s)
 
 void sim_check_end(struct sim *s)
 {
-    const struct cluster *c = sim_decider(s)->cluster;
+    const struct cluster *c = sim_leader(s)->cluster;
     const int w = c->topo.writer;
     if (sim_node_repair_missing(s) >= 0)
         sim_check_fail(s, "in the end node_command has brought every node back", "node %d",

@@ -1,4 +1,4 @@
-/* Invariants of several daemons: one leader lease, one writer for each reign, nobody who could still write to an old primary when its
+/* Invariants of several daemons: one leader lease, one primary for each generation, nobody who could still write to an old primary when its
  * successor is promoted. */
 #include <string.h>
 
@@ -8,26 +8,27 @@
 /* A member that has seen the primary go back takes so long to obey a leader that keeps it. */
 #define OVERRULED_AFTER (30 * SIM_SEC)
 
-/* Recorded steps of a reign do not change who is the writer. */
+/* The recorded steps within a generation do not change the primary. */
 void sim_check_state(struct sim *s)
 {
     const struct coord_state *now = &s->store.state;
     struct sim_reign *last = &s->check.reign;
-    const int writer = now->writer[0] ? view_find(&s->names, now->writer) : TOPO_NO_WRITER;
-    if (now->reign < last->reign || now->term < last->term)
+    const int primary = now->primary[0] ? view_find(&s->names, now->primary) : TOPO_NO_WRITER;
+    if (now->generation < last->reign || now->term < last->term)
         sim_check_fail(s, "I4: reigns and terms never go back", "reign %llu after %llu",
-                       (unsigned long long)now->reign, (unsigned long long)last->reign);
-    if (now->reign == last->reign && writer != last->writer)
+                       (unsigned long long)now->generation, (unsigned long long)last->reign);
+    if (now->generation == last->reign && primary != last->writer)
         sim_check_fail(s, "I4: a reign has one writer", "reign %llu has %d and %d",
-                       (unsigned long long)now->reign, last->writer, writer);
-    const bool anew = now->reign > last->reign;
+                       (unsigned long long)now->generation, last->writer, primary);
+    const bool anew = now->generation > last->reign;
     const usec_t since = anew ? s->now : last->since;
     *last = (struct sim_reign){
-        .reign = now->reign, .term = now->term, .writer = writer, .since = since};
-    sim_trace(s, "state: reign %llu term %llu writer %d step %d", (unsigned long long)now->reign,
-              (unsigned long long)now->term, writer, s->store.record.step);
-    if (anew && writer >= 0)
-        sim_check_announced(s, sim_decider(s), writer, now->reign);
+        .reign = now->generation, .term = now->term, .writer = primary, .since = since};
+    sim_trace(s, "state: reign %llu term %llu writer %d step %d",
+              (unsigned long long)now->generation, (unsigned long long)now->term, primary,
+              s->store.record.step);
+    if (anew && primary >= 0)
+        sim_check_announced(s, sim_leader(s), primary, now->generation);
 }
 
 static bool may_write(const struct sim *s, const struct sim_daemon *d)
@@ -45,9 +46,9 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
     if (!s->store.on)
         return;
     const struct coord_state *now = &s->store.state;
-    if (now->writer[0] || now->term != d->cluster->coord->term)
+    if (now->primary[0] || now->term != d->cluster->coord->term)
         sim_check_fail(s, "I5: no step without its record", "the state has term %llu writer %s",
-                       (unsigned long long)now->term, now->writer);
+                       (unsigned long long)now->term, now->primary);
     for (int i = 0; !s->quorum.k && i < s->n_daemons; i++)
         if (may_write(s, &s->daemons[i]))
             sim_check_fail(
@@ -112,12 +113,13 @@ void sim_check_leaders(struct sim *s)
         sim_check_fail(s, "I1: one daemon decides", "%d do", held);
 }
 
-static bool serves(const struct sim *s, const struct sim_daemon *d, int writer)
+static bool serves(const struct sim *s, const struct sim_daemon *d, int primary)
 {
-    return d->alive && d->cluster->topo.writer == writer && s->now - d->seen.acked_at < 3 * SIM_SEC;
+    return d->alive && d->cluster->topo.writer == primary &&
+           s->now - d->seen.acked_at < 3 * SIM_SEC;
 }
 
-/* I6. Who has served once knows the writer, and it lives. In the first second workers hear of it one after the other. */
+/* I6. A daemon that has served once knows the primary, which is alive. In the first second its workers learn of it one by one. */
 void sim_check_refused(struct sim *s, struct sim_daemon *d)
 {
     sim_failsafe_check_refused(s, d);
@@ -127,7 +129,7 @@ void sim_check_refused(struct sim *s, struct sim_daemon *d)
                        s->check.reign.writer);
 }
 
-/* I7: soon after the last fault, or the last change of the writer after it. */
+/* I7: soon after the last fault, or the last change of the primary after it. */
 void sim_check_healed(struct sim *s)
 {
     const struct sim_reign *r = &s->check.reign;
@@ -139,22 +141,22 @@ void sim_check_healed(struct sim *s)
     sim_check_coord_end(s, r->writer);
 }
 
-bool sim_check_all_serve(struct sim *s, int writer)
+bool sim_check_all_serve(struct sim *s, int primary)
 {
     for (int i = 0; s->store.on && i < s->n_daemons; i++)
-        if (!serves(s, &s->daemons[i], writer))
+        if (!serves(s, &s->daemons[i], primary))
             return false;
-    return !s->store.on || sim_daemon_leads(sim_decider(s));
+    return !s->store.on || sim_daemon_leads(sim_leader(s));
 }
 
-void sim_check_coord_end(struct sim *s, int writer)
+void sim_check_coord_end(struct sim *s, int primary)
 {
     if (!s->store.on)
         return;
-    if (!sim_daemon_leads(sim_decider(s)))
+    if (!sim_daemon_leads(sim_leader(s)))
         sim_check_fail(s, "I7: in the end somebody decides", "t%d did last", s->decider);
     for (int i = 0; i < s->n_daemons; i++)
-        if (!serves(s, &s->daemons[i], writer))
+        if (!serves(s, &s->daemons[i], primary))
             sim_check_fail(s, "I7: in the end every daemon serves",
                            "t%d has writer %d, last write %lld ms ago", i,
                            s->daemons[i].cluster->topo.writer,

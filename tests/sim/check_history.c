@@ -90,12 +90,12 @@ void sim_history_check_removal(struct sim *s, int i)
     s->history.removals += removes;
 }
 
-void sim_history_check_end(struct sim *s, int writer)
+void sim_history_check_end(struct sim *s, int primary)
 {
     const struct sim_history *h = &s->history;
-    if (h->only && h->restored && !sim_pg_has(&s->nodes[writer], h->restored, 0))
+    if (h->only && h->restored && !sim_pg_has(&s->nodes[primary], h->restored, 0))
         sim_check_fail(s, "a restore under maintenance stays the cluster's history",
-                       "node %d is on branch %u, not %u", writer, s->nodes[writer].branch,
+                       "node %d is on branch %u, not %u", primary, s->nodes[primary].branch,
                        h->restored);
 }
 
@@ -117,10 +117,10 @@ void __wrap_cluster_history_judge(struct cluster *c, const struct decide_policy 
 
 WRAP(cluster_history_announce);
 void __wrap_cluster_history_announce(struct cluster *c, const struct decide_policy *policy,
-                                     int writer)
+                                     int primary)
 {
     if (sim_world->bug != SIM_BUG_TRUSTS_COPY)
-        __real_cluster_history_announce(c, policy, writer);
+        __real_cluster_history_announce(c, policy, primary);
 }
 
 WRAP(acknowledged_before_start);

@@ -1,4 +1,4 @@
-/* The life of a daemon, as manager.c leads that of a cluster. */
+/* Starts and stops a daemon, as manager.c does for a cluster. */
 #include "daemon.h"
 
 #include <string.h>
@@ -14,7 +14,7 @@ struct sim_daemon *sim_current(void)
     return &sim_world->daemons[sim_world->who];
 }
 
-struct sim_daemon *sim_decider(struct sim *s)
+struct sim_daemon *sim_leader(struct sim *s)
 {
     return &s->daemons[s->decider];
 }
@@ -36,14 +36,14 @@ bool sim_daemon_leads(const struct sim_daemon *d)
     return d->alive && cluster_authority(d->cluster) == AUTHORITY_HELD;
 }
 
-void sim_daemon_look(struct sim *s, struct sim_daemon *d)
+void sim_daemon_check(struct sim *s, struct sim_daemon *d)
 {
     const uint64_t term = d->cluster->member_status.term;
     if (!d->alive || term == d->process.notes.term)
         return;
     d->process.notes.term = term;
     /* The answer that made it the leader may have been late. */
-    if (term >= sim_decider(s)->cluster->coord->term && term)
+    if (term >= sim_leader(s)->cluster->coord->term && term)
         s->decider = d->index;
 }
 
@@ -101,12 +101,12 @@ void sim_daemon_start(struct sim *s, struct sim_daemon *d)
     for (int w = 0; w < SIM_WORKERS; w++)
         (void)publish_add_worker(publish, &p->worker_loops[w]);
     publish_on_ack(publish, on_ack, d);
-    /* The product only hands the store back to the functions of store.c. */
+    /* The product only passes the etcd pointer back to the functions of etcd.c. */
     const struct cluster_env env = {.loop = &p->loop,
                                     .clock = &p->clock,
                                     .publish = publish,
                                     .actions = &p->actions,
-                                    .wishes = &p->wishes,
+                                    .wishes = &p->sample_requests,
                                     .store = s->store.on ? (struct etcd *)(void *)d : NULL};
     d->cluster = cluster_new(&env, sim_settings_of(s, d), 0, &e);
     if (!d->cluster)

@@ -49,8 +49,8 @@ struct sim_probe {
     /* NULL: the place is free. */
     struct probe *real;
     struct pgconn conn;
-    /* The question that has no answer yet; 0: none. */
-    uint64_t question;
+    /* The query that has no answer yet; 0: none. */
+    uint64_t query;
     usec_t deadline;
 };
 
@@ -71,14 +71,14 @@ struct sim_notes {
     struct sim_stall stalls[SIM_NODES_MAX];
     /* The quorum's record has got a step that was not checked yet. */
     bool quorum_stepped;
-    /* The leader term at the last look; 0: it did not lead. */
+    /* The leader term at the last check; 0: it did not lead. */
     uint64_t term;
-    bool blind, told;
-    uint64_t listed_reign;
+    bool blind, notified;
+    uint64_t listed_generation;
     int n_listed;
     uint64_t listed[COORD_MEMBERS_MAX];
-    /* The state as it was when a watch told of it. */
-    struct register_row state;
+    /* The state as it was when a watch reported it. */
+    struct kv_row state;
 };
 
 /* All that ends with the process. */
@@ -86,7 +86,7 @@ struct sim_process {
     struct loop loop, worker_loops[SIM_WORKERS];
     struct clock clock;
     struct actions actions;
-    struct cluster_wishes wishes;
+    struct sample_requests sample_requests;
     /* The workers' message to the manager, or NULL. */
     struct loop_msg *posted;
     struct sim_timer timers[SIM_TIMERS_MAX];
@@ -135,13 +135,13 @@ void sim_daemon_free(struct sim *s, struct sim_daemon *d);
 /* Lets the process read its configuration again. Not during a failover. */
 void sim_daemon_reload(struct sim *s, struct sim_daemon *d);
 /* Notes a change of the leader. Call it after each event of d. */
-void sim_daemon_look(struct sim *s, struct sim_daemon *d);
+void sim_daemon_check(struct sim *s, struct sim_daemon *d);
 /* Returns what d's clock shows. */
 usec_t sim_daemon_now(const struct sim *s, const struct sim_daemon *d);
 /* Returns true if d runs and is the leader by its own clock. */
 bool sim_daemon_leads(const struct sim_daemon *d);
 /* Returns the daemon that leads, or did last. */
-struct sim_daemon *sim_decider(struct sim *s);
+struct sim_daemon *sim_leader(struct sim *s);
 /* Returns what is recorded of the cluster. */
 const struct decide_memory *sim_record(const struct sim *s);
 

@@ -13,7 +13,7 @@ enum sim_event_kind {
     SIM_EV_PROBE_AT,   /* a probe or a sample reaches its node: a = place of the probe, id */
     SIM_EV_PROBE_BACK, /* its answer reaches the manager */
     SIM_EV_PROBE_LATE, /* its deadline */
-    SIM_EV_PROBE_LOST, /* a = node: the manager hears that its connections have ended */
+    SIM_EV_PROBE_LOST, /* a = node: the manager learns that its connections have ended */
     SIM_EV_ACTION_AT,  /* an action reaches a node: a = slot of the action, id */
     SIM_EV_ACTION_BACK,
     SIM_EV_ACTION_LATE,
@@ -25,30 +25,30 @@ enum sim_event_kind {
     SIM_EV_CLIENT,   /* a = worker, b = client: next write */
     SIM_EV_WRITE_AT, /* a = worker, b = client, c = node, id = connection */
     SIM_EV_WRITE_BACK,
-    SIM_EV_TX_NEXT, /* a = worker, b = committer: next transaction, or another look at its doubt */
-    SIM_EV_TX_AT,   /* its COMMIT with the question for its id: c = node, id = connection */
+    SIM_EV_TX_NEXT, /* a = worker, b = committer: next transaction, or recheck of one in doubt */
+    SIM_EV_TX_AT,   /* its COMMIT with the query for its id: c = node, id = connection */
     SIM_EV_TX_XID,  /* lsn = the id */
     SIM_EV_TX_COMMIT,
     SIM_EV_TX_BACK,
-    SIM_EV_ASK_AT,   /* what became of an id (lsn)? id = question */
+    SIM_EV_ASK_AT,   /* what became of an id (lsn)? id = query */
     SIM_EV_ASK_BACK, /* status = the answer */
     SIM_EV_BYPASS,   /* a client that does not come through us writes where it can */
-    SIM_EV_ADOPT,    /* a = worker: looks into its mailbox */
+    SIM_EV_ADOPT,    /* a = worker: reads its mailbox */
     SIM_EV_GRACE,    /* a = worker: in-flight transactions end */
     SIM_EV_FAULT,
     SIM_EV_UNDO,       /* a = fault, b = object: the fault ends */
     SIM_EV_HEAL,       /* all faults end for good */
     SIM_EV_RESTART,    /* the daemon starts again */
     SIM_EV_OPERATOR,   /* a switchover is asked for */
-    SIM_EV_STORE_AT,   /* a transaction reaches the store: a = request, id */
-    SIM_EV_STORE_BACK, /* its answer reaches the daemon */
-    SIM_EV_STORE_LATE, /* nobody waits for it any more */
-    SIM_EV_POST_AT,    /* a connect or a query of failsafe mode reaches its node: id */
-    SIM_EV_POST_BACK,
-    SIM_EV_POST_LATE,
-    SIM_EV_TROUBLE, /* a fault of several daemons begins or ends */
-    SIM_EV_BELL,    /* something changed in the store */
-    SIM_EV_RESTORE, /* the next step of restore.c */
+    SIM_EV_ETCD_AT,    /* a transaction reaches etcd: a = request, id */
+    SIM_EV_ETCD_BACK,  /* its answer reaches the daemon */
+    SIM_EV_ETCD_LATE,  /* nobody waits for it any more */
+    SIM_EV_MESSAGE_AT, /* a connect or a query of failsafe mode reaches its node: id */
+    SIM_EV_MESSAGE_BACK,
+    SIM_EV_MESSAGE_LATE,
+    SIM_EV_TROUBLE,    /* a fault of several daemons begins or ends */
+    SIM_EV_ETCD_WATCH, /* something changed in etcd */
+    SIM_EV_RESTORE,    /* the next step of restore.c */
     SIM_EV_NR
 };
 

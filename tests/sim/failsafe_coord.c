@@ -1,4 +1,4 @@
-/* Failsafe mode: the daemons' sessions on the primary, behind pg/pgconn.h, and outages of the store that aim at it. A session that
+/* Failsafe mode: the daemons' sessions on the primary, behind pg/pgconn.h, and outages of etcd that aim at it. A session that
  * its daemon has left stays on the node, as after the loss of a host. */
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "replication/base/str.h"
 #include "sim.h"
 
-/* From the loss of the store, or a change of the roster, until every daemon has its lease. */
+/* From the loss of etcd, or a change of the roster, until every daemon has its lease. */
 #define SETTLE (3 * SIM_SEC)
 
 /* By a generator of its own. Some runs are without the mode, and in some one daemon refuses it. */
@@ -44,7 +44,7 @@ void sim_failsafe_replace(struct sim *s, struct sim_daemon *d)
 /* The operator deletes the roster only if there is no primary on which a new daemon could revoke it. */
 static bool needs_operator(const struct sim *s)
 {
-    const int w = view_find(&s->names, s->store.state.writer);
+    const int w = view_find(&s->names, s->store.state.primary);
     if (!s->healed || s->store.outage != OUTAGE_REPLACED)
         return false;
     if (w < 0 || !s->nodes[w].up || s->nodes[w].recovery || s->history.tampered)
@@ -80,11 +80,11 @@ static struct sim_failsafe *session_of(const struct pgconn *c)
 static void send_request(struct sim_failsafe *f, usec_t timeout)
 {
     struct sim *s = sim_world;
-    struct sim_event ev = {.kind = SIM_EV_POST_LATE, .daemon = s->who, .id = sim_id(s)};
+    struct sim_event ev = {.kind = SIM_EV_MESSAGE_LATE, .daemon = s->who, .id = sim_id(s)};
     usec_t delay;
     f->request = ev.id;
     sim_push(s, timeout, ev);
-    ev.kind = SIM_EV_POST_AT;
+    ev.kind = SIM_EV_MESSAGE_AT;
     if (sim_send(s, sim_manager_end(s->who), f->conn.node, &delay))
         sim_push(s, delay, ev);
 }
@@ -160,7 +160,7 @@ const char *__wrap_pgresult_text(const struct pgresult *r, int row, int col)
 
 /* ---- at the node ---- */
 
-static bool is_revoked(const struct sim_store *t, const struct sim_failsafe *f)
+static bool is_revoked(const struct sim_etcd *t, const struct sim_failsafe *f)
 {
     for (int i = 0; i < t->n_revoked; i++)
         if (t->revoked[i].node == f->conn.node && t->revoked[i].mark == f->mark)
@@ -171,14 +171,14 @@ static bool is_revoked(const struct sim_store *t, const struct sim_failsafe *f)
 /* Returns false while other daemons send messages. */
 static bool revoke_roster(struct sim *s, int daemon)
 {
-    struct sim_store *t = &s->store;
+    struct sim_etcd *t = &s->store;
     const struct sim_failsafe *f = &t->failsafe[daemon];
     if (is_revoked(t, f))
         return true;
     for (int i = 0; i < s->n_daemons; i++) {
         const struct sim_message *p = &t->failsafe[i].shown;
         if (p->pid && p->node == f->conn.node && p->inc == s->nodes[f->conn.node].incarnation &&
-            s->now - p->at < coord_patience(s->daemons[daemon].cluster->coord))
+            s->now - p->at < coord_lease_ttl(s->daemons[daemon].cluster->coord))
             return false;
     }
     BUG_ON(t->n_revoked == SIM_REVOKED_MAX);
@@ -233,7 +233,7 @@ static void request_arrives(struct sim *s, const struct sim_event *ev)
     usec_t delay;
     if (n->frozen || n->dead_host)
         return;
-    back.kind = SIM_EV_POST_BACK;
+    back.kind = SIM_EV_MESSAGE_BACK;
     back.a = n->up && !n->starting && !n->recovery && c->peer.server == (int64_t)n->incarnation;
     if (back.a && c->connected)
         run_query(s, ev->daemon);
@@ -248,7 +248,7 @@ void sim_failsafe_event(struct sim *s, struct sim_daemon *d, const struct sim_ev
     struct err e = {0};
     if (!d->alive || f->request != ev->id)
         return;
-    if (ev->kind == SIM_EV_POST_AT) {
+    if (ev->kind == SIM_EV_MESSAGE_AT) {
         request_arrives(s, ev);
         return;
     }
@@ -267,7 +267,7 @@ void sim_failsafe_event(struct sim *s, struct sim_daemon *d, const struct sim_ev
 /* I9. With nothing else wrong, all daemons reach the primary. */
 void sim_failsafe_check_refused(struct sim *s, const struct sim_daemon *d)
 {
-    const struct sim_store *t = &s->store;
+    const struct sim_etcd *t = &s->store;
     if (s->store_only && t->lost && s->now - t->lost_at > SETTLE &&
         s->now - t->unready_at > SETTLE && !sim_proxy_has_write_lease(s, d))
         sim_check_fail(s, "I9: in failsafe mode a lost store refuses no write",

@@ -303,7 +303,7 @@ void sim_faults_run(struct sim *s)
     if (writer < 0 || !aims(s, 50))
         return;
     const struct sim_event alone = {
-        .a = 1 + FAULT_CUT_MANAGER, .b = writer, .c = 3, .daemon = sim_decider(s)->index};
+        .a = 1 + FAULT_CUT_MANAGER, .b = writer, .c = 3, .daemon = sim_leader(s)->index};
     plan(s, &alone, 0, 500 * SIM_MS + some_ms(s, 3000));
     sim_push(s, some_ms(s, 300),
              (struct sim_event){.kind = SIM_EV_UNDO, .a = FAULT_FREEZE, .b = writer});
@@ -317,7 +317,7 @@ static void rebuild(struct sim *s, int node)
 {
     const struct decide_memory *m = sim_record(s);
     const int writer = view_find(&s->names, m->writer);
-    if (writer < 0 || node == writer || failover_running(&sim_decider(s)->cluster->failover) ||
+    if (writer < 0 || node == writer || failover_running(&sim_leader(s)->cluster->failover) ||
         !s->nodes[writer].up || s->nodes[writer].frozen || s->nodes[writer].recovery ||
         !strcmp(m->target, s->names.nodes[node].name) ||
         sim_pg_has(&s->nodes[writer], s->nodes[node].branch, s->nodes[node].flush))
@@ -327,11 +327,11 @@ static void rebuild(struct sim *s, int node)
 
 static bool all_well(struct sim *s)
 {
-    const struct cluster *c = sim_decider(s)->cluster;
+    const struct cluster *c = sim_leader(s)->cluster;
     for (int i = 0; i < s->n_nodes; i++)
         if (c->view.nodes[i].health.verdict != HEALTH_OK || !s->nodes[i].up)
             return false;
-    return sim_decider(s)->alive && !failover_running(&c->failover);
+    return sim_leader(s)->alive && !failover_running(&c->failover);
 }
 
 static void stand_still(struct sim *s)
@@ -351,7 +351,7 @@ static void stand_still(struct sim *s)
 /* Half of them strike who decides. */
 static int victim(struct sim *s)
 {
-    const int decider = sim_decider(s)->index;
+    const int decider = sim_leader(s)->index;
     return s->n_daemons == 1 || sim_chance(s, 50) ? decider
                                                   : (int)sim_below(s, (uint32_t)s->n_daemons);
 }
@@ -371,7 +371,7 @@ static void strike(struct sim *s)
         .kind = SIM_EV_UNDO, .daemon = victim(s), .a = fault, .b = node, .c = how};
     sim_trace(s, "fault %d node %d how %d", fault, node, how);
     if (fault == FAULT_CLOCK) {
-        sim_decider(s)->clock_offset += (1 + (usec_t)sim_below(s, 20)) * SIM_SEC;
+        sim_leader(s)->clock_offset += (1 + (usec_t)sim_below(s, 20)) * SIM_SEC;
     } else if (fault == FAULT_HAND_PROMOTE) {
         (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = node, .to = -1});
         /* A former primary may still have its fence. */
@@ -412,7 +412,7 @@ static void aimed(struct sim *s, const struct sim_event *ev)
     const int fault = ev->a - 1;
     sim_trace(s, "aimed fault %d node %d how %d", fault, ev->b, ev->c);
     if (fault == FAULT_DAEMON) {
-        sim_faults_crash(s, sim_decider(s));
+        sim_faults_crash(s, sim_leader(s));
         return;
     }
     apply(s, fault, ev, true);
@@ -427,7 +427,7 @@ static void aimed(struct sim *s, const struct sim_event *ev)
  * them keeps one. */
 static void choose_by_hand(struct sim *s)
 {
-    const struct cluster *c = sim_decider(s)->cluster;
+    const struct cluster *c = sim_leader(s)->cluster;
     int kept = -1;
     for (int i = 0; i < s->n_nodes; i++)
         if (s->nodes[i].up && !s->nodes[i].recovery &&

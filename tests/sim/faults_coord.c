@@ -1,5 +1,5 @@
-/* What can go wrong only with several daemons: the store, the ways to it, and daemons that stand still while time goes on. Beside
- * the other faults, in a rhythm of its own. */
+/* The faults that need several daemons: those of etcd, of the network to it, and daemons that freeze while time goes on. They are
+ * scheduled independently of the other faults. */
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -8,13 +8,13 @@
 enum trouble {
     TROUBLE_STOP = 0, /* a daemon stands still (SIGSTOP, a suspended machine): its clock goes on */
     TROUBLE_PAUSE, /* ... and does not: a hypervisor's pause. Quorum mode only: else nothing can be promised */
-    TROUBLE_CUT,       /* a daemon and the store, one or both ways */
-    TROUBLE_LOST,      /* the store has no quorum */
+    TROUBLE_CUT,       /* a daemon and etcd, one or both ways */
+    TROUBLE_LOST,      /* etcd has no quorum */
     TROUBLE_SLOW,      /* its answers to one daemon come late */
     TROUBLE_FORGETFUL, /* ... or never, though the changes were made */
-    TROUBLE_SILENT,    /* bells do not ring */
+    TROUBLE_SILENT,    /* watches do not fire */
     TROUBLE_BEHIND,    /* a member answers readings with what was */
-    TROUBLE_DELETE,    /* somebody deletes the register of a member */
+    TROUBLE_DELETE,    /* somebody deletes the key of a member */
     TROUBLE_NR,
     /* Only an outage plans these. */
     TROUBLE_CRASH = TROUBLE_NR,
@@ -56,7 +56,7 @@ void sim_trouble_init(struct sim *s)
 static int victim(struct sim *s)
 {
     const int any = (int)sim_below(s, (uint32_t)s->n_daemons);
-    return sim_chance(s, 50) ? sim_decider(s)->index : any;
+    return sim_chance(s, 50) ? sim_leader(s)->index : any;
 }
 
 static void stand_still(struct sim *s, struct sim_daemon *d, bool on, bool clock_too)
@@ -98,20 +98,20 @@ static void apply(struct sim *s, int trouble, int daemon, int how, bool on)
         s->store.silent = on;
         break;
     case TROUBLE_BEHIND:
-        sim_store_lag(s, on);
+        sim_etcd_lag(s, on);
         break;
     case TROUBLE_DELETE:
         if (on)
-            sim_store_delete(s, daemon);
+            sim_etcd_delete(s, daemon);
         break;
     case TROUBLE_CRASH:
         if (on && !s->store_only)
             sim_faults_crash(s, &s->daemons[daemon]);
         break;
     case TROUBLE_REPLACE:
-        /* The repair after a restore of the store needs a journal. */
+        /* The repair after a restore of etcd needs a journal. */
         for (int i = 0; on && !s->store_only && s->store.restore < RESTORE_AWAY &&
-                        s->store.state.reign && i < s->n_daemons;
+                        s->store.state.generation && i < s->n_daemons;
              i++)
             sim_failsafe_replace(s, &s->daemons[i]);
         break;
@@ -165,10 +165,10 @@ static void plan_cut(struct sim *s, int daemon, usec_t delay, usec_t time)
                                 .id = (uint64_t)time});
 }
 
-/* Daemons write in failsafe mode, one of them may restart, and one that reaches the store may want another primary. */
+/* Daemons write in failsafe mode, one of them may restart, and one that reaches etcd may want another primary. */
 static void plan_outage(struct sim *s)
 {
-    const struct sim_store *t = &s->store;
+    const struct sim_etcd *t = &s->store;
     const usec_t time = 20 * SIM_SEC;
     if (t->outage == OUTAGE_NONE)
         return;
@@ -192,15 +192,15 @@ static void plan_outage(struct sim *s)
     plan(s, TROUBLE_SWITCHOVER, 0, t->outage_at + 6 * SIM_SEC + some_ms(s, 4000), SIM_MS);
 }
 
-/* A run begins, and somebody who may write to the old primary does not hear of it; or the one that leads it is gone for a while,
- * and comes back when another one leads. */
+/* A failover begins, and a member that may write to the old primary does not learn of it. Or its leader is gone for a while,
+ * and comes back when another member leads. */
 void sim_trouble_run(struct sim *s)
 {
-    const int decider = sim_decider(s)->index, writer = s->check.newest_writer;
-    const bool lives = writer >= 0 && s->nodes[writer].up && !s->nodes[writer].frozen;
+    const int leader = sim_leader(s)->index, primary = s->check.newest_writer;
+    const bool lives = primary >= 0 && s->nodes[primary].up && !s->nodes[primary].frozen;
     if (s->store.on && s->n_daemons > 1 && !s->quorum.k && lives && sim_chance(s, 60)) {
         /* The old primary answers it, and it reads that when another one is there. */
-        const int next = (decider + 1) % s->n_daemons;
+        const int next = (leader + 1) % s->n_daemons;
         plan(s, TROUBLE_STOP, next, 0, 6 * SIM_SEC + some_ms(s, 3000));
         return;
     }
@@ -209,11 +209,11 @@ void sim_trouble_run(struct sim *s)
     const int other = (int)sim_below(s, (uint32_t)s->n_daemons);
     const usec_t time = 500 * SIM_MS + some_ms(s, 12000), soon = some_ms(s, 1500);
     if ((s->trouble_kinds & (1u << TROUBLE_PAUSE)) && sim_chance(s, 60)) {
-        plan(s, TROUBLE_PAUSE, decider, some_ms(s, 300), 4500 * SIM_MS + some_ms(s, 3000));
+        plan(s, TROUBLE_PAUSE, leader, some_ms(s, 300), 4500 * SIM_MS + some_ms(s, 3000));
         return;
     }
     for (int i = 0; i < s->n_daemons; i++)
-        if (s->store.slow[i] && i != decider) { /* its last answers are on their way */
+        if (s->store.slow[i] && i != leader) { /* its last answers are on their way */
             begin(s, TROUBLE_CUT, i, 1, 8 * SIM_SEC);
             return;
         }
@@ -223,14 +223,14 @@ void sim_trouble_run(struct sim *s)
     else if (which == 1)
         plan(s, TROUBLE_LOST, other, 0, time);
     else if (which == 2)
-        plan(s, TROUBLE_STOP, decider, some_ms(s, 100), time);
+        plan(s, TROUBLE_STOP, leader, some_ms(s, 100), time);
     else
         plan(s, TROUBLE_CUT, other, which == 3 ? soon : 0, time);
     if (which > 3)
         plan(s, TROUBLE_DELETE, other, soon, SIM_MS);
 }
 
-/* The decider stands still between its look at the leader lease and the sending of an order. */
+/* The leader freezes between checking its leader lease and sending an action. */
 usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d)
 {
     if (s->n_daemons == 1 || s->healed || d->stopped ||

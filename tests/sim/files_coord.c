@@ -24,7 +24,7 @@ void sim_files_init(struct sim *s)
 
 bool sim_files_mistaken(const struct sim *s)
 {
-    return s->store.files.edit == FILE_OTHER_MODE || s->store.files.edit == FILE_OTHER_PATIENCE;
+    return s->store.files.edit == FILE_OTHER_MODE || s->store.files.edit == FILE_OTHER_TTL;
 }
 
 void sim_files_correct(struct sim *s)
@@ -45,7 +45,7 @@ static bool may_edit(const struct sim *s, const struct sim_daemon *d)
     bool knows_t0 = false;
     for (int i = 0; i < k->n_members; i++)
         knows_t0 = knows_t0 || strcmp(k->members[i].name, "t0") == 0;
-    /* I6 is about equal files: a daemon that is told to be asynchronous needs the store. */
+    /* I6 is about equal files: a daemon that is told to be asynchronous needs etcd. */
     if (s->store_only && s->store.files.edit == FILE_OTHER_MODE)
         return false;
     return k->agreement.revision && (!sim_files_mistaken(s) || knows_t0);

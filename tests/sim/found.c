@@ -22,11 +22,11 @@ void sim_found_init(struct sim *s)
 
 void sim_found_follow(struct sim *s)
 {
-    const int writer = s->check.newest_writer;
-    if (s->found < 0 || writer < 0 || !s->nodes[s->found].recovery || writer == s->found ||
-        s->nodes[s->found].upstream == writer)
+    const int primary = s->check.newest_writer;
+    if (s->found < 0 || primary < 0 || !s->nodes[s->found].recovery || primary == s->found ||
+        s->nodes[s->found].upstream == primary)
         return;
-    s->nodes[s->found].upstream = writer;
+    s->nodes[s->found].upstream = primary;
     s->nodes[s->found].streaming = false;
 }
 

@@ -6,8 +6,8 @@
 
 #define LAST_STEP 0
 /* From the end of the faults until the operator looks at what tanist has left to a human. */
-#define LOOK_AFTER (15 * SIM_SEC)
-#define LOOK_EVERY (5 * SIM_SEC)
+#define INSPECT_AFTER (15 * SIM_SEC)
+#define INSPECT_EVERY (5 * SIM_SEC)
 
 /* A server writes a checkpoint as it starts, so the loss of less WAL than that cannot be seen. */
 enum { SET_BACK_MIN = 512 };
@@ -303,8 +303,8 @@ void sim_history_tick(struct sim *s)
     if (!s->healed || s->operator.maintenance) {
         h->step += s->healed && h->step == 2;
         take_step(s, h);
-    } else if (h->tampered && s->now >= SIM_FAULTS_END + LOOK_AFTER) {
-        h->step_at = s->now + LOOK_EVERY;
+    } else if (h->tampered && s->now >= SIM_FAULTS_END + INSPECT_AFTER) {
+        h->step_at = s->now + INSPECT_EVERY;
         settle(s);
     }
 }

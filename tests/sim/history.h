@@ -73,7 +73,7 @@ void sim_history_logged(struct sim *s, const char *event, const struct log_kv *k
 void sim_history_give_up(struct sim *s, int node);
 /* node_command is about to replace the WAL of node i by the primary's. */
 void sim_history_check_removal(struct sim *s, int i);
-/* The run is over, and `writer` is the primary. */
-void sim_history_check_end(struct sim *s, int writer);
+/* Checks the history of the primary at the end of a run. */
+void sim_history_check_end(struct sim *s, int primary);
 
 #endif

@@ -57,7 +57,7 @@ void sim_layout_init(struct sim *s)
 /* What the leader's status says. */
 static struct zones_loss judge_zones(struct sim *s)
 {
-    const struct sim_daemon *d = sim_decider(s);
+    const struct sim_daemon *d = sim_leader(s);
     if (!d->alive || d->cluster->topo.writer < 0 || failover_running(&d->cluster->failover))
         return (struct zones_loss){0};
     return cluster_quorum_zones(d->cluster);

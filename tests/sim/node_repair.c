@@ -251,7 +251,7 @@ const struct node_report *__wrap_node_command_report(const struct node_command *
     return &nothing;
 }
 
-static void tell_result(const struct node_command *j, const struct sim_node *n)
+static void report_result(const struct node_command *j, const struct sim_node *n)
 {
     static struct node_report report;
     struct err e = {0};
@@ -268,7 +268,7 @@ static void forget_call(void *arg)
 {
     struct node_command j = *(const struct node_command *)arg;
     j.result = NODE_RESULT_FAILED;
-    tell_result(&j, &(struct sim_node){0});
+    report_result(&j, &(struct sim_node){0});
 }
 
 /* The program of a daemon that has crashed goes on. */
@@ -301,7 +301,7 @@ static void advance(struct sim *s, struct sim_daemon *d, int i)
     const struct node_command ended = *j;
     j->action = NODE_ACTION_NONE;
     if (d->boot == ended.boot)
-        tell_result(&ended, &s->nodes[i]);
+        report_result(&ended, &s->nodes[i]);
 }
 
 /* ---- faults ---- */
@@ -328,7 +328,7 @@ void sim_node_repair_lose_power(struct sim *s)
 static void strike(struct sim *s)
 {
     const bool promotes =
-        failover_state_of(&sim_decider(s)->cluster->failover) == FAILOVER_PROMOTING;
+        failover_state_of(&sim_leader(s)->cluster->failover) == FAILOVER_PROMOTING;
     if (s->now < s->repair.strike_at && !(promotes && below(s, 100) < 2))
         return;
     s->repair.strike_at = s->now + (5 + (usec_t)below(s, 20)) * SIM_SEC;
@@ -339,7 +339,7 @@ static void strike(struct sim *s)
     sim_node_repair_lose_power(s);
     /* The daemon may be on one of the machines. */
     if (below(s, 2))
-        sim_faults_crash(s, sim_decider(s));
+        sim_faults_crash(s, sim_leader(s));
 }
 
 void sim_node_repair_tick(struct sim *s)

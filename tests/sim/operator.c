@@ -23,7 +23,7 @@ void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_
 
 struct sim_daemon *sim_operator_leader(struct sim *s)
 {
-    struct sim_daemon *d = sim_decider(s);
+    struct sim_daemon *d = sim_leader(s);
     return !d->stopped && sim_daemon_leads(d) ? d : NULL;
 }
 

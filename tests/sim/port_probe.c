@@ -10,7 +10,7 @@
 /* A probe is several statements. */
 #define PROBE_WORK (3 * SIM_MS)
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 static struct sim_probe *probe_of(const struct probe *real)
 {
@@ -30,15 +30,15 @@ static void push_probe(struct sim *s, struct sim_daemon *d, const struct sim_pro
              (struct sim_event){.kind = delay < left ? kind : SIM_EV_PROBE_LATE,
                                 .daemon = d->index,
                                 .a = (int)(p - d->process.probes),
-                                .id = p->question});
+                                .id = p->query});
 }
 
-static void send_question(struct sim_probe *p, usec_t timeout)
+static void send_query(struct sim_probe *p, usec_t timeout)
 {
     struct sim *s = sim_world;
     struct sim_daemon *d = sim_current();
     usec_t delay;
-    p->question = sim_id(s);
+    p->query = sim_id(s);
     p->deadline = s->now + timeout;
     p->conn.node = p->real->target->port - SIM_PORT;
     const bool arrives = sim_send(s, sim_manager_end(d->index), p->conn.node, &delay);
@@ -64,7 +64,7 @@ void __wrap_probe_run(struct probe *p, usec_t timeout)
     }
     p->state = probe_of(p)->conn.connected ? PROBE_OBSERVING : PROBE_CONNECTING;
     p->result.obs.sent_at = clock_now(p->clock);
-    send_question(probe_of(p), timeout);
+    send_query(probe_of(p), timeout);
 }
 
 WRAP(probe_sample);
@@ -75,14 +75,14 @@ bool __wrap_probe_sample(struct probe *p, usec_t timeout, const struct probe_ask
         return false;
     p->state = PROBE_SAMPLING;
     p->sample.sent_at = clock_now(p->clock);
-    send_question(probe_of(p), timeout);
+    send_query(probe_of(p), timeout);
     return true;
 }
 
 WRAP(probe_disconnect);
 void __wrap_probe_disconnect(struct probe *p)
 {
-    probe_of(p)->question = 0;
+    probe_of(p)->query = 0;
     probe_of(p)->conn.connected = p->again = false;
     p->state = PROBE_IDLE;
 }
@@ -130,7 +130,7 @@ static void answer_sample(const struct sim_node *n, struct probe_sample *sample)
     sample->insert_or_receive = n->recovery ? n->receive : n->flush;
 }
 
-static void question_arrives(struct sim *s, struct sim_daemon *d, struct sim_probe *p)
+static void query_arrives(struct sim *s, struct sim_daemon *d, struct sim_probe *p)
 {
     const struct sim_node *n = &s->nodes[p->conn.node];
     const bool samples = p->real->state == PROBE_SAMPLING;
@@ -164,7 +164,7 @@ static void deliver_answer(struct sim_probe *model, bool timed_out)
     struct probe *p = model->real;
     struct pgconn *conn = &model->conn;
     const bool sampled = p->state == PROBE_SAMPLING;
-    model->question = 0;
+    model->query = 0;
     p->state = PROBE_IDLE;
     if (sampled) {
         conn->connected = conn->connected && !timed_out;
@@ -199,7 +199,7 @@ static void lose_connections(const struct sim *s, struct sim_daemon *d, int node
     const struct err e = {.code = ERR_EOF};
     for (int i = 0; i < SIM_PROBES_MAX && !s->nodes[node].dead_host; i++) {
         struct sim_probe *p = &d->process.probes[i];
-        if (!p->conn.connected || p->conn.node != node || p->question ||
+        if (!p->conn.connected || p->conn.node != node || p->query ||
             p->conn.peer.server == (int64_t)s->nodes[node].incarnation)
             continue;
         p->conn.connected = false;
@@ -223,10 +223,10 @@ void sim_probe_event(struct sim *s, struct sim_daemon *d, const struct sim_event
         resolve(&d->process);
     else if (ev->kind == SIM_EV_PROBE_LOST)
         lose_connections(s, d, ev->a);
-    else if (p->question != ev->id)
+    else if (p->query != ev->id)
         return;
     else if (ev->kind == SIM_EV_PROBE_AT)
-        question_arrives(s, d, p);
+        query_arrives(s, d, p);
     else
         /* A daemon that stood still finds the answer or the timeout first. */
         deliver_answer(p, ev->kind == SIM_EV_PROBE_LATE ||

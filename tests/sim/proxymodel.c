@@ -55,7 +55,7 @@ struct topo_snapshot *sim_proxy_mail(struct sim *s, struct sim_daemon *d, int w,
     struct topo_snapshot *unread = k->mail;
     const bool switches = failover_running(&c->failover) && c->failover.kind == FAILOVER_SWITCHOVER;
     k->mail = snapshot;
-    k->mail_reign = c->coord ? c->coord->state.reign : 0;
+    k->mail_reign = c->coord ? c->coord->state.generation : 0;
     k->mail_grace = switches ? c->failover_conf.drain_timeout : 0;
     if (!unread)
         sim_push(s, k->slow + (usec_t)sim_below(s, 3000),
@@ -150,7 +150,7 @@ static void write_next(struct sim *s, struct sim_daemon *d, int w, int c)
 /* tanist answers for a node that the operator has changed only once it sends writes there. */
 static bool is_unadmitted(struct sim *s, int node)
 {
-    const struct topology *t = &sim_decider(s)->cluster->topo;
+    const struct topology *t = &sim_leader(s)->cluster->topo;
     return s->history.tampered &&
            (t->writer != node || t->nodes[node].server != (int64_t)s->nodes[node].incarnation);
 }

@@ -1,5 +1,5 @@
-/* The store comes back from a backup, and some time later an operator does what doc/members.md says: stop all daemons, delete the
- * registers, start the daemon with the newest journal, then the others. All other faults go on meanwhile. */
+/* etcd comes back from a backup, and some time later an operator does what doc/members.md says: stop all daemons, delete the
+ * keys, start the daemon with the newest journal, then the others. All other faults go on meanwhile. */
 #include "replication/base/bug.h"
 #include "sim.h"
 
@@ -30,7 +30,7 @@ static int founder(const struct sim *s)
         if (!coord_mark_before(has, s->store.mark))
             found = i;
     }
-    return s->store.backup_mark.reign ? found : -1;
+    return s->store.backup_mark.generation ? found : -1;
 }
 
 static void restore(struct sim *s)
@@ -40,8 +40,8 @@ static void restore(struct sim *s)
     if (s->store.founder < 0)
         return;
     sim_trace(s, "the store is restored: reign %llu",
-              (unsigned long long)s->store.backup_mark.reign);
-    sim_store_restore(s);
+              (unsigned long long)s->store.backup_mark.generation);
+    sim_etcd_restore(s);
     s->check.restores++;
     go_on(s, RESTORE_DONE, 4 * SIM_SEC + (usec_t)sim_below(s, 4000) * SIM_MS);
     /* A restart is what an operator tries first. */
@@ -60,7 +60,7 @@ static void begin_anew(struct sim *s)
     s->check.reign.term = 0;
     s->decider = s->store.founder;
     sim_files_correct(s);
-    sim_store_clear(s);
+    sim_etcd_clear(s);
     s->store.restore = RESTORE_CLEARED;
 }
 
@@ -90,5 +90,5 @@ void sim_restore_event(struct sim *s)
 bool sim_restore_may_start(const struct sim *s, int daemon)
 {
     return s->store.restore != RESTORE_CLEARED || daemon == s->store.founder ||
-           s->store.state.reign != 0;
+           s->store.state.generation != 0;
 }

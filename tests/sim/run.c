@@ -50,14 +50,14 @@ static void configure(struct sim *s)
 static bool is_inside(enum sim_event_kind kind)
 {
     static const bool inside[SIM_EV_NR] = {
-        [SIM_EV_RESTART] = true,     [SIM_EV_TIMER] = true,      [SIM_EV_WAKE] = true,
-        [SIM_EV_RESOLVED] = true,    [SIM_EV_PROBE_LOST] = true, [SIM_EV_POST_LATE] = true,
-        [SIM_EV_PROBE_BACK] = true,  [SIM_EV_PROBE_LATE] = true, [SIM_EV_ACTION_BACK] = true,
-        [SIM_EV_ACTION_LATE] = true, [SIM_EV_CLIENT] = true,     [SIM_EV_WRITE_BACK] = true,
-        [SIM_EV_TX_NEXT] = true,     [SIM_EV_TX_XID] = true,     [SIM_EV_TX_BACK] = true,
-        [SIM_EV_ASK_BACK] = true,    [SIM_EV_ADOPT] = true,      [SIM_EV_GRACE] = true,
-        [SIM_EV_STORE_BACK] = true,  [SIM_EV_STORE_LATE] = true, [SIM_EV_BELL] = true,
-        [SIM_EV_POST_BACK] = true,
+        [SIM_EV_RESTART] = true,      [SIM_EV_TIMER] = true,      [SIM_EV_WAKE] = true,
+        [SIM_EV_RESOLVED] = true,     [SIM_EV_PROBE_LOST] = true, [SIM_EV_MESSAGE_LATE] = true,
+        [SIM_EV_PROBE_BACK] = true,   [SIM_EV_PROBE_LATE] = true, [SIM_EV_ACTION_BACK] = true,
+        [SIM_EV_ACTION_LATE] = true,  [SIM_EV_CLIENT] = true,     [SIM_EV_WRITE_BACK] = true,
+        [SIM_EV_TX_NEXT] = true,      [SIM_EV_TX_XID] = true,     [SIM_EV_TX_BACK] = true,
+        [SIM_EV_ASK_BACK] = true,     [SIM_EV_ADOPT] = true,      [SIM_EV_GRACE] = true,
+        [SIM_EV_ETCD_BACK] = true,    [SIM_EV_ETCD_LATE] = true,  [SIM_EV_ETCD_WATCH] = true,
+        [SIM_EV_MESSAGE_BACK] = true,
     };
     return inside[kind];
 }
@@ -133,15 +133,15 @@ static void dispatch(struct sim *s, const struct sim_event *ev)
     case SIM_EV_ASK_BACK:
         sim_tx_event(s, d, ev);
         break;
-    case SIM_EV_STORE_AT:
-    case SIM_EV_STORE_BACK:
-    case SIM_EV_STORE_LATE:
-    case SIM_EV_BELL:
-        sim_store_event(s, ev);
+    case SIM_EV_ETCD_AT:
+    case SIM_EV_ETCD_BACK:
+    case SIM_EV_ETCD_LATE:
+    case SIM_EV_ETCD_WATCH:
+        sim_etcd_event(s, ev);
         break;
-    case SIM_EV_POST_AT:
-    case SIM_EV_POST_BACK:
-    case SIM_EV_POST_LATE:
+    case SIM_EV_MESSAGE_AT:
+    case SIM_EV_MESSAGE_BACK:
+    case SIM_EV_MESSAGE_LATE:
         sim_failsafe_event(s, d, ev);
         break;
     case SIM_EV_RESTORE:
@@ -180,7 +180,7 @@ static bool over(struct sim *s)
 /* For people: where everybody was when it ended. */
 static void dump(struct sim *s)
 {
-    const struct quorum_record *r = &sim_decider(s)->cluster->failover.memory.quorum;
+    const struct quorum_record *r = &sim_leader(s)->cluster->failover.memory.quorum;
     for (int i = 0; s->trace && i < s->n_nodes; i++) {
         const struct sim_node *n = &s->nodes[i];
         sim_trace(
@@ -204,7 +204,7 @@ static bool is_of_client(enum sim_event_kind kind)
 
 static void check_daemons(struct sim *s, struct sim_daemon *active)
 {
-    sim_daemon_look(s, active);
+    sim_daemon_check(s, active);
     for (int i = 0; i < s->n_daemons; i++)
         sim_check_always(s, &s->daemons[i]);
     sim_check_leaders(s);
@@ -244,7 +244,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
         return true;
     sim_node_repair_init(s);
     if (s->store.on)
-        sim_store_init(s);
+        sim_etcd_init(s);
     for (int i = 0; i < s->n_daemons; i++)
         start(s, i);
     sim_faults_init(s);

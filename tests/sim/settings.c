@@ -71,7 +71,7 @@ const struct repl_conf *sim_settings(const struct sim *s, enum sim_file file, in
     conf = *common();
     set_nodes(s, &conf);
     set_failover(s, file, &conf.failover);
-    if (file == FILE_OTHER_PATIENCE)
+    if (file == FILE_OTHER_TTL)
         conf.coordination.patience *= 4;
     conf.coordination.failsafe = s->store.failsafe[daemon].on;
     (void)snprintf(conf.coordination.name, sizeof(conf.coordination.name), "t%d", daemon);

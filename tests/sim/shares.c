@@ -6,8 +6,8 @@
 #define INTERVAL        (500 * SIM_MS)
 #define INTERVAL_URGENT (100 * SIM_MS)
 /* A daemon without a census for so long takes an equal part; a little later its claim ends. */
-#define TIMEOUT    (3 * SIM_SEC)
-#define CLAIM_LIFE (5 * SIM_SEC)
+#define TIMEOUT   (3 * SIM_SEC)
+#define CLAIM_TTL (5 * SIM_SEC)
 /* The time in which the daemons must agree. */
 #define SETTLE (8 * SIM_SEC)
 
@@ -44,7 +44,7 @@ static struct node_census census_of(const struct sim *s, const struct sim_sharer
         c.backends += k->open;
         if (k == own)
             c.own = c.n_claims;
-        if (k == own || (k->claimed_at && s->now - k->claimed_at < CLAIM_LIFE))
+        if (k == own || (k->claimed_at && s->now - k->claimed_at < CLAIM_TTL))
             c.claims[c.n_claims++] = k->claim;
     }
     return c;

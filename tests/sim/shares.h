@@ -4,7 +4,7 @@
 
 #include "replication/base/prng.h"
 #include "proxy/core/node_share.h"
-#include "store.h"
+#include "etcd.h"
 
 struct sim_sharer {
     /* Of the process; 0: there is none. */

@@ -18,7 +18,7 @@
 #include "history.h"
 #include "shares.h"
 #include "slotmodel.h"
-#include "store.h"
+#include "etcd.h"
 
 #define SIM_MS  USEC_PER_MS
 #define SIM_SEC USEC_PER_SEC
@@ -391,7 +391,7 @@ struct sim {
     uint64_t still_inc;
     usec_t woken_at;   /* the first of them went on; 0: none yet */
     struct view names; /* of the nodes: nothing was ever seen in it */
-    struct sim_store store;
+    struct sim_etcd store;
     struct sim_slots slot_model;
     struct sim_shares shares;
     int who;     /* whose event it is, for the trace */

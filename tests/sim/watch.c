@@ -105,7 +105,7 @@ int __wrap_failover_start(struct failover *f, const struct failover_request *r,
     const int rc = __real_failover_start(f, r, in, fx, e);
     if (rc != 0 || !fx)
         return rc;
-    sim_daemon_look(s, d);
+    sim_daemon_check(s, d);
     sim_faults_run(s);
     s->check.pure_switchover = planned;
     s->check.switchovers += planned;

@@ -29,12 +29,12 @@ struct question {
     char text[LINE_SIZE]; /* values are lent until the answer */
 };
 
-static void on_answer(void *arg, const struct register_answer *a)
+static void on_answer(void *arg, const struct kv_answer *a)
 {
     static const char *const names[] = {"-", "done", "refused", "unknown"};
     struct question *q = arg;
     printf("%s %s ms=%" PRIu64 " revision=%" PRId64 " store=%" PRIu64, q->id, names[a->outcome],
-           (uv_hrtime() - q->sent_ns) / 1000000, a->revision, a->store);
+           (uv_hrtime() - q->sent_ns) / 1000000, a->revision, a->etcd_id);
     for (int i = 0; i < a->n_rows; i++)
         printf(" %s@%" PRId64 "=%s", a->rows[i].key, a->rows[i].revision, a->rows[i].value);
     printf("%s%s\n", a->why[0] ? " " : "", a->why);
@@ -49,17 +49,17 @@ static void on_ring(void *arg)
 /* words: txn ID CLUSTER, then triples and pairs. */
 static void ask(char *const *words, int n, struct question *q)
 {
-    struct register_txn t = {0};
+    struct kv_txn t = {0};
     for (int i = 3; i + 1 < n; i++) {
         if (*words[i] == '=' && i + 2 < n) {
-            struct register_compare *c = &t.compares[t.n_compares++];
+            struct kv_compare *c = &t.compares[t.n_compares++];
             str_copy(c->key, sizeof(c->key), words[i + 1]);
             if (!str_to_i64(words[i + 2], &c->revision))
                 abort();
             i += 2;
             continue;
         }
-        struct register_change *c = &t.changes[t.n_changes++];
+        struct kv_change *c = &t.changes[t.n_changes++];
         str_copy(c->key, sizeof(c->key), words[i + 1]);
         c->value = *words[i] == '+' ? words[i + 2] : NULL;
         i += *words[i] == '+' ? 2 : 1;

@@ -14,12 +14,12 @@
 
 static struct view v;
 
-static void refused(int writer, int node, const char *why)
+static void refused(int primary, int node, const char *why)
 {
     struct decide_memory m = coreview_memory();
     const struct decide_memory before = m;
     struct err e = {0};
-    assert_int_equal(adopt(&v, writer, node, &m, &e), ERR_REFUSED);
+    assert_int_equal(adopt(&v, primary, node, &m, &e), ERR_REFUSED);
     if (!strstr(e.text, why))
         fail_msg("\"%s\" does not say \"%s\"", e.text, why);
     assert_memory_equal(&m, &before, sizeof(m));

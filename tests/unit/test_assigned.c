@@ -13,12 +13,12 @@ static struct view view;
 static struct topology last;
 static struct coord_state state;
 static struct decide_memory memory;
-/* The writer of the caller's own decision. */
+/* The primary of the caller's own decision. */
 static int decided;
 /* The epoch that a failover has asked for; 0: none did. */
 static uint64_t epoch_min;
 
-static void start(const char *writer)
+static void start(const char *primary)
 {
     view_init(&view, "prod");
     assert_int_equal(view_add_node(&view, "pg1"), 0);
@@ -26,8 +26,8 @@ static void start(const char *writer)
     for (int i = 0; i < 2; i++)
         view.nodes[i].timeline = 3;
     last = (struct topology){.version = 1, .writer = TOPO_NO_WRITER};
-    state = (struct coord_state){.reign = 7};
-    str_copy(state.writer, sizeof(state.writer), writer);
+    state = (struct coord_state){.generation = 7};
+    str_copy(state.primary, sizeof(state.primary), primary);
     memory = (struct decide_memory){.timeline = 3};
     decided = 0;
     epoch_min = 40;
@@ -48,7 +48,7 @@ static struct decide_publish publish(bool decides, bool drained)
     return what;
 }
 
-static void test_writer(void **unused)
+static void test_primary(void **unused)
 {
     (void)unused;
     start("pg2");
@@ -66,7 +66,7 @@ static void test_writer(void **unused)
     assert_false(p.holding);
 }
 
-/* From one writer to the next by none, until the workers have let go of the first. */
+/* There is no primary between two primaries, until the workers have drained the first. */
 static void test_by_none(void **unused)
 {
     (void)unused;
@@ -79,7 +79,7 @@ static void test_by_none(void **unused)
     assert_int_equal(publish(false, true).writer, 1);
 }
 
-/* An old state's writer that was promoted again is another one (simulator, seed 7334). */
+/* The primary of an old state counts as another one once it is promoted again (simulator, seed 7334). */
 static void test_promoted_again(void **unused)
 {
     (void)unused;
@@ -115,7 +115,7 @@ static void test_other_data(void **unused)
 }
 
 /* Found nodes change their indices, and their addresses may go to another cluster. */
-static void test_found_writer(void **unused)
+static void test_found_primary(void **unused)
 {
     (void)unused;
     start("pg2");
@@ -131,9 +131,9 @@ static void test_found_writer(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_writer),         cmocka_unit_test(test_by_none),
+        cmocka_unit_test(test_primary),        cmocka_unit_test(test_by_none),
         cmocka_unit_test(test_promoted_again), cmocka_unit_test(test_other_data),
-        cmocka_unit_test(test_found_writer),
+        cmocka_unit_test(test_found_primary),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Several tanists and a store that does what it should, or is silent. */
+/* Several members and an etcd that either works or is silent. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,10 +18,10 @@ enum { ROWS = 12, MEMBERS = 3 };
 
 struct world {
     usec_t now;
-    uint64_t store;
+    uint64_t etcd_id;
     int64_t revision;
     struct {
-        char key[REGISTER_KEY_MAX], value[REGISTER_VALUE_MAX];
+        char key[KV_KEY_MAX], value[KV_VALUE_MAX];
         int64_t revision;
     } rows[ROWS];
     int n_rows;
@@ -38,7 +38,7 @@ static int find(const struct world *w, const char *key)
     return -1;
 }
 
-static bool holds(const struct world *w, const struct register_txn *t)
+static bool holds(const struct world *w, const struct kv_txn *t)
 {
     for (int i = 0; i < t->n_compares; i++) {
         const int r = find(w, t->compares[i].key);
@@ -48,7 +48,7 @@ static bool holds(const struct world *w, const struct register_txn *t)
     return true;
 }
 
-static void apply(struct world *w, const struct register_txn *t)
+static void apply(struct world *w, const struct kv_txn *t)
 {
     w->revision++;
     for (int i = 0; i < t->n_changes; i++) {
@@ -67,26 +67,25 @@ static void apply(struct world *w, const struct register_txn *t)
     }
 }
 
-static struct register_answer *answer(struct world *w, enum register_outcome outcome)
+static struct kv_answer *answer(struct world *w, enum kv_outcome outcome)
 {
-    static struct register_answer a;
-    a = (struct register_answer){.outcome = outcome, .store = w->store, .revision = w->revision};
+    static struct kv_answer a;
+    a = (struct kv_answer){.outcome = outcome, .etcd_id = w->etcd_id, .revision = w->revision};
     for (int i = 0; i < w->n_rows; i++)
-        a.rows[a.n_rows++] =
-            (struct register_row){w->rows[i].key, w->rows[i].value, w->rows[i].revision};
+        a.rows[a.n_rows++] = (struct kv_row){w->rows[i].key, w->rows[i].value, w->rows[i].revision};
     return &a;
 }
 
-/* One question of member i, if it has one. */
+/* Carries out the next request of member i, if it has one. */
 static bool ask(struct world *w, int i)
 {
-    struct register_txn t;
+    struct kv_txn t;
     if (!coord_next(&w->c[i], w->now, 12345 + 2 * (uint64_t)w->revision, &t))
         return false;
     const bool good = holds(w, &t);
     if (good && t.n_changes)
         apply(w, &t);
-    coord_learn(&w->c[i], answer(w, good ? REGISTER_DONE : REGISTER_REFUSED), w->now);
+    coord_learn(&w->c[i], answer(w, good ? KV_DONE : KV_REFUSED), w->now);
     coord_follow(&w->c[i]);
     if (w->c[i].failsafe.unsaved)
         failsafe_saved(&w->c[i]);
@@ -112,7 +111,7 @@ static struct world *make(bool counted)
     static struct world w;
     memset(&w, 0, sizeof(w));
     w.now = 100 * SEC;
-    w.store = 9;
+    w.etcd_id = 9;
     w.revision = 1;
     struct coord_policy p;
     coord_policy_default(&p);
@@ -126,17 +125,17 @@ static struct world *make(bool counted)
     return &w;
 }
 
-static struct coord_state wish(const char *writer)
+static struct coord_state pending(const char *primary)
 {
-    struct coord_state s = {.holding = !*writer};
-    str_copy(s.writer, sizeof(s.writer), writer);
+    struct coord_state s = {.holding = !*primary};
+    str_copy(s.primary, sizeof(s.primary), primary);
     str_copy(s.record, sizeof(s.record), "the record\nof the decider\n");
     return s;
 }
 
-static void record(struct world *w, int i, const char *writer)
+static void record(struct world *w, int i, const char *primary)
 {
-    const struct coord_state s = wish(writer);
+    const struct coord_state s = pending(primary);
     assert_false(coord_record(&w->c[i], &s, w->now));
     settle(w, i);
     assert_true(coord_record(&w->c[i], &s, w->now));
@@ -154,9 +153,9 @@ static void test_leader_lease(void **state)
     record(w, 0, "pg1");
     pass(w, 10 * SEC, 7);
     assert_int_equal(coord_authority(&w->c[0], w->now), AUTHORITY_HELD);
-    assert_string_equal(w->c[2].state.writer, "pg1");
+    assert_string_equal(w->c[2].state.primary, "pg1");
     assert_string_equal(w->c[2].state.record, "the record\nof the decider\n");
-    assert_int_equal(w->c[2].state.reign, 1);
+    assert_int_equal(w->c[2].state.generation, 1);
     assert_int_equal(w->c[2].n_members, 2);
 
     /* Silent, it loses the leader lease before anybody else has it. */
@@ -174,10 +173,10 @@ static void test_leader_lease(void **state)
     assert_int_equal(w->c[next].term, 2);
     settle(w, 0);
     assert_int_equal(coord_authority(&w->c[0], w->now), AUTHORITY_LOST);
-    const struct coord_state s = wish("pg2");
+    const struct coord_state s = pending("pg2");
     assert_false(coord_record(&w->c[0], &s, w->now));
     settle(w, 0);
-    assert_string_equal(w->c[0].state.writer, "pg1");
+    assert_string_equal(w->c[0].state.primary, "pg1");
 }
 
 static void test_lapsed(void **state)
@@ -207,22 +206,22 @@ static void test_leader_drains(void **state)
     for (int i = 0; i < 100; i++) {
         leader->followed = followed;
         (void)ask(w, 0);
-        coord_ring(&w->c[1]);
+        coord_watch_fired(&w->c[1]);
         pass(w, 100 * MS, 6);
         assert_int_equal(coord_term_held(leader, w->now), 1);
     }
     assert_int_equal(coord_write_lease(leader), write_lease);
 }
 
-/* What a decider wanted is forgotten with its leader lease. */
-static void test_old_wish(void **state)
+/* A leader's pending write is dropped when it loses the leader lease. */
+static void test_old_pending_write(void **state)
 {
     (void)state;
     struct world *w = make(false);
-    const struct coord_state s = wish("pg1");
+    const struct coord_state s = pending("pg1");
     settle(w, 0);
     assert_false(coord_record(&w->c[0], &s, w->now));
-    for (int i = 0; i < 5; i++) { /* it hears no more of the store, and another one decides */
+    for (int i = 0; i < 5; i++) { /* it is cut off from etcd, and another member leads */
         w->now += SEC;
         settle(w, 1);
     }
@@ -231,7 +230,7 @@ static void test_old_wish(void **state)
     settle(w, 0);
     pass(w, 5 * SEC, 1);
     assert_int_equal(coord_authority(&w->c[0], w->now), AUTHORITY_HELD);
-    assert_string_equal(w->c[0].state.writer, "pg2");
+    assert_string_equal(w->c[0].state.primary, "pg2");
 }
 
 static void test_write_lease_and_barrier(void **state)
@@ -248,11 +247,11 @@ static void test_write_lease_and_barrier(void **state)
     /* The state has changed: no write lease without following it. */
     record(w, 0, "");
     const usec_t had = coord_write_lease(&w->c[1]);
-    struct register_txn t;
+    struct kv_txn t;
     w->now += SEC;
     assert_true(coord_next(&w->c[1], w->now, 1, &t));
     assert_false(holds(w, &t));
-    coord_learn(&w->c[1], answer(w, REGISTER_REFUSED), w->now);
+    coord_learn(&w->c[1], answer(w, KV_REFUSED), w->now);
     assert_int_equal(coord_write_lease(&w->c[1]), had);
     assert_false(coord_next(&w->c[1], w->now, 1, &t));
     coord_follow(&w->c[1]);
@@ -275,17 +274,17 @@ static void test_write_lease_and_barrier(void **state)
     assert_false(coord_barrier(&w->c[0], 3, w->now, &who)); /* not recorded yet */
 }
 
-/* Its last renewal was not seen before its register was deleted. */
-static void vanish(usec_t not_looking)
+/* Its last renewal was not seen before its key was deleted. */
+static void vanish(usec_t not_reading)
 {
     struct world *w = make(false);
     w->c[1].policy.decides = false;
     settle(w, 0);
     record(w, 0, "pg1");
     pass(w, 2 * SEC, 3);
-    pass(w, not_looking, 2); /* only the second one renews */
+    pass(w, not_reading, 2); /* only the second one renews */
     const usec_t until = coord_write_lease(&w->c[1]);
-    char key[REGISTER_KEY_MAX];
+    char key[KV_KEY_MAX];
     snprintf(key, sizeof(key), "member/t2.2");
     assert_true(find(w, key) >= 0);
     w->rows[find(w, key)] = w->rows[w->n_rows - 1];
@@ -326,61 +325,61 @@ static void test_unknown(void **state)
 {
     (void)state;
     struct world *w = make(false);
-    struct register_txn t;
+    struct kv_txn t;
     settle(w, 0);
-    const struct coord_state s = wish("pg1");
+    const struct coord_state s = pending("pg1");
     for (int written = 0; written < 2; written++) {
         assert_false(coord_record(&w->c[0], &s, w->now));
         assert_true(coord_next(&w->c[0], w->now, 77, &t));
         if (written)
             apply(w, &t);
-        const struct register_answer none = {.outcome = REGISTER_UNKNOWN};
+        const struct kv_answer none = {.outcome = KV_UNKNOWN};
         coord_learn(&w->c[0], &none, w->now);
         assert_false(coord_record(&w->c[0], &s, w->now));
         assert_false(ask(w, 0)); /* not at once */
         w->now += 100 * MS;
     }
-    const uint64_t reign = w->c[0].state.reign;
+    const uint64_t generation = w->c[0].state.generation;
     settle(w, 0);
     assert_true(coord_record(&w->c[0], &s, w->now));
-    assert_int_equal(w->c[0].state.reign, reign + 1);
+    assert_int_equal(w->c[0].state.generation, generation + 1);
 }
 
-/* A first wish is written, but nobody heard so; the second one was made in ignorance of it, and would skip the barrier. */
-static void test_wish_on_old_state(void **state)
+/* The first write succeeds, but its answer is lost. The second was proposed without knowing that, and would skip the barrier. */
+static void test_write_on_old_state(void **state)
 {
     (void)state;
     struct world *w = make(false);
-    struct register_txn t;
+    struct kv_txn t;
     settle(w, 0);
-    const struct coord_state one = wish("pg1"), two = wish("pg2");
+    const struct coord_state one = pending("pg1"), two = pending("pg2");
     assert_false(coord_record(&w->c[0], &one, w->now));
     assert_true(coord_next(&w->c[0], w->now, 77, &t));
     apply(w, &t);
-    const struct register_answer none = {.outcome = REGISTER_UNKNOWN};
+    const struct kv_answer none = {.outcome = KV_UNKNOWN};
     coord_learn(&w->c[0], &none, w->now);
     assert_false(coord_record(&w->c[0], &two, w->now));
     pass(w, SEC, 1);
-    assert_string_equal(w->c[0].state.writer, "pg1");
+    assert_string_equal(w->c[0].state.primary, "pg1");
     record(w, 0, "pg2"); /* it knows what it does */
 }
 
-/* A step of the decider costs a follower one reading, which is put off for a moment only. */
-static void test_bell(void **state)
+/* A step of the leader costs a follower one read, which is delayed only briefly. */
+static void test_watch(void **state)
 {
     (void)state;
     struct world *w = make(false);
     struct coord *c = &w->c[1];
     settle(w, 0);
     settle(w, 1);
-    assert_int_equal(coord_look_at(c), USEC_NEVER);
+    assert_int_equal(coord_read_at(c), USEC_NEVER);
     record(w, 0, "pg1");
-    coord_ring(c);
+    coord_watch_fired(c);
     assert_false(ask(w, 1));
-    assert_in_range(coord_look_at(c), w->now + 1, w->now + 10 * MS);
-    w->now = coord_look_at(c);
+    assert_in_range(coord_read_at(c), w->now + 1, w->now + 10 * MS);
+    w->now = coord_read_at(c);
     assert_true(ask(w, 1));
-    assert_string_equal(c->state.writer, "pg1");
+    assert_string_equal(c->state.primary, "pg1");
     assert_false(ask(w, 1));
 }
 
@@ -407,7 +406,7 @@ static void test_leave(void **state)
     settle(w, 0);
     assert_true(w->c[0].left);
     assert_int_equal(coord_write_lease(&w->c[0]), 0);
-    coord_ring(&w->c[1]);
+    coord_watch_fired(&w->c[1]);
     w->now += 50 * MS;
     settle(w, 1);
     assert_int_equal(coord_authority(&w->c[1], w->now), AUTHORITY_HELD);
@@ -418,7 +417,7 @@ static void test_leave(void **state)
     pass(w, 600 * MS, 2);
     assert_true(coord_barrier(&w->c[1], 2, w->now, NULL));
     pass(w, 70 * SEC, 6);
-    assert_int_equal(w->c[1].n_members, 1); /* its register is forgotten */
+    assert_int_equal(w->c[1].n_members, 1); /* its key is forgotten */
 }
 
 /* Its revisions may be as high as they were: etcd can bump them, and others write there too. */
@@ -429,12 +428,12 @@ static void test_restored(void **state)
     settle(w, 0);
     record(w, 0, "pg1");
     const struct coord_mark has = w->c[0].newest;
-    w->c[1].newest = (struct coord_mark){has.reign, has.revision + 1};
-    w->c[2].newest = (struct coord_mark){has.reign + 2, 1};
+    w->c[1].newest = (struct coord_mark){has.generation, has.revision + 1};
+    w->c[2].newest = (struct coord_mark){has.generation + 2, 1};
     pass(w, 10 * SEC, 6);
     for (int i = 1; i <= 2; i++) {
         assert_int_equal(w->c[i].trouble, COORD_BEHIND);
-        assert_string_equal(w->c[i].state.writer, "");
+        assert_string_equal(w->c[i].state.primary, "");
         assert_int_equal(coord_write_lease(&w->c[i]), 0);
         assert_int_equal(coord_authority(&w->c[i], w->now), AUTHORITY_LOST);
     }
@@ -444,7 +443,7 @@ static void test_restored(void **state)
     settle(w, 0);
     record(w, 0, "pg2");
     settle(w, 1);
-    assert_int_equal(w->c[1].state.reign, 8);
+    assert_int_equal(w->c[1].state.generation, 8);
     assert_true(coord_write_lease(&w->c[1]) > w->now);
 }
 
@@ -458,11 +457,11 @@ static void test_trouble(void **state)
     w->revision -= 2; /* a backup came back */
     w->now += SEC;
     settle(w, 0);
-    assert_int_equal(w->c[0].trouble, COORD_OTHER_STORE);
+    assert_int_equal(w->c[0].trouble, COORD_OTHER_ETCD);
     assert_int_equal(coord_authority(&w->c[0], w->now), AUTHORITY_LOST);
     assert_int_equal(coord_write_lease(&w->c[0]), 0);
     pass(w, 5 * SEC, 1);
-    assert_int_equal(w->c[0].trouble, COORD_OTHER_STORE);
+    assert_int_equal(w->c[0].trouble, COORD_OTHER_ETCD);
 
     settle(w, 1);
     str_copy(w->rows[find(w, "state")].value, 100, "tanist-state 2\nsomething new\n");
@@ -475,11 +474,11 @@ static void test_trouble(void **state)
 static void test_text(void **state)
 {
     (void)state;
-    char text[REGISTER_VALUE_MAX];
+    char text[KV_VALUE_MAX];
     struct strbuf b;
     static struct coord_state s, r;
-    s = wish("a writer");
-    s.reign = UINT64_MAX;
+    s = pending("a writer");
+    s.generation = UINT64_MAX;
     strbuf_init(&b, text, sizeof(text));
     coord_write_state(&s, &b);
     assert_true(coord_read_state(text, &r));
@@ -496,11 +495,11 @@ static void test_text(void **state)
     assert_true(coord_read_leader_lease("decider t1\nboot 5\nterm 2\nnote.new 1\n", &p));
     assert_int_equal(p.safe, QUORUM_UNTOLD);
 
-    struct coord_member m = {.name = "t1", .boot = 5, .drained = 3, .heard_at = 40}, n;
+    struct coord_member m = {.name = "t1", .boot = 5, .drained = 3, .answered_at = 40}, n;
     strbuf_reset(&b);
     coord_write_member(&m, 100, &b);
     assert_true(coord_read_member(text, 1000, &n));
-    assert_int_equal(n.heard_at, 940);
+    assert_int_equal(n.answered_at, 940);
     assert_string_equal(n.name, "t1");
     assert_false(coord_read_member("member t1\nboot 1\nnew 1\n", 1000, &n));
     assert_false(coord_read_member("member t1\nboot 1", 1000, &n));
@@ -515,7 +514,7 @@ static void configure(struct world *w, int i, struct coord_lease_rules rules)
     coord_settings_add_lease(&b, rules);
     coord_settings_add_node(&b, "pg1", "promotable=on", "10.0.0.1:5432");
     w->c[i].policy.counted = rules.quorum_mode;
-    w->c[i].policy.patience = rules.patience;
+    w->c[i].policy.lease_ttl = rules.lease_ttl;
     coord_set_settings(&w->c[i], text);
 }
 
@@ -562,7 +561,7 @@ static void test_leader_that_differs_hands_over(void **state)
     configure(w, 0, ASYNC);
     assert_false(decides(w, 0));
     settle(w, 0);
-    coord_ring(&w->c[1]);
+    coord_watch_fired(&w->c[1]);
     pass(w, 200 * MS, 3);
     assert_true(decides(w, 1));
 }
@@ -614,7 +613,7 @@ static void test_keys_without_settings(void **state)
 {
     (void)state;
     struct world *w = make(false);
-    const struct register_txn old = {
+    const struct kv_txn old = {
         .n_changes = 3,
         .changes = {{"state", "tanist-state 1\nreign 4\nterm 2\nmark 9\nwriter pg1\nholding 0\n"
                               "frontier 0\nreplayed 0\nrecord 1\n"},
@@ -704,10 +703,10 @@ static void send_message(struct world *w, int i)
     failsafe_learn(&w->c[i], &a, &m, w->now);
 }
 
-/* Time in which `on_primary` send messages, and `at_store` reach the store. */
-static void outage(struct world *w, usec_t time, unsigned on_primary, unsigned at_store)
+/* Time in which `on_primary` send messages, and `at_etcd` reach etcd. */
+static void outage(struct world *w, usec_t time, unsigned on_primary, unsigned at_etcd)
 {
-    for (const usec_t end = w->now + time; w->now < end; pass(w, 100 * MS, at_store))
+    for (const usec_t end = w->now + time; w->now < end; pass(w, 100 * MS, at_etcd))
         for (int i = 0; i < MEMBERS; i++)
             if (on_primary >> i & 1)
                 send_message(w, i);
@@ -719,7 +718,7 @@ static bool may_write(const struct world *w, int i)
 }
 
 /* The file goes through its text. */
-static void restart(struct world *w, int i, uint64_t journaled_reign)
+static void restart(struct world *w, int i, uint64_t journaled_generation)
 {
     struct coord *c = &w->c[i];
     struct coord_self self = c->self;
@@ -732,11 +731,11 @@ static void restart(struct world *w, int i, uint64_t journaled_reign)
     assert_true(coord_read_failsafe(text, &file));
     self.boot += 10;
     coord_init(c, &self, &p);
-    c->newest.reign = journaled_reign;
+    c->newest.generation = journaled_generation;
     enable(w, i, &file);
     text[FAILSAFE_ID_BYTES] = '\0';
     assert_true(coord_read_failsafe(text, &file));
-    assert_true(file.id == c->failsafe.id && !file.reign);
+    assert_true(file.id == c->failsafe.id && !file.generation);
 }
 
 static void test_failsafe_needs_all(void **state)
@@ -770,7 +769,7 @@ static void test_failsafe_restart(void **state)
     assert_false(may_write(w, 2));
     outage(w, SEC, 7, 0);
     assert_true(may_write(w, 2));
-    assert_string_equal(w->c[2].state.writer, "pg1");
+    assert_string_equal(w->c[2].state.primary, "pg1");
 
     /* Its journal has seen a failover begin. */
     restart(w, 2, 2);
@@ -846,9 +845,9 @@ static void test_failsafe_revocation(void **state)
 
     /* A lease from just before the revocation is waited for. */
     record(w, 2, "");
-    assert_false(coord_barrier(c, c->state.reign, w->now, NULL));
+    assert_false(coord_barrier(c, c->state.generation, w->now, NULL));
     pass(w, 5 * SEC, 4);
-    assert_true(coord_barrier(c, c->state.reign, w->now, NULL));
+    assert_true(coord_barrier(c, c->state.generation, w->now, NULL));
 }
 
 static void test_failsafe_leave(void **state)
@@ -907,13 +906,13 @@ int main(void)
         cmocka_unit_test(test_leader_lease),
         cmocka_unit_test(test_lapsed),
         cmocka_unit_test(test_leader_drains),
-        cmocka_unit_test(test_old_wish),
+        cmocka_unit_test(test_old_pending_write),
         cmocka_unit_test(test_write_lease_and_barrier),
         cmocka_unit_test(test_vanished),
         cmocka_unit_test(test_counted),
         cmocka_unit_test(test_unknown),
-        cmocka_unit_test(test_wish_on_old_state),
-        cmocka_unit_test(test_bell),
+        cmocka_unit_test(test_write_on_old_state),
+        cmocka_unit_test(test_watch),
         cmocka_unit_test(test_taken_again),
         cmocka_unit_test(test_leave),
         cmocka_unit_test(test_restored),

@@ -1,4 +1,4 @@
-/* Addresses of a name that come and go, and what the decider makes of found nodes. */
+/* Addresses of a name that come and go, and the decisions about found nodes. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -94,21 +94,21 @@ static bool serves(const char *addr)
     return node_at(addr) >= 0 && !v.nodes[node_at(addr)].leaving;
 }
 
-static void publish(int writer)
+static void publish(int primary)
 {
-    const struct decide_publish what = {.writer = writer, .now = facts.now};
+    const struct decide_publish what = {.writer = primary, .now = facts.now};
     (void)decide_topology(&v, &m, &prev, &what, &next);
     decide_remember(&m, &next);
     prev = next;
 }
 
-static void expect(enum decide_verdict verdict, int writer)
+static void expect(enum decide_verdict verdict, int primary)
 {
     v.follows = p.mode == FAILOVER_FOLLOW;
     v.drained = true;
     decide(&v, &m, &p, AUTHORITY_HELD, &prev, facts.now, &d);
     assert_string_equal(decide_verdict_name(d.verdict), decide_verdict_name(verdict));
-    assert_int_equal(d.writer, writer);
+    assert_int_equal(d.writer, primary);
 }
 
 /* ---- coming and going ---- */
@@ -236,7 +236,7 @@ static void limit_of_nodes(void **state)
     assert_int_equal(names.n, DISCOVERY_ADDRS_MAX);
 }
 
-/* ---- the decider ---- */
+/* ---- decisions ---- */
 
 static void no_vote_on_the_identifier(void **state)
 {
@@ -274,7 +274,7 @@ static void never_promoted_or_repaired(void **state)
     assert_int_equal(d.candidates.reason[1], CANDIDATE_FOUND);
 }
 
-static void writer_only_in_follow_mode(void **state)
+static void primary_only_in_follow_mode(void **state)
 {
     (void)state;
     world(2);
@@ -344,7 +344,7 @@ int main(void)
         cmocka_unit_test(limit_of_nodes),
         cmocka_unit_test(no_vote_on_the_identifier),
         cmocka_unit_test(never_promoted_or_repaired),
-        cmocka_unit_test(writer_only_in_follow_mode),
+        cmocka_unit_test(primary_only_in_follow_mode),
         cmocka_unit_test(clients_wait_for_the_first_lookup),
         cmocka_unit_test(primary_at_another_address),
     };

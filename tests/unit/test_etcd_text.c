@@ -25,11 +25,11 @@ static void assert_text(char *got, const char *wanted)
 static void requests(void **state)
 {
     (void)state;
-    const struct register_txn look = {0};
+    const struct kv_txn look = {0};
     assert_text(etcd_text_txn("/tanist", "c", &look),
                 "{\"compare\":[],\"success\":[{\"request_range\":" ALL "}],"
                 "\"failure\":[{\"request_range\":" ALL "}]}");
-    const struct register_txn change = {
+    const struct kv_txn change = {
         .n_compares = 2,
         .n_changes = 2,
         .compares = {{"state", 9007199254740993}, {"member/a", 0}},
@@ -51,7 +51,7 @@ static void requests(void **state)
     "\"header\":{\"cluster_id\":\"18446744073709551615\",\"member_id\":\"1\"," \
     "\"revision\":\"12\",\"raft_term\":\"3\"}"
 
-static struct register_answer a;
+static struct kv_answer a;
 static struct etcd_failure f;
 static uint64_t term;
 static char *memory;
@@ -69,8 +69,8 @@ static void answers(void **state)
                        "{\"response_range\":{\"kvs\":[{\"key\":\"" MEMBER "\",\"value\":\"YWI=\","
                        "\"mod_revision\":\"12\"},{\"key\":\"" STATE
                        "\",\"mod_revision\":\"7\"}],\"count\":\"2\"}}]}"));
-    assert_int_equal(a.outcome, REGISTER_DONE);
-    assert_true(a.store == UINT64_MAX && a.revision == 12 && term == 3);
+    assert_int_equal(a.outcome, KV_DONE);
+    assert_true(a.etcd_id == UINT64_MAX && a.revision == 12 && term == 3);
     assert_int_equal(a.n_rows, 2);
     assert_string_equal(a.rows[0].key, "member/a");
     assert_string_equal(a.rows[0].value, "ab");
@@ -81,7 +81,7 @@ static void answers(void **state)
 
     /* A comparison said no, and there is nothing yet: all that is left out. */
     assert_true(answer("{" HEADER ",\"responses\":[{\"response_range\":{}}]}"));
-    assert_int_equal(a.outcome, REGISTER_REFUSED);
+    assert_int_equal(a.outcome, KV_REFUSED);
     assert_int_equal(a.n_rows, 0);
     free(memory);
 }
@@ -116,7 +116,7 @@ static void no_answers(void **state)
     for (size_t i = 0; i < sizeof(t) / sizeof(t[0]); i++) {
         if (answer(t[i].text) || !strstr(f.why, t[i].why) || f.code != t[i].code)
             fail_msg("row %zu: %d %s", i, f.code, f.why);
-        assert_int_equal(a.outcome, REGISTER_UNKNOWN);
+        assert_int_equal(a.outcome, KV_UNKNOWN);
         assert_int_equal(a.n_rows, 0);
         assert_null(memory);
     }
@@ -127,7 +127,7 @@ static void too_many_registers(void **state)
     (void)state;
     static char text[65536];
     size_t n = (size_t)sprintf(text, "{" HEADER ",\"responses\":[{\"response_range\":{\"kvs\":[");
-    for (int i = 0; i <= REGISTER_ROWS_MAX; i++)
+    for (int i = 0; i <= KV_ROWS_MAX; i++)
         n += (size_t)sprintf(text + n, "%s{\"key\":\"" STATE "\",\"mod_revision\":\"7\"}",
                              i ? "," : "");
     sprintf(text + n, "]}}]}");

@@ -1,4 +1,4 @@
-/* Commands on their way to the decider, over a store that may apply a write without saying so, or much later. */
+/* Commands on their way to the leader, over an etcd that may apply a write without saying so, or much later. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -14,7 +14,7 @@
 enum { MEMBERS = 3, LATE = 16 };
 
 struct row {
-    char value[REGISTER_VALUE_MAX];
+    char value[KV_VALUE_MAX];
     int64_t revision;
 };
 
@@ -25,7 +25,7 @@ struct world {
     struct write {
         int slot;
         int64_t over;
-        char value[REGISTER_VALUE_MAX];
+        char value[KV_VALUE_MAX];
     } late[LATE];
     int n_late;
     struct coord c[MEMBERS];
@@ -43,7 +43,7 @@ static void begin(void)
     w.revision = 1;
     for (int i = 0; i < MEMBERS; i++) {
         w.c[i].self.boot = (uint64_t)i + 1;
-        w.c[i].store = 1;
+        w.c[i].etcd_id = 1;
         forwarded_commands_init(&w.e[i]);
     }
     w.c[0].leader_until = INT64_MAX;
@@ -59,35 +59,34 @@ static bool apply(const struct write *x)
     return true;
 }
 
-static struct register_answer *show(enum register_outcome outcome)
+static struct kv_answer *show(enum kv_outcome outcome)
 {
-    static struct register_answer a;
+    static struct kv_answer a;
     static const char *const keys[FORWARDED_COMMAND_SLOTS] = {"command/0", "command/1", "command/2",
                                                               "command/3", "command/4", "command/5",
                                                               "command/6", "command/7"};
-    a = (struct register_answer){.outcome = outcome, .store = 1, .revision = w.revision};
-    for (int i = 0; i < FORWARDED_COMMAND_SLOTS && outcome != REGISTER_UNKNOWN; i++)
+    a = (struct kv_answer){.outcome = outcome, .etcd_id = 1, .revision = w.revision};
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS && outcome != KV_UNKNOWN; i++)
         if (w.rows[i].revision)
-            a.rows[a.n_rows++] =
-                (struct register_row){keys[i], w.rows[i].value, w.rows[i].revision};
+            a.rows[a.n_rows++] = (struct kv_row){keys[i], w.rows[i].value, w.rows[i].revision};
     return &a;
 }
 
 enum luck { WELL, LOST, UNSAID, DELAYED };
 
 /* One transaction of member i, if it has one. */
-static bool ask_store(int i, enum luck luck)
+static bool ask_etcd(int i, enum luck luck)
 {
-    struct register_txn t;
+    struct kv_txn t;
     struct write x = {0};
     if (!forwarded_commands_next(&w.e[i], &w.c[i], w.now, &t))
         return false;
     x.slot = t.changes[0].key[strlen("command/")] - '0';
     x.over = t.compares[0].revision;
     str_copy(x.value, sizeof(x.value), t.changes[0].value);
-    enum register_outcome outcome = REGISTER_UNKNOWN;
+    enum kv_outcome outcome = KV_UNKNOWN;
     if (luck == WELL)
-        outcome = apply(&x) ? REGISTER_DONE : REGISTER_REFUSED;
+        outcome = apply(&x) ? KV_DONE : KV_REFUSED;
     else if (luck == UNSAID)
         (void)apply(&x);
     else if (luck == DELAYED && w.n_late < LATE)
@@ -107,13 +106,13 @@ static void work(int i)
     }
 }
 
-/* Everybody looks, writes and works. */
+/* Every member reads, writes and runs its commands. */
 static void turn(void)
 {
     w.now += 100 * USEC_PER_MS;
     for (int i = 0; i < MEMBERS; i++) {
-        forwarded_commands_see(&w.e[i], &w.c[i], show(REGISTER_DONE), w.now);
-        (void)ask_store(i, WELL);
+        forwarded_commands_see(&w.e[i], &w.c[i], show(KV_DONE), w.now);
+        (void)ask_etcd(i, WELL);
         work(i);
     }
 }
@@ -161,15 +160,15 @@ static void carried(void **state)
     assert_int_equal(forwarded_commands_ask(&w.e[1], "y", w.now), -1);
 }
 
-/* The decider has taken it and is gone: the next one does not run it again. */
-static void decider_lost(void **state)
+/* The leader has taken it and is gone: the next one does not run it again. */
+static void leader_lost(void **state)
 {
     (void)state;
     begin();
     (void)forwarded_commands_ask(&w.e[1], "switchover", w.now);
-    assert_true(ask_store(1, WELL));
-    forwarded_commands_see(&w.e[0], &w.c[0], show(REGISTER_DONE), w.now);
-    assert_true(ask_store(0, WELL));
+    assert_true(ask_etcd(1, WELL));
+    forwarded_commands_see(&w.e[0], &w.c[0], show(KV_DONE), w.now);
+    assert_true(ask_etcd(0, WELL));
     w.c[0].leader_until = 0;
     w.c[2].leader_until = INT64_MAX;
     assert_int_equal(get_result(1, 5), 0);
@@ -192,12 +191,12 @@ static void nobody_decides(void **state)
     assert_true(all_free());
 }
 
-static void store_silent(void **state)
+static void etcd_silent(void **state)
 {
     (void)state;
     begin();
     (void)forwarded_commands_ask(&w.e[1], "failover", w.now);
-    assert_true(ask_store(1, LOST));
+    assert_true(ask_etcd(1, LOST));
     assert_int_equal(
         forwarded_commands_result(&w.e[1], &w.c[1], w.now + 14 * USEC_PER_SEC, &result), -1);
     assert_int_equal(
@@ -205,7 +204,7 @@ static void store_silent(void **state)
     assert_int_equal(result.code, ERR_TIMEOUT);
 }
 
-/* Whatever the store does with a write, a command runs once, or, if its asker was told that this is not known, perhaps not. */
+/* Whatever etcd does with a write, a command runs once, or, if its asker was told that this is not known, perhaps not. */
 static void once(void **state)
 {
     (void)state;
@@ -213,16 +212,16 @@ static void once(void **state)
         struct prng p;
         prng_init(&p, seed);
         begin();
-        int told = 0, asked = 0, unknown = 0, undone = 0;
+        int notified = 0, asked = 0, unknown = 0, undone = 0;
         for (int k = 0; k < 400; k++) {
             w.now += 60 * USEC_PER_MS;
             for (int i = 0; i < MEMBERS; i++) {
                 if (prng_below(&p, 3) == 0)
-                    forwarded_commands_see(&w.e[i], &w.c[i], show(REGISTER_DONE), w.now);
-                (void)ask_store(i, k > 300 ? WELL : (enum luck)prng_below(&p, 4));
+                    forwarded_commands_see(&w.e[i], &w.c[i], show(KV_DONE), w.now);
+                (void)ask_etcd(i, k > 300 ? WELL : (enum luck)prng_below(&p, 4));
                 work(i);
                 while (forwarded_commands_result(&w.e[i], &w.c[i], w.now, &result) >= 0) {
-                    told++;
+                    notified++;
                     undone += strcmp(result.error, "not now") != 0 && result.code == ERR_REFUSED;
                     unknown += result.code != ERR_REFUSED;
                 }
@@ -232,7 +231,7 @@ static void once(void **state)
             if (w.n_late && prng_below(&p, 4) == 0)
                 (void)apply(&w.late[--w.n_late]);
         }
-        assert_int_equal(told, asked);
+        assert_int_equal(notified, asked);
         if (w.runs > asked - undone || w.runs < asked - undone - unknown)
             fail_msg("seed %d: asked %d, runs %d, undone %d, unknown %d", (int)seed, asked, w.runs,
                      undone, unknown);
@@ -252,7 +251,7 @@ static void text(void **state)
                                   .error = "too late",
                                   .report = "a b\nreport 2\n"},
                              r;
-    char buf[REGISTER_VALUE_MAX];
+    char buf[KV_VALUE_MAX];
     struct strbuf b;
     strbuf_init(&b, buf, sizeof(buf));
     forwarded_command_write(&d, &b);
@@ -266,8 +265,8 @@ static void text(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(carried),        cmocka_unit_test(decider_lost),
-        cmocka_unit_test(nobody_decides), cmocka_unit_test(store_silent),
+        cmocka_unit_test(carried),        cmocka_unit_test(leader_lost),
+        cmocka_unit_test(nobody_decides), cmocka_unit_test(etcd_silent),
         cmocka_unit_test(once),           cmocka_unit_test(text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -70,7 +70,7 @@ static void write_lease_is_shortened(void **state)
     coord_policy_default(&p);
     coord_init(&c, &(struct coord_self){.name = "t", .boot = 1}, &p);
     c.renewed_at = NOW - 900 * MS;
-    c.write_lease_until = c.renewed_at + p.patience;
+    c.write_lease_until = c.renewed_at + p.lease_ttl;
 
     set_positions(5000, 1000, 1000);
     coord_watch_lag(&c, &v, 0, MAX_LAG, NOW);
@@ -88,8 +88,8 @@ static void reports_of_other_members(void **state)
 {
     (void)state;
     static struct coord c = {
-        .policy = {.patience = 5000 * MS},
-        .state = {.reign = 3},
+        .policy = {.lease_ttl = 5000 * MS},
+        .state = {.generation = 3},
         .n_members = 3,
         .members = {{.position = {COREVIEW_SYSID, 1, 7000}, .drained = 2, .changed_at = NOW},
                     {.position = {COREVIEW_SYSID, 2, 8000}, .drained = 3, .changed_at = NOW + MS},

@@ -13,7 +13,7 @@
 
 static const usec_t NOW = 100 * USEC_PER_SEC;
 
-/* a is asked and follows; b decides. The state has revision 50 and reign 3. */
+/* a is asked and follows; b decides. The state has revision 50 and generation 3. */
 static struct coord *coord(void)
 {
     static struct coord c;
@@ -21,16 +21,16 @@ static struct coord *coord(void)
     struct coord_self self = {.name = "a", .boot = 1, .address = "10.0.0.1:6432"};
     coord_policy_default(&p);
     coord_init(&c, &self, &p);
-    c.state.reign = 3;
-    str_copy(c.state.writer, sizeof(c.state.writer), "pg1");
+    c.state.generation = 3;
+    str_copy(c.state.primary, sizeof(c.state.primary), "pg1");
     c.state_revision = c.followed = 50;
     c.drained = 3;
     c.write_lease_until = NOW + 4 * USEC_PER_SEC;
-    c.renewed_at = c.write_lease_until - c.policy.patience;
-    str_copy(c.decider, sizeof(c.decider), "b");
-    c.decider_boot = 2;
-    c.decider_since = NOW - 60 * USEC_PER_SEC;
-    c.decider_changed_at = NOW - USEC_PER_SEC;
+    c.renewed_at = c.write_lease_until - c.policy.lease_ttl;
+    str_copy(c.leader, sizeof(c.leader), "b");
+    c.leader_boot = 2;
+    c.leader_since = NOW - 60 * USEC_PER_SEC;
+    c.leader_changed_at = NOW - USEC_PER_SEC;
     return &c;
 }
 
@@ -58,13 +58,13 @@ static void who_decides(void **state)
     assert_int_equal(a.decides_since, -1);
     assert_true(!b.here && b.decides);
     assert_int_equal(b.decides_since, 60 * USEC_PER_SEC);
-    assert_string_equal(b.writer, "pg1");
-    /* Nobody has heard of b for too long: it does not decide any more. */
-    c->decider_changed_at = NOW - 4 * USEC_PER_SEC;
+    assert_string_equal(b.primary, "pg1");
+    /* b has been silent for too long, so it does not lead any more. */
+    c->leader_changed_at = NOW - 4 * USEC_PER_SEC;
     assert_false(member_status_get(c, 1, NOW).decides);
     /* Another process of the same name. */
-    c->decider_changed_at = NOW;
-    c->decider_boot = 3;
+    c->leader_changed_at = NOW;
+    c->leader_boot = 3;
     assert_false(member_status_get(c, 1, NOW).decides);
 }
 
@@ -78,7 +78,7 @@ static void states(void **state)
     assert_int_equal(member_status_get(c, 1, NOW).state, MEMBER_DRAINING);
     m->revision = 49;
     assert_int_equal(member_status_get(c, 1, NOW).state, MEMBER_BEHIND);
-    assert_null(member_status_get(c, 1, NOW).writer);
+    assert_null(member_status_get(c, 1, NOW).primary);
     m->changed_at = NOW - 5 * USEC_PER_SEC;
     assert_int_equal(member_status_get(c, 1, NOW).state, MEMBER_SILENT);
     m->drained = COORD_GONE;
@@ -91,7 +91,7 @@ static void states(void **state)
     c->followed = 49;
     assert_int_equal(member_status_get(c, 0, NOW).state, MEMBER_BEHIND);
     c->write_lease_until = NOW;
-    c->renewed_at = c->write_lease_until - c->policy.patience;
+    c->renewed_at = c->write_lease_until - c->policy.lease_ttl;
     assert_int_equal(member_status_get(c, 0, NOW).state, MEMBER_SILENT);
     assert_false(member_status_get(c, 0, NOW).may_write);
     c->policy.counted = true;

@@ -31,15 +31,15 @@ static const struct row {
     {PLANNED_OVER, HEALTH_DOWN, HEALTH_STARTING_LONG, PLANNED_STARTING_MAX, PLANNED_NONE},
 };
 
-static void looks(void **state)
+static void checks(void **state)
 {
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct row *r = &rows[i];
         struct planned p = {.state = r->state, .since = 5 * SEC};
         const struct health h = {.verdict = r->verdict, .reason = r->reason};
-        assert_false(planned_look(&p, &h, true, 5 * SEC + r->after)); /* made anew: it stays */
-        const bool changed = planned_look(&p, &h, false, 5 * SEC + r->after);
+        assert_false(planned_check(&p, &h, true, 5 * SEC + r->after)); /* made anew: it stays */
+        const bool changed = planned_check(&p, &h, false, 5 * SEC + r->after);
         if (p.state != r->then || changed != (r->state != r->then))
             fail_msg("row %zu: state %d became %d", i, r->state, p.state);
     }
@@ -66,6 +66,6 @@ static void commands(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(looks), cmocka_unit_test(commands)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(checks), cmocka_unit_test(commands)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

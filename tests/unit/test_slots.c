@@ -418,7 +418,7 @@ static void without_a_leader_slots_are_advanced_or_reported(void **state)
     make(3);
     settle_all();
     const struct observe_slot *idle = slot(2, "tanist_pg1");
-    struct slots_member m = {.may_lead = true, .writer = 0, .leader_seen_at = look.now};
+    struct slots_member m = {.may_lead = true, .primary = 0, .leader_seen_at = look.now};
     pass(SLOTS_LEADERLESS_AFTER - 1);
     assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_OTHER_LEADER);
     assert_int_equal(slots_advise(&look, 2, idle, SLOTS_BY_OTHER_LEADER).reason, SLOTS_FINE);
@@ -429,9 +429,9 @@ static void without_a_leader_slots_are_advanced_or_reported(void **state)
     assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
     assert_int_equal(slots_advise(&look, 2, idle, SLOTS_BY_NO_MEMBER).reason, SLOTS_NO_LEADER);
     m.may_lead = true;
-    m.writer = TOPO_NO_WRITER;
+    m.primary = TOPO_NO_WRITER;
     assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
-    m.writer = 0;
+    m.primary = 0;
     coreview_primary(&v, 1, 2, END);
     assert_int_equal(slots_keeper(&look, &m), SLOTS_BY_NO_MEMBER);
     m.leads = true;

@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-/* Whoever does not hear of new states for long may see the writer of an old one become a primary again. It has another timeline
- * then, and others decide since when clients may write there. */
-static int writer_of(const struct assigned *a)
+/* A member with an outdated state may see the primary of that state being promoted again. The node then has another timeline,
+ * and only a newer state can allow writes there. */
+static int primary_of(const struct assigned *a)
 {
-    const int w = a->state->writer[0] ? view_find(a->view, a->state->writer) : TOPO_NO_WRITER;
+    const int w = a->state->primary[0] ? view_find(a->view, a->state->primary) : TOPO_NO_WRITER;
     const uint32_t timeline = a->memory->timeline;
     const bool later = w >= 0 && !a->decides && timeline && a->view->nodes[w].timeline != timeline;
     /* Another cluster may have been given the address of a found node. */
@@ -16,34 +16,34 @@ static int writer_of(const struct assigned *a)
 }
 
 /* etcd names a node, not its data. A member checks these before it begins to send writes, and stops by itself if they went back. */
-static bool is_in_doubt(const struct assigned *a, int writer, int published, int decided)
+static bool is_in_doubt(const struct assigned *a, int primary, int published, int decided)
 {
     const struct acknowledged *known = &a->view->acknowledged;
-    const struct view_node *n = &a->view->nodes[writer];
+    const struct view_node *n = &a->view->nodes[primary];
     if (a->view->follows)
         return false;
     /* The leader publishes another timeline only by a decision, which has judged it. */
     if (view_is_refused(n) ||
-        (a->memory->timeline && n->timeline != a->memory->timeline && decided != writer))
+        (a->memory->timeline && n->timeline != a->memory->timeline && decided != primary))
         return true;
     if (known->timeline != n->timeline)
         return false;
     const bool unchecked =
         known->state == ACKNOWLEDGED_CHECKING || known->incarnation != n->obs.postmaster_start;
     return known->state == ACKNOWLEDGED_SET_BACK ||
-           (unchecked && published != writer && !a->epoch_min);
+           (unchecked && published != primary && !a->epoch_min);
 }
 
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
 {
     const struct coord_state *s = a->state;
     const struct topology *last = a->last;
-    const bool granted = strcmp(s->writer, a->wanted) == 0 && s->reign;
+    const bool granted = strcmp(s->primary, a->wanted) == 0 && s->generation;
     const int decided = what->writer;
-    what->writer = writer_of(a);
-    what->holding = what->writer < 0 && (s->holding || !s->reign || s->writer[0]);
+    what->writer = primary_of(a);
+    what->holding = what->writer < 0 && (s->holding || !s->generation || s->primary[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
-    /* Our own workers go from one writer to the next by none, too, though we may have missed that state. */
+    /* Our workers always have no primary between two primaries, even if we have missed that state. */
     const int was =
         last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;
     const bool too_soon =
@@ -56,5 +56,5 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
 
 bool assigned_overtakes(const struct coord_state *s, const struct decide_memory *of_run)
 {
-    return s->writer[0] && strcmp(s->writer, of_run->writer) != 0;
+    return s->primary[0] && strcmp(s->primary, of_run->writer) != 0;
 }

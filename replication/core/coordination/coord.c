@@ -8,7 +8,7 @@ void coord_policy_default(struct coord_policy *p)
 {
     *p = (struct coord_policy){
         .decides = true,
-        .patience = 5 * USEC_PER_SEC,
+        .lease_ttl = 5 * USEC_PER_SEC,
         .renew = USEC_PER_SEC,
         .leader_lease = 2500 * USEC_PER_MS,
         .vacancy = 2550 * USEC_PER_MS,
@@ -27,7 +27,7 @@ void coord_init(struct coord *c, const struct coord_self *self, const struct coo
 
 bool coord_mark_before(struct coord_mark a, struct coord_mark b)
 {
-    return a.reign < b.reign || (a.reign == b.reign && a.revision < b.revision);
+    return a.generation < b.generation || (a.generation == b.generation && a.revision < b.revision);
 }
 
 enum authority coord_authority(const struct coord *c, usec_t now)
@@ -49,7 +49,7 @@ usec_t coord_write_lease(const struct coord *c)
         return USEC_NEVER;
     const usec_t confirmed = c->failsafe.confirmed_at;
     const bool failsafe = confirmed > c->renewed_at;
-    const usec_t whole = failsafe ? confirmed + coord_patience(c) : c->write_lease_until;
+    const usec_t whole = failsafe ? confirmed + coord_lease_ttl(c) : c->write_lease_until;
     if (c->risk != LOSS_RISK_HIGH)
         return whole;
     const usec_t renewed = (failsafe ? confirmed : c->renewed_at) + RISK_WRITE_LEASE;
@@ -100,25 +100,25 @@ usec_t coord_silent_until(const struct coord *c)
 {
     const usec_t promised = c->failsafe.promised_at;
     usec_t until =
-        promised && roster_undrained(c, c->state.reign) ? promised + c->policy.patience : 0;
+        promised && roster_undrained(c, c->state.generation) ? promised + c->policy.lease_ttl : 0;
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
-        if (m->drained < c->state.reign && m->changed_at + c->policy.patience > until)
-            until = m->changed_at + c->policy.patience;
+        if (m->drained < c->state.generation && m->changed_at + c->policy.lease_ttl > until)
+            until = m->changed_at + c->policy.lease_ttl;
     }
     return until;
 }
 
 /* ---- the shell's side ---- */
 
-void coord_ring(struct coord *c)
+void coord_watch_fired(struct coord *c)
 {
-    c->rung = true;
+    c->watch_fired = true;
 }
 
 static bool says_same(const struct coord_state *a, const struct coord_state *b)
 {
-    return strcmp(a->writer, b->writer) == 0 && a->holding == b->holding &&
+    return strcmp(a->primary, b->primary) == 0 && a->holding == b->holding &&
            strcmp(a->record, b->record) == 0;
 }
 
@@ -126,14 +126,14 @@ bool coord_record(struct coord *c, const struct coord_state *s, usec_t now)
 {
     if (coord_authority(c, now) != AUTHORITY_HELD)
         return false;
-    if (!c->wished && c->state.reign && says_same(&c->state, s))
+    if (!c->has_pending && c->state.generation && says_same(&c->state, s))
         return true;
-    if (c->wished && says_same(&c->wish, s))
+    if (c->has_pending && says_same(&c->pending, s))
         return false;
-    c->wish = *s;
-    c->wish.mark = 0;
-    c->wished = true;
-    c->wished_on = c->state.reign;
+    c->pending = *s;
+    c->pending.mark = 0;
+    c->has_pending = true;
+    c->pending_base = c->state.generation;
     return false;
 }
 
@@ -142,14 +142,14 @@ void coord_follow(struct coord *c)
     c->followed = c->state_revision;
 }
 
-void coord_drained(struct coord *c, uint64_t reign)
+void coord_drained(struct coord *c, uint64_t generation)
 {
-    c->drained = reign;
+    c->drained = generation;
 }
 
-void coord_heard(struct coord *c, usec_t at)
+void coord_primary_answered(struct coord *c, usec_t at)
 {
-    c->heard_at = at;
+    c->answered_at = at;
 }
 
 void coord_doubts(struct coord *c, bool doubts)
@@ -160,41 +160,41 @@ void coord_doubts(struct coord *c, bool doubts)
 bool coord_others_doubt(const struct coord *c, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++)
-        if (c->members[i].doubts && now - c->members[i].changed_at < c->policy.patience)
+        if (c->members[i].doubts && now - c->members[i].changed_at < c->policy.lease_ttl)
             return true;
     return false;
 }
 
 /* Quorum mode: a member that died or is cut off can do no harm, and a living one is not silent for long. One that has been idle gets a
- * moment to notice the new reign. */
+ * moment to notice the new generation. */
 static bool is_given_up(const struct coord *c, const struct coord_member *m, usec_t now)
 {
     const usec_t silence = now - m->changed_at, late = c->policy.renew / 2;
     if (!c->policy.counted)
-        return silence >= c->policy.patience + MARGIN;
+        return silence >= c->policy.lease_ttl + MARGIN;
     return silence >= c->policy.renew + late &&
-           (!m->id || silence >= IDLE_RENEW + late || now - c->reign_seen_at >= late);
+           (!m->id || silence >= IDLE_RENEW + late || now - c->generation_seen_at >= late);
 }
 
-bool coord_barrier(const struct coord *c, uint64_t reign, usec_t now, const char **who)
+bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who)
 {
     const char *awaited = NULL;
     for (int i = 0; i < c->n_members && !awaited; i++)
-        if (c->members[i].drained < reign && !is_given_up(c, &c->members[i], now))
+        if (c->members[i].drained < generation && !is_given_up(c, &c->members[i], now))
             awaited = c->members[i].name;
     if (!awaited && !c->policy.counted && roster_promised(c, now))
-        awaited = roster_undrained(c, reign);
+        awaited = roster_undrained(c, generation);
     if (awaited && who)
         *who = awaited;
-    return !awaited && c->state.reign >= reign;
+    return !awaited && c->state.generation >= generation;
 }
 
-usec_t coord_heard_at(const struct coord *c)
+usec_t coord_answered_at(const struct coord *c)
 {
     usec_t at = 0;
     for (int i = 0; i < c->n_members; i++)
-        if (c->members[i].heard_at > at)
-            at = c->members[i].heard_at;
+        if (c->members[i].answered_at > at)
+            at = c->members[i].answered_at;
     return at;
 }
 

@@ -1,20 +1,18 @@
-/* Several tanists in front of one cluster: who decides, who may write, and who has let go of the old writer. Pure: it says what
- * to ask the store next (coord_next) and learns from the answers (coord_learn).
+/* The coordination of a cluster's members: which one leads, which may write, and which have drained the old primary. Pure: it
+ * makes the next request to etcd (coord_next) and learns from the answers (coord_learn).
  *
- * Registers:  state          what all publish: the writer, and the decider's record. Written by the decider only.
- *             decider        who decides; rewritten by its owner before `leader lease` runs out.
- *             member/NAME.B  one of each process (B: its boot), rewritten every second or two: its write lease to write.
- *             settings       what must be equal in all members' files (coord_settings.h). Written by the decider, or together
- *                            with the leader lease by a member whose new values every other member has announced, too.
- *             failsafe       the members that confirm each other's write leases without the store (coord_failsafe.h). Written by the
- *                            decider.
+ * Keys:  state          The primary and the leader's record. Only the leader writes it, and all members publish it.
+ *        decider        The leader's name. The leader rewrites it before its leader lease expires.
+ *        member/NAME.B  The write lease of one process (B is its boot id), which rewrites it every second or two.
+ *        settings       What must be equal in all members' files (coord_settings.h). The leader writes it. So does a member
+ *                       that takes the leader lease with new values, if every other member has announced them too.
+ *        failsafe       The members that confirm each other's write leases without etcd (coord_failsafe.h). The leader writes it.
  *
- * One rule for both kinds of right: the owner counts its time from the moment before it sent the write, the others from the
- * moment when they saw the register change, each by its own clock. Only a write that was done proves anything; a reading, a bell
- * or silence never does.
+ * Both leases follow one rule. The owner counts from the moment before it sent the write, and the others from the moment when
+ * they saw the key change, each by its own clock. Only a successful write proves anything; a read, a watch or silence never does.
  *
- * reign: the number of a writer's assignment. Every change of who is the writer, and of there being none, has a new one.
- * term: the number of a decider's time in leader lease. */
+ * The primary generation (stored as `reign`) grows whenever another node, or none, is assigned as the primary.
+ * The term grows whenever a member takes the leader lease. */
 #ifndef TANIST_CORE_COORD_H
 #define TANIST_CORE_COORD_H
 
@@ -23,7 +21,7 @@
 #include "replication/core/decide/decide.h"
 #include "replication/core/decide/loss_bound.h"
 #include "replication/core/decide/lost_commits.h"
-#include "registers.h"
+#include "kv.h"
 
 enum {
     COORD_MEMBERS_MAX = 64,
@@ -33,51 +31,48 @@ enum {
     COORD_RECORD_MAX = 16384
 };
 
-#define COORD_GONE UINT64_MAX /* drained: of every writer, for good */
+#define COORD_GONE UINT64_MAX /* as `drained`: the member has left for good */
 
 struct coord_policy {
     bool decides;        /* may take the leader lease */
-    bool counted;        /* quorum mode: who is silent cannot do harm, and needs no write lease */
+    bool counted;        /* quorum mode: a silent member is harmless and needs no write lease */
     bool failsafe;       /* takes part in failsafe mode */
-    usec_t patience;     /* how long a write lease is good for */
-    usec_t renew;        /* between two writes of a member; the decider writes twice as often */
+    usec_t lease_ttl;    /* how long a write lease is good for */
+    usec_t renew;        /* between a member's writes; the leader writes twice as often */
     usec_t leader_lease; /* how long the leader lease is good for */
-    usec_t
-        vacancy; /* a decider whose register did not change for so long is gone; more than `leader lease` */
+    usec_t vacancy;      /* a leader that is silent so long is gone; above leader_lease */
 };
 void coord_policy_default(struct coord_policy *p); /* 5 s, 1 s, 2.5 s, 2.55 s */
 
-/* What everybody publishes. */
+/* The shared state, which every member publishes to its workers. */
 struct coord_state {
-    uint64_t reign;             /* 0: nothing was ever recorded */
-    char writer[TOPO_NAME_MAX]; /* empty: there is none */
-    bool holding;               /* clients wait for one */
-    uint64_t term;              /* of the decider that wrote it */
-    uint64_t mark;              /* of this writing: tells one's own from another */
-    uint64_t
-        frontier; /* of the writer's promotion, and what it had replayed by then (term.h); 0: not known */
+    uint64_t generation;         /* 0: nothing was ever recorded */
+    char primary[TOPO_NAME_MAX]; /* empty: there is none */
+    bool holding;                /* clients wait for one */
+    uint64_t term;               /* of the leader that wrote it */
+    uint64_t mark;               /* random, so that a member recognizes its own write */
+    uint64_t first_xid; /* first XID and replay position at the promotion (term.h); 0: not known */
     lsn_t replayed;
-    char record[COORD_RECORD_MAX]; /* the decider's, opaque here */
+    char record[COORD_RECORD_MAX]; /* the leader's, opaque here */
 };
 
-/* How new a state is. The journal keeps that of the last one, to tell a store that was restored meanwhile. */
+/* The age of a state. The journal keeps the last one, to detect that etcd was restored from a backup. */
 struct coord_mark {
-    uint64_t reign;
-    int64_t revision; /* counts within a reign only: another store has other ones */
+    uint64_t generation;
+    int64_t revision; /* comparable only within a generation, because etcd may be replaced */
 };
 bool coord_mark_before(struct coord_mark a, struct coord_mark b);
 
 struct coord_member {
     char name[TOPO_NAME_MAX];
     uint64_t boot;
-    char address[COORD_ADDRESS_MAX]; /* where its clients come to */
+    char address[COORD_ADDRESS_MAX]; /* where its clients connect */
     char version[COORD_VERSION_MAX];
-    uint64_t drained; /* it has let go of every writer before this reign */
-    usec_t
-        heard_at; /* when the writer last answered one of its clients, at the latest; 0: not known */
-    bool decides;  /* may take the leader lease */
-    bool doubts;   /* the writer does not answer it as it should */
-    bool vanished; /* its register is not there any more; its last write lease may still be */
+    uint64_t drained;   /* it has drained the primaries before this generation */
+    usec_t answered_at; /* the primary's last answer to its clients, at the latest; 0: not known */
+    bool decides;       /* may take the leader lease */
+    bool doubts;        /* the primary seems unhealthy to it */
+    bool vanished;      /* its key is gone, but its last write lease may still be valid */
     /* Digest of its settings; 0: its version announces none. */
     uint64_t settings;
     /* Its coord_difference(), or empty, and its coord_writes_barred(). */
@@ -103,8 +98,8 @@ struct coord_self {
 
 enum coord_ask {
     COORD_NOTHING = 0,
-    COORD_READ,   /* look */
-    COORD_RENEW,  /* one's own register, and the leader lease if it is ours */
+    COORD_READ,   /* all keys, without a change */
+    COORD_RENEW,  /* one's own key, and the leader lease if it is ours */
     COORD_TAKE,   /* the leader lease */
     COORD_RECORD, /* the state */
     COORD_LEAVE,
@@ -112,13 +107,13 @@ enum coord_ask {
     COORD_ASK_NR
 };
 
-/* Why nothing that the store shows is believed. */
+/* The reason why etcd's answers are not trusted. */
 enum coord_trouble {
     COORD_FINE = 0,
-    COORD_OTHER_STORE, /* it went back in time or is another one; stays until tanist is restarted */
-    COORD_BEHIND,      /* its state is older than one that we have seen */
-    COORD_UNREADABLE,  /* a register of another version */
-    COORD_CROWDED,     /* more than COORD_MEMBERS_MAX */
+    COORD_OTHER_ETCD, /* it went back in time or is another one; stays until tanist is restarted */
+    COORD_BEHIND,     /* its state is older than one that we have seen */
+    COORD_UNREADABLE, /* a key of another version */
+    COORD_CROWDED,    /* more than COORD_MEMBERS_MAX */
     COORD_TROUBLE_NR
 };
 
@@ -159,21 +154,21 @@ struct coord {
     enum coord_trouble trouble;
     struct coord_mark newest; /* ever seen; after coord_init the shell puts the journal's here */
 
-    /* What the store showed last. */
-    uint64_t store;
+    /* What etcd showed last. */
+    uint64_t etcd_id;
     int64_t revision;
-    int64_t state_revision, decider_revision, member_revision; /* 0: not there */
+    int64_t state_revision, leader_revision, member_revision; /* 0: not there */
     struct coord_state state; /* before the first answer it may be from failsafe_learn() */
-    usec_t reign_seen_at;
-    char decider[TOPO_NAME_MAX]; /* empty: the leader lease is free */
-    uint64_t decider_boot, term;
-    enum quorum_reason safe;  /* what the decider says of a failover; set by its shell */
+    usec_t generation_seen_at;
+    char leader[TOPO_NAME_MAX]; /* empty: the leader lease is free */
+    uint64_t leader_boot, term;
+    enum quorum_reason safe;  /* what the leader says of a failover; set by its shell */
     struct lost_commits lost; /* the last loss that it knows of; likewise */
-    usec_t decider_changed_at, decider_since;
+    usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];
 
-    /* Our rights. */
+    /* Our leases. */
     usec_t leader_until;      /* 0: not ours */
     usec_t write_lease_until; /* 0: none */
     /* When the last successful renewal of the write lease was sent. */
@@ -187,21 +182,21 @@ struct coord {
 
     /* What our workers do. */
     int64_t followed;         /* revision of the state that they follow; -1: none yet */
-    uint64_t drained;         /* reign for which they have let go of older writers, */
-    uint64_t sent, said;      /* ... as the register under way says it, and the one that is there */
-    usec_t heard_at;          /* the writer answered one of our clients */
-    bool doubts, said_doubts; /* the writer does not answer us as it should */
+    uint64_t drained;         /* they have drained the primaries before this generation */
+    uint64_t sent, said;      /* `drained` in the key that is under way, and in etcd */
+    usec_t answered_at;       /* to one of our clients */
+    bool doubts, said_doubts; /* the primary seems unhealthy to us */
 
     /* What is under way, and what comes next. */
     enum coord_ask asked;
     usec_t sent_at, renew_at, retry_at, race_for;
     /* When the oldest request without a later answer was sent; 0: there is none. */
     usec_t unanswered_since;
-    bool rung, leaving, left;
-    bool wished; /* `wish` waits to be recorded */
-    struct coord_state wish;
-    uint64_t wished_on; /* the reign that was known then: another one has to be looked at first */
-    char text[3][REGISTER_VALUE_MAX]; /* what the transaction writes */
+    bool watch_fired, leaving, left;
+    bool has_pending; /* `pending` waits to be recorded */
+    struct coord_state pending;
+    uint64_t pending_base;      /* the generation that `pending` was based on */
+    char text[3][KV_VALUE_MAX]; /* what the transaction writes */
 };
 
 void coord_init(struct coord *c, const struct coord_self *self, const struct coord_policy *p);
@@ -218,25 +213,25 @@ bool coord_writes_barred(const struct coord *c);
 /* Returns the name of a member that has not announced the same new settings as this one, or NULL. Stopped and silent members
  * count for as long as their keys exist: a planned stop must not change a setting. */
 const char *coord_dissenter(const struct coord *c, usec_t now);
-/* policy.counted and policy.patience, or the recorded values where those are stricter. */
+/* Return policy.counted and policy.lease_ttl, or the recorded values where those are stricter. */
 bool coord_counted(const struct coord *c);
-usec_t coord_patience(const struct coord *c);
+usec_t coord_lease_ttl(const struct coord *c);
 
-/* The next transaction, if one is due and none is under way. To be asked at every tick and after every event. `random` spreads
- * races and marks writings. */
-bool coord_next(struct coord *c, usec_t now, uint64_t random, struct register_txn *t);
-/* The answer to the last transaction. */
-void coord_learn(struct coord *c, const struct register_answer *a, usec_t now);
-void coord_ring(struct coord *c); /* something changed: look soon */
-/* When that look is due; USEC_NEVER: none waits, or an answer comes first. */
-usec_t coord_look_at(const struct coord *c);
+/* Returns true and fills in t if a transaction is due and none is under way. Call it at every tick and after every event.
+ * `random` spreads the members' attempts to lead, and marks our writes. */
+bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t);
+/* Takes the answer to the last transaction. */
+void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now);
+void coord_watch_fired(struct coord *c); /* The watch has fired, so a read is due soon. */
+/* Returns when that read is due, or USEC_NEVER if none is needed or an answer must come first. */
+usec_t coord_read_at(const struct coord *c);
 
-/* May we decide? HELD for as long as nobody else can hold it. */
+/* Returns AUTHORITY_HELD for as long as no other member can hold the leader lease. */
 enum authority coord_authority(const struct coord *c, usec_t now);
-/* The term in which we may; 0: none. A leader lease that ran out and was taken again has another one, though nobody may have seen
- * it LOST. */
+/* Returns the term in which we lead, or 0. A leader lease that expired and was taken again has a new term, even if no caller saw
+ * AUTHORITY_LOST in between. */
 uint64_t coord_term_held(const struct coord *c, usec_t now);
-/* Until when clients may write, and hear of commits; USEC_NEVER in quorum mode. */
+/* Returns until when clients may write and have commits acknowledged; USEC_NEVER in quorum mode. */
 usec_t coord_write_lease(const struct coord *c);
 
 /* Asynchronous mode: takes the primary's position from the view, and shortens the write lease if the lag nears max_lag (loss_bound.h).
@@ -245,29 +240,29 @@ void coord_watch_lag(struct coord *c, const struct view *v, int primary, uint64_
                      usec_t now);
 /* Returns the highest position on the timeline of m that another member has reported or failsafe mode has read, or 0. */
 lsn_t coord_reported_lsn(const struct coord *c, const struct decide_memory *m);
-/* Returns until when members that have not confirmed the present reign may have acknowledged commits; 0: all have confirmed it. */
+/* Returns until when members that have not confirmed the present generation may have acknowledged commits; 0: all have confirmed it. */
 usec_t coord_silent_until(const struct coord *c);
 
-/* The decider wants `s` recorded (writer, holding, record; the rest is filled in). True: the state is like that. False: it
- * is under way, or cannot be now; ask again after the next answer. The last wish counts. */
+/* Proposes the primary, `holding` and `record` of s, as the leader. Returns true if etcd has them. Otherwise the write is under
+ * way or not possible now: call again after the next answer. A later call replaces the pending write. */
 bool coord_record(struct coord *c, const struct coord_state *s, usec_t now);
 
-/* Our workers do nothing any more that the state forbids: only then is a write lease to be had. */
+/* Reports that our workers obey the current state. Only then can this member get a write lease. */
 void coord_follow(struct coord *c);
-/* ... and have let go of every writer before this reign. */
-void coord_drained(struct coord *c, uint64_t reign);
-void coord_heard(struct coord *c, usec_t at); /* the writer answered one of our clients */
-/* The writer does not answer us as it should: the decider shall look. Is there another one that says so? */
+/* Reports that our workers have drained every primary before this generation. */
+void coord_drained(struct coord *c, uint64_t generation);
+void coord_primary_answered(struct coord *c, usec_t at); /* to one of our clients */
+/* A member to which the primary seems unhealthy announces that, so that the leader probes the primary. */
 void coord_doubts(struct coord *c, bool doubts);
 bool coord_others_doubt(const struct coord *c, usec_t now);
 
-/* Has everybody else let go of the writers before this reign? In quorum mode nobody waits long for who is silent. If not, *who
- * (may be NULL) is one that has not. */
-bool coord_barrier(const struct coord *c, uint64_t reign, usec_t now, const char **who);
-/* When the writer last answered a client of anybody else's. */
-usec_t coord_heard_at(const struct coord *c);
+/* Returns true if all other members have drained the primaries before this generation. Otherwise *who (may be NULL) is one that
+ * has not. In quorum mode a silent member is awaited only briefly. */
+bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who);
+/* Returns when the primary last answered a client of another member. */
+usec_t coord_answered_at(const struct coord *c);
 
-/* Clean end, when our workers serve nobody any more: go on with coord_next until `left`. */
+/* Leaves the cluster, once our workers serve no clients. Keep calling coord_next() until `left` is set. */
 void coord_leave(struct coord *c);
 
 #endif

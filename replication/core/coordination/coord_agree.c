@@ -10,18 +10,18 @@ static void compare_with_record(struct coord *c, struct strbuf *why)
     const struct coord_settings_pair texts = {.own = a->own, .recorded = a->recorded};
     const enum coord_difference d = a->revision ? coord_settings_compare(texts, why) : COORD_EQUAL;
     const bool lacks_primary =
-        a->own[0] && c->state.writer[0] && !coord_settings_has_node(a->own, c->state.writer);
+        a->own[0] && c->state.primary[0] && !coord_settings_has_node(a->own, c->state.primary);
     a->differs = d != COORD_EQUAL;
     a->writes_barred = d == COORD_SWAPPED || lacks_primary;
     /* The leader is of a version that records no settings. */
     if (lacks_primary && !a->differs)
-        strbuf_addf(why, "[node %s] is missing", c->state.writer);
+        strbuf_addf(why, "[node %s] is missing", c->state.primary);
 }
 
 void coord_compare(struct coord *c)
 {
     struct coord_agreement *a = &c->agreement;
-    const struct coord_lease_rules none = {.quorum_mode = true, .patience = USEC_NEVER};
+    const struct coord_lease_rules none = {.quorum_mode = true, .lease_ttl = USEC_NEVER};
     struct strbuf why;
     strbuf_init(&why, a->why, sizeof(a->why));
     a->lease = a->revision ? coord_settings_lease(a->recorded, none) : none;
@@ -65,18 +65,18 @@ bool coord_counted(const struct coord *c)
     return c->policy.counted && c->agreement.lease.quorum_mode;
 }
 
-usec_t coord_patience(const struct coord *c)
+usec_t coord_lease_ttl(const struct coord *c)
 {
-    const usec_t recorded = c->agreement.lease.patience;
-    return recorded < c->policy.patience ? recorded : c->policy.patience;
+    const usec_t recorded = c->agreement.lease.lease_ttl;
+    return recorded < c->policy.lease_ttl ? recorded : c->policy.lease_ttl;
 }
 
 /* The process has ended or is silent, and a later one has its name. */
 static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
 {
-    const usec_t recorded = c->agreement.lease.patience;
-    const usec_t patience = recorded == USEC_NEVER ? c->policy.patience : recorded;
-    if (m->drained != COORD_GONE && now - m->changed_at < patience + MARGIN)
+    const usec_t recorded = c->agreement.lease.lease_ttl;
+    const usec_t lease_ttl = recorded == USEC_NEVER ? c->policy.lease_ttl : recorded;
+    if (m->drained != COORD_GONE && now - m->changed_at < lease_ttl + MARGIN)
         return false;
     bool later = strcmp(m->name, c->self.name) == 0;
     for (int i = 0; i < c->n_members && !later; i++)

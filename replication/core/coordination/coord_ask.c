@@ -1,4 +1,4 @@
-/* What a member asks the store next. */
+/* The next request of a member to etcd. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,38 +8,36 @@
 #include "coord_text.h"
 
 static const usec_t RACE = 100 * USEC_PER_MS;
-/* Bells of many members must not make everybody read all the time. */
-static const usec_t LOOK_GAP = 5 * USEC_PER_MS;
+/* The least time between reads, so that the writes of many members do not keep all of them reading. */
+static const usec_t READ_GAP = 5 * USEC_PER_MS;
 
-static void own_key(const struct coord *c, char key[REGISTER_KEY_MAX])
+static void own_key(const struct coord *c, char key[KV_KEY_MAX])
 {
-    snprintf(key, REGISTER_KEY_MAX, "member/%s.%llx", c->self.name,
-             (unsigned long long)c->self.boot);
+    snprintf(key, KV_KEY_MAX, "member/%s.%llx", c->self.name, (unsigned long long)c->self.boot);
 }
 
-static void compare(struct register_txn *t, const char *key, int64_t revision)
+static void compare(struct kv_txn *t, const char *key, int64_t revision)
 {
-    BUG_ON(t->n_compares == REGISTER_OPS_MAX);
-    struct register_compare *r = &t->compares[t->n_compares++];
+    BUG_ON(t->n_compares == KV_OPS_MAX);
+    struct kv_compare *r = &t->compares[t->n_compares++];
     (void)str_copy(r->key, sizeof(r->key), key);
     r->revision = revision;
 }
 
-static void change(struct register_txn *t, const char *key, const char *value)
+static void change(struct kv_txn *t, const char *key, const char *value)
 {
-    BUG_ON(t->n_changes == REGISTER_OPS_MAX);
-    struct register_change *r = &t->changes[t->n_changes++];
+    BUG_ON(t->n_changes == KV_OPS_MAX);
+    struct kv_change *r = &t->changes[t->n_changes++];
     (void)str_copy(r->key, sizeof(r->key), key);
     r->value = value;
 }
 
-static void put_leader_lease(struct coord *c, struct register_txn *t,
-                             const struct coord_leader_lease *o)
+static void put_leader_lease(struct coord *c, struct kv_txn *t, const struct coord_leader_lease *o)
 {
     struct strbuf b;
     strbuf_init(&b, c->text[0], sizeof(c->text[0]));
     coord_write_leader_lease(o, &b);
-    compare(t, "decider", c->decider_revision);
+    compare(t, "decider", c->leader_revision);
     change(t, "decider", c->text[0]);
 }
 
@@ -48,18 +46,18 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
     struct coord_leader_lease o = {
         .boot = c->self.boot, .term = term, .safe = c->safe, .lost = c->lost};
     if (term == c->term)
-        o.held = now - c->decider_since;
+        o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);
     return o;
 }
 
-static void put_member(struct coord *c, struct register_txn *t, usec_t now)
+static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
 {
-    char key[REGISTER_KEY_MAX];
+    char key[KV_KEY_MAX];
     struct strbuf b;
     struct coord_member m = {.boot = c->self.boot,
                              .drained = c->leaving ? COORD_GONE : c->drained,
-                             .heard_at = c->heard_at,
+                             .answered_at = c->answered_at,
                              .decides = c->policy.decides,
                              .doubts = c->doubts,
                              .position = c->position,
@@ -84,19 +82,19 @@ static void put_member(struct coord *c, struct register_txn *t, usec_t now)
     change(t, key, c->text[1]);
 }
 
-/* Registers that nobody has written for long are of processes that ended without a word. Those that said good-bye are
- * shown as long, unless many restarts in a row would fill the coordination with them. A member with a lease from failsafe
+/* A key that has not been written for long belongs to a process that crashed. The key of one that left cleanly is kept
+ * as long, unless many restarts in a row would fill the list of members. A member with a lease from failsafe
  * mode is silent in etcd, but alive. */
-static void forget_one(const struct coord *c, struct register_txn *t, usec_t now)
+static void forget_one(const struct coord *c, struct kv_txn *t, usec_t now)
 {
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
         if (m->id && m->drained != COORD_GONE && roster_promised(c, now))
             continue;
         const bool crowds = m->drained == COORD_GONE && c->n_members > COORD_MEMBERS_MAX / 4;
-        if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.patience))
+        if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.lease_ttl))
             continue;
-        char key[REGISTER_KEY_MAX];
+        char key[KV_KEY_MAX];
         snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
         compare(t, key, m->revision);
         change(t, key, NULL);
@@ -116,7 +114,7 @@ static bool guard_is_outdated(const struct coord *c)
 }
 
 /* Returns false if etcd has our settings already. */
-static bool put_settings(struct coord *c, struct register_txn *t)
+static bool put_settings(struct coord *c, struct kv_txn *t)
 {
     const struct coord_agreement *a = &c->agreement;
     struct strbuf b;
@@ -131,7 +129,7 @@ static bool put_settings(struct coord *c, struct register_txn *t)
 }
 
 /* Returns false if the roster stays as it is. */
-static bool put_roster(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+static bool put_roster(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
 {
     struct roster r;
     struct strbuf b;
@@ -151,7 +149,7 @@ static bool gives_up_leader_lease(const struct coord *c)
     return c->leaving || !c->policy.decides || c->agreement.differs;
 }
 
-static void fill_renew(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+static void fill_renew(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
 {
     if (!c->leaving)
         compare(t, "state", c->followed);
@@ -162,18 +160,18 @@ static void fill_renew(struct coord *c, struct register_txn *t, usec_t now, uint
     if (gives_up_leader_lease(c))
         o.name[0] = '\0';
     put_leader_lease(c, t, &o);
-    /* The decider's settings are recorded anew if a node has moved, or the key was deleted. */
+    /* The leader's settings are recorded anew if a node has moved, or the key was deleted. */
     if (!gives_up_leader_lease(c) && !put_settings(c, t) && !put_roster(c, t, now, random))
         forget_one(c, t, now);
 }
 
-static void fill_record(struct coord *c, struct register_txn *t, usec_t now, uint64_t random)
+static void fill_record(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
 {
     struct strbuf b;
-    struct coord_state *w = &c->wish;
-    const bool same = strcmp(w->writer, c->state.writer) == 0 && w->holding == c->state.holding;
-    /* An empty store goes on from our journal, so that the others find it no older than theirs. */
-    w->reign = c->newest.reign + (same && c->state.reign ? 0 : 1);
+    struct coord_state *w = &c->pending;
+    const bool same = strcmp(w->primary, c->state.primary) == 0 && w->holding == c->state.holding;
+    /* An empty etcd continues from our journal's generation, so that the others do not find it older than theirs. */
+    w->generation = c->newest.generation + (same && c->state.generation ? 0 : 1);
     w->term = c->term;
     if (!w->mark)
         w->mark = random | 1;
@@ -193,63 +191,63 @@ static bool may_take(const struct coord *c, usec_t now)
     if (!p->decides || c->leaving || is_leader(c, now) || !coord_may_lead(c, now) ||
         !roster_may_lead(c))
         return false;
-    if (!c->decider_revision || !c->decider[0] || c->decider_boot == c->self.boot)
+    if (!c->leader_revision || !c->leader[0] || c->leader_boot == c->self.boot)
         return true;
-    return now - c->decider_changed_at >= p->vacancy + c->race_for;
+    return now - c->leader_changed_at >= p->vacancy + c->race_for;
 }
 
-usec_t coord_look_at(const struct coord *c)
+usec_t coord_read_at(const struct coord *c)
 {
-    return c->rung && !c->asked ? c->sent_at + LOOK_GAP * c->n_members : USEC_NEVER;
+    return c->watch_fired && !c->asked ? c->sent_at + READ_GAP * c->n_members : USEC_NEVER;
 }
 
-static bool has_news(const struct coord *c, usec_t now)
+static bool has_changes(const struct coord *c, usec_t now)
 {
     struct roster next;
     if (c->said != c->drained || c->said_doubts != c->doubts ||
-        c->agreement.said != coord_announcement(c) || roster_has_news(c, now))
+        c->agreement.said != coord_announcement(c) || roster_needs_renewal(c, now))
         return true;
     return is_leader(c, now) &&
            (gives_up_leader_lease(c) || guard_is_outdated(c) || roster_next(c, now, &next));
 }
 
-/* Nobody needs to know soon what this member has heard of the primary, and failsafe mode covers a late renewal. */
+/* No other member urgently needs this one's view of the primary, and failsafe mode covers a late renewal. */
 static bool is_idle(const struct coord *c, usec_t now)
 {
     return roster_armed(c) && !c->risk && !c->doubts && !coord_others_doubt(c, now) &&
-           c->decider[0] && now - c->decider_changed_at < c->policy.renew;
+           c->leader[0] && now - c->leader_changed_at < c->policy.renew;
 }
 
 static enum coord_ask choose(const struct coord *c, usec_t now)
 {
     if (c->left || now < c->retry_at)
         return COORD_NOTHING;
-    if (!c->store)
+    if (!c->etcd_id)
         return COORD_READ;
     if (c->trouble)
         return now >= c->renew_at ? COORD_READ : COORD_NOTHING;
     if (c->leaving)
         return COORD_LEAVE;
-    if (c->wished && coord_authority(c, now) == AUTHORITY_HELD)
+    if (c->has_pending && coord_authority(c, now) == AUTHORITY_HELD)
         return COORD_RECORD;
     if (may_take(c, now))
         return COORD_TAKE;
     const bool idle = is_idle(c, now) && coord_idle_renew(c) > c->policy.renew;
     const bool due = now >= (idle ? c->renewed_at + coord_idle_renew(c) : c->renew_at) ||
                      (c->risk && now >= c->renewed_at + RISK_RENEW);
-    if (c->followed == c->state_revision && (due || has_news(c, now)))
+    if (c->followed == c->state_revision && (due || has_changes(c, now)))
         return COORD_RENEW;
     if ((idle || c->followed != c->state_revision) && is_leader(c, now) &&
         !gives_up_leader_lease(c) &&
         now >= c->leader_until - c->policy.leader_lease + c->policy.renew / 2)
         return COORD_EXTEND;
-    /* The decider's writes ring twice a second. Without them an outage has begun, or the bell is broken. */
-    if (now - c->sent_at >= IDLE_LOOK && roster_armed(c))
+    /* The leader's writes fire the watch twice a second. If they do not, an outage has begun or the watch is broken. */
+    if (now - c->sent_at >= IDLE_READ && roster_armed(c))
         return COORD_READ;
-    return now >= coord_look_at(c) ? COORD_READ : COORD_NOTHING;
+    return now >= coord_read_at(c) ? COORD_READ : COORD_NOTHING;
 }
 
-bool coord_next(struct coord *c, usec_t now, uint64_t random, struct register_txn *t)
+bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t)
 {
     if (c->asked)
         return false;
@@ -283,7 +281,7 @@ bool coord_next(struct coord *c, usec_t now, uint64_t random, struct register_tx
     case COORD_ASK_NR:
         BUG("no question");
     }
-    c->rung = false;
+    c->watch_fired = false;
     c->sent_at = now;
     if (!c->unanswered_since)
         c->unanswered_since = now;

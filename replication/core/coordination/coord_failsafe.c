@@ -74,9 +74,9 @@ int failsafe_node(const struct coord *c, const struct view *v, const struct deci
 {
     int i = -1;
     if (is_abandoned(c, now))
-        i = view_find(v, c->state.writer);
+        i = view_find(v, c->state.primary);
     else if (roster_armed(c) && somebody_misses_etcd(c, now))
-        i = view_find(v, c->failsafe.record.writer);
+        i = view_find(v, c->failsafe.record.primary);
     return i >= 0 && is_newest_primary(v, i, m) ? i : -1;
 }
 
@@ -88,7 +88,8 @@ bool failsafe_revoke(struct coord *c, usec_t now)
     if (!is_abandoned(c, now) || now - f->message_at < MESSAGE_EVERY_ALONE)
         return false;
     f->message_at = now;
-    f->revoking = (struct failsafe_revocation){.mark = f->roster.mark, .reign = c->state.reign};
+    f->revoking =
+        (struct failsafe_revocation){.mark = f->roster.mark, .generation = c->state.generation};
     return true;
 }
 
@@ -103,7 +104,7 @@ void failsafe_revoked(struct coord *c)
 /* The digest covers all that the members must agree on. The mark is random, so no other cluster has this number. */
 static uint64_t digest_of(const struct failsafe_record *r)
 {
-    return (r->roster.mark ^ r->settings) + r->reign * UINT64_C(0x9e3779b97f4a7c15);
+    return (r->roster.mark ^ r->settings) + r->generation * UINT64_C(0x9e3779b97f4a7c15);
 }
 
 /* A retired process needs its successor, which has the same id. */
@@ -228,8 +229,8 @@ static struct failsafe_sighting promised_after(const struct failsafe *f, uint64_
 static void recall_state(struct coord *c, usec_t now)
 {
     const struct failsafe_record *r = &c->failsafe.record;
-    c->state.reign = r->reign;
-    (void)str_copy(c->state.writer, sizeof(c->state.writer), r->writer);
+    c->state.generation = r->generation;
+    (void)str_copy(c->state.primary, sizeof(c->state.primary), r->primary);
     c->n_members = 0;
     for (int i = 0; i < r->roster.n && c->n_members < COORD_MEMBERS_MAX; i++) {
         if (r->roster.members[i].id == r->id)
@@ -265,7 +266,7 @@ void failsafe_learn(struct coord *c, const struct failsafe_answer *a, const stru
     /* Every member has read the primary's position since then. */
     c->position_said = f->position;
     c->position_said.lsn = oldest.lsn;
-    if (!c->store && !c->state.reign)
+    if (!c->etcd_id && !c->state.generation)
         recall_state(c, now);
 }
 
@@ -277,7 +278,7 @@ enum failsafe_state failsafe_state_of(const struct coord *c, usec_t now)
     if (!roster_may_lead(c))
         return FAILSAFE_EXCLUDED;
     if (renewal_late(c, now) && f->confirmed_at > c->renewed_at &&
-        now < f->confirmed_at + coord_patience(c))
+        now < f->confirmed_at + coord_lease_ttl(c))
         return FAILSAFE_ACTIVE;
     if (!c->policy.failsafe)
         return FAILSAFE_OFF;

@@ -4,7 +4,7 @@
  * The etcd key `failsafe` holds the roster: the list of members, each by an id that it keeps in its state_dir. When a listed member
  * cannot reach etcd, every member opens a session on the primary. There it repeatedly sends a message with a counter, by setting its
  * application_name, and reads the messages of the others. A message is a confirmation if its sender sees all listed members with the
- * same roster, reign and settings. A member renews its lease when it has a new confirmation from every listed member. This is safe
+ * same roster, generation and settings. A member renews its lease when it has a new confirmation from every listed member. This is safe
  * because the leader is listed: no lease is renewed without its confirmation, and it promotes no replica until `patience` after its
  * last one, unless all members have drained the old primary.
  *
@@ -16,7 +16,7 @@
  * 3. A roster is replaced, or an unlisted member becomes the leader, only when the roster can renew no more leases. Either a listed
  *    member has recorded on its disk that it withdraws, and never confirms that roster again. Or an unlisted member has revoked the
  *    roster on the primary's disk, and the primary answers no more messages about it. A member stays listed while it may hold a lease.
- * 4. A restarted member confirms only the reign in its journal, and a leader journals a new reign before it promotes.
+ * 4. A restarted member confirms only the generation in its journal, and a leader journals a new generation before it promotes.
  * 5. Versions without failsafe mode never confirm, and a line in the key `settings` keeps them from leading while there is a roster.
  *    Version 0.1.0 does not read that key: it must not join a cluster that has a roster (doc/upgrading.md).
  *
@@ -50,9 +50,9 @@ struct failsafe_record {
     uint64_t id;
     struct roster roster;
     bool withdrawn;
-    /* The reign, the digest of the settings and the primary at the last renewal in etcd; reign 0: none. */
-    uint64_t reign, settings;
-    char writer[TOPO_NAME_MAX];
+    /* The generation, the digest of the settings and the primary at the last renewal in etcd; generation 0: none. */
+    uint64_t generation, settings;
+    char primary[TOPO_NAME_MAX];
 };
 
 /* The last read that showed one value of a counter, and the primary's position then. */
@@ -62,7 +62,7 @@ struct failsafe_sighting {
     lsn_t lsn;
 };
 
-/* Another process on the primary that has the same roster, reign and settings. */
+/* Another process on the primary that has the same roster, generation and settings. */
 struct failsafe_session {
     uint64_t id;
     int pid;
@@ -77,9 +77,9 @@ struct failsafe {
     struct roster roster;
     int64_t revision;
     uint64_t released;
-    /* The last revocation sent, and the last one done: the mark of the roster, and the reign of the primary. */
+    /* The last revocation sent, and the last one done: the mark of the roster, and the generation of the primary. */
     struct failsafe_revocation {
-        uint64_t mark, reign;
+        uint64_t mark, generation;
     } revoking, revoked;
     /* The mark of the roster at the last renewal. */
     uint64_t renewed_with;

@@ -1,4 +1,4 @@
-/* What a member learns from the store's answer: of the others, and of its own rights. */
+/* What a member learns from etcd's answer about the other members and its own leases. */
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -8,24 +8,23 @@
 
 static const usec_t RETRY = 50 * USEC_PER_MS;
 
-static enum coord_trouble learn_leader_lease(struct coord *c, const struct register_row *r,
-                                             usec_t now)
+static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_row *r, usec_t now)
 {
     struct coord_leader_lease o;
-    if (r->revision == c->decider_revision)
+    if (r->revision == c->leader_revision)
         return COORD_FINE;
     if (!coord_read_leader_lease(r->value, &o))
         return COORD_UNREADABLE;
     if (o.term != c->term)
-        c->decider_since = now - o.held;
-    c->decider_revision = r->revision;
-    c->decider_changed_at = now;
-    c->decider_boot = o.boot;
+        c->leader_since = now - o.held;
+    c->leader_revision = r->revision;
+    c->leader_changed_at = now;
+    c->leader_boot = o.boot;
     c->term = o.term;
     c->safe = o.safe;
     if (o.lost.at > c->lost.at)
         c->lost = o.lost;
-    (void)str_copy(c->decider, sizeof(c->decider), o.name);
+    (void)str_copy(c->leader, sizeof(c->leader), o.name);
     return COORD_FINE;
 }
 
@@ -37,7 +36,7 @@ static struct coord_member *find_member(struct coord *c, const struct coord_memb
     return NULL;
 }
 
-static enum coord_trouble learn_member(struct coord *c, const struct register_row *r, usec_t now)
+static enum coord_trouble learn_member(struct coord *c, const struct kv_row *r, usec_t now)
 {
     struct coord_member m;
     if (!coord_read_member(r->value, now, &m))
@@ -62,25 +61,25 @@ static enum coord_trouble learn_member(struct coord *c, const struct register_ro
     return COORD_FINE;
 }
 
-static enum coord_trouble learn_state(struct coord *c, const struct register_row *r, usec_t now)
+static enum coord_trouble learn_state(struct coord *c, const struct kv_row *r, usec_t now)
 {
     struct coord_state s;
     if (r->revision == c->state_revision)
         return COORD_FINE;
     if (!coord_read_state(r->value, &s))
         return COORD_UNREADABLE;
-    const struct coord_mark mark = {s.reign, r->revision};
+    const struct coord_mark mark = {s.generation, r->revision};
     if (coord_mark_before(mark, c->newest))
         return COORD_BEHIND;
-    if (s.reign != c->state.reign)
-        c->reign_seen_at = now;
+    if (s.generation != c->state.generation)
+        c->generation_seen_at = now;
     c->newest = mark;
     c->state = s;
     c->state_revision = r->revision;
     return COORD_FINE;
 }
 
-static enum coord_trouble learn_settings(struct coord *c, const struct register_row *r)
+static enum coord_trouble learn_settings(struct coord *c, const struct kv_row *r)
 {
     struct coord_agreement *a = &c->agreement;
     if (r->revision == a->revision)
@@ -93,7 +92,7 @@ static enum coord_trouble learn_settings(struct coord *c, const struct register_
     return COORD_FINE;
 }
 
-static enum coord_trouble learn_row(struct coord *c, const struct register_row *r, usec_t now)
+static enum coord_trouble learn_row(struct coord *c, const struct kv_row *r, usec_t now)
 {
     if (strcmp(r->key, "state") == 0)
         return learn_state(c, r, now);
@@ -104,32 +103,32 @@ static enum coord_trouble learn_row(struct coord *c, const struct register_row *
     return strncmp(r->key, "member/", 7) == 0 ? learn_member(c, r, now) : COORD_FINE;
 }
 
-/* Whose register is gone may have renewed it just before, while we did not look: it is waited for anew, unless it had been silent
- * for so long that one of us has forgotten it. */
-static void look_for_vanished(struct coord *c, const bool *before, int n, usec_t now)
+/* A member whose key is gone may have renewed it since our last read. The wait for its lease therefore starts again, unless it
+ * had been silent for so long that another member has deleted the key. */
+static void note_vanished(struct coord *c, const bool *before, int n, usec_t now)
 {
     for (int i = 0; i < n; i++) {
         struct coord_member *m = &c->members[i];
         if (m->vanished && !before[i] &&
-            now - m->changed_at < (FORGET_AFTER - 1) * c->policy.patience)
+            now - m->changed_at < (FORGET_AFTER - 1) * c->policy.lease_ttl)
             m->changed_at = now;
     }
 }
 
-/* Whose register is gone may have a write lease for a while. */
+/* A member whose key is gone may still have a write lease for a while. */
 static void drop_expired(struct coord *c, usec_t now)
 {
     int n = 0;
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
         if (!m->vanished ||
-            (m->drained != COORD_GONE && now - m->changed_at < c->policy.patience + MARGIN))
+            (m->drained != COORD_GONE && now - m->changed_at < c->policy.lease_ttl + MARGIN))
             c->members[n++] = *m;
     }
     c->n_members = n;
 }
 
-static const struct register_row *find_row(const struct register_answer *a, const char *key)
+static const struct kv_row *find_row(const struct kv_answer *a, const char *key)
 {
     for (int i = 0; i < a->n_rows; i++)
         if (strcmp(a->rows[i].key, key) == 0)
@@ -137,7 +136,7 @@ static const struct register_row *find_row(const struct register_answer *a, cons
     return NULL;
 }
 
-static enum coord_trouble learn_roster(struct coord *c, const struct register_row *row, usec_t now)
+static enum coord_trouble learn_roster(struct coord *c, const struct kv_row *row, usec_t now)
 {
     struct roster r;
     const int64_t revision = row ? row->revision : 0;
@@ -147,24 +146,24 @@ static enum coord_trouble learn_roster(struct coord *c, const struct register_ro
     return COORD_FINE;
 }
 
-/* What failsafe mode has recalled gives way to what the store shows. */
+/* What failsafe mode has recalled gives way to what etcd shows. */
 static void forget_recalled(struct coord *c)
 {
-    c->state.reign = 0;
-    c->state.writer[0] = '\0';
+    c->state.generation = 0;
+    c->state.primary[0] = '\0';
     c->n_members = 0;
 }
 
-static enum coord_trouble learn_rows(struct coord *c, const struct register_answer *a, usec_t now)
+static enum coord_trouble learn_rows(struct coord *c, const struct kv_answer *a, usec_t now)
 {
     /* Nobody of us deletes these two. */
-    if ((c->store && a->store != c->store) || a->revision < c->revision ||
+    if ((c->etcd_id && a->etcd_id != c->etcd_id) || a->revision < c->revision ||
         (c->state_revision && !find_row(a, "state")) ||
-        (c->decider_revision && !find_row(a, "decider")))
-        return COORD_OTHER_STORE;
-    if (!c->store)
+        (c->leader_revision && !find_row(a, "decider")))
+        return COORD_OTHER_ETCD;
+    if (!c->etcd_id)
         forget_recalled(c);
-    c->store = a->store;
+    c->etcd_id = a->etcd_id;
     c->revision = a->revision;
     c->member_revision = 0;
     bool before[COORD_MEMBERS_MAX];
@@ -183,7 +182,7 @@ static enum coord_trouble learn_rows(struct coord *c, const struct register_answ
         trouble = learn_row(c, &a->rows[i], now);
     if (c->state_revision != state_was || c->agreement.revision != settings_was)
         coord_compare(c);
-    look_for_vanished(c, before, n, now);
+    note_vanished(c, before, n, now);
     drop_expired(c, now);
     return trouble ? trouble : learn_roster(c, find_row(a, "failsafe"), now);
 }
@@ -192,7 +191,7 @@ static enum coord_trouble learn_rows(struct coord *c, const struct register_answ
 
 static void learn_rights(struct coord *c, enum coord_ask asked, bool done)
 {
-    const bool ours = c->decider[0] && c->decider_boot == c->self.boot;
+    const bool ours = c->leader[0] && c->leader_boot == c->self.boot;
     if (!ours)
         c->leader_until = 0;
     if (!done)
@@ -201,7 +200,7 @@ static void learn_rights(struct coord *c, enum coord_ask asked, bool done)
         (asked == COORD_RENEW && ours))
         c->leader_until = c->sent_at + c->policy.leader_lease;
     if (asked == COORD_TAKE) {
-        c->wished = false; /* of an earlier time in leader lease: others have decided since */
+        c->has_pending = false; /* It is from an earlier term, and others have led since. */
         c->renew_at -= c->policy.renew / 2;
     }
     if (asked == COORD_RENEW) {
@@ -210,37 +209,36 @@ static void learn_rights(struct coord *c, enum coord_ask asked, bool done)
         c->agreement.said = c->agreement.sent;
         c->position_said = c->position_sent;
         c->renewed_at = c->sent_at;
-        c->write_lease_until = c->sent_at + coord_patience(c);
+        c->write_lease_until = c->sent_at + coord_lease_ttl(c);
         c->renew_at = c->sent_at + (ours ? c->policy.renew / 2 : c->policy.renew);
     }
 }
 
-void coord_learn(struct coord *c, const struct register_answer *a, usec_t now)
+void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
 {
     const enum coord_ask asked = c->asked;
     BUG_ON(!asked);
     c->asked = COORD_NOTHING;
-    /* A member of the store that lags behind may answer a reading, never a write. */
-    const bool stale = asked == COORD_READ && a->store == c->store && a->revision < c->revision;
-    if (a->outcome == REGISTER_UNKNOWN || stale) {
+    /* An etcd server that lags behind may answer a read, but never a write. */
+    const bool stale = asked == COORD_READ && a->etcd_id == c->etcd_id && a->revision < c->revision;
+    if (a->outcome == KV_UNKNOWN || stale) {
         c->retry_at = now + RETRY;
         return;
     }
     c->unanswered_since = 0;
-    if (c->trouble != COORD_OTHER_STORE)
+    if (c->trouble != COORD_OTHER_ETCD)
         c->trouble = learn_rows(c, a, now);
     if (c->trouble) {
         c->leader_until = c->write_lease_until = c->failsafe.confirmed_at = 0;
         c->renew_at = now + c->policy.renew;
         return;
     }
-    learn_rights(c, asked, a->outcome == REGISTER_DONE);
-    const bool written =
-        (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == REGISTER_DONE;
+    learn_rights(c, asked, a->outcome == KV_DONE);
+    const bool written = (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == KV_DONE;
     const bool withdraws = written && roster_adopt(c, now);
-    if (c->wished &&
-        ((c->wish.mark && c->state.mark == c->wish.mark) || c->state.reign != c->wished_on))
-        c->wished = false;
+    if (c->has_pending && ((c->pending.mark && c->state.mark == c->pending.mark) ||
+                           c->state.generation != c->pending_base))
+        c->has_pending = false;
     /* A second write announces the withdrawal. A member that stops during an outage makes none, and so can start again. */
     if (asked == COORD_LEAVE && written && !withdraws)
         c->left = true;

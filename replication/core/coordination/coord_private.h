@@ -13,14 +13,14 @@ enum {
     RISK_WRITE_LEASE = 500 * USEC_PER_MS,
     RISK_GRACE = 250 * USEC_PER_MS
 };
-enum { FORGET_AFTER = 12 /* times the patience: nobody's register is kept for ever */ };
+enum { FORGET_AFTER = 12 /* lease TTLs, after which a silent member's key is deleted */ };
 /* While nothing changes: the longest time between two renewals, and without any request. */
-enum { IDLE_RENEW = 2 * USEC_PER_SEC, IDLE_LOOK = 600 * USEC_PER_MS };
+enum { IDLE_RENEW = 2 * USEC_PER_SEC, IDLE_READ = 600 * USEC_PER_MS };
 
-/* Fewer renewals leave less time for an election in etcd, so they need a roster, and three fifths of the patience remain. */
+/* Fewer renewals leave less time for an election in etcd, so they need a roster, and three fifths of the lease TTL remain. */
 static inline usec_t coord_idle_renew(const struct coord *c)
 {
-    const bool idles = c->failsafe.record.roster.n && 2 * c->policy.patience >= 5 * IDLE_RENEW;
+    const bool idles = c->failsafe.record.roster.n && 2 * c->policy.lease_ttl >= 5 * IDLE_RENEW;
     return idles ? IDLE_RENEW : c->policy.renew;
 }
 
@@ -43,8 +43,8 @@ bool coord_may_lead(const struct coord *c, usec_t now);
 bool roster_armed(const struct coord *c);
 /* Returns true while a lease may rest on a confirmation of this member. */
 bool roster_promised(const struct coord *c, usec_t now);
-/* Returns the name of a member that may hold such a lease and has not drained the writers before `reign`, or NULL. */
-const char *roster_undrained(const struct coord *c, uint64_t reign);
+/* Returns the name of a member that may hold such a lease and has not drained the primaries before `generation`, or NULL. */
+const char *roster_undrained(const struct coord *c, uint64_t generation);
 bool roster_may_lead(const struct coord *c);
 /* Returns true if every member that has not left takes part in failsafe mode. */
 bool roster_wanted(const struct coord *c);
@@ -57,7 +57,7 @@ bool roster_adopt(struct coord *c, usec_t now);
 /* Returns true and fills in all of `out` but the mark, if the leader has to replace the roster and may. */
 bool roster_next(const struct coord *c, usec_t now, struct roster *out);
 /* Returns true if a renewal would change the record or announce a withdrawal. */
-bool roster_has_news(const struct coord *c, usec_t now);
+bool roster_needs_renewal(const struct coord *c, usec_t now);
 
 /* Changes whenever the member key would say something else about the configuration. */
 static inline uint64_t coord_announcement(const struct coord *c)

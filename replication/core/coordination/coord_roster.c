@@ -17,12 +17,12 @@ static bool is_released(const struct failsafe *f)
     return f->roster.n > 0 && f->released == f->roster.mark;
 }
 
-/* A revocation is known only to the primary of its reign. After a failover the listed members would use another one. */
+/* A revocation is known only to the primary of its generation. After a failover the listed members would use another one. */
 static bool is_revoked(const struct coord *c)
 {
     const struct failsafe *f = &c->failsafe;
     return f->roster.n > 0 && f->revoked.mark == f->roster.mark &&
-           f->revoked.reign == c->state.reign;
+           f->revoked.generation == c->state.generation;
 }
 
 static bool is_outside(const struct failsafe *f)
@@ -64,10 +64,10 @@ bool roster_armed(const struct coord *c)
     const struct failsafe_record *r = &f->record;
     if (!c->policy.failsafe || c->trouble || c->leaving || coord_difference(c))
         return false;
-    if (!r->reign || r->reign != c->newest.reign || r->settings != c->agreement.digest ||
-        r->withdrawn || !lists(&r->roster, f->id))
+    if (!r->generation || r->generation != c->newest.generation ||
+        r->settings != c->agreement.digest || r->withdrawn || !lists(&r->roster, f->id))
         return false;
-    return !c->store || (r->roster.mark == f->roster.mark && !is_released(f) && is_guarded(c));
+    return !c->etcd_id || (r->roster.mark == f->roster.mark && !is_released(f) && is_guarded(c));
 }
 
 uint64_t roster_withdrawal(const struct coord *c)
@@ -81,30 +81,30 @@ uint64_t roster_withdrawal(const struct coord *c)
 bool roster_promised(const struct coord *c, usec_t now)
 {
     const usec_t at = c->failsafe.promised_at;
-    return at && now - at < c->policy.patience + MARGIN;
+    return at && now - at < c->policy.lease_ttl + MARGIN;
 }
 
 /* A stopped member may start again without etcd, unless it has withdrawn. */
-static bool has_drained(const struct coord *c, uint64_t id, uint64_t reign)
+static bool has_drained(const struct coord *c, uint64_t id, uint64_t generation)
 {
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
-        if (m->id == id && !m->retired && m->drained >= reign &&
+        if (m->id == id && !m->retired && m->drained >= generation &&
             (m->drained != COORD_GONE || m->withdrawn_from == c->failsafe.roster.mark))
             return true;
     }
     return false;
 }
 
-const char *roster_undrained(const struct coord *c, uint64_t reign)
+const char *roster_undrained(const struct coord *c, uint64_t generation)
 {
     const struct failsafe *f = &c->failsafe;
     for (int i = 0; i < c->n_members; i++)
-        if (c->members[i].id && c->members[i].drained < reign)
+        if (c->members[i].id && c->members[i].drained < generation)
             return c->members[i].name;
     for (int i = 0; i < f->roster.n; i++) {
         const struct roster_member *m = &f->roster.members[i];
-        if (m->id != f->id && !has_drained(c, m->id, reign))
+        if (m->id != f->id && !has_drained(c, m->id, generation))
             return m->name;
     }
     return NULL;
@@ -146,8 +146,8 @@ void roster_learn(struct coord *c, const struct roster *r, int64_t revision, use
     /* A leader in quorum mode need not wait for members that are gone for good. */
     if (is_outside(f) && coord_counted(c) && is_leader(c, now))
         f->released = f->roster.mark;
-    /* The next reign is this leader's own, so the revocation holds for good. */
-    if (is_revoked(c) && c->decider_boot == c->self.boot)
+    /* The next generation is this leader's own, so the revocation holds for good. */
+    if (is_revoked(c) && c->leader_boot == c->self.boot)
         f->released = f->roster.mark;
 }
 
@@ -203,12 +203,12 @@ static bool must_withdraw(const struct coord *c, usec_t now)
 static void adopt_assignment(struct coord *c)
 {
     struct failsafe_record *r = &c->failsafe.record;
-    if (!c->state.writer[0] || coord_difference(c) ||
-        (r->reign == c->state.reign && r->settings == c->agreement.digest))
+    if (!c->state.primary[0] || coord_difference(c) ||
+        (r->generation == c->state.generation && r->settings == c->agreement.digest))
         return;
-    r->reign = c->state.reign;
+    r->generation = c->state.generation;
     r->settings = c->agreement.digest;
-    (void)str_copy(r->writer, sizeof(r->writer), c->state.writer);
+    (void)str_copy(r->primary, sizeof(r->primary), c->state.primary);
     c->failsafe.unsaved = true;
 }
 
@@ -261,7 +261,7 @@ bool roster_next(const struct coord *c, usec_t now, struct roster *out)
     return fits;
 }
 
-bool roster_has_news(const struct coord *c, usec_t now)
+bool roster_needs_renewal(const struct coord *c, usec_t now)
 {
     const struct failsafe *f = &c->failsafe;
     return f->renewed_with != f->roster.mark || f->said != roster_withdrawal(c) ||

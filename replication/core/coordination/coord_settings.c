@@ -8,12 +8,12 @@
 #include "lines.h"
 
 static const char NODE[] = "node.", ADDRESS[] = "address.";
-static const char SYNCHRONOUS[] = "failover.synchronous", PATIENCE[] = "coordination.patience";
+static const char SYNCHRONOUS[] = "failover.synchronous", LEASE_TTL[] = "coordination.patience";
 
 void coord_settings_add_lease(struct strbuf *b, struct coord_lease_rules rules)
 {
     strbuf_addf(b, "%s %s\n%s %lldms\n", SYNCHRONOUS, rules.quorum_mode ? "quorum" : "off",
-                PATIENCE, (long long)(rules.patience / USEC_PER_MS));
+                LEASE_TTL, (long long)(rules.lease_ttl / USEC_PER_MS));
 }
 
 void coord_settings_add_node(struct strbuf *b, const char *name, const char *values,
@@ -53,11 +53,11 @@ struct coord_lease_rules coord_settings_lease(const char *text, struct coord_lea
     uint64_t ms = 0;
     if (find_key(text, SYNCHRONOUS, &l))
         rules.quorum_mode = strcmp(l.value, "quorum") == 0;
-    if (!find_key(text, PATIENCE, &l))
+    if (!find_key(text, LEASE_TTL, &l))
         return rules;
     l.value[strcspn(l.value, "m")] = '\0';
     if (str_to_u64(l.value, &ms) && ms <= INT32_MAX)
-        rules.patience = (usec_t)ms * USEC_PER_MS;
+        rules.lease_ttl = (usec_t)ms * USEC_PER_MS;
     return rules;
 }
 

@@ -20,7 +20,7 @@ enum { COORD_SETTINGS_MAX = 16384 };
 /* What a lease on writes depends on. */
 struct coord_lease_rules {
     bool quorum_mode;
-    usec_t patience;
+    usec_t lease_ttl;
 };
 
 /* Append lines to b. Names and values contain no newline, and names no blank. */

@@ -27,10 +27,10 @@ static bool time_of(const struct line *l, const char *key, usec_t *out)
 void coord_write_state(const struct coord_state *s, struct strbuf *b)
 {
     strbuf_addf(b, "tanist-state 1\nreign %llu\nterm %llu\nmark %llu\n",
-                (unsigned long long)s->reign, (unsigned long long)s->term,
+                (unsigned long long)s->generation, (unsigned long long)s->term,
                 (unsigned long long)s->mark);
-    strbuf_addf(b, "writer %s\nholding %d\n", s->writer, s->holding);
-    strbuf_addf(b, "frontier %llu\nreplayed %llu\nrecord 1\n%s", (unsigned long long)s->frontier,
+    strbuf_addf(b, "writer %s\nholding %d\n", s->primary, s->holding);
+    strbuf_addf(b, "frontier %llu\nreplayed %llu\nrecord 1\n%s", (unsigned long long)s->first_xid,
                 (unsigned long long)s->replayed, s->record);
 }
 
@@ -45,10 +45,10 @@ bool coord_read_state(const char *text, struct coord_state *out)
     while (line_next(&rest, &l)) {
         if (line_u64(&l, "record", &more))
             return more == 1 && str_copy(out->record, sizeof(out->record), rest.p);
-        if (!line_u64(&l, "reign", &out->reign) && !line_u64(&l, "term", &out->term) &&
+        if (!line_u64(&l, "reign", &out->generation) && !line_u64(&l, "term", &out->term) &&
             !line_u64(&l, "mark", &out->mark) &&
-            !line_text(&l, "writer", out->writer, sizeof(out->writer)) &&
-            !flag(&l, "holding", &out->holding) && !line_u64(&l, "frontier", &out->frontier) &&
+            !line_text(&l, "writer", out->primary, sizeof(out->primary)) &&
+            !flag(&l, "holding", &out->holding) && !line_u64(&l, "frontier", &out->first_xid) &&
             !line_u64(&l, "replayed", &out->replayed))
             return false;
     }
@@ -111,8 +111,8 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
         strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_barred);
-    if (m->heard_at && m->heard_at <= now)
-        strbuf_addf(b, "heard %lld\n", (long long)(now - m->heard_at));
+    if (m->answered_at && m->answered_at <= now)
+        strbuf_addf(b, "heard %lld\n", (long long)(now - m->answered_at));
 }
 
 static bool read_member_note(const struct line *l, struct coord_member *out)
@@ -136,7 +136,7 @@ bool coord_read_member(const char *text, usec_t now, struct coord_member *out)
     memset(out, 0, sizeof(*out));
     while (line_next(&rest, &l)) {
         if (time_of(&l, "heard", &age))
-            out->heard_at = now > age ? now - age : 1;
+            out->answered_at = now > age ? now - age : 1;
         else if (!line_text(&l, "member", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) &&
                  !line_text(&l, "address", out->address, sizeof(out->address)) &&
@@ -181,13 +181,13 @@ bool coord_read_roster(const char *text, struct roster *out)
     return rest.n == 0 && (out->mark || !out->n);
 }
 
-/* The reign comes last: a text that lacks its end confirms nothing. */
+/* The generation comes last: a text that lacks its end confirms nothing. */
 void coord_write_failsafe(const struct failsafe_record *r, struct strbuf *b)
 {
     strbuf_addf(b, "id %020llu\nwithdrawn %d\n", (unsigned long long)r->id, r->withdrawn);
     coord_write_roster(&r->roster, b);
     strbuf_addf(b, "settings %llu\nwriter %s\nreign %llu\n", (unsigned long long)r->settings,
-                r->writer, (unsigned long long)r->reign);
+                r->primary, (unsigned long long)r->generation);
 }
 
 bool coord_read_failsafe(const char *text, struct failsafe_record *out)
@@ -197,8 +197,8 @@ bool coord_read_failsafe(const char *text, struct failsafe_record *out)
     memset(out, 0, sizeof(*out));
     while (line_next(&rest, &l))
         if (!line_u64(&l, "id", &out->id) && !flag(&l, "withdrawn", &out->withdrawn) &&
-            !line_u64(&l, "settings", &out->settings) && !line_u64(&l, "reign", &out->reign) &&
-            !line_text(&l, "writer", out->writer, sizeof(out->writer)) &&
+            !line_u64(&l, "settings", &out->settings) && !line_u64(&l, "reign", &out->generation) &&
+            !line_text(&l, "writer", out->primary, sizeof(out->primary)) &&
             !read_roster_line(&l, &out->roster))
             return false;
     return rest.n == 0 && out->id;

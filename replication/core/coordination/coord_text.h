@@ -1,5 +1,5 @@
-/* The text of the coordination's registers: lines of "key value". A reader knows every key it is given or refuses the text: another
- * version's register is no register of ours. Only keys that begin with "note." are optional: a version that does not know one skips it. */
+/* The values of the coordination's etcd keys, as lines of "key value". A reader refuses a text with a line that it does not know,
+ * because another version wrote it. Only lines that begin with "note." are optional: a version that does not know one skips it. */
 #ifndef TANIST_CORE_COORD_TEXT_H
 #define TANIST_CORE_COORD_TEXT_H
 

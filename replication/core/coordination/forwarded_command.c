@@ -6,8 +6,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-static const usec_t UNTAKEN = 10 * USEC_PER_SEC; /* then there is no decider */
-static const usec_t SILENT = 15 * USEC_PER_SEC;  /* of the store */
+static const usec_t UNTAKEN = 10 * USEC_PER_SEC; /* then there is no leader */
+static const usec_t SILENT = 15 * USEC_PER_SEC;  /* of etcd */
 static const usec_t KEPT = 60 * USEC_PER_SEC;    /* an answer that nobody fetches */
 static const usec_t RETRY = 50 * USEC_PER_MS;
 
@@ -18,9 +18,9 @@ void forwarded_commands_init(struct forwarded_commands *e)
         e->slots[i].now.state = FORWARDED_COMMAND_FREE;
 }
 
-static void key_of(int slot, char key[REGISTER_KEY_MAX])
+static void key_of(int slot, char key[KV_KEY_MAX])
 {
-    snprintf(key, REGISTER_KEY_MAX, "command/%d", slot);
+    snprintf(key, KV_KEY_MAX, "command/%d", slot);
 }
 
 static bool is_ours(const struct coord *c, const struct forwarded_command *d)
@@ -37,9 +37,9 @@ static struct forwarded_command_ask *ask_of(struct forwarded_commands *e, const 
     return NULL;
 }
 
-/* ---- what the store shows ---- */
+/* ---- what etcd shows ---- */
 
-static void see_slot(struct forwarded_command_slot *s, const struct register_row *r, usec_t now)
+static void see_slot(struct forwarded_command_slot *s, const struct kv_row *r, usec_t now)
 {
     if (r->revision == s->revision)
         return;
@@ -52,10 +52,10 @@ static void see_slot(struct forwarded_command_slot *s, const struct register_row
 }
 
 void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,
-                            const struct register_answer *a, usec_t now)
+                            const struct kv_answer *a, usec_t now)
 {
-    char key[REGISTER_KEY_MAX];
-    if (a->outcome == REGISTER_UNKNOWN || a->revision < e->revision)
+    char key[KV_KEY_MAX];
+    if (a->outcome == KV_UNKNOWN || a->revision < e->revision)
         return;
     e->revision = a->revision;
     e->seen_at = now;
@@ -78,11 +78,11 @@ void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,
 }
 
 void forwarded_commands_learn(struct forwarded_commands *e, const struct coord *c,
-                              const struct register_answer *a, usec_t now)
+                              const struct kv_answer *a, usec_t now)
 {
     BUG_ON(!e->under_way);
     e->under_way = false;
-    if (a->outcome != REGISTER_DONE)
+    if (a->outcome != KV_DONE)
         e->retry_at = now + RETRY;
     forwarded_commands_see(e, c, a, now);
 }
@@ -148,9 +148,9 @@ static bool want(struct forwarded_commands *e, const struct coord *c, int slot, 
 }
 
 bool forwarded_commands_next(struct forwarded_commands *e, const struct coord *c, usec_t now,
-                             struct register_txn *t)
+                             struct kv_txn *t)
 {
-    if (e->under_way || c->asked || !c->store || c->trouble || now < e->retry_at)
+    if (e->under_way || c->asked || !c->etcd_id || c->trouble || now < e->retry_at)
         return false;
     for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
         struct strbuf b;
@@ -159,7 +159,7 @@ bool forwarded_commands_next(struct forwarded_commands *e, const struct coord *c
         strbuf_init(&b, e->text, sizeof(e->text));
         forwarded_command_write(&e->next, &b);
         BUG_ON(b.truncated);
-        *t = (struct register_txn){.n_compares = 1, .n_changes = 1};
+        *t = (struct kv_txn){.n_compares = 1, .n_changes = 1};
         key_of(i, t->compares[0].key);
         key_of(i, t->changes[0].key);
         t->compares[0].revision = e->slots[i].revision;
@@ -196,12 +196,12 @@ static bool ended(const struct forwarded_commands *e, const struct coord *c,
 {
     const struct forwarded_command *there = a->placed ? &e->slots[a->slot].now : NULL;
     const bool shown = there && is_ours(c, there) && there->number == a->number;
-    const usec_t heard = e->seen_at > a->asked_at ? e->seen_at : a->asked_at;
+    const usec_t contact_at = e->seen_at > a->asked_at ? e->seen_at : a->asked_at;
     if (shown && there->state == FORWARDED_COMMAND_ANSWERED)
         *out = *there;
     else if (there && !shown)
         fail_ask(out, ERR_REFUSED, "there is no leader now: nothing was done");
-    else if (now - heard >= SILENT || (!there && now - a->asked_at >= SILENT))
+    else if (now - contact_at >= SILENT || (!there && now - a->asked_at >= SILENT))
         fail_ask(out, ERR_TIMEOUT,
                  "etcd does not answer: check with tanist status whether the command was run");
     else
@@ -222,7 +222,7 @@ int forwarded_commands_result(struct forwarded_commands *e, const struct coord *
     return -1;
 }
 
-/* ---- for the decider ---- */
+/* ---- for the leader ---- */
 
 bool forwarded_commands_job(struct forwarded_commands *e, const struct coord *c, usec_t now,
                             struct forwarded_command_job *out)

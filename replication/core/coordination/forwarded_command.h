@@ -1,14 +1,13 @@
-/* Commands that were given to a tanist that does not decide: the decider runs them. Pure; rides on the coordination (coord.h), whose
- * store it shares.
+/* Commands that a member forwards to the leader. Pure; it uses the same etcd prefix as the coordination (coord.h).
  *
- * Registers "command/0" to "command/7", each free, or with one command on its way:
+ * Each of the keys "command/0" to "command/7" is free or holds one command:
  *
- *     FREE --asker--> ASKED --decider--> TAKEN --decider--> ANSWERED --asker--> FREE
- *                       |                  `--the next decider, if the one that took it is gone--^
+ *     FREE --asker--> ASKED --leader---> TAKEN --leader---> ANSWERED --asker--> FREE
+ *                       |                  `--the next leader, if the one that took it is gone---^
  *                       `--asker, if nobody takes it--> FREE
  *
- * Each change names the revision that it replaces, and a register is never deleted: so a write that the store makes late, when
- * nobody counts on it any more, does nothing. A command runs at most once, and only after the store has TAKEN. */
+ * Each change names the revision that it replaces, and a key is never deleted. So a write that etcd applies late, after its sender
+ * has given up, does nothing. A command runs at most once, and only after etcd has TAKEN. */
 #ifndef TANIST_CORE_FORWARDED_COMMAND_H
 #define TANIST_CORE_FORWARDED_COMMAND_H
 
@@ -33,7 +32,7 @@ enum forwarded_command_state {
 struct forwarded_command {
     enum forwarded_command_state state;
     uint64_t asker, number;                /* boot of the tanist that was asked, and its count */
-    uint64_t taker;                        /* boot of the decider that runs it */
+    uint64_t taker;                        /* boot of the leader that runs it */
     char what[FORWARDED_COMMAND_WHAT_MAX]; /* the shell's, one line */
     int code;                              /* of the answer: 0, or of err.h */
     char error[ERR_TEXT_MAX];
@@ -49,42 +48,42 @@ struct forwarded_command_slot {
 
 struct forwarded_command_ask {
     uint64_t number; /* 0: not in use */
-    int slot; /* -1: none yet. It stays there until the register changes: a late write may still put it there */
+    int slot;     /* -1: none yet. It is kept until the key changes, since a write may be late. */
     int64_t over; /* the revision that it shall replace */
-    bool placed;  /* the store has shown it there */
+    bool placed;  /* etcd has shown it there */
     usec_t asked_at;
     char what[FORWARDED_COMMAND_WHAT_MAX];
 };
 
 struct forwarded_commands {
-    int64_t revision; /* of the store, when it was seen last */
+    int64_t revision; /* of etcd, when it was seen last */
     usec_t seen_at, retry_at;
     uint64_t n_asked;
     struct forwarded_command_slot slots[FORWARDED_COMMAND_SLOTS];
     struct forwarded_command_ask asks[FORWARDED_COMMAND_ASKS_MAX];
     bool under_way; /* a transaction */
     struct forwarded_command next;
-    char text[REGISTER_VALUE_MAX];
+    char text[KV_VALUE_MAX];
 };
 
 void forwarded_commands_init(struct forwarded_commands *e);
 
-/* Every answer of the store that the coordination gets. */
+/* Takes every answer that the coordination gets from etcd. */
 void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,
-                            const struct register_answer *a, usec_t now);
+                            const struct kv_answer *a, usec_t now);
 /* The next transaction, if there is one, and the coordination has none under way. Its answer goes to forwarded_commands_learn, not to the coordination. */
 bool forwarded_commands_next(struct forwarded_commands *e, const struct coord *c, usec_t now,
-                             struct register_txn *t);
+                             struct kv_txn *t);
 void forwarded_commands_learn(struct forwarded_commands *e, const struct coord *c,
-                              const struct register_answer *a, usec_t now);
+                              const struct kv_answer *a, usec_t now);
 
-/* An operator here wants something of the decider. Returns its place, for forwarded_commands_result; -1: too many wait. */
+/* Queues an operator's command for the leader. Returns its index for forwarded_commands_result, or -1 if too many wait. */
 int forwarded_commands_ask(struct forwarded_commands *e, const char *what, usec_t now);
 /* One that has ended: its place, which is free again, with the answer in out; -1: none. */
 int forwarded_commands_result(struct forwarded_commands *e, const struct coord *c, usec_t now,
                               struct forwarded_command *out);
 
-/* What we have taken as the decider, each once. */
+/* A command that this member has taken as the leader. Each is handed out once. */
 struct forwarded_command_job {
     int slot;
     uint64_t asker, number;
@@ -95,7 +94,7 @@ bool forwarded_commands_job(struct forwarded_commands *e, const struct coord *c,
 void forwarded_commands_done(struct forwarded_commands *e, const struct forwarded_command_job *j,
                              const struct err *why, const char *report);
 
-/* Text of a register. */
+/* The value of a command's key. */
 struct strbuf;
 void forwarded_command_write(const struct forwarded_command *d, struct strbuf *b);
 bool forwarded_command_read(const char *text, struct forwarded_command *out) MUST_CHECK;

@@ -1,4 +1,4 @@
-/* Lines of "key value": the text of registers (registers.h) and of the journal. Pure. */
+/* Lines of "key value": the text of etcd's values (kv.h) and of the journal. Pure. */
 #ifndef TANIST_CORE_LINES_H
 #define TANIST_CORE_LINES_H
 

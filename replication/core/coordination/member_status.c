@@ -5,8 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-static const usec_t TAKING =
-    500 * USEC_PER_MS; /* a race for the leader lease, and the store's answer */
+static const usec_t TAKING = 500 * USEC_PER_MS; /* a race for the leader lease, and etcd's answer */
 
 const char *member_state_name(enum member_state s)
 {
@@ -20,7 +19,7 @@ const char *member_state_name(enum member_state s)
 const char *coord_trouble_text(enum coord_trouble t)
 {
     static const char *const texts[COORD_TROUBLE_NR] = {
-        [COORD_OTHER_STORE] =
+        [COORD_OTHER_ETCD] =
             "etcd was restored or replaced: see doc/members.md, \"After a restore of etcd\"",
         [COORD_BEHIND] = "etcd has an older state than the journal: see doc/members.md, \"After "
                          "a restore of etcd\"",
@@ -42,7 +41,7 @@ bool coord_quota_low(uint64_t size, uint64_t quota, struct strbuf *b)
     return true;
 }
 
-/* The process before a restart: its register stays for a while. */
+/* The process before a restart: its key stays for a while. */
 static bool is_replaced(const struct coord *c, const struct coord_member *m)
 {
     if (m->drained != COORD_GONE)
@@ -82,7 +81,7 @@ static enum member_state judge_member_status(const struct coord *c, bool silent,
         return MEMBER_SILENT;
     if (!follows)
         return MEMBER_BEHIND;
-    return drained < c->state.reign ? MEMBER_DRAINING : MEMBER_FOLLOWING;
+    return drained < c->state.generation ? MEMBER_DRAINING : MEMBER_FOLLOWING;
 }
 
 static struct member_status own_member_status(const struct coord *c, usec_t now)
@@ -110,7 +109,7 @@ static struct member_status own_member_status(const struct coord *c, usec_t now)
 static bool confirms(const struct coord *c, const struct coord_member *m, usec_t now)
 {
     const struct failsafe *f = &c->failsafe;
-    for (int i = 0; i < f->n_sessions && now < f->confirmed_at + coord_patience(c); i++)
+    for (int i = 0; i < f->n_sessions && now < f->confirmed_at + coord_lease_ttl(c); i++)
         if (f->sessions[i].id == m->id && f->sessions[i].confirms)
             return f->confirmed_at > m->changed_at || !m->revision;
     return false;
@@ -124,15 +123,15 @@ static struct member_status other_member_status(const struct coord *c, const str
                               .version = m->version,
                               .may_decide = m->decides,
                               .write_lease_age = now - m->changed_at};
-    s.decides = m->boot == c->decider_boot && strcmp(m->name, c->decider) == 0 &&
-                now - c->decider_changed_at < c->policy.vacancy;
+    s.decides = m->boot == c->leader_boot && strcmp(m->name, c->leader) == 0 &&
+                now - c->leader_changed_at < c->policy.vacancy;
     s.difference = m->difference[0] ? m->difference : NULL;
     s.writes_barred = m->writes_barred;
     s.failsafe = confirms(c, m, now);
     s.may_write = !m->writes_barred && (coord_counted(c) || s.failsafe ||
-                                        (m->revision && s.write_lease_age < coord_patience(c)));
-    /* Its register is written only by who follows the state of that moment. */
-    s.state = judge_member_status(c, m->vanished || s.write_lease_age >= c->policy.patience,
+                                        (m->revision && s.write_lease_age < coord_lease_ttl(c)));
+    /* A member writes its key only while it follows the current state. */
+    s.state = judge_member_status(c, m->vanished || s.write_lease_age >= c->policy.lease_ttl,
                                   m->revision > c->state_revision, m->drained);
     if (s.failsafe || !m->revision)
         s.write_lease_age = now - c->failsafe.confirmed_at;
@@ -144,10 +143,10 @@ static struct member_status member_status_of(const struct coord *c, const struct
 {
     struct member_status s = m ? other_member_status(c, m, now) : own_member_status(c, now);
     const bool serves = s.state == MEMBER_FOLLOWING || s.state == MEMBER_DRAINING || s.failsafe;
-    s.writer = serves && !s.writes_barred && c->state.writer[0] ? c->state.writer : NULL;
+    s.primary = serves && !s.writes_barred && c->state.primary[0] ? c->state.primary : NULL;
     if (s.difference && s.state != MEMBER_SILENT && s.state != MEMBER_LEFT)
         s.state = MEMBER_DIFFERS;
-    s.decides_since = s.decides ? now - c->decider_since : -1;
+    s.decides_since = s.decides ? now - c->leader_since : -1;
     return s;
 }
 
@@ -176,7 +175,7 @@ void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, 
     strbuf_init(&b, out, cap);
     if (lost.failsafe && !p->counted) {
         strbuf_addf(&b, "all writes stop within %lld s, until it or etcd is back",
-                    seconds(p->patience));
+                    seconds(p->lease_ttl));
         return;
     }
     if (!lives(&lost))
@@ -200,5 +199,5 @@ void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, 
         strbuf_adds(&b, "its clients connect to another tanist");
     else
         strbuf_addf(&b, "its clients connect to another tanist; a failover waits up to %lld s",
-                    seconds(p->patience));
+                    seconds(p->lease_ttl));
 }

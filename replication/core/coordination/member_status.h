@@ -5,10 +5,10 @@
 #include "coord.h"
 
 enum member_state {
-    MEMBER_FOLLOWING = 1, /* does what the decider recorded last */
-    MEMBER_DRAINING,      /* the same, but transactions on an older writer have not ended */
+    MEMBER_FOLLOWING = 1, /* does what the leader recorded last */
+    MEMBER_DRAINING,      /* the same, but transactions on an older primary have not ended */
     MEMBER_BEHIND,        /* has not answered the last record yet */
-    MEMBER_SILENT,        /* it has not reached the store for the patience */
+    MEMBER_SILENT,        /* it has not reached etcd for the lease TTL */
     MEMBER_LEFT,          /* ended in order */
     MEMBER_DIFFERS,       /* its configuration is not the cluster's */
     MEMBER_STATE_NR
@@ -33,7 +33,7 @@ struct member_status {
     bool writes_barred;
     /* The members renew its write lease without etcd. */
     bool failsafe;
-    const char *writer;     /* gets the writes of its clients; NULL: none, or not known */
+    const char *primary;    /* gets the writes of its clients; NULL: none, or not known */
     usec_t write_lease_age; /* since its write lease was renewed; -1: it has none */
     usec_t decides_since;   /* -1: it does not decide */
 };

@@ -3,31 +3,31 @@
 #include "history.h"
 #include "replication/base/str.h"
 
-static int refuse(const struct view *v, int writer, int node, const struct decide_memory *m,
+static int refuse(const struct view *v, int primary, int node, const struct decide_memory *m,
                   struct err *e)
 {
     const struct view_node *n = &v->nodes[node];
     if (!n->seen || n->health.verdict != HEALTH_OK)
         return err_set(e, ERR_REFUSED, "%s %s", n->name, health_reason_text(n->health.reason));
     const bool ours = !m->system_identifier || n->obs.system_identifier == m->system_identifier;
-    if (ours && (writer == node || n->obs.role != ROLE_PRIMARY))
+    if (ours && (primary == node || n->obs.role != ROLE_PRIMARY))
         return err_set(e, ERR_REFUSED, "%s belongs to this cluster already", n->name);
     if (n->obs.role != ROLE_PRIMARY)
         return err_set(e, ERR_REFUSED, "%s is a replica: name the primary of its cluster", n->name);
     if (n->found && !v->follows)
         return err_set(e, ERR_REFUSED,
                        "%s was found by a name: give it a [node] section of its own", n->name);
-    if (ours && writer >= 0)
+    if (ours && primary >= 0)
         return err_set(e, ERR_REFUSED,
                        "the primary %s serves: run tanist maintenance on and stop it first",
-                       v->nodes[writer].name);
+                       v->nodes[primary].name);
     if (ours)
         return 0;
-    if (writer >= 0 && writer != node)
+    if (primary >= 0 && primary != node)
         return err_set(e, ERR_REFUSED,
                        "%s belongs to another cluster, and the primary of this one, "
                        "%s, serves",
-                       n->name, v->nodes[writer].name);
+                       n->name, v->nodes[primary].name);
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *o = &v->nodes[i];
         if (i != node && o->seen && o->obs.role == ROLE_PRIMARY &&
@@ -63,9 +63,9 @@ static void mark_those_ahead(struct decide_memory *next, const struct view *v,
     }
 }
 
-int adopt(const struct view *v, int writer, int node, struct decide_memory *m, struct err *e)
+int adopt(const struct view *v, int primary, int node, struct decide_memory *m, struct err *e)
 {
-    const int rc = refuse(v, writer, node, m, e);
+    const int rc = refuse(v, primary, node, m, e);
     if (rc != 0)
         return rc;
     const struct observation *o = &v->nodes[node].obs;

@@ -5,9 +5,9 @@
 
 #include "decide.h"
 
-/* Checks that node is a primary, the only one if its cluster is new, and that the remembered cluster has none that serves (`writer`, published; or
+/* Checks that node is a primary, the only one if its cluster is new, and that the remembered cluster has none that serves (`primary`, published; or
  * TOPO_NO_WRITER). ERR_REFUSED with the reason, or m is what is to be remembered from now on: journal it. */
-int adopt(const struct view *v, int writer, int node, struct decide_memory *m, struct err *e)
+int adopt(const struct view *v, int primary, int node, struct decide_memory *m, struct err *e)
     MUST_CHECK;
 
 #endif

@@ -163,7 +163,7 @@ static struct advice down(const struct advice_facts *f, int w)
     return about(f->decision->candidates.n ? ADVICE_COMMAND : ADVICE_NO_CANDIDATE, w, -1);
 }
 
-/* Silence is looked into by tanist itself. */
+/* A silent node needs no operator, because tanist probes it again. */
 static struct advice suspect(const struct view *v, int w)
 {
     const enum advice_id id = trouble(&v->nodes[w]);
@@ -204,7 +204,7 @@ struct advice advise(const struct advice_facts *f)
     case DECIDE_SUPERSEDED:
         return about(ADVICE_SUPERSEDED, w, w < 0 ? -1 : decide_superseder(f->view, w));
     case DECIDE_TILT:
-        return about(ADVICE_TILT, -1, -1);
+        return about(ADVICE_CLOCK_JUMP, -1, -1);
     case DECIDE_STEADY:
     case DECIDE_DISCOVERED:
     case DECIDE_SUCCEEDED:
@@ -304,7 +304,7 @@ static const struct {
     [ADVICE_SUPERSEDED] =
         {"superseded", "$2 is on a newer timeline than $1: wait for the manager of the cluster, or "
                        "remove $2 from the configuration if it has left the cluster"},
-    [ADVICE_TILT] = {"tilt", "the clock jumped: wait some seconds"},
+    [ADVICE_CLOCK_JUMP] = {"tilt", "the clock jumped: wait some seconds"},
 };
 
 void advice_text(const struct view *v, const struct advice *a, char *out, size_t cap)

@@ -38,14 +38,14 @@ uint64_t decide_identifying(const struct view *v);
  * promoted by us. */
 int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above);
 /* Returns another node that was promoted by us (an interrupted run) or by somebody else, and must be adopted although the
- * announced writer still claims on timeline `than`; -1 if there is none. */
+ * announced primary still claims on timeline `than`; -1 if there is none. */
 int decide_successor_beside(const struct scene *s, const struct decide_policy *p, uint32_t than);
-/* Returns the node to adopt when the announced writer does not serve (`demoted`: it answers as a replica); -1 if there is none;
+/* Returns the node to adopt when the announced primary does not serve (`demoted`: it answers as a replica); -1 if there is none;
  * -2 if there are several. */
 int decide_successor_after(const struct scene *s, const struct decide_policy *p, bool demoted);
 
 /* Returns true while a replica may still veto a failover. */
-bool decide_veto_pending(const struct view *v, int writer, const struct decide_policy *p,
+bool decide_veto_pending(const struct view *v, int primary, const struct decide_policy *p,
                          usec_t now);
 
 #endif

@@ -48,7 +48,7 @@ uint64_t decide_common_identifier(const struct view *v)
 struct scene decide_scene(const struct view *v, const struct decide_memory *m,
                           const struct decide_policy *p)
 {
-    /* A found primary cannot be fenced or given a quorum, so only another manager can make it the writer. */
+    /* A found primary cannot be fenced or given a quorum, so only another manager can have it take writes. */
     const bool found_may_write = p->mode == FAILOVER_FOLLOW;
     struct scene s = {.v = v, .m = m, .all_asked = !(v->looking && found_may_write)};
     s.system_identifier = m->system_identifier ? m->system_identifier : decide_common_identifier(v);

@@ -132,10 +132,10 @@ int decide_successor_after(const struct scene *s, const struct decide_policy *p,
     return demoted ? followed_by(s, p) : -1;
 }
 
-int decide_superseder(const struct view *v, int writer)
+int decide_superseder(const struct view *v, int primary)
 {
-    BUG_ON(writer < 0 || writer >= v->n_nodes);
-    const struct view_node *w = &v->nodes[writer];
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const struct view_node *w = &v->nodes[primary];
     int found = -1;
     for (int i = 0; i < v->n_nodes && !manager_is_service(w->obs.manager); i++) {
         const struct view_node *n = &v->nodes[i];

@@ -3,35 +3,35 @@
 
 /* Node i is a replica that streams directly from the primary. A primary that has not answered since tanist started has no known
  * timeline, so the replica's primary_conninfo must name it. */
-static bool follows(const struct view *v, int writer, int i)
+static bool follows(const struct view *v, int primary, int i)
 {
     const struct view_node *n = &v->nodes[i];
-    const uint32_t timeline = v->nodes[writer].timeline;
+    const uint32_t timeline = v->nodes[primary].timeline;
     const int from = view_upstream(v, i);
-    if (n->found && from != writer)
+    if (n->found && from != primary)
         return false;
-    return i != writer && n->seen && n->health.verdict == HEALTH_OK && n->obs.streaming &&
-           (timeline ? n->timeline == timeline && (from < 0 || from == writer) : from == writer);
+    return i != primary && n->seen && n->health.verdict == HEALTH_OK && n->obs.streaming &&
+           (timeline ? n->timeline == timeline && (from < 0 || from == primary) : from == primary);
 }
 
-int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now)
+int decide_veto(const struct view *v, int primary, const struct decide_policy *p, usec_t now)
 {
     /* Keepalive messages and reads need no disk. */
-    if (writer < 0 || !v->nodes[writer].health.suspect_at ||
-        health_down_but_running(&v->nodes[writer].health))
+    if (primary < 0 || !v->nodes[primary].health.suspect_at ||
+        health_down_but_running(&v->nodes[primary].health))
         return -1;
     /* Answers from before the primary refused a connection do not count. */
-    if (v->heard_at > v->nodes[writer].health.suspect_at &&
-        v->heard_at > v->nodes[writer].health.refused_at && now - v->heard_at <= p->veto_fresh)
-        return writer;
+    if (v->heard_at > v->nodes[primary].health.suspect_at &&
+        v->heard_at > v->nodes[primary].health.refused_at && now - v->heard_at <= p->veto_fresh)
+        return primary;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (!follows(v, writer, i) || n->obs.role != ROLE_REPLICA || !n->obs.message_age_known)
+        if (!follows(v, primary, i) || n->obs.role != ROLE_REPLICA || !n->obs.message_age_known)
             continue;
         /* The message must be recent, and later than the first failed probe: receivers of a stopped primary still report
          * "streaming". */
-        usec_t heard = n->obs.received_at - n->obs.message_age;
-        if (heard > v->nodes[writer].health.suspect_at && now - heard <= p->veto_fresh)
+        usec_t contact_at = n->obs.received_at - n->obs.message_age;
+        if (contact_at > v->nodes[primary].health.suspect_at && now - contact_at <= p->veto_fresh)
             return i;
     }
     return -1;
@@ -39,14 +39,15 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
 
 /* A streaming replica may yet receive a message from the primary, so the failover waits for up to veto_fresh. A receiver that has
  * ended, as after a crash of the postmaster, or a replica that does not answer causes no wait. */
-bool decide_veto_pending(const struct view *v, int writer, const struct decide_policy *p,
+bool decide_veto_pending(const struct view *v, int primary, const struct decide_policy *p,
                          usec_t now)
 {
-    const usec_t since = health_trouble(&v->nodes[writer].health);
-    if (!since || now - since >= p->veto_fresh || health_down_but_running(&v->nodes[writer].health))
+    const usec_t since = health_trouble(&v->nodes[primary].health);
+    if (!since || now - since >= p->veto_fresh ||
+        health_down_but_running(&v->nodes[primary].health))
         return false;
     for (int i = 0; i < v->n_nodes; i++)
-        if (follows(v, writer, i))
+        if (follows(v, primary, i))
             return true;
     return false;
 }

@@ -384,7 +384,7 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
 {
     const struct scene s = decide_scene(v, m, p);
     if (s.announced < 0 || v->tilt)
-        return HISTORY_NO_NEWS;
+        return HISTORY_UNCHANGED;
     const struct view_node *a = &v->nodes[s.announced];
     struct trial t = {.m = m, .v = v, .p = p, .announced = s.announced, .all_asked = s.all_asked};
     bool changed = pass_mark_on(&t);
@@ -407,5 +407,5 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
     for (int i = 0; i < v->n_nodes; i++)
         changed |= i != s.announced && (judge_other(&t, i) || judge_replica(&t, i));
     changed |= judge_restart(&t);
-    return changed ? HISTORY_MARKED : HISTORY_NO_NEWS;
+    return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }

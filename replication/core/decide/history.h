@@ -22,14 +22,14 @@ bool history_suffices(const struct view *v, const struct decide_memory *m,
 
 /* What history_judge() has found besides marks. */
 enum history_finding {
-    HISTORY_NO_NEWS = 0,
+    HISTORY_UNCHANGED = 0,
     HISTORY_MARKED,
     /* The primary lacks WAL that it had, and stays: no node has more, and the loss is allowed or deliberate. */
     HISTORY_SET_BACK_ACCEPTED
 };
 
 /* Marks the nodes that the rule refuses, and removes marks that have ended. Only the leader calls it, outside of failovers. Unless
- * it returns HISTORY_NO_NEWS, m has changed: journal it, and call history_mark_nodes(). */
+ * it returns HISTORY_UNCHANGED, m has changed: journal it, and call history_mark_nodes(). */
 enum history_finding history_judge(struct decide_memory *m, const struct view *v,
                                    const struct decide_policy *p);
 /* Copies the marks of m into the view's nodes. */

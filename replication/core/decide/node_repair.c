@@ -8,7 +8,7 @@
 #include "replication/base/str.h"
 
 /* The effect of another's action shows in the probes within this time. */
-static const usec_t REST = 2 * USEC_PER_SEC;
+static const usec_t SETTLE = 2 * USEC_PER_SEC;
 static const usec_t PROBE_WAIT = 5 * USEC_PER_SEC;
 static const usec_t START_HOLDS = 30 * USEC_PER_SEC;
 static const usec_t REFUSED_PAUSE = 30 * USEC_PER_SEC;
@@ -229,7 +229,7 @@ struct node_repair_step node_repair_next(struct node_repair *r, const struct nod
     r->timeline = f->memory->timeline;
     const bool streams = node_need_watch(r, &s);
     if ((f->busy >> node) & 1) {
-        r->not_before = r->not_before > f->now + REST ? r->not_before : f->now + REST;
+        r->not_before = r->not_before > f->now + SETTLE ? r->not_before : f->now + SETTLE;
         return NO_STEP;
     }
     if (f->run == NODE_REPAIR_RUN_WORKS)
@@ -303,7 +303,7 @@ bool node_repair_starts_primary(const struct node_repair *r, usec_t now)
 {
     if (r->action != NODE_ACTION_START_PRIMARY || now - r->began_at >= START_HOLDS)
         return false;
-    return !r->result || (r->result == NODE_RESULT_DONE && now - r->ended_at < REST);
+    return !r->result || (r->result == NODE_RESULT_DONE && now - r->ended_at < SETTLE);
 }
 
 /* ---- the operator's rebuild ---- */

@@ -23,7 +23,7 @@ void planned_recall(struct planned *p, enum planned_state was, usec_t now)
     (void)move(p, was == PLANNED_PAUSED ? PLANNED_LEFT : was, now);
 }
 
-bool planned_look(struct planned *p, const struct health *primary, bool anew, usec_t now)
+bool planned_check(struct planned *p, const struct health *primary, bool anew, usec_t now)
 {
     const bool starts =
         primary->reason == HEALTH_STARTING || primary->reason == HEALTH_STARTING_LONG;

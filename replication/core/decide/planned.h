@@ -31,7 +31,7 @@ bool planned_pause(struct planned *p, usec_t now);
 bool planned_resume(struct planned *p, usec_t now);
 /* anew: the node answers with another system identifier (pg_upgrade, initdb): the work goes on until an operator says which
  * cluster is meant. */
-bool planned_look(struct planned *p, const struct health *primary, bool anew, usec_t now);
+bool planned_check(struct planned *p, const struct health *primary, bool anew, usec_t now);
 /* What an earlier process had journaled. */
 void planned_recall(struct planned *p, enum planned_state was, usec_t now);
 

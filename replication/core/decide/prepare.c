@@ -8,13 +8,13 @@ void prepare_start(struct prepare *p, usec_t now, usec_t timeout)
     *p = (struct prepare){.deadline = now + timeout, .round_at = now};
 }
 
-enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int writer,
+enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int primary,
                                   const struct candidate_list *list, usec_t now)
 {
-    BUG_ON(writer < 0 || writer >= v->n_nodes);
-    const struct observation *primary = &v->nodes[writer].obs;
-    if (!p->goal && primary->position_at >= p->round_at)
-        p->goal = primary->flush_lsn;
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const struct observation *obs = &v->nodes[primary].obs;
+    if (!p->goal && obs->position_at >= p->round_at)
+        p->goal = obs->flush_lsn;
     const bool over = now - p->round_at > PREPARE_ROUND || now >= p->deadline;
     uint64_t candidates = 0;
     for (int k = 0; k < list->n; k++) {

@@ -1,4 +1,4 @@
-/* The wait before a switchover. Writers are held until the new primary has replayed everything, so no writer is held before
+/* The wait before a switchover. Writes are held until the new primary has replayed everything, so none is held before
  * a candidate has shown that it keeps up. Pure.
  *
  * The wait has rounds. A round takes the primary's flush position as its goal. The candidates that replay it within
@@ -26,9 +26,9 @@ enum prepare_verdict {
 
 void prepare_start(struct prepare *p, usec_t now, usec_t timeout);
 
-/* Call whenever the view has changed or time has passed. `writer` is the present primary, and `list` has the candidates of
+/* Call whenever the view has changed or time has passed. `list` has the candidates of
  * the switchover. With PREPARE_READY, p->level is not empty. */
-enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int writer,
+enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int primary,
                                   const struct candidate_list *list, usec_t now);
 
 #endif

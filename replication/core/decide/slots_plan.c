@@ -405,14 +405,14 @@ static bool is_outdated(const struct slots_look *l)
 
 enum slots_keeper slots_keeper(const struct slots_look *l, const struct slots_member *m)
 {
-    BUG_ON(m->writer >= l->view->n_nodes);
+    BUG_ON(m->primary >= l->view->n_nodes);
     if (m->follow_mode)
         return SLOTS_IN_FOLLOW_MODE;
     if (m->leads)
         return SLOTS_BY_THIS_LEADER;
     if (l->now - m->leader_seen_at < SLOTS_LEADERLESS_AFTER)
         return SLOTS_BY_OTHER_LEADER;
-    return m->may_lead && l->primary >= 0 && l->primary == m->writer && !is_outdated(l)
+    return m->may_lead && l->primary >= 0 && l->primary == m->primary && !is_outdated(l)
                ? SLOTS_BY_THIS_MEMBER
                : SLOTS_BY_NO_MEMBER;
 }

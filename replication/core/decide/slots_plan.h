@@ -66,7 +66,7 @@ struct slots_member {
     /* Its configuration lets it lead, and is the cluster's. */
     bool may_lead;
     /* The node that gets its clients' writes, or TOPO_NO_WRITER. */
-    int writer;
+    int primary;
     /* When it last saw a leader renew its lease; its start if it never did. */
     usec_t leader_seen_at;
 };

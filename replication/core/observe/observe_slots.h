@@ -73,7 +73,7 @@ struct observe_slots {
 
 /* Returns the statement (static) for a server of that version. It gives a row for each slot, and at least one row. */
 const char *observe_slots_sql(int server_version_num);
-/* Makes s an empty answer to a question that was sent at `asked_at`. */
+/* Makes s an empty answer to a query that was sent at `asked_at`. */
 void observe_slots_clear(struct observe_slots *s, usec_t asked_at);
 /* Adds one row; fields[i] is NULL for SQL NULL. Returns 0 or ERR_PROTO. */
 int observe_slots_add(struct observe_slots *s, const char *const *fields, int n, struct err *e)

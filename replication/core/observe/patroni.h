@@ -50,7 +50,7 @@ struct patroni_timing {
 
 enum patroni_verdict {
     PATRONI_ALLOWS = 0,
-    /* Some API has not been asked yet: a writer may stay, but not begin. */
+    /* Some API has not been asked yet. The present primary may stay, but no new one is announced. */
     PATRONI_WAIT,
     /* No new transactions. */
     PATRONI_DENIES,

@@ -1,6 +1,6 @@
-/* The modelled store of several daemons: registers that are changed by comparing transactions, and all that etcd does wrong. */
-#ifndef TANIST_SIM_STORE_H
-#define TANIST_SIM_STORE_H
+/* The model of etcd for several daemons: its keys, transactions and failures. */
+#ifndef TANIST_SIM_ETCD_H
+#define TANIST_SIM_ETCD_H
 
 #include "daemon.h"
 #include "replication/etcd/etcd.h"
@@ -8,21 +8,21 @@
 enum { SIM_DAEMONS_MAX = 5, SIM_REQUESTS_MAX = 256 };
 
 /* Offsets in a text that only grows: a picture stays readable for ever. */
-struct sim_register {
+struct sim_etcd_key {
     uint32_t key, value;
     int64_t revision;
 };
 
 struct sim_picture {
-    uint64_t id; /* of the store */
+    uint64_t id; /* of etcd */
     int64_t revision;
     int n;
-    struct sim_register rows[REGISTER_ROWS_MAX];
+    struct sim_etcd_key rows[KV_ROWS_MAX];
 };
 
 struct sim_request {
     uint64_t id; /* 0: free */
-    bool coming; /* it has not reached the store, and may do so long after nobody waits any more */
+    bool coming; /* it has not reached etcd, and may do so long after nobody waits any more */
     bool awaited;
     /* It is about the key of the system identifier, which has a place of its own. */
     bool of_system;
@@ -30,9 +30,9 @@ struct sim_request {
     uint64_t boot;
     etcd_answer_cb done;
     void *arg;
-    struct register_txn txn; /* its values are offsets: */
-    uint32_t values[REGISTER_OPS_MAX];
-    enum register_outcome outcome;
+    struct kv_txn txn; /* its values are offsets: */
+    uint32_t values[KV_OPS_MAX];
+    enum kv_outcome outcome;
     struct sim_picture shown;
 };
 
@@ -41,9 +41,9 @@ enum sim_restore { RESTORE_NOT = 0, RESTORE_SAVED, RESTORE_AWAY, RESTORE_DONE, R
 /* What a daemon's file says (files_coord.c). */
 enum sim_file {
     FILE_COMMON = 0,
-    /* Mistakes in one file: the other replication mode, a longer patience. */
+    /* Mistakes in one file: the other replication mode, a longer lease TTL. */
     FILE_OTHER_MODE,
-    FILE_OTHER_PATIENCE,
+    FILE_OTHER_TTL,
     /* A change that the operator makes in all files. */
     FILE_CHANGED
 };
@@ -93,20 +93,20 @@ enum sim_outage {
     OUTAGE_ALL,
     /* One daemon is spared. */
     OUTAGE_OTHERS,
-    /* The same, and that one has never reached the store before. */
+    /* The same, and that one has never reached etcd before. */
     OUTAGE_NEWCOMER,
     /* The same, and the others stand still until it has revoked their roster. */
     OUTAGE_REVOKED,
-    /* The store stays, but all daemons crash and lose their state_dir. */
+    /* etcd stays, but all daemons crash and lose their state_dir. */
     OUTAGE_REPLACED
 };
 
 enum { SIM_REVOKED_MAX = 16 };
 
-struct sim_store {
+struct sim_etcd {
     bool on;     /* false: one daemon that needs none */
     bool lost;   /* no quorum: nobody gets an answer that counts */
-    bool silent; /* bells do not ring */
+    bool silent; /* watches do not fire */
     bool behind; /* a member answers readings with what was */
     usec_t slow
         [SIM_DAEMONS_MAX]; /* answers to a daemon may take so much longer: the member that it asks is slow */
@@ -136,13 +136,13 @@ struct sim_store {
     struct decide_memory record;
 };
 
-void sim_store_init(struct sim *s);
+void sim_etcd_init(struct sim *s);
 
-void sim_store_event(struct sim *s, const struct sim_event *ev);
-void sim_store_lag(struct sim *s, bool on);
-void sim_store_delete(struct sim *s, int daemon);
-void sim_store_restore(struct sim *s);
-void sim_store_clear(struct sim *s);
+void sim_etcd_event(struct sim *s, const struct sim_event *ev);
+void sim_etcd_lag(struct sim *s, bool on);
+void sim_etcd_delete(struct sim *s, int daemon);
+void sim_etcd_restore(struct sim *s);
+void sim_etcd_clear(struct sim *s);
 
 /* files_coord.c */
 void sim_files_init(struct sim *s);

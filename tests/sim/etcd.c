@@ -1,6 +1,6 @@
-/* The modelled store: what several daemons agree by (replication/core/coordination/registers.h), with the failures of etcd. A transaction
- * that got no answer may have been carried out, or will be; a member that lags behind answers readings with what was; bells
- * are silent; without a quorum nothing answers; somebody restores a backup, or deletes a key. */
+/* The model of etcd (replication/core/coordination/kv.h) and its failures. A transaction without an answer may have been carried
+ * out, or may be later. A lagging server answers reads with old data. Watches stay silent. Without a quorum nothing answers.
+ * An operator restores a backup, or deletes a key. */
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -9,7 +9,7 @@
 #include "replication/cluster/journal.h"
 #include "sim.h"
 
-#define PATIENCE (400 * SIM_MS) /* as the real one has it for a request */
+#define TIMEOUT (400 * SIM_MS) /* as the real one has it for a request */
 
 enum { TEXT_MAX_ = 64 << 20 };
 
@@ -27,7 +27,7 @@ static uint32_t keep(const char *value)
     return at;
 }
 
-void sim_store_init(struct sim *s)
+void sim_etcd_init(struct sim *s)
 {
     text_used = 1; /* 0 is no text */
     s->store.now.id = sim_id(s);
@@ -37,9 +37,9 @@ void sim_store_init(struct sim *s)
     sim_failsafe_init(s);
 }
 
-/* ---- the registers ---- */
+/* ---- the keys ---- */
 
-static struct sim_register *find(struct sim_picture *p, const char *key)
+static struct sim_etcd_key *find(struct sim_picture *p, const char *key)
 {
     for (int i = 0; i < p->n; i++)
         if (strcmp(text + p->rows[i].key, key) == 0)
@@ -47,10 +47,10 @@ static struct sim_register *find(struct sim_picture *p, const char *key)
     return NULL;
 }
 
-static bool holds(struct sim_picture *p, const struct register_txn *t)
+static bool holds(struct sim_picture *p, const struct kv_txn *t)
 {
     for (int i = 0; i < t->n_compares; i++) {
-        const struct sim_register *r = find(p, t->compares[i].key);
+        const struct sim_etcd_key *r = find(p, t->compares[i].key);
         if ((r ? r->revision : 0) != t->compares[i].revision)
             return false;
     }
@@ -59,14 +59,14 @@ static bool holds(struct sim_picture *p, const struct register_txn *t)
 
 static void put(struct sim_picture *p, const char *key, uint32_t value)
 {
-    struct sim_register *r = find(p, key);
+    struct sim_etcd_key *r = find(p, key);
     if (!value) {
         if (r)
             *r = p->rows[--p->n];
         return;
     }
     if (!r) {
-        BUG_ON(p->n == REGISTER_ROWS_MAX);
+        BUG_ON(p->n == KV_ROWS_MAX);
         r = &p->rows[p->n++];
         r->key = keep(key);
     }
@@ -79,28 +79,29 @@ static void read_state(struct sim *s)
 {
     static struct journal_record record;
     struct err e = {0};
-    const struct sim_register *r = find(&s->store.now, "state");
+    const struct sim_etcd_key *r = find(&s->store.now, "state");
     BUG_ON(!r || !coord_read_state(text + r->value, &s->store.state));
-    s->store.mark = (struct coord_mark){s->store.state.reign, r->revision};
+    s->store.mark = (struct coord_mark){s->store.state.generation, r->revision};
     const char *of = s->store.state.record;
     BUG_ON(journal_decode(of, strlen(of), &record, &e) != 0);
     s->store.record = record.memory;
 }
 
-static void ring(struct sim *s, bool of_state)
+static void fire_watches(struct sim *s, bool of_state)
 {
     usec_t delay;
     for (int i = 0; !s->store.silent && i < s->n_daemons; i++)
         if (sim_send(s, SIM_STORE_END, sim_manager_end(i), &delay))
-            sim_push(s, delay, (struct sim_event){.kind = SIM_EV_BELL, .daemon = i, .c = of_state});
+            sim_push(s, delay,
+                     (struct sim_event){.kind = SIM_EV_ETCD_WATCH, .daemon = i, .c = of_state});
 }
 
 static void carry_out(struct sim *s, struct sim_request *r)
 {
     struct sim_picture *p = &s->store.now;
-    const struct register_txn *t = &r->txn;
-    r->outcome = holds(p, t) ? REGISTER_DONE : REGISTER_REFUSED;
-    if (r->outcome == REGISTER_DONE && t->n_changes) {
+    const struct kv_txn *t = &r->txn;
+    r->outcome = holds(p, t) ? KV_DONE : KV_REFUSED;
+    if (r->outcome == KV_DONE && t->n_changes) {
         /* A member that has not noticed the restore may still forward a command, which nobody runs. */
         if (s->store.restore == RESTORE_DONE &&
             !slice_starts(slice_of(t->changes[0].key), "command/"))
@@ -118,7 +119,7 @@ static void carry_out(struct sim *s, struct sim_request *r)
             read_state(s);
             sim_check_state(s);
         }
-        ring(s, state);
+        fire_watches(s, state);
     }
     r->shown = *p;
     if (!t->n_compares && !t->n_changes && s->store.behind && sim_chance(s, 50))
@@ -128,8 +129,8 @@ static void carry_out(struct sim *s, struct sim_request *r)
 static void claim_identifier(struct sim *s, struct sim_request *r)
 {
     struct sim_picture *p = &s->store.system;
-    r->outcome = holds(p, &r->txn) ? REGISTER_DONE : REGISTER_REFUSED;
-    if (r->outcome == REGISTER_DONE)
+    r->outcome = holds(p, &r->txn) ? KV_DONE : KV_REFUSED;
+    if (r->outcome == KV_DONE)
         put(p, r->txn.changes[0].key, r->values[0]);
     r->shown = *p;
 }
@@ -137,11 +138,11 @@ static void claim_identifier(struct sim *s, struct sim_request *r)
 /* ---- requests ---- */
 
 WRAP(etcd_txn);
-void __wrap_etcd_txn(struct etcd *store, const char *cluster, const struct register_txn *t,
+void __wrap_etcd_txn(struct etcd *etcd, const char *cluster, const struct kv_txn *t,
                      etcd_answer_cb done, void *arg)
 {
     struct sim *s = sim_world;
-    const struct sim_daemon *d = (const void *)store;
+    const struct sim_daemon *d = (const void *)etcd;
     usec_t delay;
     int i = 0;
     while (i < SIM_REQUESTS_MAX && s->store.requests[i].id)
@@ -159,19 +160,19 @@ void __wrap_etcd_txn(struct etcd *store, const char *cluster, const struct regis
         r->values[k] = t->changes[k].value ? keep(t->changes[k].value) : 0;
     const struct sim_event ev = {.daemon = d->index, .a = i, .id = r->id};
     struct sim_event late = ev, at = ev;
-    late.kind = SIM_EV_STORE_LATE;
-    at.kind = SIM_EV_STORE_AT;
-    sim_push(s, PATIENCE + s->store.slow[d->index], late);
+    late.kind = SIM_EV_ETCD_LATE;
+    at.kind = SIM_EV_ETCD_AT;
+    sim_push(s, TIMEOUT + s->store.slow[d->index], late);
     r->coming = sim_send(s, sim_manager_end(d->index), SIM_STORE_END, &delay);
     if (r->coming)
         sim_push(s, delay, at);
 }
 
 WRAP(etcd_watch);
-void __wrap_etcd_watch(struct etcd *store, const char *cluster, void (*on_watch)(void *arg),
+void __wrap_etcd_watch(struct etcd *etcd, const char *cluster, void (*on_watch)(void *arg),
                        void *arg)
 {
-    struct sim_daemon *d = (void *)store;
+    struct sim_daemon *d = (void *)etcd;
     (void)cluster;
     d->process.on_watch = on_watch;
     d->process.watch_arg = arg;
@@ -179,26 +180,26 @@ void __wrap_etcd_watch(struct etcd *store, const char *cluster, void (*on_watch)
 
 /* The model has no quota, and says nothing for people. */
 WRAP(etcd_measure);
-void __wrap_etcd_measure(struct etcd *store)
+void __wrap_etcd_measure(struct etcd *etcd)
 {
-    (void)store;
+    (void)etcd;
 }
 
 WRAP(etcd_usage);
-struct etcd_usage __wrap_etcd_usage(const struct etcd *store)
+struct etcd_usage __wrap_etcd_usage(const struct etcd *etcd)
 {
-    (void)store;
+    (void)etcd;
     return (struct etcd_usage){0};
 }
 
 WRAP(etcd_trouble);
-const char *__wrap_etcd_trouble(const struct etcd *store)
+const char *__wrap_etcd_trouble(const struct etcd *etcd)
 {
-    (void)store;
+    (void)etcd;
     return "";
 }
 
-static void let_go(struct sim_request *r)
+static void release(struct sim_request *r)
 {
     if (!r->coming && !r->awaited)
         r->id = 0;
@@ -211,7 +212,7 @@ static void arrived(struct sim *s, const struct sim_event *ev)
     usec_t delay;
     if (s->store.restore == RESTORE_AWAY || r->id < s->store.served_from) {
         r->coming = false;
-        let_go(r);
+        release(r);
         return;
     }
     /* What came while there was no quorum is carried out when there is one again, or not at all. */
@@ -224,50 +225,50 @@ static void arrived(struct sim *s, const struct sim_event *ev)
         claim_identifier(s, r);
     else if (!s->store.lost)
         carry_out(s, r);
-    back.kind = SIM_EV_STORE_BACK;
+    back.kind = SIM_EV_ETCD_BACK;
     const bool answers = !s->store.lost && !sim_chance(s, (uint32_t)s->store.forgetful_percent);
     const usec_t slow = s->store.slow[ev->daemon];
     if (answers && sim_send(s, SIM_STORE_END, sim_manager_end(ev->daemon), &delay))
         sim_push(s, delay + (slow ? (usec_t)sim_below(s, (uint32_t)slow) : 0), back);
-    let_go(r);
+    release(r);
 }
 
 /* To the daemon that waits for it, if it is still the same process. */
 static void answered(struct sim *s, const struct sim_event *ev, bool late)
 {
-    static struct register_answer a;
+    static struct kv_answer a;
     struct sim_request *r = &s->store.requests[ev->a];
     struct sim_daemon *d = &s->daemons[ev->daemon];
     if (r->id != ev->id || !r->awaited)
         return;
-    a.outcome = late ? REGISTER_UNKNOWN : r->outcome;
-    a.store = late ? 0 : r->shown.id;
+    a.outcome = late ? KV_UNKNOWN : r->outcome;
+    a.etcd_id = late ? 0 : r->shown.id;
     a.revision = late ? 0 : r->shown.revision;
     a.n_rows = late ? 0 : r->shown.n;
     for (int i = 0; i < a.n_rows; i++) {
-        const struct sim_register *row = &r->shown.rows[i];
-        a.rows[i] = (struct register_row){text + row->key, text + row->value, row->revision};
+        const struct sim_etcd_key *row = &r->shown.rows[i];
+        a.rows[i] = (struct kv_row){text + row->key, text + row->value, row->revision};
     }
     r->awaited = false;
-    let_go(r);
+    release(r);
     if (d->boot == r->boot)
         r->done(r->arg, &a);
 }
 
-void sim_store_event(struct sim *s, const struct sim_event *ev)
+void sim_etcd_event(struct sim *s, const struct sim_event *ev)
 {
     struct sim_daemon *d = &s->daemons[ev->daemon];
     switch ((int)ev->kind) { /* the others are not for this file */
-    case SIM_EV_STORE_AT:
+    case SIM_EV_ETCD_AT:
         arrived(s, ev);
         break;
-    case SIM_EV_STORE_BACK:
+    case SIM_EV_ETCD_BACK:
         answered(s, ev, false);
         break;
-    case SIM_EV_STORE_LATE:
+    case SIM_EV_ETCD_LATE:
         answered(s, ev, true);
         break;
-    case SIM_EV_BELL:
+    case SIM_EV_ETCD_WATCH:
         if (!d->alive)
             break;
         sim_bugs_watch(s, d, ev->c);
@@ -280,7 +281,7 @@ void sim_store_event(struct sim *s, const struct sim_event *ev)
 
 /* ---- what people do to it ---- */
 
-void sim_store_lag(struct sim *s, bool on)
+void sim_etcd_lag(struct sim *s, bool on)
 {
     s->store.behind = on;
     s->store.then = s->store.now;
@@ -297,7 +298,7 @@ static int find_member(const struct sim_picture *p, int daemon)
 
 /* An operator tidies up: the key of a daemon is gone. That is also how a change of settings is forced, so the key of t0, whose file
  * is always right, stays while another file is wrong. */
-void sim_store_delete(struct sim *s, int daemon)
+void sim_etcd_delete(struct sim *s, int daemon)
 {
     struct sim_picture *p = &s->store.now;
     const int i = find_member(p, daemon);
@@ -305,11 +306,11 @@ void sim_store_delete(struct sim *s, int daemon)
         return;
     p->revision++;
     p->rows[i] = p->rows[--p->n];
-    ring(s, false);
+    fire_watches(s, false);
 }
 
 /* As another cluster or the same, with the revision of then or a higher one. The checks go on with the last true record. */
-void sim_store_restore(struct sim *s)
+void sim_etcd_restore(struct sim *s)
 {
     struct sim_picture *b = &s->store.backup;
     if (sim_chance(s, 30))
@@ -319,12 +320,12 @@ void sim_store_restore(struct sim *s)
     s->store.then = s->store.now = *b;
 }
 
-void sim_store_clear(struct sim *s)
+void sim_etcd_clear(struct sim *s)
 {
     s->store.now.n = 0;
     s->store.now.revision++;
     s->store.then = s->store.now;
-    s->store.state.reign = 0;
+    s->store.state.generation = 0;
     for (int i = 0; i < s->n_daemons; i++)
         sim_disk_remove(&s->daemons[i], ".failsafe");
     s->store.served_from = sim_id(s);

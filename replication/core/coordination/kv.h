@@ -1,0 +1,55 @@
+/* The requests and answers of etcd's key-value API, by which members agree. Keys change only in transactions that compare before
+ * they write, and are relative to the cluster's prefix. replication/etcd/etcd.h carries them out, or the simulator does. */
+#ifndef TANIST_CORE_KV_H
+#define TANIST_CORE_KV_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    KV_KEY_MAX = 96,
+    KV_VALUE_MAX = 20000,
+    KV_OPS_MAX = 4,
+    KV_WHY_MAX = 400,
+    KV_ROWS_MAX = 80 /* more keys than a cluster has (COORD_MEMBERS_MAX) */
+};
+
+struct kv_compare {
+    char key[KV_KEY_MAX];
+    int64_t revision; /* of its last change; 0: it must not exist */
+};
+
+struct kv_change {
+    char key[KV_KEY_MAX];
+    const char *value; /* borrowed until the answer; NULL: delete */
+};
+
+/* A transaction makes all its changes at once if all comparisons hold, and otherwise none. Either way the answer shows all keys of
+ * the cluster as they are right after it. Without comparisons and changes it is a read. */
+struct kv_txn {
+    int n_compares, n_changes;
+    struct kv_compare compares[KV_OPS_MAX];
+    struct kv_change changes[KV_OPS_MAX];
+};
+
+enum kv_outcome {
+    KV_DONE = 1, /* every comparison held, every change is made */
+    KV_REFUSED,  /* a comparison failed, and nothing was changed */
+    KV_UNKNOWN   /* no answer that counts: the changes may have been made, or may be made yet */
+};
+
+struct kv_row {
+    const char *key, *value; /* borrowed for the call */
+    int64_t revision;
+};
+
+struct kv_answer {
+    enum kv_outcome outcome;
+    uint64_t etcd_id; /* the ID of the etcd cluster that answered */
+    int64_t revision; /* etcd's revision at this answer, which never decreases */
+    int n_rows;       /* 0 with KV_UNKNOWN */
+    struct kv_row rows[KV_ROWS_MAX];
+    char why[KV_WHY_MAX]; /* with KV_UNKNOWN: the error message */
+};
+
+#endif
