@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
 
 struct sql_wait {
     struct cluster *c;
@@ -24,6 +25,7 @@ void cluster_sql(struct cluster *c, const struct cluster_sql *q)
     struct sql_wait *w = malloc(sizeof(*w));
     BUG_ON(!w);
     *w = (struct sql_wait){.c = c, .q = *q};
+    str_copy(w->q.name, sizeof(w->q.name), cluster_node_name(c, q->node));
     a->statement = q->statement;
     a->answer = w->q.answer;
     if (cluster_start_action(c, a, on_sql, w, &e) != 0)

@@ -12,6 +12,8 @@ typedef void (*cluster_sql_cb)(struct cluster *c, const struct cluster_sql *q, c
 struct cluster_sql {
     enum failover_effect_kind kind;
     int node;
+    /* The node's name is filled in for `done`, because a reload may move or remove the node. */
+    char name[TOPO_NAME_MAX];
     usec_t timeout;
     /* FX_STATEMENT: a constant, which is repeated until it gives a row; and then its first value. */
     const char *statement;

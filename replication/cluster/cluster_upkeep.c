@@ -1,13 +1,9 @@
 #include "cluster_upkeep.h"
 
-#include <stdlib.h>
-
 #include "cluster_node_command.h"
 #include "cluster_slots.h"
 #include "cluster_sql.h"
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
-#include "replication/base/str.h"
 #include "replication/pg/passfile.h"
 
 static const usec_t CLEAR_TIMEOUT = 10 * USEC_PER_SEC;
@@ -16,12 +12,6 @@ static const usec_t RESTARTPOINT_TIMEOUT = 30 * USEC_PER_SEC;
 static const usec_t PASSWORD_TIMEOUT = 30 * USEC_PER_SEC;
 
 /* ---- recovery targets ---- */
-
-/* It has the node's name, because a reload may move or remove the node. */
-struct clearing {
-    struct cluster *c;
-    char node[TOPO_NAME_MAX];
-};
 
 static void end_target_step(struct cluster *c, int node, const struct err *e)
 {
@@ -43,25 +33,11 @@ static void end_target_step(struct cluster *c, int node, const struct err *e)
     recovery_target_ended(w, !e->code, clock_now(c->clock));
 }
 
-static void on_cleared(void *arg, const struct err *e)
+static void on_cleared(struct cluster *c, const struct cluster_sql *q, const struct err *e)
 {
-    struct clearing *run = arg;
-    const int node = run->c->close.pending ? -1 : view_find(&run->c->view, run->node);
+    const int node = view_find(&c->view, q->name);
     if (node >= 0)
-        end_target_step(run->c, node, e);
-    free(run);
-}
-
-static void clear_target(struct cluster *c, int node)
-{
-    struct err e = {0};
-    struct action *a = cluster_new_action(c, FX_CLEAR_TARGET, node, CLEAR_TIMEOUT);
-    struct clearing *run = malloc(sizeof(*run));
-    BUG_ON(!run);
-    run->c = c;
-    str_copy(run->node, sizeof(run->node), cluster_node_name(c, node));
-    if (cluster_start_action(c, a, on_cleared, run, &e) != 0)
-        on_cleared(run, &e);
+        end_target_step(c, node, e);
 }
 
 static void on_restarted(struct cluster *c, int node, const struct node_report *r,
@@ -97,7 +73,10 @@ static void keep_recovery_target(struct cluster *c, const struct slots_look *l, 
         return;
     switch (recovery_target_next(&c->nodes[node]->recovery_target, l, node)) {
     case RECOVERY_TARGET_CLEAR:
-        clear_target(c, node);
+        cluster_sql(c, &(struct cluster_sql){.kind = FX_CLEAR_TARGET,
+                                             .node = node,
+                                             .timeout = CLEAR_TIMEOUT,
+                                             .done = on_cleared});
         break;
     case RECOVERY_TARGET_RESTART:
         restart_replica(c, node);
