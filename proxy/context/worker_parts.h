@@ -11,7 +11,7 @@
 #include "replication/base/slab.h"
 #include "replication/conf/repl_conf.h"
 #include "proxy/core/route/rules.h"
-#include "proxy/core/route/turns.h"
+#include "proxy/core/route/rebalance.h"
 #include "proxy/core/route/balance.h"
 #include "proxy/core/route/freshness.h"
 #include "proxy/core/route/txkinds.h"
@@ -102,7 +102,7 @@ struct worker_transactions {
 
 struct worker_routing {
     struct balance_state balance[REPL_CLUSTERS_MAX];
-    struct turns turns[REPL_CLUSTERS_MAX];
+    struct rebalance_pace rebalance[REPL_CLUSTERS_MAX];
     struct classify_memo memo;
 };
 

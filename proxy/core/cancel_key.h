@@ -1,5 +1,5 @@
-/* The key that a session may be cancelled with. Its pid holds member (members.h), worker and slot, or is that of the session's home
- * (pool/home.h); its secret is random, 4 bytes in protocol 3.0 and 32 in 3.2. Pure. */
+/* The key that a session may be cancelled with. Its pid holds member (members.h), worker and slot, or is that of the session's dedicated
+ * backend (pool/home.h); its secret is random, 4 bytes in protocol 3.0 and 32 in 3.2. Pure. */
 #ifndef TANIST_CORE_CANCEL_KEY_H
 #define TANIST_CORE_CANCEL_KEY_H
 
@@ -21,7 +21,7 @@ enum { KEY_SLOT_BITS = 18, KEY_WORKER_BITS = 6 };
 #define KEY_PID_PASSED_ON (1u << 31)
 
 /* Never 0 and never negative: drivers take such a pid for none and send no cancel requests. Slots may have more bits: then two clients
- * are told the same, and only their secrets differ. */
+ * get the same pid, and only their secrets differ. */
 static inline uint32_t cancel_pid(int member, int worker, uint32_t slot)
 {
     return ((uint32_t)member + 1) << 24 | (uint32_t)worker << KEY_SLOT_BITS |
@@ -31,7 +31,7 @@ static inline int cancel_member(uint32_t pid)
 {
     return pid < KEY_PID_VIRTUAL ? 0 : (int)(pid >> 24) - 1;
 }
-/* Of so many: the process that told the key may have had more. 0 if the pid is that of a home, which does not tell. */
+/* Returns the worker, or 0 for a backend's pid. The process that made the key may have had more workers. */
 static inline int cancel_worker(uint32_t pid, int n_workers)
 {
     const uint32_t worker = (pid >> KEY_SLOT_BITS) % (1U << KEY_WORKER_BITS);

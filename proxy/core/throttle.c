@@ -5,11 +5,11 @@
 
 #include "replication/base/bug.h"
 
-static_assert(THROTTLE_ADDRESS_BURST > THROTTLE_USER_BURST + THROTTLE_ADDRESS_TURNS &&
-                  THROTTLE_ADDRESS_TURNS > THROTTLE_USER_TURNS,
+static_assert(THROTTLE_ADDRESS_BURST > THROTTLE_USER_BURST + THROTTLE_ADDRESS_TOKENS &&
+                  THROTTLE_ADDRESS_TOKENS > THROTTLE_USER_TOKENS,
               "one user cannot empty the bucket of its address");
 
-/* A bucket holds `burst` turns, and gains one in each `interval`. */
+/* A bucket holds `burst` tokens, and gains one in each `interval`. */
 struct rate {
     int burst;
     usec_t interval;
@@ -37,12 +37,12 @@ static struct throttle_bucket *make_bucket(struct throttle_table *t, uint64_t ke
     return b;
 }
 
-static bool has_turn(usec_t due, struct rate rate, usec_t now)
+static bool has_token(usec_t due, struct rate rate, usec_t now)
 {
     return due - now <= (rate.burst - 1) * rate.interval;
 }
 
-static void add_turn(usec_t *due, usec_t interval, usec_t now)
+static void spend_token(usec_t *due, usec_t interval, usec_t now)
 {
     *due = (*due > now ? *due : now) + interval;
 }
@@ -53,84 +53,85 @@ static enum throttle_verdict judge_bucket(struct throttle_bucket *b, struct rate
     if (!b)
         return THROTTLE_GO;
     /* The head start lets the longest waiting login win, whichever worker asks first. */
-    const usec_t head_start = (r->waited < r->delay ? r->waited : r->delay) / THROTTLE_USER_TURNS;
+    const usec_t head_start = (r->waited < r->delay ? r->waited : r->delay) / THROTTLE_USER_TOKENS;
     /* The bucket may have been emptied under a longer delay, before a reload. */
-    const usec_t latest = r->now + rate.burst * rate.interval + r->delay / THROTTLE_USER_TURNS;
+    const usec_t latest = r->now + rate.burst * rate.interval + r->delay / THROTTLE_USER_TOKENS;
     if (b->due > latest)
         b->due = latest;
     if (b->failed_due > latest)
         b->failed_due = latest;
-    if (has_turn(b->due, rate, r->now + head_start))
+    if (has_token(b->due, rate, r->now + head_start))
         return THROTTLE_GO;
-    return has_turn(b->failed_due, rate, r->now) ? THROTTLE_BUSY : THROTTLE_FAILED;
+    return has_token(b->failed_due, rate, r->now) ? THROTTLE_BUSY : THROTTLE_FAILED;
 }
 
 static enum throttle_verdict take_spare(struct throttle *t, const struct throttle_request *r,
-                                        struct throttle_turn *turn)
+                                        struct throttle_token *token)
 {
-    const struct rate spare = {THROTTLE_SPARE_TURNS, r->delay / THROTTLE_SPARE_TURNS};
+    const struct rate spare = {THROTTLE_SPARE_TOKENS, r->delay / THROTTLE_SPARE_TOKENS};
     struct throttle_bucket *b = make_bucket(&t->spares, r->keys.address);
     const enum throttle_verdict verdict = judge_bucket(b, spare, r);
     if (verdict == THROTTLE_GO) {
-        *turn = (struct throttle_turn){.spare = spare.interval};
-        add_turn(&b->due, turn->spare, r->now);
+        *token = (struct throttle_token){.spare = spare.interval};
+        spend_token(&b->due, token->spare, r->now);
     }
     return verdict;
 }
 
 enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
-                                    struct throttle_turn *turn)
+                                    struct throttle_token *token)
 {
     BUG_ON(r->delay <= 0);
-    const struct rate user = {THROTTLE_USER_BURST, r->delay / THROTTLE_USER_TURNS},
-                      address = {THROTTLE_ADDRESS_BURST, r->delay / THROTTLE_ADDRESS_TURNS};
+    const struct rate user = {THROTTLE_USER_BURST, r->delay / THROTTLE_USER_TOKENS},
+                      address = {THROTTLE_ADDRESS_BURST, r->delay / THROTTLE_ADDRESS_TOKENS};
     const bool known = throttle_knows(t, r->keys, r->now);
     const enum throttle_verdict of_user =
                                     judge_bucket(find_bucket(&t->users, r->keys.user), user, r),
                                 of_address = judge_bucket(
                                     find_bucket(&t->addresses, r->keys.address), address, r);
     if (of_user != THROTTLE_GO && known && r->waited >= r->delay) {
-        *turn = (struct throttle_turn){0};
+        *token = (struct throttle_token){0};
         return THROTTLE_GO;
     }
     if (of_user == THROTTLE_FAILED && known)
-        return take_spare(t, r, turn);
+        return take_spare(t, r, token);
     if (of_user != THROTTLE_GO)
         return of_user;
     if (of_address != THROTTLE_GO && !known)
         return of_address;
-    *turn = (struct throttle_turn){.user = user.interval, .address = known ? 0 : address.interval};
-    add_turn(&make_bucket(&t->users, r->keys.user)->due, turn->user, r->now);
+    *token =
+        (struct throttle_token){.user = user.interval, .address = known ? 0 : address.interval};
+    spend_token(&make_bucket(&t->users, r->keys.user)->due, token->user, r->now);
     if (!known)
-        add_turn(&make_bucket(&t->addresses, r->keys.address)->due, turn->address, r->now);
+        spend_token(&make_bucket(&t->addresses, r->keys.address)->due, token->address, r->now);
     return THROTTLE_GO;
 }
 
-void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn)
+void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_token token)
 {
     struct throttle_bucket *user = find_bucket(&t->users, keys.user),
                            *address = find_bucket(&t->addresses, keys.address),
                            *spare = find_bucket(&t->spares, keys.address);
     if (user)
-        user->due -= turn.user;
+        user->due -= token.user;
     if (address)
-        address->due -= turn.address;
+        address->due -= token.address;
     if (spare)
-        spare->due -= turn.spare;
+        spare->due -= token.spare;
 }
 
-void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn,
+void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_token token,
                    usec_t now)
 {
     struct throttle_bucket *user = find_bucket(&t->users, keys.user),
                            *address = find_bucket(&t->addresses, keys.address),
                            *spare = find_bucket(&t->spares, keys.address);
     if (user)
-        add_turn(&user->failed_due, turn.user, now);
+        spend_token(&user->failed_due, token.user, now);
     if (address)
-        add_turn(&address->failed_due, turn.address, now);
+        spend_token(&address->failed_due, token.address, now);
     if (spare)
-        add_turn(&spare->failed_due, turn.spare, now);
+        spend_token(&spare->failed_due, token.spare, now);
 }
 
 void throttle_remember(struct throttle *t, struct throttle_keys keys, usec_t now)
@@ -165,13 +166,13 @@ void throttle_release(struct throttle *t, struct throttle_keys keys)
 static bool take_line(struct throttle *t, uint64_t key, struct rate own, usec_t now)
 {
     const struct rate all = {THROTTLE_LINES, USEC_PER_SEC / THROTTLE_LINES_PER_SEC};
-    if (!has_turn(t->lines_due, all, now))
+    if (!has_token(t->lines_due, all, now))
         return false;
     struct throttle_bucket *b = make_bucket(&t->lines, key);
-    if (!has_turn(b->due, own, now))
+    if (!has_token(b->due, own, now))
         return false;
-    add_turn(&b->due, own.interval, now);
-    add_turn(&t->lines_due, all.interval, now);
+    spend_token(&b->due, own.interval, now);
+    spend_token(&t->lines_due, all.interval, now);
     return true;
 }
 

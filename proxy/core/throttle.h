@@ -1,11 +1,11 @@
 /* Limits the rate at which wrong passwords are checked, in a table of fixed size. Pure; the caller serializes the calls.
  *
- * Each check takes a turn before it is made, and a right password gives the turn back. So parallel connections gain nothing, and
- * neither does a client that leaves before the answer. Turns come from two token buckets: that of the user at the address, and a
+ * Each check takes a token before it is made, and a right password gives the token back. So parallel connections gain nothing, and
+ * neither does a client that leaves before the answer. Tokens come from two token buckets: that of the user at the address, and a
  * larger one of the address. One misconfigured application therefore empties only its own. A user whose password has recently been
- * right at the address needs no turn of the address. Clients with an outdated password must not lock out
- * those with the new one, so such users also share a bucket of spare turns. When that is empty too,
- * they need no turn after waiting for the whole delay; throttle_hold() bounds these checks. */
+ * right at the address needs no token of the address. Clients with an outdated password must not lock out
+ * those with the new one, so such users also share a bucket of spare tokens. When that is empty too,
+ * they need no token after waiting for the whole delay; throttle_hold() bounds these checks. */
 #ifndef TANIST_CORE_THROTTLE_H
 #define TANIST_CORE_THROTTLE_H
 
@@ -16,12 +16,12 @@
 #include "replication/base/clock.h"
 
 enum {
-    /* Failures that cost nothing, and the turns that are added within each auth_failure_delay. */
+    /* Failures that cost nothing, and the tokens that are added within each auth_failure_delay. */
     THROTTLE_USER_BURST = 10,
-    THROTTLE_USER_TURNS = 5,
+    THROTTLE_USER_TOKENS = 5,
     THROTTLE_ADDRESS_BURST = 40,
-    THROTTLE_ADDRESS_TURNS = 20,
-    THROTTLE_SPARE_TURNS = 100,
+    THROTTLE_ADDRESS_TOKENS = 20,
+    THROTTLE_SPARE_TOKENS = 100,
     /* Log lines at once and each second: about one address, and in all. */
     THROTTLE_ADDRESS_LINES = 100,
     THROTTLE_ADDRESS_LINES_PER_SEC = 5,
@@ -37,7 +37,7 @@ struct throttle_keys {
     uint64_t address, user;
 };
 
-/* A bucket is full at `due`, and each turn moves that on. `failed_due` is the same for the turns that ended in a failure. */
+/* A bucket is full at `due`, and each token moves that on. `failed_due` is the same for the tokens that ended in a failure. */
 struct throttle_bucket {
     uint64_t key;
     usec_t due, failed_due;
@@ -58,8 +58,8 @@ struct throttle {
     uint32_t n_held, held[THROTTLE_SETS];
 };
 
-/* What a turn has added to each `due`. */
-struct throttle_turn {
+/* What a token has added to each `due`. */
+struct throttle_token {
     usec_t address, user, spare;
 };
 
@@ -71,16 +71,16 @@ struct throttle_request {
 
 enum throttle_verdict {
     THROTTLE_GO = 1,
-    THROTTLE_BUSY,  /* checks without a verdict have some of the turns */
+    THROTTLE_BUSY,  /* checks without a verdict have some of the tokens */
     THROTTLE_FAILED /* failures have used all of them */
 };
 
-/* Takes a turn if there is one: THROTTLE_GO, and *turn is set. A login that has waited longer gets its turn earlier. */
+/* Takes a token if there is one: THROTTLE_GO, and *token is set. A login that has waited longer gets its token earlier. */
 enum throttle_verdict throttle_take(struct throttle *t, const struct throttle_request *r,
-                                    struct throttle_turn *turn) MUST_CHECK;
-/* At most one of these two follows each turn. Without either, the turn is used up but is no failure. */
-void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn);
-void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_turn turn,
+                                    struct throttle_token *token) MUST_CHECK;
+/* At most one of these two follows each token. Without either, the token is used up but is no failure. */
+void throttle_refund(struct throttle *t, struct throttle_keys keys, struct throttle_token token);
+void throttle_fail(struct throttle *t, struct throttle_keys keys, struct throttle_token token,
                    usec_t now);
 
 /* The user's password was right at the address; throttle_knows() says so for THROTTLE_KNOWN_SEC. */

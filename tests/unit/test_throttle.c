@@ -26,40 +26,41 @@ static struct throttle_keys keys(uint64_t address, uint64_t user)
     return (struct throttle_keys){address, address * 1000003 + user};
 }
 
-static enum throttle_verdict take(struct throttle_keys k, usec_t waited, struct throttle_turn *turn)
+static enum throttle_verdict take(struct throttle_keys k, usec_t waited,
+                                  struct throttle_token *token)
 {
     const struct throttle_request r = {.keys = k, .delay = DELAY, .waited = waited, .now = now};
-    return throttle_take(&table, &r, turn);
+    return throttle_take(&table, &r, token);
 }
 
 /* These two return whether the password was checked. */
 static bool wrong(struct throttle_keys k, usec_t waited)
 {
-    struct throttle_turn turn;
-    if (take(k, waited, &turn) != THROTTLE_GO)
+    struct throttle_token token;
+    if (take(k, waited, &token) != THROTTLE_GO)
         return false;
-    throttle_fail(&table, k, turn, now);
+    throttle_fail(&table, k, token, now);
     return true;
 }
 
 static bool right(struct throttle_keys k, usec_t waited)
 {
-    struct throttle_turn turn;
-    if (take(k, waited, &turn) != THROTTLE_GO)
+    struct throttle_token token;
+    if (take(k, waited, &token) != THROTTLE_GO)
         return false;
-    throttle_refund(&table, k, turn);
+    throttle_refund(&table, k, token);
     throttle_remember(&table, k, now);
     return true;
 }
 
 static void typos_are_free_and_forgotten(void **state)
 {
-    struct throttle_turn turn;
+    struct throttle_token token;
     (void)state;
     for (int round = 0; round < 3; round++, now += 2 * DELAY) {
         for (int i = 0; i < THROTTLE_USER_BURST; i++)
             assert_true(wrong(keys(1, 1), 0));
-        assert_int_equal(take(keys(1, 1), 0, &turn), THROTTLE_FAILED);
+        assert_int_equal(take(keys(1, 1), 0, &token), THROTTLE_FAILED);
         assert_true(right(keys(2, 1), 0));
     }
 }
@@ -77,33 +78,33 @@ static void parallel_guesses_are_limited(void **state)
             of_many += wrong(keys(2, user++), DELAY);
         }
     }
-    const int turns = THROTTLE_USER_TURNS + THROTTLE_SPARE_TURNS;
-    assert_in_range(of_one, 20 * turns, 22 * turns);
-    assert_in_range(of_many, 20 * THROTTLE_ADDRESS_TURNS,
-                    21 * THROTTLE_ADDRESS_TURNS + THROTTLE_ADDRESS_BURST);
+    const int tokens = THROTTLE_USER_TOKENS + THROTTLE_SPARE_TOKENS;
+    assert_in_range(of_one, 20 * tokens, 22 * tokens);
+    assert_in_range(of_many, 20 * THROTTLE_ADDRESS_TOKENS,
+                    21 * THROTTLE_ADDRESS_TOKENS + THROTTLE_ADDRESS_BURST);
 }
 
-static void running_checks_hold_their_turns(void **state)
+static void running_checks_hold_their_tokens(void **state)
 {
-    struct throttle_turn turn, next;
+    struct throttle_token token, next;
     (void)state;
     for (int i = 0; i < THROTTLE_USER_BURST; i++)
-        assert_int_equal(take(keys(1, 1), 0, &turn), THROTTLE_GO);
+        assert_int_equal(take(keys(1, 1), 0, &token), THROTTLE_GO);
     assert_int_equal(take(keys(1, 1), 0, &next), THROTTLE_BUSY);
-    throttle_refund(&table, keys(1, 1), turn);
+    throttle_refund(&table, keys(1, 1), token);
     for (int i = 0; i < 1000; i++)
         assert_true(right(keys(1, 1), 0));
 }
 
 static void some_failures_leave_logins_busy(void **state)
 {
-    struct throttle_turn turn, next;
+    struct throttle_token token, next;
     (void)state;
     for (int i = 1; i < THROTTLE_USER_BURST; i++)
         assert_true(wrong(keys(1, 1), 0));
-    assert_int_equal(take(keys(1, 1), 0, &turn), THROTTLE_GO);
+    assert_int_equal(take(keys(1, 1), 0, &token), THROTTLE_GO);
     assert_int_equal(take(keys(1, 1), 0, &next), THROTTLE_BUSY);
-    throttle_fail(&table, keys(1, 1), turn, now);
+    throttle_fail(&table, keys(1, 1), token, now);
     assert_int_equal(take(keys(1, 1), 0, &next), THROTTLE_FAILED);
 }
 
@@ -123,10 +124,10 @@ static void known_users_are_checked_after_the_delay(void **state)
     assert_false(right(keys(2, 1), DELAY));
 }
 
-static void spare_turns_serve_the_right_password(void **state)
+static void spare_tokens_serve_the_right_password(void **state)
 {
     (void)state;
-    for (int i = 0; i < THROTTLE_USER_BURST + THROTTLE_SPARE_TURNS; i++) {
+    for (int i = 0; i < THROTTLE_USER_BURST + THROTTLE_SPARE_TOKENS; i++) {
         assert_true(right(keys(1, 1), 0));
         assert_true(wrong(keys(1, 1), 0));
     }
@@ -143,7 +144,7 @@ static void one_application_delays_no_other_user(void **state)
     }
 }
 
-static void known_users_need_no_turn_of_the_address(void **state)
+static void known_users_need_no_token_of_the_address(void **state)
 {
     (void)state;
     assert_true(right(keys(1, 1), 0));
@@ -187,10 +188,10 @@ static void a_full_table_keeps_the_worst(void **state)
 static void a_shorter_delay_applies_at_once(void **state)
 {
     const struct throttle_request r = {.keys = keys(1, 1), .delay = 1000 * DELAY, .now = now};
-    struct throttle_turn turn;
+    struct throttle_token token;
     (void)state;
-    while (throttle_take(&table, &r, &turn) == THROTTLE_GO)
-        throttle_fail(&table, r.keys, turn, now);
+    while (throttle_take(&table, &r, &token) == THROTTLE_GO)
+        throttle_fail(&table, r.keys, token, now);
     assert_false(right(r.keys, 0));
     now += DELAY;
     assert_true(right(r.keys, DELAY));
@@ -227,12 +228,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(typos_are_free_and_forgotten, reset),
         cmocka_unit_test_setup(parallel_guesses_are_limited, reset),
-        cmocka_unit_test_setup(running_checks_hold_their_turns, reset),
+        cmocka_unit_test_setup(running_checks_hold_their_tokens, reset),
         cmocka_unit_test_setup(some_failures_leave_logins_busy, reset),
         cmocka_unit_test_setup(known_users_are_checked_after_the_delay, reset),
-        cmocka_unit_test_setup(spare_turns_serve_the_right_password, reset),
+        cmocka_unit_test_setup(spare_tokens_serve_the_right_password, reset),
         cmocka_unit_test_setup(one_application_delays_no_other_user, reset),
-        cmocka_unit_test_setup(known_users_need_no_turn_of_the_address, reset),
+        cmocka_unit_test_setup(known_users_need_no_token_of_the_address, reset),
         cmocka_unit_test_setup(the_longest_wait_wins, reset),
         cmocka_unit_test_setup(a_full_table_keeps_the_worst, reset),
         cmocka_unit_test_setup(a_shorter_delay_applies_at_once, reset),

@@ -166,7 +166,7 @@ static void wake_waiters(struct failure_delay *d, const struct client *c)
     }
 }
 
-static bool waits_for_turn(const struct login_delay *l)
+static bool waits_for_token(const struct login_delay *l)
 {
     return l->state == DELAY_QUEUED || l->state == DELAY_HELD;
 }
@@ -177,7 +177,8 @@ static void set_state(struct failure_delay *d, struct client *c, enum delay_stat
     struct login_delay *l = &c->login->delay;
     struct waiters *own = &d->waiters[c->w->id];
     struct list *list = &own->lists[l->keys.address % WAIT_LISTS];
-    const bool waited = waits_for_turn(l), releases = l->state == DELAY_HELD && state != DELAY_HELD;
+    const bool waited = waits_for_token(l),
+               releases = l->state == DELAY_HELD && state != DELAY_HELD;
     if (!own->w) {
         own->w = c->w;
         own->msg.run = on_resume;
@@ -187,9 +188,9 @@ static void set_state(struct failure_delay *d, struct client *c, enum delay_stat
     BUG_ON(waited != list_linked(&l->node));
     l->state = state;
     l->client = c;
-    if (waited && !waits_for_turn(l))
+    if (waited && !waits_for_token(l))
         list_remove(list, &l->node);
-    else if (!waited && waits_for_turn(l))
+    else if (!waited && waits_for_token(l))
         list_push_back(list, &l->node);
     if (releases) {
         throttle_release(&d->table, l->keys);
@@ -206,9 +207,9 @@ static enum delay_state next_state(struct failure_delay *d, struct client *c, us
                                        .delay = conf->auth.auth_failure_delay,
                                        .waited = l->state == DELAY_HELD ? now - l->held_at : 0,
                                        .now = now};
-    l->turn = (struct throttle_turn){0};
+    l->token = (struct throttle_token){0};
     const enum throttle_verdict verdict =
-        r.delay ? throttle_take(&d->table, &r, &l->turn) : THROTTLE_GO;
+        r.delay ? throttle_take(&d->table, &r, &l->token) : THROTTLE_GO;
     if (verdict == THROTTLE_GO)
         return DELAY_CHECKING;
     if (l->state == DELAY_HELD)
@@ -225,7 +226,7 @@ static enum delay_state next_state(struct failure_delay *d, struct client *c, us
 bool failure_delay_admits(struct client *c)
 {
     struct login_delay *l = &c->login->delay;
-    /* A second password of one login needs a turn of its own. */
+    /* A second password of one login needs a token of its own. */
     if (l->state == DELAY_CHECKING)
         failure_delay_end(c);
     const enum delay_state was = l->state;
@@ -235,7 +236,7 @@ bool failure_delay_admits(struct client *c)
     set_state(d, c, next_state(d, c, now));
     const bool delayed = was != DELAY_HELD && l->state == DELAY_HELD;
     const bool logs =
-        (delayed || l->turn.spare) && throttle_logs_delay(&d->table, keys.address, now);
+        (delayed || l->token.spare) && throttle_logs_delay(&d->table, keys.address, now);
     d->counts.delayed += delayed;
     uv_mutex_unlock(&d->lock);
     if (delayed)
@@ -253,18 +254,18 @@ bool failure_delay_admits(struct client *c)
 
 bool failure_delay_holds(const struct client *c)
 {
-    return c->login && (waits_for_turn(&c->login->delay) || c->login->refusal.at);
+    return c->login && (waits_for_token(&c->login->delay) || c->login->refusal.at);
 }
 
 bool failure_delay_holds_refusal(const struct client *c)
 {
     const struct login_delay *l = c->login ? &c->login->delay : NULL;
-    return l && l->state == DELAY_CHECKING && (l->turn.spare || l->held_at);
+    return l && l->state == DELAY_CHECKING && (l->token.spare || l->held_at);
 }
 
 enum outcome { OUTCOME_RIGHT, OUTCOME_WRONG, OUTCOME_UNKNOWN, OUTCOME_LEFT };
 
-static void settle_turn(struct client *c, enum outcome outcome)
+static void settle_token(struct client *c, enum outcome outcome)
 {
     struct login_delay *l = &c->login->delay;
     if (l->state == DELAY_NONE)
@@ -272,11 +273,11 @@ static void settle_turn(struct client *c, enum outcome outcome)
     const usec_t now = worker_now();
     struct failure_delay *d = lock_table(c);
     if (l->state == DELAY_CHECKING) {
-        /* A client that left keeps its turn: it may have learned from the missing answer that its password is wrong. */
+        /* A client that left keeps its token: it may have learned from the missing answer that its password is wrong. */
         if (outcome == OUTCOME_WRONG)
-            throttle_fail(&d->table, l->keys, l->turn, now);
+            throttle_fail(&d->table, l->keys, l->token, now);
         else if (outcome != OUTCOME_LEFT)
-            throttle_refund(&d->table, l->keys, l->turn);
+            throttle_refund(&d->table, l->keys, l->token);
         if (outcome == OUTCOME_RIGHT && l->keys.user)
             throttle_remember(&d->table, l->keys, now);
         wake_waiters(d, c);
@@ -287,18 +288,18 @@ static void settle_turn(struct client *c, enum outcome outcome)
 
 void failure_delay_on_success(struct client *c)
 {
-    settle_turn(c, OUTCOME_RIGHT);
+    settle_token(c, OUTCOME_RIGHT);
 }
 
 void failure_delay_refund(struct client *c)
 {
-    settle_turn(c, OUTCOME_UNKNOWN);
+    settle_token(c, OUTCOME_UNKNOWN);
 }
 
 void failure_delay_end(struct client *c)
 {
     const bool node_judges = c->login->expect == EXPECT_NOTHING;
-    settle_turn(c, node_judges ? OUTCOME_LEFT : OUTCOME_WRONG);
+    settle_token(c, node_judges ? OUTCOME_LEFT : OUTCOME_WRONG);
 }
 
 bool failure_delay_knows(struct client *c)
@@ -317,7 +318,7 @@ bool failure_delay_on_refusal(struct client *c, uint64_t *left_out)
     const usec_t now = worker_now();
     const bool delayed = failure_delay_holds_refusal(c) && !c->login->delay.held_at;
     if (c->login)
-        settle_turn(c, OUTCOME_WRONG);
+        settle_token(c, OUTCOME_WRONG);
     struct failure_delay *d = lock_table(c);
     const bool logs =
         !c->w->conf->auth.auth_failure_delay || throttle_logs_refusal(&d->table, keys.address, now);

@@ -219,7 +219,7 @@ static const struct reason reasons[WAIT_NR] = {
         .deadline = sample_wait, .sample = SAMPLE_AWAITED, .blocked = client_route_waits,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true},
     [WAIT_REBALANCE] = {
-        .deadline = sample_wait, .sample = SAMPLE_TO_TURN, .blocked = client_route_waits,
+        .deadline = sample_wait, .sample = SAMPLE_REBALANCE, .blocked = client_route_waits,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true},
     [WAIT_VISIBLE] = {
         .deadline = sample_wait, .sample = SAMPLE_VISIBLE, .blocked = client_route_waits,

@@ -27,8 +27,8 @@ static const usec_t PRIMARY_USED_LATELY = 10 * USEC_PER_SEC;
 /* A read that only replicas may serve asks again for a sample after this time. */
 static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
 
-/* A session spends at most a twentieth of its time on waiting to rebalance (core/route/turns.h). */
-static const usec_t REBALANCE_WAIT = TURNS_GAP / 20;
+/* A session spends at most a twentieth of its time on waiting to rebalance (core/route/rebalance.h). */
+static const usec_t REBALANCE_WAIT = REBALANCE_GAP / 20;
 
 /* So many reads of a worker and cluster may wait for samples. Further ones use the primary. */
 enum { ROUTE_WAITERS_MAX = 10000 };
@@ -122,11 +122,11 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
     struct worker *w = c->w;
     const struct routing_conf *conf = &w->conf->routing;
     const struct spread *s = &w->spread[c->group->cluster];
-    const bool sticky = c->reads.home && c->reads.generation == s->generation;
-    const enum rebalance due =
-        turns_may(&c->w->routing.turns[c->group->cluster], c->reads.turned_at, nodes->now)
-            ? REBALANCE_DUE
-            : REBALANCE_NOT_DUE;
+    const bool sticky = c->reads.sticky && c->reads.generation == s->generation;
+    const enum rebalance due = rebalance_is_due(&c->w->routing.rebalance[c->group->cluster],
+                                                c->reads.chosen_at, nodes->now)
+                                   ? REBALANCE_DUE
+                                   : REBALANCE_NOT_DUE;
     if (e->basis != ELIGIBLE_PRIMARY)
         count_load(c, nodes->topo->n_nodes, load);
     return (struct choice_in){
@@ -140,7 +140,7 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
         .tier = s->tier,
         .state = &w->routing.balance[c->group->cluster],
         .prng = &w->prng,
-        .sticky = sticky ? route_bit(c->reads.home - 1) : 0,
+        .sticky = sticky ? route_bit(c->reads.sticky - 1) : 0,
         .rebalance = c->session.lease.wait.reason == WAIT_REBALANCE ? REBALANCE_WAITING : due,
         .reads = c->reads.kept};
 }
@@ -150,12 +150,12 @@ static struct choice_in choice_input(const struct client *c, const struct eligib
 /* Records when the session last had a choice of replicas, and counts its reads since then. */
 static void record_rebalance(struct client *c, const struct route_out *out, usec_t now)
 {
-    struct turns *turns = &c->w->routing.turns[c->group->cluster];
-    const bool due = turns_may(turns, c->reads.turned_at, now);
+    struct rebalance_pace *pace = &c->w->routing.rebalance[c->group->cluster];
+    const bool due = rebalance_is_due(pace, c->reads.chosen_at, now);
     if (out->rebalances)
-        turns_take(turns, now);
+        rebalance_begin(pace, now);
     if (!out->rebalances && (out->chose || due)) {
-        c->reads.turned_at = now;
+        c->reads.chosen_at = now;
         c->reads.kept = 0;
     }
     if (out->reason == RR_READ && !out->chose && !due)
@@ -165,9 +165,9 @@ static void record_rebalance(struct client *c, const struct route_out *out, usec
 static void record_sticky_node(struct client *c, const struct route_out *out)
 {
     if (LIKELY(c->w->conf->routing.balance_by != BALANCE_BY_SESSION)) {
-        c->reads.home = 0;
+        c->reads.sticky = 0;
     } else if (out->reason == RR_READ || out->reason == RR_SHARE) {
-        c->reads.home = (int16_t)(out->node + 1);
+        c->reads.sticky = (int16_t)(out->node + 1);
         c->reads.generation = c->w->spread[c->group->cluster].generation;
     }
 }

@@ -1,4 +1,3 @@
-/* Looking at what a batch asks before it is sent anywhere. */
 #include "inspect.h"
 
 #include <string.h>
@@ -60,7 +59,7 @@ static bool take_hint(struct client *c, struct slice text)
     return h.replica;
 }
 
-/* A text that would take too long to look at may do anything, like a DO. */
+/* A text that would take too long to inspect may do anything, like a DO. */
 static const struct classification anything = {.bits = CLASS_UNKNOWN,
                                                .each = CLASS_UNKNOWN,
                                                .n_statements = 1,
@@ -79,7 +78,7 @@ static const struct classification call = {.bits = CLASS_UNKNOWN,
                                            .facts = FACT_ALL_SETTINGS,
                                            .reason = REASON_VOLATILE_FUNCTION};
 
-/* Views, triggers or defaults may call functions that the catalog does not tell of yet. */
+/* Views, triggers or defaults may call functions that the catalog does not list yet. */
 static bool runs_new_code(const struct client *c)
 {
     const struct catalog_ref *cat = c->group ? c->group->catalog : NULL;
@@ -115,8 +114,9 @@ static void assume_new_code(const struct client *c, struct classification *k)
 }
 
 /* k, or a copy with what its text does not show. */
-static const struct classification *
-look_behind(const struct client *c, const struct classification *k, struct classification *copy)
+static const struct classification *add_hidden_effects(const struct client *c,
+                                                       const struct classification *k,
+                                                       struct classification *copy)
 {
     const bool executes = k->touches & TOUCH_EXECUTE,
                new_code = runs_new_code(c) && k->bits != CLASS_TX_BEGIN;
@@ -144,7 +144,7 @@ static void batch_add(struct client *c, const struct classification *text)
 {
     struct batch *b = c->batch;
     struct classification copy;
-    const struct classification *k = look_behind(c, text, &copy);
+    const struct classification *k = add_hidden_effects(c, text, &copy);
     if (b->n_statements == 0)
         b->first = k->first;
     b->bits |= k->bits;
@@ -546,7 +546,7 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
         if (f.total > left) {
             if (f.total <= CLIENT_INSPECT_MAX && c->input.view_n <= CLIENT_INSPECT_MAX)
                 break;
-            batch_unknown(c); /* too long to look at: it streams to the primary */
+            batch_unknown(c); /* too long to inspect: it streams to the primary */
             return STEP_GOES_ON;
         }
         if (client_inspect(c, &f, c->input.view + at + FRAME_HEADER, f.body_len) < 0) {

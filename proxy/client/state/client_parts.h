@@ -139,14 +139,14 @@ struct client_answers {
     uint8_t commit_level;
 };
 
-/* Where its reads went, for choose_node.c. */
+/* The state of the session's routing, for choose_node.c. */
 struct reads {
-    usec_t began;        /* the batch came to be routed */
-    usec_t turned_at;    /* it last looked for a better replica */
-    int64_t incarnation; /* of the replica that it is on; 0: not known */
-    uint32_t kept;       /* reads on its replica since turned_at */
-    uint32_t generation; /* balance_by = session: of spread.generation, for home */
-    int16_t home;        /* one more than the node that they stay on; 0: none */
+    usec_t began;        /* The routing of the batch began then. */
+    usec_t chosen_at;    /* The session last had a choice of replicas then. */
+    int64_t incarnation; /* This is the postmaster incarnation of its replica, or 0. */
+    uint32_t kept;       /* This many reads have run there since chosen_at. */
+    uint32_t generation; /* `sticky` is valid for this spread.generation. */
+    int16_t sticky;      /* balance_by = session keeps reads on node sticky - 1. */
     /* What a replica must have for the batch, and how long the batch waits for one. */
     struct route_need need;
     usec_t wait;

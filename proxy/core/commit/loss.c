@@ -59,7 +59,7 @@ enum loss_verdict loss_judge(const struct loss *l)
 {
     const struct batch *b = l->batch;
     const bool in_tx = l->tx != 'I', commits = b->facts & BATCH_COMMITS;
-    const bool unseen = l->retained && !b->delivered, patient = l->runs < LOSS_RUNS_MAX;
+    const bool unseen = l->retained && !b->delivered, may_repeat = l->runs < LOSS_RUNS_MAX;
 
     if (batch_opened(b) && l->answered)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
@@ -70,14 +70,14 @@ enum loss_verdict loss_judge(const struct loss *l)
     if (!batch_opened(b))
         return in_tx && !l->deferred ? LOSS_TRANSACTION : LOSS_NOTHING;
     if (l->deferred && unseen && (!commits || l->on_replica))
-        return patient ? LOSS_AGAIN : LOSS_TRANSACTION;
+        return may_repeat ? LOSS_AGAIN : LOSS_TRANSACTION;
     if (loss_batch_done(b, l->tx))
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
     if ((in_tx || (b->bits & CLASS_TX_BEGIN)) && !commits)
         return LOSS_TRANSACTION;
 
     const bool reads = only(b, CLASS_READ), undone = l->aborted && !(b->facts & BATCH_PARTIAL);
-    if (!in_tx && unseen && patient && (reads || (undone && only(b, CLASS_READ | CLASS_WRITE))))
+    if (!in_tx && unseen && may_repeat && (reads || (undone && only(b, CLASS_READ | CLASS_WRITE))))
         return LOSS_AGAIN;
     return reads || undone || l->on_replica ? LOSS_ABORTED : LOSS_IN_DOUBT;
 }

@@ -8,7 +8,7 @@
 
 /* A session's last read binds it to its replica until the next sample of WAL positions. Reads that
  * come faster than samples would keep it there for ever. So from time to time it rebalances: if
- * other replicas are behind in their shares, a read waits for the sample (turns.h). */
+ * other replicas are behind in their shares, a read waits for the sample (rebalance.h). */
 enum rebalance { REBALANCE_NOT_DUE = 0, REBALANCE_DUE, REBALANCE_WAITING };
 
 struct choice_in {

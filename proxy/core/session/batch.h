@@ -28,7 +28,7 @@ enum batch_fact {
     BATCH_PORTALS = FACT_NEXT << 8, /* opens one that has a name, so it may outlive the batch */
     BATCH_FETCHES =
         FACT_NEXT << 9, /* takes a limited number of rows from one, so it may do so again */
-    BATCH_FLUSH = FACT_NEXT << 10, /* was looked at as far as a Flush only */
+    BATCH_FLUSH = FACT_NEXT << 10, /* was inspected as far as a Flush only */
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 11,
     /* It wants batch.locks (client/transaction/table_locks.h). */

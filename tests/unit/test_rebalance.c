@@ -5,26 +5,26 @@
 #include <cmocka.h>
 
 #include "proxy/core/route/balance.h"
-#include "proxy/core/route/turns.h"
+#include "proxy/core/route/rebalance.h"
 
 static void test_groups(void **state)
 {
     (void)state;
-    struct turns t = {0};
+    struct rebalance_pace t = {0};
     const usec_t now = USEC_PER_SEC;
-    assert_false(turns_may(&t, now - TURNS_GAP, now)); /* it has chosen only just */
-    assert_true(turns_may(&t, 0, now));
-    turns_take(&t, now);
-    assert_true(turns_may(&t, 0, now + TURNS_GROUP));
-    turns_take(&t, now + TURNS_GROUP);
-    assert_false(turns_may(&t, 0, now + TURNS_GROUP + 1));
-    assert_false(turns_may(&t, 0, now + TURNS_GAP));
-    assert_true(turns_may(&t, 0, now + TURNS_GAP + 1));
+    assert_false(rebalance_is_due(&t, now - REBALANCE_GAP, now)); /* it has chosen only just */
+    assert_true(rebalance_is_due(&t, 0, now));
+    rebalance_begin(&t, now);
+    assert_true(rebalance_is_due(&t, 0, now + REBALANCE_GROUP));
+    rebalance_begin(&t, now + REBALANCE_GROUP);
+    assert_false(rebalance_is_due(&t, 0, now + REBALANCE_GROUP + 1));
+    assert_false(rebalance_is_due(&t, 0, now + REBALANCE_GAP));
+    assert_true(rebalance_is_due(&t, 0, now + REBALANCE_GAP + 1));
 }
 
 enum { SESSIONS_MAX = 64, NODES_MAX = 4 };
 
-/* Sessions that never pause, 10,000 reads in a second together: bound to their nodes but for their turns. */
+/* Sessions that never pause, 10,000 reads in a second together: bound to their nodes until they rebalance. */
 struct bound {
     int sessions, nodes;
     uint32_t weight[NODES_MAX];
@@ -36,7 +36,7 @@ struct session {
     int node;
     usec_t end, chosen_at;
     uint32_t reads; /* since then */
-    bool turning;
+    bool rebalancing;
 };
 
 static int first_to_end(const struct session *s, int n)
@@ -55,7 +55,7 @@ static void run_bound(const struct bound *b, double share[NODES_MAX])
     struct balance_state st = {0};
     struct balance_load loads[NODES_MAX] = {{0}};
     struct session sessions[SESSIONS_MAX] = {{0}};
-    struct turns turns = {0};
+    struct rebalance_pace pace = {0};
     struct prng rng;
     int counts[NODES_MAX] = {0};
     prng_init(&rng, (uint64_t)b->sessions);
@@ -68,23 +68,23 @@ static void run_bound(const struct bound *b, double share[NODES_MAX])
     for (int n = 0; n < READS;) {
         struct session *s = &sessions[first_to_end(sessions, b->sessions)];
         const usec_t now = s->end;
-        if (s->turning) {
+        if (s->rebalancing) {
             s->node = balance_pick(&rules, loads, b->nodes, &st, &rng);
-            s->turning = false;
+            s->rebalancing = false;
         } else {
             counts[s->node]++;
             n++;
             s->reads++;
             loads[s->node].in_flight--;
-            const bool may = turns_may(&turns, s->chosen_at, now);
+            const bool may = rebalance_is_due(&pace, s->chosen_at, now);
             const struct balance_stay stay = {s->node, s->reads};
             if (may) {
                 s->chosen_at = now;
                 s->reads = 0;
             }
             if (may && balance_leaves(&rules, loads, b->nodes, &st, stay)) {
-                turns_take(&turns, now);
-                s->turning = true;
+                rebalance_begin(&pace, now);
+                s->rebalancing = true;
                 s->end = now + SAMPLE;
                 continue;
             }
