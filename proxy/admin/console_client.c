@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "proxy/context/note.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/context/worker.h"
@@ -106,31 +107,25 @@ static void post_command(struct client *c, const char *sql, enum answer_form for
 }
 
 struct withdrawal {
-    struct loop_msg msg;
     uint64_t serial;
     bool cancels;
 };
 
-static void on_withdrawal(struct loop_msg *m, struct loop *on)
+static void on_withdrawal(void *owner, const void *copy)
 {
-    struct withdrawal *k = CONTAINER_OF(m, struct withdrawal, msg);
-    const struct proxy *p = on->data;
+    const struct withdrawal *k = copy;
+    const struct proxy *p = owner;
     control_give_up(p->control, k->serial, k->cancels);
     if (k->cancels)
         commands_cancel(p->console, k->serial);
-    free(k);
 }
 
 /* Ends the wait of its command, if one is running. A cancel also undoes a PAUSE. */
 static void withdraw_command(const struct client *c, bool cancels)
 {
-    struct withdrawal *k = c->console.busy ? calloc(1, sizeof(*k)) : NULL;
-    if (!k)
-        return;
-    *k = (struct withdrawal){.serial = c->session.serial, .cancels = cancels};
-    k->msg.run = on_withdrawal;
-    if (!loop_post(&c->w->proxy->loop, &k->msg))
-        free(k);
+    const struct withdrawal k = {.serial = c->session.serial, .cancels = cancels};
+    if (c->console.busy)
+        note_send(&c->w->proxy->loop, on_withdrawal, &k, sizeof(k));
 }
 
 static int on_extended(struct client *c, const struct frame *f, const uint8_t *body)

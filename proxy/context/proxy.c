@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
+#include "note.h"
 #include "worker.h"
 
 struct gathering {
@@ -14,35 +15,32 @@ struct gathering {
 };
 
 struct part {
-    struct loop_msg msg;
     struct gathering *of;
     struct table *t;
 };
 
-static void on_part(struct loop_msg *m, struct loop *on)
+static void on_part(void *owner, const void *copy)
 {
-    struct part *k = CONTAINER_OF(m, struct part, msg);
+    const struct part *k = copy;
     struct gathering *g = k->of;
-    (void)on;
+    (void)owner;
     for (int r = 0; g->all && k->t && r < table_n_rows(k->t); r++)
         for (int c = 0; c < table_n_cols(k->t); c++)
             table_copy(g->all, k->t, r, c);
     table_free(k->t);
-    free(k);
     if (--g->waiting > 0)
         return;
     g->done(g->arg, g->all);
     free(g);
 }
 
-static void on_fill(struct loop_msg *m, struct loop *on)
+static void on_fill(void *owner, const void *copy)
 {
-    struct part *k = CONTAINER_OF(m, struct part, msg);
-    struct worker *w = on->data;
+    const struct part *k = copy;
+    struct worker *w = owner;
     if (k->t)
         k->of->fn(w, k->t);
-    k->msg.run = on_part;
-    if (!loop_post(&w->proxy->loop, &k->msg))
+    if (!note_send(&w->proxy->loop, on_part, k, sizeof(*k)))
         BUG("the manager's queue is full");
 }
 
@@ -56,18 +54,11 @@ void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,
         .all = table_new(columns, n_columns), .fn = fn, .done = done, .arg = arg};
     g->waiting = 1;
     for (int i = 0; i < p->n_workers && !p->stopping; i++) {
-        struct part *k = calloc(1, sizeof(*k));
-        if (!k)
-            continue;
-        k->of = g;
-        k->t = table_new(columns, n_columns);
-        k->msg.run = on_fill;
-        g->waiting++;
-        if (!loop_post(&p->workers[i]->loop, &k->msg)) {
-            table_free(k->t);
-            free(k);
-            g->waiting--;
-        }
+        const struct part k = {.of = g, .t = table_new(columns, n_columns)};
+        if (note_send(&p->workers[i]->loop, on_fill, &k, sizeof(k)))
+            g->waiting++;
+        else
+            table_free(k.t);
     }
     if (--g->waiting == 0) {
         done(arg, g->all);

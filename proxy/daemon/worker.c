@@ -6,6 +6,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "proxy/context/note.h"
 #include "proxy/admin/control.h"
 #include "proxy/core/admission.h"
 #include "proxy/client/own/admit.h"
@@ -144,7 +145,6 @@ static void on_janitor(uv_timer_t *t)
 
 /* Counted, with a reference of its own to the entry's certificates. */
 struct arrival {
-    struct loop_msg msg;
     int fd;
     struct client_entry entry;
     uint8_t *session; /* from the process before this one; NULL: it has yet to log in */
@@ -175,20 +175,15 @@ static bool becomes_client(struct worker *w, const struct arrival *a)
     return c != NULL;
 }
 
-static void take_arrival(struct worker *w, const struct arrival *a)
+static void take_arrival(void *owner, const void *copy)
 {
+    struct worker *w = owner;
+    const struct arrival *a = copy;
     if (w->life.stopping)
         close(a->fd);
     if (w->life.stopping || !becomes_client(w, a))
         forget_arrival(w, a);
     drop_session(a);
-}
-
-static void on_arrival(struct loop_msg *m, struct loop *on)
-{
-    struct arrival *a = CONTAINER_OF(m, struct arrival, msg);
-    take_arrival(on->data, a);
-    free(a);
 }
 
 static void give(struct worker *w, const struct arrival *a)
@@ -199,14 +194,8 @@ static void give(struct worker *w, const struct arrival *a)
         take_arrival(w, a);
         return;
     }
-    struct arrival *sent = malloc(sizeof(*sent));
-    if (sent) {
-        *sent = *a;
-        sent->msg.run = on_arrival;
-        if (loop_post(&w->loop, &sent->msg))
-            return;
-        free(sent);
-    }
+    if (note_send(&w->loop, take_arrival, a, sizeof(*a)))
+        return;
     close(a->fd);
     forget_arrival(w, a);
     drop_session(a);
@@ -299,11 +288,11 @@ int worker_start(struct worker *w, struct err *e)
     return loop_start(&w->loop, on_start, e);
 }
 
-static void on_leave(struct loop_msg *m, struct loop *on)
+static void on_leave(void *owner, const void *copy)
 {
-    struct worker *w = on->data;
+    struct worker *w = owner;
     struct pool_group *g, *tmp;
-    free(m);
+    (void)copy;
     const bool first = !w->life.leaving;
     w->life.leaving = true;
     HASH_ITER(hh, w->pools.groups, g, tmp)
@@ -317,15 +306,10 @@ static void on_leave(struct loop_msg *m, struct loop *on)
 
 void worker_leave(struct worker *w)
 {
-    struct loop_msg *m = calloc(1, sizeof(*m));
-    if (m)
-        m->run = on_leave;
-    if (m && !loop_post(&w->loop, m))
-        free(m);
+    note_send(&w->loop, on_leave, NULL, 0);
 }
 
 struct legacy {
-    struct loop_msg msg;
     int heir;
     bool overdue;
 };
@@ -347,16 +331,15 @@ static void close_spare(struct pool_group *g)
             server_close(s, "its clients have gone on to another process");
 }
 
-static void on_hand_over(struct loop_msg *m, struct loop *on)
+static void on_hand_over(void *owner, const void *copy)
 {
-    struct legacy *l = CONTAINER_OF(m, struct legacy, msg);
-    struct worker *w = on->data;
+    const struct legacy *l = copy;
+    struct worker *w = owner;
     struct pool_group *g, *tmp;
     if (w->life.heir >= 0)
         close(w->life.heir);
     w->life.heir = l->heir;
     w->life.overdue = l->overdue;
-    free(l);
     HASH_ITER(hh, w->pools.groups, g, tmp)
     g->moved = true; /* so that each client is looked at when its transaction ends */
     for (uint32_t i = 0; i < w->clients.n_slots; i++)
@@ -368,19 +351,15 @@ static void on_hand_over(struct loop_msg *m, struct loop *on)
 
 void worker_hand_over(struct worker *w, int heir, bool overdue)
 {
-    struct legacy *l = calloc(1, sizeof(*l));
-    if (l)
-        *l = (struct legacy){.heir = heir, .overdue = overdue, .msg.run = on_hand_over};
-    if (l && loop_post(&w->loop, &l->msg))
-        return;
-    free(l);
-    close(heir);
+    const struct legacy l = {.heir = heir, .overdue = overdue};
+    if (!note_send(&w->loop, on_hand_over, &l, sizeof(l)))
+        close(heir);
 }
 
-static void on_stop(struct loop_msg *m, struct loop *on)
+static void on_stop(void *owner, const void *copy)
 {
-    struct worker *w = on->data;
-    free(m);
+    struct worker *w = owner;
+    (void)copy;
     w->life.stopping = true;
     while (!list_empty(&w->clients.all)) {
         struct client *c = LIST_ENTRY(list_first(&w->clients.all), struct client, links.all);
@@ -397,15 +376,12 @@ static void on_stop(struct loop_msg *m, struct loop *on)
     if (w->life.heir >= 0)
         close(w->life.heir);
     w->life.heir = -1;
-    loop_stop(on);
+    loop_stop(&w->loop);
 }
 
 void worker_stop(struct worker *w)
 {
-    struct loop_msg *m = calloc(1, sizeof(*m));
-    BUG_ON(!m);
-    m->run = on_stop;
-    if (!loop_post(&w->loop, m))
+    if (!note_send(&w->loop, on_stop, NULL, 0))
         BUG("a worker's queue is full at shutdown");
 }
 

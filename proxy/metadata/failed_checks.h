@@ -6,7 +6,7 @@
 #include "replication/base/attrs.h"
 #include "proxy/core/session/check_verdict.h"
 #include "proxy/core/raw_name.h"
-#include "note.h"
+#include "proxy/context/note.h"
 
 struct proxy;
 struct table;

@@ -2,7 +2,7 @@
 #ifndef TANIST_METADATA_LOCK_WAITS_H
 #define TANIST_METADATA_LOCK_WAITS_H
 
-#include "note.h"
+#include "proxy/context/note.h"
 #include "watch.h"
 
 enum { LOCK_WAITS_MAX = 1024 };

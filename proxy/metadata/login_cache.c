@@ -5,7 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/context/proxy.h"
-#include "note.h"
+#include "proxy/context/note.h"
 #include "password.h"
 
 /* Requests outlive their clients, so an entry may have JOINED_SPARE beyond max_client_conn. */
@@ -87,6 +87,7 @@ static struct list *list_of(const struct login_entry *e)
 static struct login_request *first_waiter(const struct login_entry *e)
 {
     BUG_ON(list_empty(&e->waiters));
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a request leaves the list before it is freed */
     return LIST_ENTRY(e->waiters.head.next, struct login_request, link);
 }
 

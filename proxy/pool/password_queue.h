@@ -5,7 +5,7 @@
 #define TANIST_POOL_PASSWORD_QUEUE_H
 
 #include "replication/base/clock.h"
-#include "proxy/metadata/note.h"
+#include "proxy/context/note.h"
 
 struct worker;
 

@@ -3,10 +3,10 @@
 #include "role_key.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/log.h"
+#include "proxy/context/note.h"
 #include "proxy/metadata/password.h"
 #include "pool.h"
 #include "group_role.h"
@@ -84,8 +84,8 @@ static bool outranks(const struct pool_group *g, const struct creds *creds)
     return !role_key_is_password(g) || g->role.key != ROLE_KEY_GOOD;
 }
 
-enum key_news { KEY_WORKS, KEY_REFUSED };
-static void share(const struct pool_group *g, enum key_news news);
+static note_fn on_key;
+static void share(const struct pool_group *g, note_fn *fn);
 
 void role_key_set(struct pool_group *g, const struct creds *creds)
 {
@@ -95,7 +95,7 @@ void role_key_set(struct pool_group *g, const struct creds *creds)
     /* A node has taken it already, and the sessions on other workers may have only an expired token. */
     if (creds->accepted_at && !g->replication) {
         g->role.key_new = false;
-        share(g, KEY_WORKS);
+        share(g, on_key);
     }
 }
 
@@ -187,7 +187,6 @@ void role_key_import(struct pool_group *g, struct slice bytes)
 /* -- for the user's other groups: of other databases, and on other workers -------------------------------------------- */
 
 struct key_note {
-    struct loop_msg msg;
     int cluster;
     char user[CONF_NAME_MAX], dbname[CONF_NAME_MAX];
     struct creds creds;
@@ -203,49 +202,42 @@ static bool takes_note(const struct pool_group *g, const struct key_note *n)
     return (g->n_clients > 0 || n->creds.kind != CRED_PASSWORD) && outranks(g, &n->creds);
 }
 
-static void on_key(struct loop_msg *m, struct loop *on)
+static void on_key(void *owner, const void *copy)
 {
-    struct key_note *n = CONTAINER_OF(m, struct key_note, msg);
-    struct worker *w = on->data;
+    const struct key_note *n = copy;
+    struct worker *w = owner;
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->pools.groups, g, tmp)
     if (takes_note(g, n) && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
         g->role.due = true;
-    creds_clear(&n->creds);
-    free(n);
+    password_unref(n->creds.password);
 }
 
 /* The other workers need not offer the same password, too. Their next login fails without it. */
-static void on_refused_key(struct loop_msg *m, struct loop *on)
+static void on_refused_key(void *owner, const void *copy)
 {
-    struct key_note *n = CONTAINER_OF(m, struct key_note, msg);
-    const struct worker *w = on->data;
+    const struct key_note *n = copy;
+    const struct worker *w = owner;
     for (struct pool_group *g = w->pools.groups; g; g = g->hh.next)
         if (g->cluster == n->cluster && !g->replication && strcmp(g->user, n->user) == 0 &&
             strcmp(g->dbname, n->dbname) == 0 && role_key_is_password(g) &&
             g->creds.accepted_at <= n->creds.accepted_at && creds_equal(&g->creds, &n->creds))
             wipe_password(g);
-    creds_clear(&n->creds);
-    free(n);
+    password_unref(n->creds.password);
 }
 
-static void share(const struct pool_group *g, enum key_news news)
+static void share(const struct pool_group *g, note_fn *fn)
 {
     const struct proxy *p = g->w->proxy;
+    struct key_note n = {.cluster = g->cluster, .creds = g->creds};
+    str_copy(n.dbname, sizeof(n.dbname), g->dbname);
+    str_copy(n.user, sizeof(n.user), g->user);
     for (int i = 0; i < p->n_workers; i++) {
-        struct key_note *n = calloc(1, sizeof(*n));
-        if (!n)
-            return;
-        n->msg.run = news == KEY_WORKS ? on_key : on_refused_key;
-        n->cluster = g->cluster;
-        creds_copy(&n->creds, &g->creds);
-        str_copy(n->dbname, sizeof(n->dbname), g->dbname);
-        str_copy(n->user, sizeof(n->user), g->user);
-        if (!loop_post(&p->workers[i]->loop, &n->msg)) {
-            creds_clear(&n->creds);
-            free(n);
-        }
+        password_ref(n.creds.password);
+        if (!note_send(&p->workers[i]->loop, fn, &n, sizeof(n)))
+            password_unref(n.creds.password);
     }
+    crypto_wipe(&n, sizeof(n));
 }
 
 /* -- what nodes say to it --------------------------------------------------------------------------------------------- */
@@ -272,7 +264,7 @@ bool role_key_worked(const struct server *s)
         return false;
     if (g->role.key_new && s->key_no == g->role.key_no) {
         g->role.key_new = false;
-        share(g, KEY_WORKS);
+        share(g, on_key);
     }
     return true;
 }
@@ -289,7 +281,7 @@ static void on_password_refused(struct pool *p)
 {
     struct pool_group *g = p->group;
     if (decides(p)) {
-        share(g, KEY_REFUSED);
+        share(g, on_refused_key);
         wipe_password(g);
     } else if (!p->last_error.code && g->role.key == ROLE_KEY_GOOD) {
         role_key_doubt(g);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
+#include "proxy/context/note.h"
 #include "proxy/context/worker.h"
 #include "lease.h"
 #include "limits.h"
@@ -11,11 +12,6 @@
 
 /* in_flight and wanted are sequentially consistent here. A release lowers in_flight and then reads wanted; a wait sets wanted and then
  * reads in_flight. So one of the two always sees the other. */
-
-struct slot_message {
-    struct loop_msg msg;
-    char rule[RULE_NAME_MAX];
-};
 
 static bool take_slot(struct limit *l)
 {
@@ -41,14 +37,13 @@ static void admit_first(struct rule_state *s)
     l->ops->admitted(l);
 }
 
-static void on_slot(struct loop_msg *msg, struct loop *on)
+static void on_slot(void *owner, const void *copy)
 {
-    struct slot_message *m = CONTAINER_OF(msg, struct slot_message, msg);
-    struct worker *w = on->data;
+    const char *rule = copy;
+    struct worker *w = owner;
     struct rule_state *s;
-    HASH_FIND_STR(w->rules.by_name, m->rule, s);
+    HASH_FIND_STR(w->rules.by_name, rule, s);
     BUG_ON(!s);
-    free(m);
     if (list_empty(&s->queue)) {
         atomic_fetch_sub(&s->limit->in_flight, 1);
     } else {
@@ -63,16 +58,8 @@ static bool send_slot(struct worker *w, const struct rule_state *s, uint64_t wan
 {
     const uint64_t behind = wanted & ~((UINT64_C(2) << w->id) - 1);
     const int to = __builtin_ctzll(behind ? behind : wanted);
-    struct slot_message *m = calloc(1, sizeof(*m));
-    if (!m)
-        return false;
-    m->msg.run = on_slot;
-    (void)str_copy(m->rule, sizeof(m->rule), s->name);
     atomic_fetch_and(&s->limit->wanted, ~(UINT64_C(1) << to));
-    if (loop_post(&w->proxy->workers[to]->loop, &m->msg))
-        return true;
-    free(m);
-    return false;
+    return note_send(&w->proxy->workers[to]->loop, on_slot, s->name, sizeof(s->name));
 }
 
 void rule_state_offer(struct worker *w, struct rule_state *s)

@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/conf/repl_conf_discover.h"
+#include "proxy/context/note.h"
 #include "proxy/conf/routing_rules.h"
 #include "proxy/core/route/balance.h"
 #include "lease.h"
@@ -162,10 +163,10 @@ static void check_queues(struct worker *w)
             watch_places(w, i, UINT64_MAX);
 }
 
-static void on_elsewhere(struct loop_msg *m, struct loop *on)
+static void on_elsewhere(void *owner, const void *copy)
 {
-    struct worker *w = on->data;
-    free(m);
+    struct worker *w = owner;
+    (void)copy;
     if (!w->life.stopping)
         check_queues(w);
 }
@@ -183,15 +184,11 @@ static void give(struct worker *w, struct limit *l)
         struct worker *to = w->proxy->workers[i];
         if (!(wanted >> i & 1))
             continue;
-        if (to == w) {
+        /* The janitor makes up for a dropped note. */
+        if (to == w)
             check_queues(w);
-            continue;
-        }
-        struct loop_msg *m = calloc(1, sizeof(*m));
-        if (m)
-            m->run = on_elsewhere;
-        if (m && !loop_post(&to->loop, m))
-            free(m); /* its janitor looks */
+        else
+            note_send(&to->loop, on_elsewhere, NULL, 0);
     }
 }
 

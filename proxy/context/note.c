@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "replication/base/loop.h"
+#include "proxy/wire/crypto.h"
 
 struct note {
     struct loop_msg msg;
     note_fn *fn;
+    size_t size;
     max_align_t copy[];
 };
 
@@ -15,6 +17,7 @@ static void on_note(struct loop_msg *m, struct loop *on)
 {
     struct note *n = CONTAINER_OF(m, struct note, msg);
     n->fn(on->data, n->copy);
+    crypto_wipe(n->copy, n->size);
     free(n);
 }
 
@@ -23,10 +26,12 @@ bool note_send(struct loop *to, note_fn *fn, const void *data, size_t size)
     struct note *n = malloc(sizeof(*n) + size);
     if (!n)
         return false;
-    *n = (struct note){.msg.run = on_note, .fn = fn};
-    memcpy(n->copy, data, size);
+    *n = (struct note){.msg.run = on_note, .fn = fn, .size = size};
+    if (size)
+        memcpy(n->copy, data, size);
     if (loop_post(to, &n->msg))
         return true;
+    crypto_wipe(n->copy, n->size);
     free(n);
     return false;
 }
