@@ -6,7 +6,7 @@
 #include "replication/base/map.h"
 #include "replication/base/networks.h"
 #include "proxy/conf/routing_rules.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/metadata/catalogs.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/route/freshness.h"
 #include "proxy/core/route/hint.h"

@@ -15,7 +15,7 @@
 #include "proxy/client/login/lookups.h"
 #include "proxy/client/login/failure_delay.h"
 #include "proxy/client/login/mock_verifier.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/admin/control.h"
 #include "proxy/http/http.h"
 #include "proxy/net/inherited.h"

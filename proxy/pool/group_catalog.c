@@ -1,4 +1,4 @@
-#include "catalogs.h"
+#include "group_catalog.h"
 
 #include <string.h>
 

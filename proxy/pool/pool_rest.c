@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "catalogs.h"
+#include "group_catalog.h"
 #include "pool.h"
 #include "proxy/context/worker.h"
 

@@ -4,7 +4,7 @@
  * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
  * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
- * setting. A new catalog marks every used server as unsure (catalogs.c), which covers what ran before the change was noticed.
+ * setting. A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed.
  *
  * Custom settings that a server has seen: nothing makes PostgreSQL forget such a name: where it was set once it is
  * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its tracked state does not list any
@@ -18,7 +18,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/catalog_watch.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"

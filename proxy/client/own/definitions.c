@@ -1,6 +1,6 @@
 #include "definitions.h"
 
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/group_role.h"
 #include "proxy/context/worker.h"

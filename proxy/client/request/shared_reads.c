@@ -7,7 +7,7 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/custom_settings.h"

@@ -4,7 +4,7 @@
 
 #include "proxy/core/route/hint.h"
 #include "proxy/core/sql/sqllex.h"
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/modules.h"
 #include "proxy/session/named_settings.h"

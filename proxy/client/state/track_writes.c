@@ -1,6 +1,6 @@
 #include "track_writes.h"
 
-#include "proxy/pool/catalogs.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
