@@ -8,7 +8,7 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/proxy.h"
 #include "proxy/core/node_share.h"
@@ -31,7 +31,7 @@ struct shared_node {
     int cluster;
     char name[TOPO_NAME_MAX];
     struct limit *limit;
-    struct control control;
+    struct pgcontrol control;
     struct node_share share;
     struct node_claim announced;
     /* When the last regular census began. */
@@ -65,8 +65,8 @@ static void census_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     const usec_t now = clock_now(clock_real());
     const struct topo_node *node = topo_node_of(n);
     (void)fail;
-    if (n->control.state == CONTROL_CLOSED)
-        control_fail(&n->control);
+    if (n->control.state == PGCONTROL_CLOSED)
+        pgcontrol_fail(&n->control);
     if (!n->failing_since)
         n->failing_since = now;
     const bool lasts = now - n->failing_since >= TIMEOUT;
@@ -156,7 +156,7 @@ static void announce(struct shared_node *n, bool confirms)
         snprintf(sql, sizeof(sql), "/* tanist share %d %d %d */ %s", n->announced.reserved,
                  n->announced.open, n->announced.wanted, shares_sql_census);
     BUG_ON(length >= SQL_MAX);
-    control_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census);
+    pgcontrol_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census);
 }
 
 /* A claim ends with its session, so a new session announces it at once. */
@@ -165,18 +165,18 @@ static void on_connected(void *arg)
     announce(arg, false);
 }
 
-static const struct control_kind census_kind = {.connect_timeout = TIMEOUT,
-                                                .pause_min = 500 * USEC_PER_MS,
-                                                .pause_max = 500 * USEC_PER_MS,
-                                                .on_connected = on_connected,
-                                                .on_failed = census_failed};
+static const struct pgcontrol_kind census_kind = {.connect_timeout = TIMEOUT,
+                                                  .pause_min = 500 * USEC_PER_MS,
+                                                  .pause_max = 500 * USEC_PER_MS,
+                                                  .on_connected = on_connected,
+                                                  .on_failed = census_failed};
 
 static void step_node(struct shared_node *n, const struct topo_node *node, usec_t now)
 {
     const struct pgconn_target to =
-        control_target(node, n->of->proxy->conf->repl.clusters[n->cluster].monitor);
+        pgcontrol_target(node, n->of->proxy->conf->repl.clusters[n->cluster].monitor);
     const bool up = node->connections_max > 0 && node->unreadable != READ_DOWN;
-    if ((!up && n->control.state == CONTROL_CLOSED) || !control_ensure(&n->control, &to))
+    if ((!up && n->control.state == PGCONTROL_CLOSED) || !pgcontrol_ensure(&n->control, &to))
         return;
     const struct node_claim claim = present_claim(n);
     const bool urgent = !n->failing_since && node_share_is_urgent(&n->share, &n->announced, &claim);
@@ -186,7 +186,7 @@ static void step_node(struct shared_node *n, const struct topo_node *node, usec_
 
 static void remove_node(struct shares *s, struct shared_node *n)
 {
-    control_close(&n->control);
+    pgcontrol_close(&n->control);
     limit_set_share(n->limit, 0);
     limit_unref(n->limit);
     list_remove(&s->nodes, &n->link);
@@ -208,7 +208,7 @@ static void add_node(struct shares *s, int cluster, const char *name)
                               .cluster = cluster,
                               .limit = limit,
                               .share = node_share_begin(limit_servers(limit))};
-    n->control = (struct control){
+    n->control = (struct pgcontrol){
         .kind = &census_kind, .loop = &s->proxy->loop.uv, .clock = clock_real(), .arg = n};
     (void)str_copy(n->name, sizeof(n->name), name);
     limit_set_share(limit, n->share.limit);

@@ -26,7 +26,7 @@ static void run_step(struct standins_primary *p);
 
 static void close_connection(struct standins_primary *p, int i)
 {
-    control_close(&p->connections[i]);
+    pgcontrol_close(&p->connections[i]);
     p->in_transaction &= ~(1U << i);
     standin_plan_released(&p->plan, i);
 }
@@ -43,7 +43,7 @@ static bool find_primary(const struct standins_primary *p, struct pgconn_target 
     const struct topology *t = publish_current(p->proxy->publish, p->cluster);
     if (!t || t->writer < 0)
         return false;
-    *to = control_target(&t->nodes[t->writer], p->proxy->conf->repl.clusters[p->cluster].monitor);
+    *to = pgcontrol_target(&t->nodes[t->writer], p->proxy->conf->repl.clusters[p->cluster].monitor);
     to->dbname = p->dbname;
     return true;
 }
@@ -66,7 +66,7 @@ static void fail_step(void *arg, const struct err *e, enum pgconn_fail fail)
     (void)fail;
     close_connection(p, p->step.connection);
     for (int i = 0; i < STANDIN_CONNECTIONS; i++)
-        p->failed |= p->connections[i].state == CONTROL_CLOSED ? 1U << i : 0;
+        p->failed |= p->connections[i].state == PGCONTROL_CLOSED ? 1U << i : 0;
     if (!p->error.code)
         p->error = *e;
     if (p->step.kind == STANDIN_DONE)
@@ -184,8 +184,8 @@ static void send_step(void *arg)
         strbuf_adds(&s, locks_sql_take);
     }
     BUG_ON(s.truncated);
-    control_query(&p->connections[p->step.connection],
-                  &(struct pgconn_query){.sql = sql, .timeout = STANDINS_TIMEOUT}, on_answer);
+    pgcontrol_query(&p->connections[p->step.connection],
+                    &(struct pgconn_query){.sql = sql, .timeout = STANDINS_TIMEOUT}, on_answer);
 }
 
 static void on_lost(void *arg, const struct err *e)
@@ -193,28 +193,28 @@ static void on_lost(void *arg, const struct err *e)
     struct standins_primary *p = arg;
     (void)e;
     for (int i = 0; i < STANDIN_CONNECTIONS; i++)
-        if (p->connections[i].state == CONTROL_CLOSED && (p->in_transaction >> i & 1))
+        if (p->connections[i].state == PGCONTROL_CLOSED && (p->in_transaction >> i & 1))
             close_connection(p, i);
 }
 
-static const struct control_kind standin_kind = {.connect_timeout = STANDINS_TIMEOUT,
-                                                 .on_connected = send_step,
-                                                 .on_failed = fail_step,
-                                                 .on_lost = on_lost};
+static const struct pgcontrol_kind standin_kind = {.connect_timeout = STANDINS_TIMEOUT,
+                                                   .on_connected = send_step,
+                                                   .on_failed = fail_step,
+                                                   .on_lost = on_lost};
 
 static void run_step(struct standins_primary *p)
 {
-    struct control *c = &p->connections[p->step.connection];
+    struct pgcontrol *c = &p->connections[p->step.connection];
     struct pgconn_target to;
-    if (c->state == CONTROL_CLOSED)
-        *c = (struct control){
+    if (c->state == PGCONTROL_CLOSED)
+        *c = (struct pgcontrol){
             .kind = &standin_kind, .loop = &p->proxy->loop.uv, .clock = clock_real(), .arg = p};
     /* A session that holds locks outlasts a reload. */
     if (!(p->in_transaction >> p->step.connection & 1) && find_primary(p, &to))
-        (void)control_ensure(c, &to);
-    if (c->state == CONTROL_IDLE)
+        (void)pgcontrol_ensure(c, &to);
+    if (c->state == PGCONTROL_IDLE)
         send_step(p);
-    else if (c->state == CONTROL_CLOSED)
+    else if (c->state == PGCONTROL_CLOSED)
         p->adjusted(p);
 }
 
@@ -227,8 +227,8 @@ void standins_primary_adjust(struct standins_primary *p)
     p->suspects[0] = '\0';
     p->step = (struct standin_step){STANDIN_DONE, 0};
     for (int i = 0; i < STANDIN_CONNECTIONS; i++) {
-        BUG_ON(control_pending(&p->connections[i]));
-        if (has_primary && control_reaches(&p->connections[i], &to))
+        BUG_ON(pgcontrol_pending(&p->connections[i]));
+        if (has_primary && pgcontrol_reaches(&p->connections[i], &to))
             p->step.connection = i;
         else
             close_connection(p, i);

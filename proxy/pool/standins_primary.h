@@ -3,7 +3,7 @@
 #define TANIST_POOL_STANDINS_PRIMARY_H
 
 #include "replication/base/err.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/standin_plan.h"
 #include "standins.h"
@@ -27,7 +27,7 @@ struct standins_primary {
      * locks, and its replica then finds that deadlock. NULL stands for any. */
     char suspects[STANDINS_NAMES_MAX];
 
-    struct control connections[STANDIN_CONNECTIONS];
+    struct pgcontrol connections[STANDIN_CONNECTIONS];
     /* Bit i: connection i has failed in this round; it is in a transaction. */
     unsigned failed, in_transaction;
     /* The step that runs; STANDIN_DONE stands for the survey that begins a round. */

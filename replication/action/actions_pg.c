@@ -54,8 +54,8 @@ static void run_end(struct actions_run *r)
         return;
     r->stage = RUN_ENDED;
     r->closing = 1 + (r->hook != NULL);
-    control_close(&r->control);
-    control_close(&r->before);
+    pgcontrol_close(&r->control);
+    pgcontrol_close(&r->before);
     if (r->hook)
         hook_close(r->hook, closed_one, r);
     uv_close((uv_handle_t *)&r->timer, on_timer_closed);
@@ -110,7 +110,7 @@ static void run_succeed(struct actions_run *r, usec_t left)
     if (r->before.node[0] || left <= 0)
         run_end(r);
     else
-        control_query(&r->control, &q, on_discarded);
+        pgcontrol_query(&r->control, &q, on_discarded);
 }
 
 static bool same_place(const struct action_place *a, const struct action_place *b)
@@ -124,10 +124,10 @@ static bool take_lingering(struct actions_run *r)
 {
     LIST_FOR_EACH (n, &r->owner->runs) {
         struct actions_run *old = LIST_ENTRY(n, struct actions_run, link);
-        if (old->stage != RUN_LINGERING || old->control.state != CONTROL_IDLE ||
+        if (old->stage != RUN_LINGERING || old->control.state != PGCONTROL_IDLE ||
             !same_place(first_place(&old->what), first_place(&r->what)))
             continue;
-        control_move(&r->control, &old->control);
+        pgcontrol_move(&r->control, &old->control);
         run_end(old);
         return true;
     }
@@ -148,7 +148,7 @@ static void on_step(void *arg, const struct pgresult *res, const struct err *e,
                     enum pgconn_fail fail)
 {
     struct actions_run *r = arg;
-    const bool lives = fail == PGCONN_SERVER && r->control.state == CONTROL_IDLE;
+    const bool lives = fail == PGCONN_SERVER && r->control.state == PGCONTROL_IDLE;
     if (!res)
         r->refusal = *e;
     if (!res && r->asked == STEP_LAST && !lives && fail != PGCONN_TIMEOUT)
@@ -162,7 +162,7 @@ static void on_step(void *arg, const struct pgresult *res, const struct err *e,
 static void on_poll_again(uv_timer_t *t)
 {
     struct actions_run *r = t->data;
-    if (r->control.state == CONTROL_CLOSED) {
+    if (r->control.state == PGCONTROL_CLOSED) {
         struct err e;
         err_set(&e, ERR_EOF, "the connection ended");
         run_fail(r, &e);
@@ -217,12 +217,12 @@ static void run_next(struct actions_run *r, const struct pgresult *prev)
     } else if (v == STEP_WAIT) {
         uv_timer_start(&r->timer, on_poll_again, POLL_MS, 0);
     } else if (v == STEP_MOVE) {
-        control_move(&r->before, &r->control);
+        pgcontrol_move(&r->before, &r->control);
         connect_to(r, &r->what.node);
     } else {
         r->asked = v;
         const struct pgconn_query q = {.sql = r->sql, .timeout = left};
-        control_query(&r->control, &q, on_step);
+        pgcontrol_query(&r->control, &q, on_step);
     }
 }
 
@@ -239,8 +239,8 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     run_fail(arg, e);
 }
 
-static const struct control_kind action_kind = {.on_connected = on_connected,
-                                                .on_failed = on_failed};
+static const struct pgcontrol_kind action_kind = {.on_connected = on_connected,
+                                                  .on_failed = on_failed};
 
 static void on_hook_done(void *arg, const struct err *e)
 {
@@ -303,8 +303,8 @@ static void connect_to(struct actions_run *r, const struct action_place *at)
                                          .addr = at->addr,
                                          .port = at->port,
                                          .server = at->server};
-    control_connect(&r->control, &target, time_left(r));
-    if (r->control.state == CONTROL_CLOSED) {
+    pgcontrol_connect(&r->control, &target, time_left(r));
+    if (r->control.state == PGCONTROL_CLOSED) {
         err_set(&r->err, ERR_NOMEM, "out of memory");
         run_end(r);
     }
@@ -359,7 +359,7 @@ static int actions_pg_start(struct actions *port, const struct action *what, act
         call_off_older(a, what);
     r->owner = a;
     r->control = r->before =
-        (struct control){.kind = &action_kind, .loop = a->loop, .clock = a->clock, .arg = r};
+        (struct pgcontrol){.kind = &action_kind, .loop = a->loop, .clock = a->clock, .arg = r};
     r->what = *what;
     r->done = done;
     r->arg = arg;

@@ -6,7 +6,7 @@
 #include "actions_pg.h"
 #include "replication/base/list.h"
 #include "hook.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 enum { SQL_MAX = 4096, ACTIONS_TARGET_PLAN_MAX = 16 };
 
@@ -49,10 +49,10 @@ struct actions_run {
     void *arg;
     usec_t deadline;
     actions_step_fn step;
-    int at;                         /* which statement comes next */
-    int leader_lease_at;            /* the same of what comes before, on each connection */
-    enum actions_verdict asked;     /* what the statement under way is */
-    struct control control, before; /* before: at what.to, when the action has moved on */
+    int at;                           /* which statement comes next */
+    int leader_lease_at;              /* the same of what comes before, on each connection */
+    enum actions_verdict asked;       /* what the statement under way is */
+    struct pgcontrol control, before; /* before: at what.to, when the action has moved on */
     struct hook *hook;
     uv_timer_t timer; /* between polls, and the start */
     char sql[SQL_MAX];

@@ -61,15 +61,15 @@ static void on_checked(void *arg, const struct pgresult *r, const struct err *e,
     struct err why = {0};
     if (!r) {
         log_failure(o, e, fail);
-        if (o->control.state == CONTROL_CLOSED)
-            control_fail(&o->control);
+        if (o->control.state == PGCONTROL_CLOSED)
+            pgcontrol_fail(&o->control);
         return;
     }
     if (fencing_lock_judge(r, o->term, &why) != FENCING_LOCK_LOST)
         return;
     LOG_AT(LOG_NOTICE, "office.refused", LOG_KV({"node", o->node}), "%s: %s", o->node, why.text);
     o->lost = true;
-    control_close(&o->control);
+    pgcontrol_close(&o->control);
 }
 
 static void on_locked(void *arg, const struct pgresult *r, const struct err *e,
@@ -79,12 +79,13 @@ static void on_locked(void *arg, const struct pgresult *r, const struct err *e,
     char sql[FENCING_LOCK_SQL_MAX];
     if (!r) {
         log_failure(o, e, fail);
-        control_fail(&o->control);
+        pgcontrol_fail(&o->control);
         return;
     }
     o->complained = false;
     fencing_lock_check_sql(o->term, sql, sizeof(sql));
-    control_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_checked);
+    pgcontrol_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT},
+                    on_checked);
 }
 
 static void on_connected(void *arg)
@@ -92,21 +93,21 @@ static void on_connected(void *arg)
     struct fencing_lock *o = arg;
     char sql[FENCING_LOCK_SQL_MAX];
     fencing_lock_sql(o->term, sql, sizeof(sql));
-    control_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_locked);
+    pgcontrol_query(&o->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_locked);
 }
 
 void fencing_lock_keep(struct fencing_lock *o)
 {
     const struct pgconn_target to = probe_place(o->target, o->node);
     if (o->term && !o->lost)
-        (void)control_ensure(&o->control, &to);
+        (void)pgcontrol_ensure(&o->control, &to);
 }
 
 void fencing_lock_claim(struct fencing_lock *o, uint32_t term)
 {
     if (term == o->term)
         return;
-    control_close(&o->control);
+    pgcontrol_close(&o->control);
     o->term = term;
     o->lost = o->complained = false;
     fencing_lock_keep(o);
@@ -115,11 +116,11 @@ void fencing_lock_claim(struct fencing_lock *o, uint32_t term)
 void fencing_lock_init(struct fencing_lock *o, uv_loop_t *loop, const struct clock *clock,
                        const struct probe_target *target, const char *node)
 {
-    static const struct control_kind kind = {.connect_timeout = TIMEOUT,
-                                             .pause_min = USEC_PER_SEC / 4,
-                                             .pause_max = USEC_PER_SEC,
-                                             .on_connected = on_connected,
-                                             .on_failed = log_failure};
+    static const struct pgcontrol_kind kind = {.connect_timeout = TIMEOUT,
+                                               .pause_min = USEC_PER_SEC / 4,
+                                               .pause_max = USEC_PER_SEC,
+                                               .on_connected = on_connected,
+                                               .on_failed = log_failure};
     *o = (struct fencing_lock){.target = target, .node = node};
-    o->control = (struct control){.kind = &kind, .loop = loop, .clock = clock, .arg = o};
+    o->control = (struct pgcontrol){.kind = &kind, .loop = loop, .clock = clock, .arg = o};
 }

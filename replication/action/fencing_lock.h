@@ -19,7 +19,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 struct probe_target;
 
@@ -37,7 +37,7 @@ enum fencing_lock_result {
 enum fencing_lock_result fencing_lock_judge(const struct pgresult *r, uint32_t term, struct err *e);
 
 struct fencing_lock {
-    struct control control;
+    struct pgcontrol control;
     const struct probe_target *target;
     const char *node;
     /* The term is 0 unless this tanist is the leader. */

@@ -89,7 +89,7 @@ static void void_stale_file(const struct cluster *c)
 
 void cluster_failsafe_close(struct cluster *c)
 {
-    control_close(&c->member_status.failsafe.control);
+    pgcontrol_close(&c->member_status.failsafe.control);
 }
 
 /* The session is closed after a failure, because each counter must follow the answer to the one before. */
@@ -99,7 +99,7 @@ static void on_failure(void *arg, const struct err *e, enum pgconn_fail fail)
     struct cluster_failsafe *s = &c->member_status.failsafe;
     (void)fail;
     (void)str_copy(s->trouble, sizeof(s->trouble), e->text);
-    control_fail(&s->control);
+    pgcontrol_fail(&s->control);
 }
 
 static void on_lost(void *arg, const struct err *e)
@@ -112,20 +112,20 @@ static void on_connected(void *arg)
     cluster_mark_dirty(arg);
 }
 
-static const struct control_kind session_kind = {.connect_timeout = TIMEOUT,
-                                                 .pause_min = CONNECT_PAUSE,
-                                                 .pause_max = CONNECT_PAUSE,
-                                                 .on_connected = on_connected,
-                                                 .on_failed = on_failure,
-                                                 .on_lost = on_lost};
-static const struct control_kind successor_kind = {
+static const struct pgcontrol_kind session_kind = {.connect_timeout = TIMEOUT,
+                                                   .pause_min = CONNECT_PAUSE,
+                                                   .pause_max = CONNECT_PAUSE,
+                                                   .on_connected = on_connected,
+                                                   .on_failed = on_failure,
+                                                   .on_lost = on_lost};
+static const struct pgcontrol_kind successor_kind = {
     .connect_timeout = TIMEOUT, .pause_min = CONNECT_PAUSE, .pause_max = TIMEOUT};
 
 void cluster_failsafe_load(struct cluster *c)
 {
     struct cluster_failsafe *s = &c->member_status.failsafe;
-    s->control = s->successor =
-        (struct control){.kind = &session_kind, .loop = &c->loop->uv, .clock = c->clock, .arg = c};
+    s->control = s->successor = (struct pgcontrol){
+        .kind = &session_kind, .loop = &c->loop->uv, .clock = c->clock, .arg = c};
     s->control.successor = &s->successor;
     s->successor.kind = &successor_kind;
     if (!c->journal.dir[0])
@@ -136,11 +136,11 @@ void cluster_failsafe_load(struct cluster *c)
 
 /* After a reload the successor takes over just before a query, so the other members hardly miss a
  * message. They would not see a session of another role, so that has to wait for the next session. */
-static struct control *newest_session(struct cluster_failsafe *s)
+static struct pgcontrol *newest_session(struct cluster_failsafe *s)
 {
-    if (s->successor.state == CONTROL_IDLE &&
+    if (s->successor.state == PGCONTROL_IDLE &&
         strcmp(s->successor.peer.role, s->control.peer.role) == 0)
-        control_move(&s->control, &s->successor);
+        pgcontrol_move(&s->control, &s->successor);
     return &s->control;
 }
 
@@ -206,12 +206,12 @@ static void send_query(struct cluster *c, usec_t now)
         .sql = failsafe_sql_message, .params = params, .n_params = 2, .timeout = TIMEOUT};
     if (failsafe_message(k, now, text)) {
         format_oid(oid, k->failsafe.record.roster.mark);
-        control_query(newest_session(&c->member_status.failsafe), &q, on_messages);
+        pgcontrol_query(newest_session(&c->member_status.failsafe), &q, on_messages);
     } else if (failsafe_revoke(k, now)) {
         format_oid(oid, k->failsafe.revoking.mark);
         snprintf(text, sizeof(text), "%lld ms", (long long)(coord_lease_ttl(k) / USEC_PER_MS));
         q.sql = failsafe_sql_revoke;
-        control_query(newest_session(&c->member_status.failsafe), &q, on_revoked);
+        pgcontrol_query(newest_session(&c->member_status.failsafe), &q, on_revoked);
     }
 }
 
@@ -221,12 +221,12 @@ static void keep_session(struct cluster *c)
     const usec_t now = clock_now(c->clock);
     const int i = failsafe_node(c->coord, &c->view, &c->memory, now);
     if (i < 0) {
-        control_close(&s->control);
+        pgcontrol_close(&s->control);
         s->trouble[0] = '\0';
         return;
     }
     const struct pgconn_target to = node_target(c->nodes[i]);
-    if (control_ensure(&s->control, &to))
+    if (pgcontrol_ensure(&s->control, &to))
         send_query(c, now);
 }
 
@@ -239,7 +239,7 @@ static void describe_waiting(const struct cluster *c, struct strbuf *b)
     strbuf_adds(b, "failsafe mode cannot renew the write lease: ");
     if (s->trouble[0])
         strbuf_addf(b, "the primary does not take its session (%s)", s->trouble);
-    else if (s->control.state == CONTROL_CLOSED)
+    else if (s->control.state == PGCONTROL_CLOSED)
         strbuf_addf(b, "%s is not seen as the newest primary", c->coord->failsafe.record.primary);
     else if (missing)
         strbuf_addf(b, "member %s does not confirm the primary; start it, or etcd", missing);

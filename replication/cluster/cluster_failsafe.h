@@ -5,7 +5,7 @@
 
 #include "replication/base/err.h"
 #include "replication/core/coordination/coord.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 struct cluster;
 
@@ -13,7 +13,7 @@ struct cluster;
 struct cluster_failsafe {
     /* The setting. */
     bool wanted;
-    struct control control, successor;
+    struct pgcontrol control, successor;
     /* When to write the file again after a failure. */
     usec_t save_at;
     /* Why the last session failed; empty: it did not. */

@@ -16,7 +16,7 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     (void)fail;
     const char *status = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
     if (!r) /* refused, too: it would be again */
-        control_fail(&a->control);
+        pgcontrol_fail(&a->control);
     else if (status && strcmp(status, "success") == 0)
         a->reached(a->arg);
 }
@@ -28,25 +28,25 @@ static void send_wait(void *arg)
     snprintf(sql, sizeof(sql), "WAIT FOR LSN '%s' WITH (TIMEOUT '%dms', NO_THROW)",
              lsn_text(a->wanted, lsn), (int)(PATIENCE / USEC_PER_MS));
     const struct pgconn_query q = {.sql = sql, .timeout = PATIENCE + GRACE};
-    control_query(&a->control, &q, on_answer);
+    pgcontrol_query(&a->control, &q, on_answer);
 }
 
 void await_lsn(struct await *a, const struct pgconn_target *to, lsn_t lsn)
 {
-    if (!lsn || control_pending(&a->control))
+    if (!lsn || pgcontrol_pending(&a->control))
         return;
     a->wanted = lsn;
-    if (control_ensure(&a->control, to))
+    if (pgcontrol_ensure(&a->control, to))
         send_wait(a);
 }
 
 void await_init(struct await *a, uv_loop_t *loop, const struct clock *clock,
                 void (*reached)(void *arg), void *arg)
 {
-    static const struct control_kind kind = {.connect_timeout = USEC_PER_SEC,
-                                             .pause_min = 2 * USEC_PER_SEC,
-                                             .pause_max = 2 * USEC_PER_SEC,
-                                             .on_connected = send_wait};
+    static const struct pgcontrol_kind kind = {.connect_timeout = USEC_PER_SEC,
+                                               .pause_min = 2 * USEC_PER_SEC,
+                                               .pause_max = 2 * USEC_PER_SEC,
+                                               .on_connected = send_wait};
     *a = (struct await){.reached = reached, .arg = arg};
-    a->control = (struct control){.kind = &kind, .loop = loop, .clock = clock, .arg = a};
+    a->control = (struct pgcontrol){.kind = &kind, .loop = loop, .clock = clock, .arg = a};
 }

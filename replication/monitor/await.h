@@ -10,12 +10,12 @@
 
 #include "replication/base/clock.h"
 #include "replication/core/topology.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 enum { AWAIT_VERSION_MIN = 190000 };
 
 struct await {
-    struct control control;
+    struct pgcontrol control;
     void (*reached)(void *arg);
     void *arg;
     lsn_t wanted; /* what to ask for next */

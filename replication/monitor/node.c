@@ -35,8 +35,8 @@ void node_tick(struct node *n, usec_t timeout, bool follows)
 {
     BUG_ON(n->on_closed);
     const struct pgconn_target to = node_target(n);
-    control_check(&n->await.control, &to);
-    control_check(&n->fencing_lock.control, &to);
+    pgcontrol_check(&n->await.control, &to);
+    pgcontrol_check(&n->fencing_lock.control, &to);
     node_address_tick(&n->address, timeout, follows);
 }
 
@@ -378,7 +378,7 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     n->closing = 2;
     patroni_api_close(&n->patroni);
     node_address_close(&n->address);
-    control_close(&n->await.control);
+    pgcontrol_close(&n->await.control);
     fencing_lock_claim(&n->fencing_lock, 0);
     uv_close((uv_handle_t *)&n->timer, on_timer_closed);
     probe_close(&n->probe);

@@ -96,7 +96,7 @@ static void check_connect(struct node_address *a)
 {
     const struct pgconn_target to = probe_place(&a->check.candidates, a->conf->name);
     if (to.addr[0] || a->observed.is_socket)
-        control_connect(&a->control, &to, a->check_timeout);
+        pgcontrol_connect(&a->control, &to, a->check_timeout);
 }
 
 static void check_end(struct node_address *a)
@@ -129,7 +129,7 @@ static void on_check_attempt(void *arg, const struct err *e, enum pgconn_fail fa
             str_copy(k->found_at, sizeof(k->found_at), a->control.peer.addr);
         }
     }
-    control_close(&a->control);
+    pgcontrol_close(&a->control);
     const bool has_next = k->candidates.at + 1 < k->candidates.n_addrs;
     const bool repeats = fail == PGCONN_OK && --k->attempts_left > 0;
     if ((k->rank > 0 && k->found.same_server) || !(has_next || repeats)) {
@@ -168,7 +168,7 @@ static void check_start(struct node_address *a)
 static void check_if_wanted(struct node_address *a)
 {
     const struct node_address_check *k = &a->check;
-    if (k->wanted && a->control.state == CONTROL_CLOSED &&
+    if (k->wanted && a->control.state == PGCONTROL_CLOSED &&
         clock_now(a->clock) - k->started_at >= CHECK_INTERVAL_MIN)
         check_start(a);
 }
@@ -242,7 +242,7 @@ bool node_address_observed(struct node_address *a, const struct pgconn_peer *pee
                found.same_server ? "the same server" : "another server");
     /* A check compares with the node as it was when the check began. */
     if (!found.same_address || !found.same_server)
-        control_close(&a->control);
+        pgcontrol_close(&a->control);
     use_address(a, peer->addr);
     a->observed.server = peer->server;
     a->answers = true;
@@ -264,8 +264,8 @@ void node_address_missed(struct node_address *a)
 void node_address_init(struct node_address *a, uv_loop_t *loop, const struct clock *clock,
                        struct probe_target *probes, const struct node_address_events *events)
 {
-    static const struct control_kind kind = {.on_connected = on_check_connected,
-                                             .on_failed = on_check_attempt};
+    static const struct pgcontrol_kind kind = {.on_connected = on_check_connected,
+                                               .on_failed = on_check_attempt};
     *a = (struct node_address){.control = {.kind = &kind, .loop = loop, .clock = clock, .arg = a},
                                .clock = clock,
                                .events = *events,
@@ -281,7 +281,7 @@ void node_address_configure(struct node_address *a, const struct node_conf *conf
     const int64_t server = a->observed.server;
     struct probe_target *t = a->probes;
     resolver_cancel(&a->resolver);
-    control_close(&a->control);
+    pgcontrol_close(&a->control);
     *t = (struct probe_target){.port = (uint16_t)conf->port, .is_socket = conf->host[0] == '/'};
     str_copy(t->conninfo, sizeof(t->conninfo), monitor);
     str_copy(t->host, sizeof(t->host), conf->host);
@@ -309,6 +309,6 @@ static void on_resolver_closed(void *arg)
 
 void node_address_close(struct node_address *a)
 {
-    control_close(&a->control);
+    pgcontrol_close(&a->control);
     resolver_close(&a->resolver, on_resolver_closed);
 }

@@ -57,7 +57,7 @@ struct node_address {
     bool lookup_failed;
 
     /* The connection is open while a check is in progress. */
-    struct control control;
+    struct pgcontrol control;
     struct node_address_check check;
     usec_t check_timeout;
 };

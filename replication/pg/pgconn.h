@@ -1,7 +1,7 @@
 /* One libpq connection on a uv loop: everything asynchronous, every deadline ours. Only pgconn*.c know libpq.
  *
  * A pgconn lives for one connection: new -> connect -> queries one at a time -> lost or close. Only
- * control.c makes one, and closes it, also after it was lost. Loop thread only. */
+ * pgcontrol.c makes one, and closes it, also after it was lost. Loop thread only. */
 #ifndef TANIST_PGCONN_H
 #define TANIST_PGCONN_H
 

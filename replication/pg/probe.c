@@ -100,7 +100,7 @@ static void end_config(struct probe *p, const struct err *e, enum pgconn_fail fa
     p->config_damaged = fail == PGCONN_SERVER &&
                         login_refusal_classify(e->sqlstate, slice_of(e->text)) == LOGIN_DAMAGE;
     /* The next probe finds out at once why the connection has ended. */
-    p->again = p->control.state == CONTROL_CLOSED;
+    p->again = p->control.state == PGCONTROL_CLOSED;
     p->again_timeout = p->deadline - p->result.obs.sent_at;
     probe_deliver(p);
 }
@@ -229,7 +229,7 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
     }
     if (r && pgresult_rows(r) == 1 && !pgresult_text(r, 0, 0)) {
         const struct pgconn_query q = {.sql = OBSERVE_BEAT_UNDECODED_SQL, .timeout = time_left(p)};
-        control_query(&p->control, &q, on_beat);
+        pgcontrol_query(&p->control, &q, on_beat);
         return;
     }
     p->result.obs.flush_due |= r != NULL;
@@ -244,7 +244,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     struct err pe = {0};
     const char *fields[OBSERVE_COLUMNS];
     /* A promotion between two functions of the statement ("recovery is not in progress"): ask again. */
-    if (!r && strcmp(e->sqlstate, "55000") == 0 && p->control.state == CONTROL_IDLE &&
+    if (!r && strcmp(e->sqlstate, "55000") == 0 && p->control.state == PGCONTROL_IDLE &&
         !p->retried) {
         p->retried = true;
         probe_observe(p);
@@ -282,7 +282,7 @@ static void probe_ask(struct probe *p, const char *sql, enum probe_state state, 
     p->state = state;
     const struct pgconn_query q = {
         .sql = sql, .timeout = time_left(p), .repeated = state != PROBE_HISTORY};
-    control_query(&p->control, &q, cb);
+    pgcontrol_query(&p->control, &q, cb);
 }
 
 static void probe_observe(void *arg)
@@ -315,10 +315,10 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
                 struct probe_target *target, const struct probe_events *events)
 {
-    static const struct control_kind kind = {
+    static const struct pgcontrol_kind kind = {
         .on_connected = probe_observe, .on_failed = on_failed, .on_lost = on_lost};
     *p = (struct probe){.clock = clock, .target = target, .events = *events, .state = PROBE_IDLE};
-    p->control = (struct control){.kind = &kind, .loop = loop, .clock = clock, .arg = p};
+    p->control = (struct pgcontrol){.kind = &kind, .loop = loop, .clock = clock, .arg = p};
 }
 
 struct pgconn_target probe_place(const struct probe_target *t, const char *node)
@@ -337,8 +337,8 @@ static void probe_connect(struct probe *p)
     BUG_ON(!p->target->is_socket && !to.addr[0]);
     p->state = PROBE_CONNECTING;
     p->history_of = 0;
-    control_connect(&p->control, &to, time_left(p));
-    BUG_ON(p->control.state != CONTROL_CONNECTING);
+    pgcontrol_connect(&p->control, &to, time_left(p));
+    BUG_ON(p->control.state != PGCONTROL_CONNECTING);
 }
 
 void probe_run(struct probe *p, usec_t timeout)
@@ -358,7 +358,7 @@ void probe_run(struct probe *p, usec_t timeout)
     observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
     p->retried = false;
-    if (p->control.state == CONTROL_IDLE)
+    if (p->control.state == PGCONTROL_IDLE)
         probe_observe(p);
     else
         probe_connect(p);
@@ -403,7 +403,7 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
 {
     char xids[XIDS_TEXT_MAX], xmax[24], before[24];
     const char *const params[] = {xids, xmax, before};
-    if (p->closed || p->state != PROBE_IDLE || p->control.state == CONTROL_CLOSED)
+    if (p->closed || p->state != PROBE_IDLE || p->control.state == PGCONTROL_CLOSED)
         return false;
     struct pgconn_query q = {.sql = ask->details ? probe_sql_details : probe_sql_plain,
                              .timeout = timeout,
@@ -421,7 +421,7 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
                                                .known = ask->runs->known,
                                                .replayed = ask->replayed};
     }
-    control_query(&p->control, &q, on_sampled);
+    pgcontrol_query(&p->control, &q, on_sampled);
     return true;
 }
 
@@ -432,7 +432,7 @@ bool probe_busy(const struct probe *p)
 
 void probe_disconnect(struct probe *p)
 {
-    control_close(&p->control);
+    pgcontrol_close(&p->control);
     p->state = PROBE_IDLE;
     p->again = false;
 }
@@ -441,5 +441,5 @@ void probe_close(struct probe *p)
 {
     BUG_ON(p->closed);
     p->closed = true;
-    control_close(&p->control);
+    pgcontrol_close(&p->control);
 }

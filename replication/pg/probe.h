@@ -14,7 +14,7 @@
 #include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
-#include "control.h"
+#include "pgcontrol.h"
 
 enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };
 
@@ -78,7 +78,7 @@ struct probe {
     struct probe_events events;
     enum probe_state state;
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
-    struct control control;
+    struct pgcontrol control;
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
     struct timeline_history history; /* timeline 0: we may not read it */

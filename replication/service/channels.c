@@ -11,7 +11,7 @@
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
 #include "manager_private.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 enum { RETRY_MS = 100, DBNAME_MAX = 64, BATCH_MAX = 50, BUCKETS = 512 };
 enum { BATCH_SQL_MAX = (BATCH_MAX + 1) * (CHANNELS_NAME_MAX * 2 + 16) };
@@ -58,7 +58,7 @@ struct ear {
     struct channels *service;
     int cluster;
     char dbname[DBNAME_MAX];
-    struct control control, successor;
+    struct pgcontrol control, successor;
     /* The channel of a reload's marker, and whether only the old session has received the marker. */
     char marker[CHANNELS_NAME_MAX];
     bool muted;
@@ -155,8 +155,8 @@ static void channel_free(struct ear *r, struct channel *ch)
 
 static void ear_disconnect(struct ear *r)
 {
-    if (r->control.state != CONTROL_CLOSED)
-        control_close(&r->control);
+    if (r->control.state != PGCONTROL_CLOSED)
+        pgcontrol_close(&r->control);
     r->muted = false;
     LIST_FOR_EACH (n, &r->channels) {
         struct channel *ch = LIST_ENTRY(n, struct channel, link);
@@ -216,13 +216,13 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     synced(r);
 }
 
-static const struct control_kind ear_kind = {.connect_timeout = 5 * USEC_PER_SEC,
-                                             .pause_min = 5 * USEC_PER_MS,
-                                             .pause_max = RETRY_MS * USEC_PER_MS / 2,
-                                             .on_connected = ear_step,
-                                             .on_failed = on_failed,
-                                             .on_lost = on_lost,
-                                             .on_notify = on_notify};
+static const struct pgcontrol_kind ear_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                               .pause_min = 5 * USEC_PER_MS,
+                                               .pause_max = RETRY_MS * USEC_PER_MS / 2,
+                                               .on_connected = ear_step,
+                                               .on_failed = on_failed,
+                                               .on_lost = on_lost,
+                                               .on_notify = on_notify};
 
 /* ---- a reload ----
  *
@@ -244,7 +244,7 @@ static void on_copied(void *arg, const struct pgresult *res, const struct err *e
 {
     struct ear *r = arg;
     if (!res) {
-        control_fail(&r->successor);
+        pgcontrol_fail(&r->successor);
         on_successor_failed(r, e, fail);
     }
     ear_step(r);
@@ -258,15 +258,15 @@ static void on_successor_connected(void *arg)
         LIST_ENTRY(n, struct channel, link)->copied = false;
     snprintf(r->marker, sizeof(r->marker), "tanist_%llx", (unsigned long long)cluster_random());
     snprintf(sql, sizeof(sql), "BEGIN; LISTEN %s; COMMIT AND CHAIN", r->marker);
-    control_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
-                  on_copied);
+    pgcontrol_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
+                    on_copied);
 }
 
-static const struct control_kind successor_kind = {.connect_timeout = 5 * USEC_PER_SEC,
-                                                   .pause_min = USEC_PER_SEC,
-                                                   .pause_max = 8 * USEC_PER_SEC,
-                                                   .on_connected = on_successor_connected,
-                                                   .on_failed = on_successor_failed};
+static const struct pgcontrol_kind successor_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                                     .pause_min = USEC_PER_SEC,
+                                                     .pause_max = 8 * USEC_PER_SEC,
+                                                     .on_connected = on_successor_connected,
+                                                     .on_failed = on_successor_failed};
 
 static void on_switched(void *arg, const struct pgresult *res, const struct err *e,
                         enum pgconn_fail fail)
@@ -282,11 +282,12 @@ static void on_marked(void *arg, const struct pgresult *res, const struct err *e
                       enum pgconn_fail fail)
 {
     struct ear *r = arg;
-    if (r->muted && r->successor.state == CONTROL_IDLE) {
-        control_move(&r->control, &r->successor);
-        control_query(&r->control, &(struct pgconn_query){.sql = "COMMIT", .timeout = COMMAND_MAX},
-                      on_switched);
-    } else if (r->muted || r->control.state == CONTROL_CLOSED) {
+    if (r->muted && r->successor.state == PGCONTROL_IDLE) {
+        pgcontrol_move(&r->control, &r->successor);
+        pgcontrol_query(&r->control,
+                        &(struct pgconn_query){.sql = "COMMIT", .timeout = COMMAND_MAX},
+                        on_switched);
+    } else if (r->muted || r->control.state == PGCONTROL_CLOSED) {
         on_switched(r, res, e, fail);
     } else {
         r->marker[0] = '\0';
@@ -314,8 +315,8 @@ static void hand_over(struct ear *r)
     }
     if (n_copied > 0) {
         strbuf_adds(&b, "COMMIT AND CHAIN");
-        control_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
-                      on_copied);
+        pgcontrol_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
+                        on_copied);
         return;
     }
     /* Another session holds the lock of NOTIFY for as long as its commit waits for a standby. */
@@ -323,8 +324,8 @@ static void hand_over(struct ear *r)
         &b,
         "SET LOCAL lock_timeout = 200; SET LOCAL synchronous_commit = off; LISTEN %s; NOTIFY %s",
         r->marker, r->marker);
-    control_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
-                  on_marked);
+    pgcontrol_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
+                    on_marked);
 }
 
 /* ---- commands ---- */
@@ -418,7 +419,7 @@ static void query_commits_since(struct ear *r)
     const char *const params[] = {r->snapshot, text};
     const struct pgconn_query q = {
         .sql = channels_sql_commits_since, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
-    control_query(&r->control, &q, on_commits_since);
+    pgcontrol_query(&r->control, &q, on_commits_since);
 }
 
 /* LISTEN and UNLISTEN for some of the channels that need it; 0: none does. */
@@ -448,15 +449,15 @@ static void ear_ask(struct ear *r)
     strbuf_init(&b, sql, sizeof(sql));
     /* A reload waits until a change of the primary or a gap is dealt with. */
     if (r->phase != EAR_STEADY || r->lost_at)
-        control_close(&r->successor);
-    if (r->successor.state == CONTROL_IDLE)
+        pgcontrol_close(&r->successor);
+    if (r->successor.state == PGCONTROL_IDLE)
         hand_over(r);
-    if (r->control.state != CONTROL_IDLE)
+    if (r->control.state != PGCONTROL_IDLE)
         return;
     /* The set of channels stands still while it is copied. */
-    if (r->successor.state != CONTROL_BUSY && add_commands(r, &b) > 0) {
+    if (r->successor.state != PGCONTROL_BUSY && add_commands(r, &b) > 0) {
         const struct pgconn_query q = {.sql = sql, .timeout = COMMAND_MAX};
-        control_query(&r->control, &q, on_answer);
+        pgcontrol_query(&r->control, &q, on_answer);
         return;
     }
     if (r->lost_at && r->snapshot) {
@@ -476,10 +477,10 @@ static void ear_ask(struct ear *r)
         const struct pgconn_query q = {.sql = "SELECT pg_catalog.txid_current_snapshot()",
                                        .timeout = COMMAND_MAX};
         r->wants_snapshot = false;
-        control_query(&r->control, &q, on_snapshot);
+        pgcontrol_query(&r->control, &q, on_snapshot);
     } else if (r->sync_since) {
         const struct pgconn_query q = {.sql = "SELECT", .timeout = COMMAND_MAX};
-        control_query(&r->control, &q, on_sync_answer);
+        pgcontrol_query(&r->control, &q, on_sync_answer);
     }
 }
 
@@ -491,7 +492,7 @@ static bool ear_is_current(const struct ear *r, const struct cluster *c)
     if (i < 0 || i >= c->n_nodes)
         return false;
     const struct pgconn_target to = node_target(c->nodes[i]);
-    return control_reaches(&r->control, &to) &&
+    return pgcontrol_reaches(&r->control, &to) &&
            (i == t->writer || (t->nodes[i].unreadable != READ_DOWN && !t->nodes[i].deposed));
 }
 
@@ -518,18 +519,18 @@ static void ear_step(void *arg)
 {
     struct ear *r = arg;
     const struct cluster *c = r->service->m->clusters[r->cluster];
-    if (r->control.state != CONTROL_CLOSED && !ear_is_current(r, c))
+    if (r->control.state != PGCONTROL_CLOSED && !ear_is_current(r, c))
         ear_disconnect(r);
     ear_follow_primary(r, &c->topo);
     if (c->topo.writer >= 0 && !list_empty(&r->channels)) {
         struct pgconn_target to = node_target(c->nodes[c->topo.writer]);
         to.dbname = r->dbname;
-        (void)control_ensure(&r->control, &to);
+        (void)pgcontrol_ensure(&r->control, &to);
     }
-    if (r->control.state == CONTROL_CLOSED || list_empty(&r->channels)) {
+    if (r->control.state == PGCONTROL_CLOSED || list_empty(&r->channels)) {
         ear_release(r);
         synced(r);
-    } else if (r->control.state == CONTROL_IDLE) {
+    } else if (r->control.state == PGCONTROL_IDLE) {
         ear_ask(r);
     }
 }
@@ -567,10 +568,10 @@ static void on_timer(uv_timer_t *t)
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
         /* Other members and direct clients may commit on the old primary until it is fenced. */
-        r->wants_snapshot |= r->phase == EAR_FLUSHED && !control_pending(&r->control);
+        r->wants_snapshot |= r->phase == EAR_FLUSHED && !pgcontrol_pending(&r->control);
         ear_step(r);
         give_up_sync(r);
-        if (list_empty(&r->channels) && !control_pending(&r->control))
+        if (list_empty(&r->channels) && !pgcontrol_pending(&r->control))
             ear_free(r);
     }
     if (list_empty(&s->ears))
@@ -593,7 +594,7 @@ static struct ear *ear_new(struct channels *s, int cluster, const char *dbname)
     if (!r)
         return NULL;
     r->service = s;
-    r->control = r->successor = (struct control){
+    r->control = r->successor = (struct pgcontrol){
         .kind = &ear_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = r};
     r->control.successor = &r->successor;
     r->successor.kind = &successor_kind;

@@ -8,7 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
 #include "manager_private.h"
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 enum { LINES_MAX = 512, DBNAME_MAX = 64, RETRY_MS = 50, REST_MS = 1000 };
 
@@ -50,7 +50,7 @@ struct line {
     char dbname[DBNAME_MAX];
     /* query_spec.node, or empty. */
     char only[TOPO_NAME_MAX];
-    struct control control;
+    struct pgcontrol control;
     usec_t connected_at;
     usec_t crowded_until; /* the writer had no connection left for us */
     struct list waiting;
@@ -179,7 +179,7 @@ static int replica_node(const struct line *l, const struct topology *t)
 {
     struct manager *m = l->service->m;
     const struct request *q = LIST_ENTRY(list_first(&l->waiting), struct request, link);
-    int here = l->control.state != CONTROL_CLOSED ? topology_find(t, l->control.node) : -1,
+    int here = l->control.state != PGCONTROL_CLOSED ? topology_find(t, l->control.node) : -1,
         any = -1, has = -1;
     for (int i = 0; i < t->n_nodes; i++) {
         any = has_replayed(&t->nodes[i], 0) ? i : any;
@@ -232,8 +232,8 @@ static void on_greeted(void *arg, const struct pgresult *r, const struct err *e,
     (void)r;
     (void)fail;
     l->last_error = *e;
-    if (l->control.state == CONTROL_CLOSED)
-        control_fail(&l->control);
+    if (l->control.state == PGCONTROL_CLOSED)
+        pgcontrol_fail(&l->control);
     line_step(l);
 }
 
@@ -247,7 +247,7 @@ static void on_connected(void *arg)
     snprintf(sql, sizeof(sql), "%s%s", l->has_dbname ? path : "", greeting);
     const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
     l->connected_at = clock_now(l->service->m->clock);
-    control_query(&l->control, &q, on_greeted);
+    pgcontrol_query(&l->control, &q, on_greeted);
 }
 
 static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
@@ -262,18 +262,18 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
                        strcmp(e->sqlstate, "42501") == 0 || l->on_replica || l->only[0];
     /* The next request has its own attempt, without a pause. */
     if (final)
-        control_close(&l->control);
+        pgcontrol_close(&l->control);
     while (final && !list_empty(&l->waiting)) {
         struct request *q = request_pop(&l->waiting);
         request_end(l, q, NULL, &l->last_error);
     }
 }
 
-static const struct control_kind line_kind = {.connect_timeout = 5 * USEC_PER_SEC,
-                                              .pause_min = 5 * USEC_PER_MS,
-                                              .pause_max = RETRY_MS * USEC_PER_MS / 2,
-                                              .on_connected = on_connected,
-                                              .on_failed = on_failed};
+static const struct pgcontrol_kind line_kind = {.connect_timeout = 5 * USEC_PER_SEC,
+                                                .pause_min = 5 * USEC_PER_MS,
+                                                .pause_max = RETRY_MS * USEC_PER_MS / 2,
+                                                .on_connected = on_connected,
+                                                .on_failed = on_failed};
 
 /* A connection to a database of clients may have been ended so that the database can be dropped. */
 static bool line_may_repeat(const struct line *l)
@@ -285,7 +285,7 @@ static bool line_may_repeat(const struct line *l)
 static void line_repeat(struct line *l)
 {
     BUG_ON(!line_may_repeat(l));
-    control_close(&l->control);
+    pgcontrol_close(&l->control);
     l->current->repeats++;
     list_push_front(&l->waiting, &l->current->link);
     l->current = NULL;
@@ -323,31 +323,31 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     if (l->service->closing)
         return;
     /* DROP DATABASE and a rename wait until other sessions have left. */
-    if (l->has_dbname && list_empty(&l->waiting) && !control_pending(&l->control) &&
+    if (l->has_dbname && list_empty(&l->waiting) && !pgcontrol_pending(&l->control) &&
         l->used_at >= l->kept_until)
-        control_close(&l->control);
+        pgcontrol_close(&l->control);
     line_step(l);
 }
 
 static void line_step(struct line *l)
 {
     const struct cluster *c = l->service->m->clusters[l->cluster];
-    if (control_pending(&l->control))
+    if (pgcontrol_pending(&l->control))
         return;
     const bool has_work = !list_empty(&l->waiting);
     const int node = has_work ? line_node(l) : view_find(&c->view, l->control.node);
-    if (node < 0 && l->on_replica && l->control.state == CONTROL_IDLE)
+    if (node < 0 && l->on_replica && l->control.state == PGCONTROL_IDLE)
         return; /* it, or another one, will have the position soon */
     if (node < 0) {
-        control_close(&l->control);
+        pgcontrol_close(&l->control);
         err_set(&l->last_error, ERR_STATE, "cluster %s has no node that can answer", c->conf.name);
         return; /* the timer tries again */
     }
     struct pgconn_target to = node_target(c->nodes[node]);
     to.dbname = l->has_dbname ? l->dbname : NULL;
     if (!has_work)
-        control_check(&l->control, &to);
-    if (!has_work || !control_ensure(&l->control, &to))
+        pgcontrol_check(&l->control, &to);
+    if (!has_work || !pgcontrol_ensure(&l->control, &to))
         return;
     l->current = request_pop(&l->waiting);
     const usec_t left = l->current->deadline - clock_now(l->service->m->clock);
@@ -356,7 +356,7 @@ static void line_step(struct line *l)
                                    .n_params = l->current->n_params,
                                    .timeout = left > USEC_PER_MS ? left : USEC_PER_MS,
                                    .repeated = l->current->prepared};
-    control_query(&l->control, &q, on_answer);
+    pgcontrol_query(&l->control, &q, on_answer);
 }
 
 static void line_expire(struct line *l, usec_t now)
@@ -375,7 +375,7 @@ static void line_expire(struct line *l, usec_t now)
 
 static void line_free(struct line *l)
 {
-    control_close(&l->control);
+    pgcontrol_close(&l->control);
     list_remove(&l->service->lines, &l->link);
     free(l);
 }
@@ -398,7 +398,7 @@ static void on_timer(uv_timer_t *t)
         line_leave_down_node(l);
         line_expire(l, now);
         line_step(l);
-        if (!l->current && list_empty(&l->waiting) && !control_pending(&l->control) &&
+        if (!l->current && list_empty(&l->waiting) && !pgcontrol_pending(&l->control) &&
             now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX) && now >= l->kept_until)
             line_free(l);
         else
@@ -433,7 +433,7 @@ static struct line *line_new(struct query_service *s, const struct query_spec *s
         return NULL;
     }
     l->service = s;
-    l->control = (struct control){
+    l->control = (struct pgcontrol){
         .kind = &line_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = l};
     l->cluster = spec->cluster;
     l->on_replica = spec->replica_at != 0;
@@ -505,7 +505,7 @@ static void line_cancel(struct line *l, const char *why)
 {
     struct err e;
     err_set(&e, ERR_CANCELED, "%s", why);
-    control_close(&l->control);
+    pgcontrol_close(&l->control);
     if (l->current) {
         struct request *q = l->current;
         l->current = NULL;

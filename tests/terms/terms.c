@@ -43,7 +43,7 @@ static void on_keep(uv_timer_t *t)
 {
     struct fencing_lock *o = t->data;
     /* No probe has named the server that an open session would be compared with. */
-    if (o->control.state == CONTROL_CLOSED)
+    if (o->control.state == PGCONTROL_CLOSED)
         fencing_lock_keep(o);
 }
 

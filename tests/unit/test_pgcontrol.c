@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "replication/pg/control.h"
+#include "replication/pg/pgcontrol.h"
 
 struct pgconn {
     bool open;
@@ -19,7 +19,7 @@ struct pgconn {
 static struct pgconn conns[16];
 static int n_conns;
 static usec_t now;
-static struct control control, successor;
+static struct pgcontrol control, successor;
 static struct pgconn_target to;
 static const struct err no_error;
 
@@ -87,24 +87,24 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     (void)r;
     (void)e;
     (void)fail;
-    assert_int_equal(control.state, CONTROL_IDLE);
+    assert_int_equal(control.state, PGCONTROL_IDLE);
 }
 
 static int begin_attempt(void **state)
 {
     static const struct clock clock = {.now = read_now};
-    static const struct control_kind kind = {.pause_min = 10, .pause_max = 30};
+    static const struct pgcontrol_kind kind = {.pause_min = 10, .pause_max = 30};
     (void)state;
     n_conns = 0;
-    control = successor = (struct control){.kind = &kind, .clock = &clock};
+    control = successor = (struct pgcontrol){.kind = &kind, .clock = &clock};
     to = (struct pgconn_target){
         .node = "a", .conninfo = "user=u", .host = "h", .addr = "::1", .server = 1};
-    return control_ensure(&control, &to);
+    return pgcontrol_ensure(&control, &to);
 }
 
-static enum control_state ensured(void)
+static enum pgcontrol_state ensured(void)
 {
-    (void)control_ensure(&control, &to);
+    (void)pgcontrol_ensure(&control, &to);
     return control.state;
 }
 
@@ -115,13 +115,13 @@ static void pauses_grow_until_the_target_changes(void **state)
     for (size_t i = 0; i < ARRAY_LEN(pauses); i++) {
         end_attempt(PGCONN_REFUSED);
         now += pauses[i] - 1;
-        assert_int_equal(ensured(), CONTROL_CLOSED);
+        assert_int_equal(ensured(), PGCONTROL_CLOSED);
         now++;
-        assert_int_equal(ensured(), CONTROL_CONNECTING);
+        assert_int_equal(ensured(), PGCONTROL_CONNECTING);
     }
     end_attempt(PGCONN_REFUSED);
     to.server++;
-    assert_int_equal(ensured(), CONTROL_CONNECTING);
+    assert_int_equal(ensured(), PGCONTROL_CONNECTING);
 }
 
 static void the_server_counts_and_not_its_address(void **state)
@@ -129,23 +129,23 @@ static void the_server_counts_and_not_its_address(void **state)
     (void)state;
     end_attempt(PGCONN_OK);
     to.addr = "";
-    assert_int_equal(ensured(), CONTROL_IDLE);
+    assert_int_equal(ensured(), PGCONTROL_IDLE);
     to.server++;
-    assert_int_equal(ensured(), CONTROL_CLOSED);
+    assert_int_equal(ensured(), PGCONTROL_CLOSED);
     assert_false(conns[0].open);
     to.addr = "127.0.0.1";
-    assert_int_equal(ensured(), CONTROL_CONNECTING);
+    assert_int_equal(ensured(), PGCONTROL_CONNECTING);
 }
 
 static void a_reload_waits_for_the_answer(void **state)
 {
     (void)state;
     end_attempt(PGCONN_OK);
-    control_query(&control, &(struct pgconn_query){.sql = ""}, on_answer);
+    pgcontrol_query(&control, &(struct pgconn_query){.sql = ""}, on_answer);
     to.conninfo = "user=v";
-    assert_int_equal(ensured(), CONTROL_BUSY);
+    assert_int_equal(ensured(), PGCONTROL_BUSY);
     conns[0].on_answer(conns[0].arg, NULL, &no_error, PGCONN_SERVER);
-    assert_int_equal(ensured(), CONTROL_CONNECTING);
+    assert_int_equal(ensured(), PGCONTROL_CONNECTING);
     assert_false(conns[0].open);
 }
 
@@ -155,23 +155,23 @@ static void a_session_serves_until_its_successor_does(void **state)
     control.successor = &successor;
     end_attempt(PGCONN_OK);
     to.conninfo = "user=v";
-    assert_int_equal(ensured(), CONTROL_IDLE);
+    assert_int_equal(ensured(), PGCONTROL_IDLE);
     end_attempt(PGCONN_AUTH);
     now += 10;
-    assert_int_equal(ensured(), CONTROL_IDLE);
+    assert_int_equal(ensured(), PGCONTROL_IDLE);
     end_attempt(PGCONN_OK);
     assert_true(conns[0].open);
-    control_move(&control, &successor);
+    pgcontrol_move(&control, &successor);
     assert_false(conns[0].open);
-    assert_int_equal(ensured(), CONTROL_IDLE);
+    assert_int_equal(ensured(), PGCONTROL_IDLE);
     assert_int_equal(n_conns, 3);
 
     /* A lost session takes its successor along. */
     to.port++;
-    assert_int_equal(ensured(), CONTROL_IDLE);
+    assert_int_equal(ensured(), PGCONTROL_IDLE);
     assert_true(conns[3].open);
     conns[2].on_lost(conns[2].arg, &no_error);
-    assert_int_equal(control.state, CONTROL_CLOSED);
+    assert_int_equal(control.state, PGCONTROL_CLOSED);
     assert_false(conns[3].open);
 }
 

@@ -1,4 +1,4 @@
-#include "control.h"
+#include "pgcontrol.h"
 
 #include <string.h>
 
@@ -8,23 +8,23 @@
 
 /* ---- closing ---- */
 
-static void end_session(struct control *c)
+static void end_session(struct pgcontrol *c)
 {
     for (; c; c = c->successor) {
         if (c->conn)
             pgconn_close(c->conn);
         c->conn = NULL;
-        c->state = CONTROL_CLOSED;
+        c->state = PGCONTROL_CLOSED;
     }
 }
 
-void control_close(struct control *c)
+void pgcontrol_close(struct pgcontrol *c)
 {
     end_session(c);
     c->pause = c->retry_at = 0;
 }
 
-void control_fail(struct control *c)
+void pgcontrol_fail(struct pgcontrol *c)
 {
     end_session(c);
     c->pause = c->pause ? 2 * c->pause : c->kind->pause_min;
@@ -37,30 +37,30 @@ void control_fail(struct control *c)
 
 static void on_session_lost(void *arg, const struct err *e)
 {
-    struct control *c = arg;
-    control_close(c);
+    struct pgcontrol *c = arg;
+    pgcontrol_close(c);
     if (c->kind->on_lost)
         c->kind->on_lost(c->arg, e);
 }
 
 static void on_notification(void *arg, const char *channel, const char *payload, int pid)
 {
-    const struct control *c = arg;
+    const struct pgcontrol *c = arg;
     if (c->kind->on_notify)
         c->kind->on_notify(c->arg, channel, payload, pid);
 }
 
 static void on_attempt_done(void *arg, const struct err *e, enum pgconn_fail fail)
 {
-    struct control *c = arg;
-    BUG_ON(c->state != CONTROL_CONNECTING);
+    struct pgcontrol *c = arg;
+    BUG_ON(c->state != PGCONTROL_CONNECTING);
     if (fail != PGCONN_OK) {
-        control_fail(c);
+        pgcontrol_fail(c);
         if (c->kind->on_failed)
             c->kind->on_failed(c->arg, e, fail);
         return;
     }
-    c->state = CONTROL_IDLE;
+    c->state = PGCONTROL_IDLE;
     c->peer = *pgconn_peer(c->conn);
     if (c->kind->on_connected)
         c->kind->on_connected(c->arg);
@@ -69,9 +69,9 @@ static void on_attempt_done(void *arg, const struct err *e, enum pgconn_fail fai
 static void on_query_done(void *arg, const struct pgresult *r, const struct err *e,
                           enum pgconn_fail fail)
 {
-    struct control *c = arg;
-    BUG_ON(c->state != CONTROL_BUSY);
-    c->state = CONTROL_IDLE;
+    struct pgcontrol *c = arg;
+    BUG_ON(c->state != PGCONTROL_BUSY);
+    c->state = PGCONTROL_IDLE;
     if (r)
         c->pause = 0;
     if (!pgconn_usable(c->conn))
@@ -79,23 +79,23 @@ static void on_query_done(void *arg, const struct pgresult *r, const struct err 
     c->on_answer(c->arg, r, e, fail);
 }
 
-void control_query(struct control *c, const struct pgconn_query *q, pgconn_query_cb cb)
+void pgcontrol_query(struct pgcontrol *c, const struct pgconn_query *q, pgconn_query_cb cb)
 {
-    BUG_ON(c->state != CONTROL_IDLE);
-    c->state = CONTROL_BUSY;
+    BUG_ON(c->state != PGCONTROL_IDLE);
+    c->state = PGCONTROL_BUSY;
     c->on_answer = cb;
     pgconn_query(c->conn, q, on_query_done, c);
 }
 
-void control_move(struct control *c, struct control *from)
+void pgcontrol_move(struct pgcontrol *c, struct pgcontrol *from)
 {
-    BUG_ON(from->state != CONTROL_IDLE);
+    BUG_ON(from->state != PGCONTROL_IDLE);
     struct pgconn *conn = from->conn;
     from->conn = NULL;
-    control_close(from);
-    control_close(c);
+    pgcontrol_close(from);
+    pgcontrol_close(c);
     c->conn = conn;
-    c->state = CONTROL_IDLE;
+    c->state = PGCONTROL_IDLE;
     c->peer = from->peer;
     c->settings = from->settings;
     memcpy(c->node, from->node, sizeof(c->node));
@@ -104,7 +104,7 @@ void control_move(struct control *c, struct control *from)
 
 /* ---- the target ---- */
 
-struct pgconn_target control_target(const struct topo_node *node, const char *monitor)
+struct pgconn_target pgcontrol_target(const struct topo_node *node, const char *monitor)
 {
     return (struct pgconn_target){.node = node->name,
                                   .conninfo = monitor,
@@ -120,36 +120,36 @@ static uint64_t settings_of(const struct pgconn_target *to)
     return fnv_add(fnv_add(fnv64(slice_of(to->conninfo)), fnv64(slice_of(to->host))), to->port);
 }
 
-void control_connect(struct control *c, const struct pgconn_target *to, usec_t timeout)
+void pgcontrol_connect(struct pgcontrol *c, const struct pgconn_target *to, usec_t timeout)
 {
-    BUG_ON(c->state != CONTROL_CLOSED);
+    BUG_ON(c->state != PGCONTROL_CLOSED);
     c->conn = pgconn_new(c->loop, on_session_lost, on_notification, c);
     if (!c->conn)
         return;
-    c->state = CONTROL_CONNECTING;
+    c->state = PGCONTROL_CONNECTING;
     c->peer = (struct pgconn_peer){0};
     c->settings = settings_of(to);
     (void)str_copy(c->node, sizeof(c->node), to->node);
     pgconn_connect(c->conn, to, timeout, on_attempt_done, c);
 }
 
-bool control_reaches(const struct control *c, const struct pgconn_target *to)
+bool pgcontrol_reaches(const struct pgcontrol *c, const struct pgconn_target *to)
 {
-    return c->state != CONTROL_CLOSED && strcmp(c->node, to->node) == 0 &&
+    return c->state != PGCONTROL_CLOSED && strcmp(c->node, to->node) == 0 &&
            (c->peer.server == 0 || c->peer.server == to->server);
 }
 
-void control_check(struct control *c, const struct pgconn_target *to)
+void pgcontrol_check(struct pgcontrol *c, const struct pgconn_target *to)
 {
-    if (!control_reaches(c, to) ||
-        (c->state == CONTROL_IDLE && !c->successor && c->settings != settings_of(to)))
+    if (!pgcontrol_reaches(c, to) ||
+        (c->state == PGCONTROL_IDLE && !c->successor && c->settings != settings_of(to)))
         end_session(c);
 }
 
-static void follow_target(struct control *c, const struct pgconn_target *to)
+static void follow_target(struct pgcontrol *c, const struct pgconn_target *to)
 {
-    control_check(c, to);
-    if (c->state != CONTROL_CLOSED || !(to->addr[0] || to->host[0] == '/'))
+    pgcontrol_check(c, to);
+    if (c->state != PGCONTROL_CLOSED || !(to->addr[0] || to->host[0] == '/'))
         return;
     const uint64_t target =
         fnv_add(fnv_add(settings_of(to), fnv64(slice_of(to->addr))), (uint64_t)to->server);
@@ -157,13 +157,13 @@ static void follow_target(struct control *c, const struct pgconn_target *to)
         c->pause = c->retry_at = 0;
     c->attempted = target;
     if (clock_now(c->clock) >= c->retry_at)
-        control_connect(c, to, c->kind->connect_timeout);
+        pgcontrol_connect(c, to, c->kind->connect_timeout);
 }
 
-bool control_ensure(struct control *c, const struct pgconn_target *to)
+bool pgcontrol_ensure(struct pgcontrol *c, const struct pgconn_target *to)
 {
     follow_target(c, to);
-    if (c->state != CONTROL_IDLE)
+    if (c->state != PGCONTROL_IDLE)
         return false;
     if (c->successor && c->settings != settings_of(to))
         follow_target(c->successor, to);
