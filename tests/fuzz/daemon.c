@@ -92,6 +92,8 @@ void __wrap_loop_run_here(struct loop *l)
     driver(p);
     proxy_shutdown(p);
     __real_loop_run_here(l);
+    /* The fake manager has stopped the loop before it ran, so no handle has finished closing yet. */
+    uv_run(&l->uv, UV_RUN_NOWAIT);
 }
 
 /* The worker has the message that stops it. */
