@@ -48,7 +48,7 @@ struct worker_life {
     struct loop_task end_moved;
     usec_t last_budgets;
     /* This socket leads to the new process, which gets our clients. It is -1 if there is none. */
-    int heir;
+    int successor_fd;
     /* Sessions that cannot move to the new process end between two transactions. */
     bool overdue;
     /* Sessions end where their transactions do, and no new ones are let in. */

@@ -268,7 +268,7 @@ static void proxy_fini(struct proxy *p)
     free(p);
 }
 
-static void drop_heritage(struct proxy *p)
+static void drop_inherited(struct proxy *p)
 {
     const int left = inherited_close(p->inherited);
     if (left > 0)
@@ -300,7 +300,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
         log_error("daemon.failed", "cannot start: %s", e.text);
         return 1;
     }
-    drop_heritage(p);
+    drop_inherited(p);
     watch_signals(p);
     manager_start(p->manager);
     resources_measure(p);

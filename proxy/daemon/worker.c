@@ -247,7 +247,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->serial = (uint64_t)id;
     w->conf = p->conf;
     w->watch = &watch;
-    w->life.heir = -1;
+    w->life.successor_fd = -1;
     w->weak = client_weak_policy(p->conf);
     config_ref(w->conf);
     w->server_tls = p->server_tls;
@@ -310,7 +310,7 @@ void worker_leave(struct worker *w)
 }
 
 struct legacy {
-    int heir;
+    int successor_fd;
     bool overdue;
 };
 
@@ -336,9 +336,9 @@ static void on_hand_over(void *owner, const void *copy)
     const struct legacy *l = copy;
     struct worker *w = owner;
     struct pool_group *g, *tmp;
-    if (w->life.heir >= 0)
-        close(w->life.heir);
-    w->life.heir = l->heir;
+    if (w->life.successor_fd >= 0)
+        close(w->life.successor_fd);
+    w->life.successor_fd = l->successor_fd;
     w->life.overdue = l->overdue;
     HASH_ITER(hh, w->pools.groups, g, tmp)
     g->moved = true; /* so that each client is looked at when its transaction ends */
@@ -349,11 +349,11 @@ static void on_hand_over(void *owner, const void *copy)
     close_spare(g);
 }
 
-void worker_hand_over(struct worker *w, int heir, bool overdue)
+void worker_hand_over(struct worker *w, int successor_fd, bool overdue)
 {
-    const struct legacy l = {.heir = heir, .overdue = overdue};
+    const struct legacy l = {.successor_fd = successor_fd, .overdue = overdue};
     if (!note_send(&w->loop, on_hand_over, &l, sizeof(l)))
-        close(heir);
+        close(successor_fd);
 }
 
 static void on_stop(void *owner, const void *copy)
@@ -373,9 +373,9 @@ static void on_stop(void *owner, const void *copy)
     uv_close((uv_handle_t *)&w->life.janitor, NULL);
     waits_stop(&w->waits);
     shared_stop(w);
-    if (w->life.heir >= 0)
-        close(w->life.heir);
-    w->life.heir = -1;
+    if (w->life.successor_fd >= 0)
+        close(w->life.successor_fd);
+    w->life.successor_fd = -1;
     loop_stop(&w->loop);
 }
 

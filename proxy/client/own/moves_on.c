@@ -94,7 +94,7 @@ static bool hand_over(struct client *c)
         return false;
     stream_expect_any(&c->st);
     const int fds[] = {c->st.fd, session};
-    const int rc = fdpass_send(w->life.heir, "session", CARRIED_VERSION, fds, 2, &e);
+    const int rc = fdpass_send(w->life.successor_fd, "session", CARRIED_VERSION, fds, 2, &e);
     close(session);
     if (rc < 0)
         return false; /* it is asked again, or stays */
@@ -113,7 +113,7 @@ static bool is_between_transactions(const struct client *c)
 
 bool client_moves_on(struct client *c)
 {
-    if (c->w->life.heir < 0 || c->w->life.leaving)
+    if (c->w->life.successor_fd < 0 || c->w->life.leaving)
         return false;
     if (hand_over(c))
         return true;

@@ -81,7 +81,7 @@ static void settle_batch(struct client *c, uint8_t status)
 bool client_leaves_moved(struct client *c)
 {
     const bool leaving = c->w->life.leaving;
-    if (c->w->life.heir >= 0 && !leaving)
+    if (c->w->life.successor_fd >= 0 && !leaving)
         return false; /* client_moves_on */
     if (c->session.tx != TX_IDLE || batch_opened(c->batch) || c->phase == PHASE_SHARED ||
         c->doubt || (leaving && c->batch->started))
