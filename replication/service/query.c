@@ -263,10 +263,9 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     /* The next request has its own attempt, without a pause. */
     if (final)
         pgcontrol_close(&l->control);
-    while (final && !list_empty(&l->waiting)) {
-        struct request *q = request_pop(&l->waiting);
-        request_end(l, q, NULL, &l->last_error);
-    }
+    /* A callback may add a request, which clears last_error and begins that attempt. */
+    for (size_t n = l->waiting.count; final && n > 0 && !list_empty(&l->waiting); n--)
+        request_end(l, request_pop(&l->waiting), NULL, e);
 }
 
 static const struct pgcontrol_kind line_kind = {.connect_timeout = 5 * USEC_PER_SEC,
