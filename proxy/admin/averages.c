@@ -43,19 +43,11 @@ static int64_t averages_number(const struct table *t, int row, const char *colum
     return t && row >= 0 ? table_number(t, row, table_find(t, column)) : 0;
 }
 
-static int averages_row(const struct table *t, const char *database)
-{
-    for (int row = 0; t && row < table_n_rows(t); row++)
-        if (strcmp(table_get(t, row, 0), database) == 0)
-            return row;
-    return -1;
-}
-
 /* How much a total grew since the base. */
 static int64_t averages_grown(const struct averages *a, const struct table *stats, int row,
                               const char *total)
 {
-    int before = averages_row(a->base, table_get(stats, row, 0));
+    int before = table_find_row(a->base, table_get(stats, row, 0));
     int64_t grown = averages_number(stats, row, total) - averages_number(a->base, before, total);
     return grown > 0 ? grown : 0;
 }

@@ -49,14 +49,6 @@ static const struct counter counters[] = {
      "avg_client_login_count", "client_login_count"},
 };
 
-static bool is_among(const char *const *names, int n, const char *name)
-{
-    for (int i = 0; i < n; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
 struct table *bouncer_stats_half(const struct table *stats, bool averages)
 {
     const char *names[TABLE_COLS_MAX] = {"database"};
@@ -70,7 +62,8 @@ struct table *bouncer_stats_half(const struct table *stats, bool averages)
     const char *prefix = averages ? "avg_" : "total_";
     for (int col = 0; col < table_n_cols(stats); col++) {
         const char *name = table_column(stats, col);
-        if (strncmp(name, prefix, strlen(prefix)) != 0 || is_among(names, n, name))
+        if (strncmp(name, prefix, strlen(prefix)) != 0 ||
+            slice_eq_any(slice_of(name), names, (size_t)n))
             continue;
         BUG_ON(n == TABLE_COLS_MAX);
         names[n] = name;
@@ -105,12 +98,12 @@ struct table *bouncer_stats_sums(const struct averages *a, const struct table *s
     if (!out)
         return NULL;
     for (size_t i = 0; i < ARRAY_LEN(counters); i++)
-        sum_row(out, "total_", counters[i].sum, merge_sum(stats, counters[i].total));
+        sum_row(out, "total_", counters[i].sum, table_sum(stats, counters[i].total));
     for (size_t i = 0; i < ARRAY_LEN(counters); i++)
         sum_row(out, "avg_", counters[i].sum, averages_overall(a, stats, counters[i].average, now));
     for (int col = 0; col < table_n_cols(stats); col++)
         if (!is_summed(table_column(stats, col)))
-            sum_row(out, "", table_column(stats, col), merge_sum(stats, table_column(stats, col)));
+            sum_row(out, "", table_column(stats, col), table_sum(stats, table_column(stats, col)));
     return out;
 }
 
@@ -216,14 +209,6 @@ static void user_row(struct table *out, const struct config *conf, const struct 
     table_cell_i64(out, user_sum(pools, user, "cl_"));
 }
 
-static bool has_row(const struct table *out, const char *name)
-{
-    for (int row = 0; row < table_n_rows(out); row++)
-        if (strcmp(table_get(out, row, 0), name) == 0)
-            return true;
-    return false;
-}
-
 static void on_users(void *arg, struct table *t)
 {
     static const char *const columns[] = {"name",
@@ -238,14 +223,15 @@ static void on_users(void *arg, struct table *t)
     const struct config *conf = call->proxy->conf;
     struct table *out = t ? table_new(columns, (int)ARRAY_LEN(columns)) : NULL;
     for (int row = 0; out && row < table_n_rows(t); row++)
-        if (!has_row(out, table_get(t, row, 1)))
+        if (table_find_row(out, table_get(t, row, 1)) < 0)
             user_row(out, conf, t, table_get(t, row, 1));
     for (int i = 0; out && i < conf->n_users; i++)
-        if (!has_row(out, conf->users[i].name))
+        if (table_find_row(out, conf->users[i].name) < 0)
             user_row(out, conf, t, conf->users[i].name);
     for (int i = 0; out && i < conf->n_pools; i++) {
         const char *name = conf->pools[i].name;
-        if (strncmp(name, "*.", 2) == 0 && strcmp(name, "*.*") != 0 && !has_row(out, name + 2))
+        if (strncmp(name, "*.", 2) == 0 && strcmp(name, "*.*") != 0 &&
+            table_find_row(out, name + 2) < 0)
             user_row(out, conf, t, name + 2);
     }
     table_free(t);
@@ -299,7 +285,7 @@ struct table *bouncer_dns_table(const struct proxy *p)
         const struct topology *t = publish_current(p->publish, c);
         for (int i = 0; t && i < t->n_nodes; i++) {
             const struct topo_node *n = &t->nodes[i];
-            if (!is_name(n->host) || has_row(out, n->host))
+            if (!is_name(n->host) || table_find_row(out, n->host) >= 0)
                 continue;
             table_cell(out, n->host);
             table_cell_i64(out, 0); /* looked up again whenever a node is connected to */

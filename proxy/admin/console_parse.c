@@ -31,11 +31,6 @@ struct token {
     bool overlong; /* did not fit */
 };
 
-static bool is_space(char c)
-{
-    return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v';
-}
-
 static bool is_special(char c)
 {
     return c == '(' || c == ')' || c == ',' || c == '=' || c == ';' || c == '"' || c == '\'';
@@ -44,7 +39,7 @@ static bool is_special(char c)
 static const char *skip_space(const char *p)
 {
     for (;;) {
-        if (is_space(*p)) {
+        if (str_is_space(*p)) {
             p++;
         } else if (p[0] == '-' && p[1] == '-') {
             p += strcspn(p, "\n");
@@ -99,7 +94,7 @@ static bool token_next(const char **p, struct token *t, struct err *e)
     } else if (is_special(*at)) {
         token_put(t, &n, *at++);
     } else {
-        while (*at && !is_space(*at) && !is_special(*at))
+        while (*at && !str_is_space(*at) && !is_special(*at))
             token_put(t, &n, *at++);
     }
     *p = at;
@@ -266,7 +261,7 @@ static int parse_route(const char **p, struct console_parsed *out, struct err *e
             *p = at;
     }
     /* Comments before the statement stay: they may be hints. */
-    while (is_space(**p))
+    while (str_is_space(**p))
         (*p)++;
     out->sql = *p;
     if (rc == 0 && !*skip_space(*p))

@@ -41,15 +41,6 @@ static const struct merge_rule *merge_rule_of(const char *column)
     return &add;
 }
 
-long long merge_sum(const struct table *t, const char *name)
-{
-    int col = table_find(t, name);
-    long long sum = 0;
-    for (int row = 0; row < table_n_rows(t); row++)
-        sum += table_number(t, row, col);
-    return sum;
-}
-
 /* ---- Merging ------------------------------------------------------------------------------------------------------ */
 
 /* A run of rows with the same key: order[from..to). */

@@ -15,7 +15,4 @@ struct table *merge_rows(const struct table *t, int n_keys) MUST_CHECK;
 /* All columns but one. NULL without memory. */
 struct table *merge_without(const struct table *t, const char *column) MUST_CHECK;
 
-/* Sum of a column over all rows; 0 if there is no such column. */
-long long merge_sum(const struct table *t, const char *name);
-
 #endif

@@ -92,9 +92,8 @@ static bool is_of_sessions(struct slice s)
         if (skip_word(&s, phrases[i]))
             return true;
     s = name_in(s);
-    for (size_t i = 0; i < ARRAY_LEN(more); i++)
-        if (slice_ieq(s, more[i]))
-            return true;
+    if (slice_ieq_any(s, more, ARRAY_LEN(more)))
+        return true;
     return !memchr(s.p, '.', s.n) && look_name_kind(s) != LOOK_NAME_OTHER;
 }
 

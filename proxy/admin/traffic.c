@@ -251,14 +251,6 @@ static void traffic_database_row(const struct console_call *call, struct table *
     table_cell(out, d ? d->cluster : NULL);
 }
 
-static bool traffic_has_database(const struct table *pools, const char *name)
-{
-    for (int row = 0; row < table_n_rows(pools); row++)
-        if (strcmp(table_get(pools, row, 0), name) == 0)
-            return true;
-    return false;
-}
-
 /* Databases in use, then configured ones that nobody uses now. */
 static void traffic_on_databases(void *arg, struct table *t)
 {
@@ -287,7 +279,7 @@ static void traffic_on_databases(void *arg, struct table *t)
     for (int row = 0; out && row < table_n_rows(pools); row++)
         traffic_database_row(call, out, table_get(pools, row, 0), pools, row);
     for (int i = 0; out && i < conf->n_databases; i++)
-        if (!traffic_has_database(pools, conf->databases[i].name))
+        if (table_find_row(pools, conf->databases[i].name) < 0)
             traffic_database_row(call, out, conf->databases[i].name, pools, -1);
     table_free(pools);
     console_answer_rows(call, out, tag);
@@ -329,11 +321,11 @@ static void traffic_on_lists(void *arg, struct table *t)
         traffic_add(out, "peer_pools", 0);
         traffic_add(out, "free_clients", 0);
         traffic_add(out, "used_clients",
-                    merge_sum(pools, "cl_active") + merge_sum(pools, "cl_waiting"));
+                    table_sum(pools, "cl_active") + table_sum(pools, "cl_waiting"));
         traffic_add(out, "login_clients", 0);
-        traffic_add(out, "free_servers", merge_sum(pools, "sv_idle"));
+        traffic_add(out, "free_servers", table_sum(pools, "sv_idle"));
         traffic_add(out, "used_servers",
-                    merge_sum(pools, "sv_active") + merge_sum(pools, "sv_login"));
+                    table_sum(pools, "sv_active") + table_sum(pools, "sv_login"));
         traffic_add(out, "dns_names", names ? table_n_rows(names) : 0);
         for (size_t i = 0; i < ARRAY_LEN(absent); i++)
             traffic_add(out, absent[i], 0);

@@ -19,10 +19,8 @@ static void add_login_option(struct strbuf *b, const char *keyword, const char *
 
 static bool is_login_refused(const struct table *t)
 {
-    for (int row = 0; row < table_n_rows(t); row++)
-        if (strcmp(table_get(t, row, 0), "verdict") == 0)
-            return strcmp(table_get(t, row, 1), "refuse") == 0;
-    return true;
+    const int row = table_find_row(t, "verdict");
+    return row < 0 || strcmp(table_get(t, row, 1), "refuse") == 0;
 }
 
 int cli_explain_login(const struct cli *cli)

@@ -33,14 +33,11 @@ static struct selection select_columns(const struct table *t, const char *const 
 static bool name_is_bool(const char *name)
 {
     static const char *const names[] = {
-        "readable",       "eligible",   "streaming", "replay_paused",  "failover_possible",
-        "failover_safe",  "promotable", "here",      "decides",        "may_decide",
-        "may_write",      "can_write",  "ready",     "accepts_logins", "healthy",
-        "quorum_yielded", NULL};
-    for (int i = 0; names[i]; i++)
-        if (strcmp(name, names[i]) == 0)
-            return true;
-    return false;
+        "readable",      "eligible",   "streaming", "replay_paused",  "failover_possible",
+        "failover_safe", "promotable", "here",      "decides",        "may_decide",
+        "may_write",     "can_write",  "ready",     "accepts_logins", "healthy",
+        "quorum_yielded"};
+    return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
 }
 
 static const char *bool_text(const char *column, const char *text, const char *yes, const char *no)
@@ -218,7 +215,7 @@ static bool name_is_number(const char *name)
     static const char *const names[] = {
         "port",     "epoch_since", "weight", "timeline", "epoch",     "version",
         "probes",   "reads",       "writes", "servers",  "in_flight", "connects",
-        "failures", "count",       "items",  "maxwait",  "nodes",     NULL};
+        "failures", "count",       "items",  "maxwait",  "nodes"};
     size_t n = strlen(name);
     for (int i = 0; suffixes[i]; i++) {
         size_t m = strlen(suffixes[i]);
@@ -228,10 +225,7 @@ static bool name_is_number(const char *name)
     for (int i = 0; prefixes[i]; i++)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
-    for (int i = 0; names[i]; i++)
-        if (strcmp(name, names[i]) == 0)
-            return true;
-    return false;
+    return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
 }
 
 static void print_json_string(const char *text, FILE *out)

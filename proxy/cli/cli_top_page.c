@@ -20,15 +20,6 @@ const struct top_view_row *top_view_row(enum top_view view)
     return &rows[view];
 }
 
-static int64_t sum(const struct table *t, const char *column)
-{
-    const int col = t ? table_find(t, column) : -1;
-    int64_t n = 0;
-    for (int row = 0; t && row < table_n_rows(t); row++)
-        n += table_number(t, row, col);
-    return n;
-}
-
 static double seconds(const struct top_sample *before, const struct top_sample *now)
 {
     return before->stats && now->at > before->at ? now->at - before->at : 0;
@@ -54,12 +45,13 @@ static void print_head(const struct top_sample *before, const struct top_sample 
     }
     const double s = seconds(before, now);
     const int64_t queries =
-        sum(now->stats, "total_query_count") - sum(before->stats, "total_query_count");
+        table_sum(now->stats, "total_query_count") - table_sum(before->stats, "total_query_count");
     const int64_t time =
-        sum(now->stats, "total_query_time") - sum(before->stats, "total_query_time");
+        table_sum(now->stats, "total_query_time") - table_sum(before->stats, "total_query_time");
     fprintf(out, "%.0f statements/s, %.0f transactions/s, %.2f ms a statement\n\n",
             rate(0, queries, s),
-            rate(sum(before->stats, "total_xact_count"), sum(now->stats, "total_xact_count"), s),
+            rate(table_sum(before->stats, "total_xact_count"),
+                 table_sum(now->stats, "total_xact_count"), s),
             s > 0 && queries > 0 && time > 0 ? (double)time / (double)queries / 1000 : 0);
 }
 

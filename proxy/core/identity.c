@@ -61,12 +61,7 @@ int identity_parse(const char *const cols[IDENTITY_COLS - IDENTITY_FIRST], struc
 bool identity_parse_oid(struct slice text, uint32_t *out)
 {
     uint64_t oid = 0;
-    for (size_t i = 0; i < text.n && oid <= UINT32_MAX; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9')
-            return false;
-        oid = oid * 10 + (uint64_t)(text.p[i] - '0');
-    }
-    if (oid == 0 || oid > UINT32_MAX)
+    if (!slice_to_u64(text, &oid) || oid == 0 || oid > UINT32_MAX)
         return false;
     *out = (uint32_t)oid;
     return true;

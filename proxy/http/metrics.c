@@ -82,10 +82,7 @@ static struct table *metrics_routes(const struct table *all, bool classes)
     for (int row = 0; t && row < table_n_rows(all); row++) {
         const char *name = table_get(all, row, 0);
         const bool is_class = strncmp(name, prefix, strlen(prefix)) == 0;
-        bool other = false;
-        for (size_t i = 0; i < ARRAY_LEN(others); i++)
-            other |= strcmp(name, others[i]) == 0;
-        if (other || is_class != classes)
+        if (slice_eq_any(slice_of(name), others, ARRAY_LEN(others)) || is_class != classes)
             continue;
         table_cell(t, classes ? name + strlen(prefix) : name);
         table_copy(t, all, row, 1);

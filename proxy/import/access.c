@@ -79,9 +79,8 @@ static bool hba_parse(const char *text, struct pool_hba_rule *r)
 static bool hba_admits(const struct pool_hba_rule *r)
 {
     static const char *const methods[] = {"trust", "password", "md5", "scram-sha-256"};
-    for (size_t i = 0; i < ARRAY_LEN(methods); i++)
-        if (strcmp(r->method, methods[i]) == 0)
-            return !r->has_options;
+    if (slice_eq_any(slice_of(r->method), methods, ARRAY_LEN(methods)))
+        return !r->has_options;
     return false;
 }
 

@@ -199,9 +199,8 @@ static bool is_essential(const char *section, const char *name)
     static const char *const names[] = {
         "address", "port", "host",        "dbname",        "user",         "password",
         "monitor", "tls",  "tls_ca_file", "tls_cert_file", "tls_key_file", "tls_crl_file"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
+    if (slice_eq_any(slice_of(name), names, ARRAY_LEN(names)))
+        return true;
     return strcmp(section, "auth") == 0 || strcmp(section, "server_tls") == 0;
 }
 

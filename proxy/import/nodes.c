@@ -54,8 +54,7 @@ void nodes_plain_name(const char *name, char out[TOPO_NAME_MAX])
 {
     (void)snprintf(out, TOPO_NAME_MAX, "%.*s", NAME_ROOM, *name ? name : "unnamed");
     for (char *p = out; *p; p++)
-        if (!((*p >= 'a' && *p <= 'z') || (*p >= 'A' && *p <= 'Z') || (*p >= '0' && *p <= '9') ||
-              strchr("._:-", *p)))
+        if (!(str_is_alnum(*p) || strchr("._:-", *p)))
             *p = '-';
 }
 

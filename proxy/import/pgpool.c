@@ -81,10 +81,7 @@ static const struct foreign_name *find(const char *name)
 static bool is_off(const char *value)
 {
     static const char *const words[] = {"", "off", "no", "false", "0", "f", "n"};
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (strcasecmp(words[i], value) == 0)
-            return true;
-    return false;
+    return slice_ieq_any(slice_of(value), words, ARRAY_LEN(words));
 }
 
 /* Returns the setting if it is there and neither off nor empty, else NULL. */
@@ -348,10 +345,7 @@ static bool is_taken_elsewhere(const char *name)
                                         "ssl_ca_cert",
                                         "ssl_ca_cert_dir",
                                         "ssl_crl_file"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
+    return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
 }
 
 /* Settings whose meaning here differs from what their name says. Returns false for the others. */

@@ -74,17 +74,10 @@ static void on_role(void *arg, const struct query_result *r, const struct err *f
     login_cache_finish(e, v, &why, lasting);
 }
 
-static bool is_ascii(const char *s)
-{
-    while (*s && (unsigned char)*s < 128)
-        s++;
-    return *s == '\0';
-}
-
 static void read_role(struct login_entry *e, const struct login_request *first)
 {
     const char *user = first->key.subject.user;
-    const bool ascii = is_ascii(user), memberships = e->key.kind == LOOKUP_ROLE;
+    const bool ascii = slice_is_ascii(slice_of(user)), memberships = e->key.kind == LOOKUP_ROLE;
     struct err why = {0};
     char hex[RAW_NAME_HEX_ROOM];
     raw_name_encode(user, hex);

@@ -27,20 +27,10 @@ static const struct internal restore_query = {.at_once = true, .answer.then = on
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
 
-static bool names_setting(const struct session *ss, const char *name)
-{
-    uint16_t at = 0;
-    const char *n;
-    while (ss->names && look_name_next(ss->names, &at, &n))
-        if (strcmp(n, name) == 0)
-            return true;
-    return false;
-}
-
 /* What is known of it is spelled in an encoding that it has no more, maybe. */
 static bool spells_anew(const struct session *ss)
 {
-    return names_setting(ss, "client_encoding") && !params_plain_ascii(&ss->params->p);
+    return look_names_have(ss->names, "client_encoding") && !params_plain_ascii(&ss->params->p);
 }
 
 /* A session user that code has set may be irrevocable (set_session_auth), and would not be so on another connection. */
@@ -48,7 +38,7 @@ static bool code_changed_user(const struct session *ss, const struct look_seen *
 {
     static const char name[] = "session_authorization";
     const char *before = params_get(&ss->params->p, name), *now = params_get(&seen->settings, name);
-    return now && (!before || strcmp(before, now) != 0) && !names_setting(ss, name);
+    return now && (!before || strcmp(before, now) != 0) && !look_names_have(ss->names, name);
 }
 
 static struct look_ask wanted_state(const struct session *ss)

@@ -15,7 +15,7 @@ char scram_text_any(struct slice *at, struct slice *value)
     if (at->n < 2 || at->p[1] != '=')
         return 0;
     const char name = at->p[0];
-    if (!((name >= 'a' && name <= 'z') || (name >= 'A' && name <= 'Z')))
+    if (!str_is_letter(name))
         return 0;
     const char *comma = memchr(at->p + 2, ',', at->n - 2);
     const size_t end = comma ? (size_t)(comma - at->p) : at->n;
@@ -151,14 +151,7 @@ static bool scram_cut(struct slice *at, char sep, struct slice *piece)
 int scram_text_iterations(struct slice s, uint32_t *out)
 {
     uint64_t v = 0;
-    if (s.n == 0 || s.n > 10)
-        return ERR_INVALID;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9')
-            return ERR_INVALID;
-        v = v * 10 + (uint64_t)(s.p[i] - '0');
-    }
-    if (v == 0 || v > INT32_MAX)
+    if (s.n > 10 || !slice_to_u64(s, &v) || v == 0 || v > INT32_MAX)
         return ERR_INVALID;
     *out = (uint32_t)v;
     return 0;

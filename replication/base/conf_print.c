@@ -70,8 +70,7 @@ static void describe(const struct conf_setting *s, struct strbuf *b)
 static bool is_plain(const char *text)
 {
     for (const char *p = text; *p; p++) {
-        const bool alnum =
-            (*p >= 'a' && *p <= 'z') || (*p >= 'A' && *p <= 'Z') || (*p >= '0' && *p <= '9');
+        const bool alnum = str_is_alnum(*p);
         if (!alnum && !strchr("_./:%*-,", *p))
             return false;
     }

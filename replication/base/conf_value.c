@@ -87,11 +87,6 @@ struct number {
     struct slice rest; /* trimmed */
 };
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* False if there are no digits or they overflow. */
 static bool read_number(const char *text, struct number *out)
 {
@@ -101,7 +96,7 @@ static bool read_number(const char *text, struct number *out)
     if (i < t.n && (t.p[i] == '-' || t.p[i] == '+'))
         out->negative = t.p[i++] == '-';
     const size_t start = i;
-    for (; i < t.n && is_digit(t.p[i]); i++) {
+    for (; i < t.n && str_is_digit(t.p[i]); i++) {
         const uint64_t digit = (uint64_t)(t.p[i] - '0');
         if (out->whole > ((uint64_t)INT64_MAX - digit) / 10)
             return false;
@@ -110,7 +105,7 @@ static bool read_number(const char *text, struct number *out)
     bool any = i > start;
     if (i < t.n && t.p[i] == '.') {
         i++;
-        for (uint64_t weight = 100000; i < t.n && is_digit(t.p[i]); i++, weight /= 10) {
+        for (uint64_t weight = 100000; i < t.n && str_is_digit(t.p[i]); i++, weight /= 10) {
             out->millionths += (uint64_t)(t.p[i] - '0') * weight;
             any = true;
         }

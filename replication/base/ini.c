@@ -136,7 +136,7 @@ static bool check_section(const struct ini_source *s, const char *line, int colu
         return false;
     }
     const char *after = close + 1;
-    while (ini_is_blank(*after))
+    while (str_is_space(*after))
         after++;
     if (*after && *after != '#' && *after != ';') {
         ini_report(s, column + (int)(after - line), "text after the section");
@@ -171,7 +171,7 @@ static bool check_pair(struct ini_source *s, const char *line, int column)
         return false;
     }
     size_t value = at + 1;
-    while (ini_is_blank(line[value]))
+    while (str_is_space(line[value]))
         value++;
     s->key_column = column;
     s->value_column = column + (int)value;
@@ -233,7 +233,7 @@ static char *on_line(char *str, int num, void *stream)
     explicit_bzero(str, (size_t)num);
     while (next_line(s, line)) {
         size_t i = 0;
-        while (ini_is_blank(line[i]))
+        while (str_is_space(line[i]))
             i++;
         if (line[i] == '\0' || line[i] == '#' || line[i] == ';')
             continue;
@@ -312,7 +312,7 @@ bool ini_file_is_empty(const char *path)
     char *text = slurp(path, &n);
     if (!text)
         return false;
-    while (blanks < n && ini_is_blank(text[blanks]))
+    while (blanks < n && str_is_space(text[blanks]))
         blanks++;
     explicit_bzero(text, n);
     free(text);

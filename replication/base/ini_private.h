@@ -18,11 +18,6 @@ struct ini_source {
 
 void ini_report(const struct ini_source *s, int column, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-static inline bool ini_is_blank(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 /* A value without its quotes and comment, with its variables. False after an error, which was reported. */
 bool ini_decode(const struct ini_source *s, const char *raw, char *out, size_t cap) MUST_CHECK;
 

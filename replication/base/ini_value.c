@@ -23,8 +23,7 @@ void ini_report(const struct ini_source *s, int column, const char *fmt, ...)
 
 static bool is_name_char(char c, bool first)
 {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
-           (!first && c >= '0' && c <= '9');
+    return str_is_letter(c) || c == '_' || (!first && str_is_digit(c));
 }
 
 struct value {
@@ -127,7 +126,7 @@ static bool decode_quoted(struct value *v)
     }
     v->i++;
     const size_t after = v->i;
-    while (ini_is_blank(v->p[v->i]))
+    while (str_is_space(v->p[v->i]))
         v->i++;
     if (v->p[v->i] && (v->p[v->i] != '#' || v->i == after)) {
         ini_report(v->src, value_column(v, v->i), "text after the closing quote");
@@ -141,12 +140,12 @@ static size_t plain_length(const char *p)
 {
     size_t i = 0;
     while (p[i]) {
-        if (p[i] == '#' && (i == 0 || ini_is_blank(p[i - 1])))
+        if (p[i] == '#' && (i == 0 || str_is_space(p[i - 1])))
             break;
         const char *close = p[i] == '\'' ? strchr(p + i + 1, '\'') : NULL;
         i = close ? (size_t)(close - p) + 1 : i + 1;
     }
-    while (i && ini_is_blank(p[i - 1]))
+    while (i && str_is_space(p[i - 1]))
         i--;
     return i;
 }

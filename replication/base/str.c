@@ -5,16 +5,6 @@
 
 #include "bug.h"
 
-static bool is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
-static char lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
-}
-
 struct slice slice_of(const char *cstr)
 {
     return (struct slice){.p = cstr ? cstr : "", .n = cstr ? strlen(cstr) : 0};
@@ -22,11 +12,11 @@ struct slice slice_of(const char *cstr)
 
 struct slice slice_trim(struct slice s)
 {
-    while (s.n && is_space(s.p[0])) {
+    while (s.n && str_is_space(s.p[0])) {
         s.p++;
         s.n--;
     }
-    while (s.n && is_space(s.p[s.n - 1]))
+    while (s.n && str_is_space(s.p[s.n - 1]))
         s.n--;
     return s;
 }
@@ -47,9 +37,33 @@ bool slice_ieq(struct slice s, const char *cstr)
     if (strlen(cstr) != s.n)
         return false;
     for (size_t i = 0; i < s.n; i++) {
-        if (lower(s.p[i]) != lower(cstr[i]))
+        if (str_lower(s.p[i]) != str_lower(cstr[i]))
             return false;
     }
+    return true;
+}
+
+bool slice_eq_any(struct slice s, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (slice_eq(s, words[i]))
+            return true;
+    return false;
+}
+
+bool slice_ieq_any(struct slice s, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (slice_ieq(s, words[i]))
+            return true;
+    return false;
+}
+
+bool slice_is_ascii(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if ((uint8_t)s.p[i] > 127)
+            return false;
     return true;
 }
 
@@ -263,21 +277,26 @@ int str_hex_digit(char c)
     return -1;
 }
 
-bool str_to_u64(const char *s, uint64_t *out)
+bool slice_to_u64(struct slice s, uint64_t *out)
 {
     uint64_t v = 0;
-    if (*s == '\0')
+    if (s.n == 0)
         return false;
-    for (; *s; s++) {
-        if (*s < '0' || *s > '9')
+    for (size_t i = 0; i < s.n; i++) {
+        if (!str_is_digit(s.p[i]))
             return false;
-        const uint64_t digit = (uint64_t)(*s - '0');
+        const uint64_t digit = (uint64_t)(s.p[i] - '0');
         if (v > (UINT64_MAX - digit) / 10)
             return false;
         v = v * 10 + digit;
     }
     *out = v;
     return true;
+}
+
+bool str_to_u64(const char *s, uint64_t *out)
+{
+    return slice_to_u64(slice_of(s), out);
 }
 
 bool str_to_i64(const char *s, int64_t *out)

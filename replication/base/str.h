@@ -9,6 +9,32 @@
 
 #include "attrs.h"
 
+/* These classes of characters are ASCII's. Unlike those of <ctype.h>, they ignore the locale. */
+static inline bool str_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static inline bool str_is_letter(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+}
+
+static inline bool str_is_alnum(char c)
+{
+    return str_is_letter(c) || str_is_digit(c);
+}
+
+static inline bool str_is_space(char c)
+{
+    return c == ' ' || (c >= '\t' && c <= '\r');
+}
+
+static inline char str_lower(char c)
+{
+    return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
+}
+
 /* Borrowed bytes, not NUL-terminated. */
 struct slice {
     const char *p;
@@ -20,6 +46,10 @@ struct slice slice_trim(struct slice s); /* ASCII white space off both ends */
 bool slice_eq(struct slice s, const char *cstr);
 bool slice_ieq(struct slice s, const char *cstr); /* ASCII case-insensitive */
 bool slice_starts(struct slice s, const char *cstr);
+/* These return whether s is one of n words, as slice_eq() and slice_ieq() compare. */
+bool slice_eq_any(struct slice s, const char *const *words, size_t n);
+bool slice_ieq_any(struct slice s, const char *const *words, size_t n);
+bool slice_is_ascii(struct slice s);
 uint64_t slice_hash(struct slice s); /* 64-bit, stable within a process run */
 
 /* Appends into a caller's buffer, always NUL-terminated; overflow is remembered, never written. */
@@ -65,6 +95,7 @@ void strbuf_add_json_char(struct strbuf *b, const char *p, size_t len);
 bool str_copy(char *dst, size_t cap, const char *src);
 
 /* Strict decimal, whole string, no sign for the unsigned one. false if malformed or out of range. */
+bool slice_to_u64(struct slice s, uint64_t *out);
 bool str_to_u64(const char *s, uint64_t *out);
 bool str_to_i64(const char *s, int64_t *out);
 

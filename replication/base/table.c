@@ -244,3 +244,20 @@ int64_t table_number(const struct table *t, int row, int col)
     const char *text = col < 0 ? NULL : table_get(t, row, col);
     return text && str_to_i64(text, &v) ? v : 0;
 }
+
+int64_t table_sum(const struct table *t, const char *column)
+{
+    const int col = t ? table_find(t, column) : -1;
+    int64_t sum = 0;
+    for (int row = 0; t && row < t->n_rows; row++)
+        sum += table_number(t, row, col);
+    return sum;
+}
+
+int table_find_row(const struct table *t, const char *key)
+{
+    for (int row = 0; t && row < t->n_rows; row++)
+        if (strcmp(table_get(t, row, 0), key) == 0)
+            return row;
+    return -1;
+}

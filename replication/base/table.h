@@ -50,5 +50,9 @@ int table_find(const struct table *t, const char *column); /* its index; -1: the
 const char *table_value(const struct table *t, int row, const char *column);
 /* 0 for what is no whole number, and for column -1. */
 int64_t table_number(const struct table *t, int row, int col);
+/* Returns the sum of table_number() over a column. t may be NULL. */
+int64_t table_sum(const struct table *t, const char *column);
+/* Returns the first row whose first cell is `key`, or -1. t may be NULL, but no first cell. */
+int table_find_row(const struct table *t, const char *key);
 
 #endif

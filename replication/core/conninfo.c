@@ -28,9 +28,8 @@ static bool is_given(const char *text)
 static bool is_replaced(const struct rewrite *w)
 {
     static const char *const place[] = {"host", "hostaddr", "port", "target_session_attrs"};
-    for (size_t i = 0; i < ARRAY_LEN(place); i++)
-        if (strcmp(w->keyword, place[i]) == 0)
-            return true;
+    if (slice_eq_any(slice_of(w->keyword), place, ARRAY_LEN(place)))
+        return true;
     return (is_given(w->to->user) && strcmp(w->keyword, "user") == 0) ||
            (is_given(w->to->application_name) && strcmp(w->keyword, "application_name") == 0);
 }

@@ -57,8 +57,8 @@ static void test_pools(void **state)
     /* Ordered by key; the microseconds are those of the row that waited longest. */
     ASSERT_ROWS(m, "a", "t", "7", "0", "0", "transaction", "a", "u", "16", "3", "1", "transaction",
                 "b", "u", "1", "2", "700", "session");
-    assert_int_equal(merge_sum(m, "cl_active"), 24);
-    assert_int_equal(merge_sum(m, "no_such"), 0);
+    assert_int_equal(table_sum(m, "cl_active"), 24);
+    assert_int_equal(table_sum(m, "no_such"), 0);
     assert_int_equal(table_find(m, "pool_mode"), 5);
     assert_int_equal(table_find(m, "pool"), -1);
     table_free(m);

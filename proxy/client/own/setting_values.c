@@ -211,16 +211,6 @@ static void warn(struct client *c, enum errresp_code code, const char *message, 
     client_say(c, &e);
 }
 
-static bool was_named(const struct session *ss, enum settings_name name)
-{
-    uint16_t at = 0;
-    const char *n;
-    while (ss->names && look_name_next(ss->names, &at, &n))
-        if (strcmp(n, settings_full_name(name)) == 0)
-            return true;
-    return false;
-}
-
 /* Returns true if the transaction changed the setting. */
 static bool review_one(struct client *c, enum settings_name name, struct params *seen)
 {
@@ -230,7 +220,7 @@ static bool review_one(struct client *c, enum settings_name name, struct params 
         .after = value_in(seen, name),
         .initial = value_in(params_said(ss->server->reports), name),
         .resets = (ss->facts & FACT_RESETS) != 0,
-        .named = was_named(ss, name),
+        .named = look_names_have(ss->names, settings_full_name(name)),
         .survives_reset_all = (c->own.answered & 1U << name) != 0};
     const enum settings_outcome outcome = settings_outcome(&change);
     const char *wanted = value_in(&ss->params->p, name);

@@ -34,16 +34,6 @@ struct translation {
     size_t literal_bytes;
 };
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static bool is_alnum(char c)
-{
-    return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
 static bool is_one_of(char c, const char *set)
 {
     return c && strchr(set, c);
@@ -74,7 +64,7 @@ static bool translate_escape(struct translation *t, bool in_brackets)
         t->p += 2;
         return true;
     }
-    if (is_alnum(c) && !is_one_of(c, "dDsSwWtnr"))
+    if (str_is_alnum(c) && !is_one_of(c, "dDsSwWtnr"))
         return false;
     copy_bytes(t, c ? 2 : 1);
     return true;
@@ -142,7 +132,7 @@ static void track_literal(struct translation *t)
 {
     const bool escaped = *t->p == '\\';
     const char c = t->p[escaped];
-    if (t->depth == 0 && (escaped ? !is_alnum(c) : !is_one_of(c, "^$.[()|*+?{"))) {
+    if (t->depth == 0 && (escaped ? !str_is_alnum(c) : !is_one_of(c, "^$.[()|*+?{"))) {
         if (t->literal_bytes < LITERAL_BYTES_MAX - 1)
             t->literal[t->literal_bytes++] = c;
         return;
@@ -163,7 +153,7 @@ static bool translate_next(struct translation *t)
         return translate_brackets(t);
     if (c == '(')
         return translate_group(t);
-    if (is_one_of(c, "*+?") || (c == '{' && is_digit(t->p[1])))
+    if (is_one_of(c, "*+?") || (c == '{' && str_is_digit(t->p[1])))
         return translate_quantifier(t);
     if (c == ')' && t->depth-- == t->lookahead_depth)
         t->lookahead_depth = 0;

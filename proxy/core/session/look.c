@@ -59,6 +59,16 @@ bool look_name_next(const struct look_names *l, uint16_t *at, const char **name)
     return true;
 }
 
+bool look_names_have(const struct look_names *l, const char *name)
+{
+    uint16_t at = 0;
+    const char *n;
+    while (l && look_name_next(l, &at, &n))
+        if (strcmp(n, name) == 0)
+            return true;
+    return false;
+}
+
 enum look_name look_name_kind(struct slice name)
 {
     static const char *const never[] = {"transaction_isolation", "transaction_read_only",
@@ -89,12 +99,10 @@ enum look_name look_name_kind(struct slice name)
                                         "work_mem"};
     if (memchr(name.p, '.', name.n))
         return LOOK_NAME_PLAIN;
-    for (size_t i = 0; i < sizeof(plain) / sizeof(*plain); i++)
-        if (slice_ieq(name, plain[i]))
-            return LOOK_NAME_PLAIN;
-    for (size_t i = 0; i < sizeof(never) / sizeof(*never); i++)
-        if (slice_ieq(name, never[i]))
-            return LOOK_NAME_NEVER;
+    if (slice_ieq_any(name, plain, ARRAY_LEN(plain)))
+        return LOOK_NAME_PLAIN;
+    if (slice_ieq_any(name, never, ARRAY_LEN(never)))
+        return LOOK_NAME_NEVER;
     return LOOK_NAME_OTHER;
 }
 
@@ -107,8 +115,7 @@ bool look_name_is_custom(struct slice name)
             return false;
         dot |= ch == '.';
         word = ch != '.';
-        if (word && !((ch | 32) >= 'a' && (ch | 32) <= 'z') && !(ch >= '0' && ch <= '9') &&
-            ch != '_' && ch != '$')
+        if (word && !str_is_alnum(ch) && ch != '_' && ch != '$')
             return false;
     }
     return dot && word;
@@ -125,10 +132,8 @@ void look_name_add(struct look_names *l, struct slice name)
         l->full = true;
         return;
     }
-    for (size_t i = 0; i < name.n; i++) {
-        const char c = name.p[i];
-        l->text[l->len++] = c >= 'A' && c <= 'Z' ? (char)(c + 32) : c;
-    }
+    for (size_t i = 0; i < name.n; i++)
+        l->text[l->len++] = str_lower(name.p[i]);
     l->text[l->len++] = 0;
 }
 

@@ -58,6 +58,7 @@ enum look_name look_name_kind(struct slice name);
 /* Words with dots between them: it may be the name of a custom setting. */
 bool look_name_is_custom(struct slice name);
 void look_name_add(struct look_names *l, struct slice name);
+bool look_names_have(const struct look_names *l, const char *name); /* l may be NULL */
 bool look_name_next(const struct look_names *l, uint16_t *at, const char **name);
 
 #define LOOK_STATEMENT \

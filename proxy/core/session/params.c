@@ -8,18 +8,13 @@
 /* Above it the SQL is a list of values instead of calls, which is a third as long. */
 enum { CALLS_MAX = 16 };
 
-static char lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c + 32) : c;
-}
-
 static int name_cmp(const char *a, const char *b)
 {
-    while (*a && lower(*a) == lower(*b)) {
+    while (*a && str_lower(*a) == str_lower(*b)) {
         a++;
         b++;
     }
-    return (unsigned char)lower(*a) - (unsigned char)lower(*b);
+    return (unsigned char)str_lower(*a) - (unsigned char)str_lower(*b);
 }
 
 void params_init(struct params *p)
@@ -94,10 +89,7 @@ static const char *const plan_settings[] = {"array_nulls",
 
 bool params_shapes_plans(struct slice name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(plan_settings); i++)
-        if (slice_ieq(name, plan_settings[i]))
-            return true;
-    return false;
+    return slice_ieq_any(name, plan_settings, ARRAY_LEN(plan_settings));
 }
 
 uint64_t params_plan_key(const struct params *set, const struct params *reported)
@@ -154,7 +146,7 @@ int params_set(struct params *p, const char *name, const char *value, struct err
         params_cut(p, prev, at);
     memmove(p->kv + prev + nn + nv, p->kv + prev, p->len - prev);
     for (size_t i = 0; i < nn; i++)
-        p->kv[prev + i] = lower(name[i]);
+        p->kv[prev + i] = str_lower(name[i]);
     memcpy(p->kv + prev + nn, value, nv);
     p->len += (uint32_t)(nn + nv);
     p->n++;
@@ -360,10 +352,7 @@ bool params_diff_sql(const struct params *have, const struct params *want, struc
 
 bool params_plain_ascii(const struct params *p)
 {
-    for (uint32_t i = 0; i < p->len; i++)
-        if ((unsigned char)p->kv[i] >= 0x80)
-            return false;
-    return true;
+    return slice_is_ascii((struct slice){p->kv, p->len});
 }
 
 bool params_encoding_sql(const struct params *have, const struct params *want,

@@ -210,14 +210,10 @@ static unsigned operator_facts(struct slice name)
 {
     static const char *const like[] = {"~~", "!~~", "~~*", "!~~*", "~", "!~"};
     static const char *const compare[] = {"=", "<>", "<", ">", "<=", ">="};
-    for (size_t i = 0; i < ARRAY_LEN(like); i++) {
-        if (slice_eq(name, like[i]))
-            return CATALOG_FACT_LIKE;
-    }
-    for (size_t i = 0; i < ARRAY_LEN(compare); i++) {
-        if (slice_eq(name, compare[i]))
-            return CATALOG_FACT_UNSAFE;
-    }
+    if (slice_eq_any(name, like, ARRAY_LEN(like)))
+        return CATALOG_FACT_LIKE;
+    if (slice_eq_any(name, compare, ARRAY_LEN(compare)))
+        return CATALOG_FACT_UNSAFE;
     return 0;
 }
 
@@ -340,7 +336,7 @@ uint64_t catalog_setting(const struct catalog *c, struct slice name)
     if (!dot || name.n > sizeof(folded))
         return 0;
     for (size_t i = 0; i < name.n; i++)
-        folded[i] = name.p[i] >= 'A' && name.p[i] <= 'Z' ? (char)(name.p[i] + 32) : name.p[i];
+        folded[i] = str_lower(name.p[i]);
     const struct slice whole = {folded, name.n}, prefix = {folded, (size_t)(dot - name.p) + 1};
     return (catalog_lookup(c, whole) & CATALOG_BIT_PORTABLE) |
            (catalog_lookup(c, prefix) & CATALOG_BIT_MODULE);

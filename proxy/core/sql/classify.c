@@ -312,15 +312,6 @@ static void not_a_read(struct classification *out, enum classify_reason reason, 
     }
 }
 
-static bool has_high_byte(struct slice sql)
-{
-    for (size_t i = 0; i < sql.n; i++) {
-        if ((unsigned char)sql.p[i] > 127)
-            return true;
-    }
-    return false;
-}
-
 void classify_sql(struct slice sql, const struct catalog *cat, const struct classify_opts *opts,
                   struct classification *out)
 {
@@ -348,7 +339,7 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
         out->bits = CLASS_READ; /* every node answers it */
     if (sc.cur->lex.kind == LEX_ERROR)
         not_a_read(out, REASON_LEX_ERROR, sc.cur->lex.text);
-    if (opts && opts->unsafe_encoding && has_high_byte(sql))
+    if (opts && opts->unsafe_encoding && !slice_is_ascii(sql))
         not_a_read(out, REASON_NAME, nothing);
     if (!cat && !out->empty && out->bits == CLASS_READ)
         not_a_read(out, REASON_NO_CATALOG, nothing);

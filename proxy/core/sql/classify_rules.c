@@ -29,12 +29,10 @@ enum classify_commit classify_commit_value(struct slice value)
 {
     static const char *const low[] = {"local", "remote_write", "off", "false", "no", "0"};
     static const char *const high[] = {"on", "remote_apply", "true", "yes", "1", "default"};
-    for (size_t i = 0; i < sizeof(low) / sizeof(*low); i++)
-        if (slice_ieq(value, low[i]))
-            return COMMIT_LOWERED;
-    for (size_t i = 0; i < sizeof(high) / sizeof(*high); i++)
-        if (slice_ieq(value, high[i]))
-            return COMMIT_RAISED;
+    if (slice_ieq_any(value, low, ARRAY_LEN(low)))
+        return COMMIT_LOWERED;
+    if (slice_ieq_any(value, high, ARRAY_LEN(high)))
+        return COMMIT_RAISED;
     return COMMIT_MAYBE;
 }
 

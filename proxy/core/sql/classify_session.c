@@ -3,12 +3,6 @@
 
 #include "classify_scan.h"
 
-static bool at_string(const struct scan *sc)
-{
-    enum lex_kind k = sc->cur->lex.kind;
-    return k == LEX_STRING || k == LEX_ESTRING || k == LEX_USTRING || k == LEX_DOLLAR;
-}
-
 /* SET name { TO | = } value, cur being the name: which setting, if one can tell. */
 static void set_named(struct scan *sc, bool local)
 {
@@ -137,11 +131,9 @@ static void prepare(struct scan *sc)
 {
     struct slice word = sc->cur->lex.text;
     scan_advance(sc);
-    enum lex_kind behind = sc->next->lex.kind;
-    if (scan_is(sc, WORD_TRANSACTION) && (behind == LEX_STRING || behind == LEX_ESTRING ||
-                                          behind == LEX_USTRING || behind == LEX_DOLLAR)) {
+    if (scan_is(sc, WORD_TRANSACTION) && lex_is_string(&sc->next->lex)) {
         scan_advance(sc);
-        bool named = at_string(sc);
+        bool named = lex_is_string(&sc->cur->lex);
         scan_advance(sc);
         scan_transaction(sc, named, CLASS_TX_COMMIT | CLASS_WRITE, word);
         return;

@@ -21,18 +21,10 @@ struct code {
     bool wraps_query;
 };
 
-static bool is_among(struct slice word, const char *const *words, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (slice_ieq(word, words[i]))
-            return true;
-    return false;
-}
-
 static bool is_temporary(struct slice word)
 {
     static const char *const words[] = {"temp", "temporary", "local", "global"};
-    return is_among(word, words, ARRAY_LEN(words));
+    return slice_ieq_any(word, words, ARRAY_LEN(words));
 }
 
 unsigned code_definition(struct slice command, struct slice object)
@@ -45,11 +37,11 @@ unsigned code_definition(struct slice command, struct slice object)
     const bool drops = slice_ieq(command, "drop");
     if (!(creates || alters || drops || slice_ieq(command, "import")) || is_temporary(object))
         return 0;
-    if (is_among(object, shared, ARRAY_LEN(shared)))
+    if (slice_ieq_any(object, shared, ARRAY_LEN(shared)))
         return EFFECT_DEFINES_NAMES | (creates ? 0U : EFFECT_DEFINES_DEFAULTS);
     /* ALTER TABLE can give a view another name. */
     if (drops ||
-        (is_among(object, quiet, ARRAY_LEN(quiet)) && !(alters && slice_ieq(object, "table"))))
+        (slice_ieq_any(object, quiet, ARRAY_LEN(quiet)) && !(alters && slice_ieq(object, "table"))))
         return EFFECT_DEFINES_NAMES;
     return EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
 }
@@ -183,7 +175,7 @@ unsigned code_command(struct slice word)
 
 static unsigned command_effects(struct code *c, const struct mention *m)
 {
-    const bool string_follows = code_is_string(&m->next);
+    const bool string_follows = lex_is_string(&m->next);
     if (slice_eq(m->name, "set"))
         return setting_command(c, m, SETTING_SET);
     if (slice_eq(m->name, "show"))
@@ -201,7 +193,7 @@ static void on_key_word(struct code *c, const struct mention *m)
     static const char *const matches[] = {"like", "ilike", "similar"};
     static const char *const of_session[] = {"current_user", "current_role", "current_schema",
                                              "session_user", "system_user",  "user"};
-    c->out.names_session |= is_among(m->name, of_session, ARRAY_LEN(of_session));
+    c->out.names_session |= slice_ieq_any(m->name, of_session, ARRAY_LEN(of_session));
     c->wraps_query |= slice_eq(m->name, "explain") || slice_eq(m->name, "create");
     if (c->wraps_query && slice_eq(m->name, "execute"))
         c->out.effects |= EFFECT_PREPARED_NAMES;
@@ -210,9 +202,9 @@ static void on_key_word(struct code *c, const struct mention *m)
         c->out.effects |= command_effects(c, m);
     if (slice_eq(m->name, "with") && lex_is(&m->next, "hold"))
         c->out.effects |= EFFECT_PRIMARY | EFFECT_SESSION;
-    if (c->creates_table && is_among(m->name, with_code, ARRAY_LEN(with_code)))
+    if (c->creates_table && slice_ieq_any(m->name, with_code, ARRAY_LEN(with_code)))
         c->out.effects |= EFFECT_DEFINES_CODE;
-    if (is_among(m->name, matches, ARRAY_LEN(matches)))
+    if (slice_ieq_any(m->name, matches, ARRAY_LEN(matches)))
         c->sink->on_operator(c->sink->arg, slice_of("!~~*"));
 }
 

@@ -181,7 +181,7 @@ struct code_hints code_search_strings(struct slice sql, bool backslash,
     lex_init(&lx, sql, backslash);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         in_message = t.kind != LEX_SEMI && (in_message || slice_ieq(t.text, "raise"));
-        if (code_is_string(&t) && !in_message)
+        if (lex_is_string(&t) && !in_message)
             search_string(&s, &t);
     }
     return s.out;

@@ -15,12 +15,6 @@ struct code_hints {
     bool has_command;
 };
 
-static inline bool code_is_string(const struct lex_token *t)
-{
-    return t->kind == LEX_STRING || t->kind == LEX_ESTRING || t->kind == LEX_USTRING ||
-           t->kind == LEX_DOLLAR;
-}
-
 /* Searches the words of any text, and reports them to the sink with CODE_IN_STRING. */
 struct code_hints code_search_text(struct slice text, const struct code_sink *sink);
 

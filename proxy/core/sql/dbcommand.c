@@ -1,10 +1,5 @@
 #include "dbcommand.h"
 
-static bool ends(const struct lex_token *t)
-{
-    return t->kind == LEX_SEMI || t->kind == LEX_END || t->kind == LEX_ERROR;
-}
-
 /* What stands between quotes, each doubled one once. */
 static bool take_quoted(struct slice text, char out[LEX_NAME_MAX + 1])
 {
@@ -49,7 +44,7 @@ static bool parse_drop(struct lexer *lx, struct dbcommand *out)
     if (!take_name(&t, out->database))
         return false;
     out->goes = true;
-    for (t = lex_next(lx); !ends(&t); t = lex_next(lx))
+    for (t = lex_next(lx); !lex_ends_statement(&t); t = lex_next(lx))
         out->force |= lex_is(&t, "force");
     return true;
 }
@@ -74,7 +69,7 @@ static bool parse_create(struct lexer *lx, struct dbcommand *out)
     static const char template1[] = "template1";
     memcpy(out->database, template1, sizeof(template1));
     struct lex_token t = lex_next(lx); /* the new one's name */
-    for (t = lex_next(lx); !ends(&t); t = lex_next(lx)) {
+    for (t = lex_next(lx); !lex_ends_statement(&t); t = lex_next(lx)) {
         if (!lex_is(&t, "template") || t.kind != LEX_IDENT)
             continue;
         t = lex_next(lx);

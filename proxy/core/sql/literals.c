@@ -18,14 +18,6 @@ static bool has_time_word(struct slice text)
     return false;
 }
 
-static bool is_ascii(struct slice text)
-{
-    for (size_t i = 0; i < text.n; i++)
-        if ((uint8_t)text.p[i] > 127)
-            return false;
-    return true;
-}
-
 unsigned literals_of(struct slice sql, bool backslash)
 {
     struct lexer lx;
@@ -36,7 +28,7 @@ unsigned literals_of(struct slice sql, bool backslash)
             found |= LITERALS_TIME;
         if (t.kind == LEX_STRING && memchr(t.text.p, '\\', t.text.n))
             found |= LITERALS_BACKSLASH;
-        if (!is_ascii(t.text))
+        if (!slice_is_ascii(t.text))
             found |= LITERALS_ENCODING;
     }
     return found;

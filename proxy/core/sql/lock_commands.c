@@ -16,30 +16,20 @@ static const struct {
     {"reindex", NULL},    {"truncate", NULL},    {"vacuum", "full"},
 };
 
-static bool is_word(const struct lex_token *t, const char *word)
-{
-    return t->kind == LEX_IDENT && t->text.n == strlen(word) && lex_is(t, word);
-}
-
-static bool ends_statement(const struct lex_token *t)
-{
-    return t->kind == LEX_SEMI || t->kind == LEX_END || t->kind == LEX_ERROR;
-}
-
 static bool has_word(struct lexer rest, const char *word)
 {
-    for (struct lex_token t = lex_next(&rest); !ends_statement(&t); t = lex_next(&rest))
-        if (is_word(&t, word))
+    for (struct lex_token t = lex_next(&rest); !lex_ends_statement(&t); t = lex_next(&rest))
+        if (lex_is_word(&t, word))
             return true;
     return false;
 }
 
 static bool may_lock(const struct lex_token *first, struct lexer rest)
 {
-    if (is_word(first, "lock"))
+    if (lex_is_word(first, "lock"))
         return !has_word(rest, "in") || (has_word(rest, "access") && has_word(rest, "exclusive"));
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        if (is_word(first, commands[i].first) &&
+        if (lex_is_word(first, commands[i].first) &&
             (!commands[i].with || has_word(rest, commands[i].with)))
             return true;
     return false;
@@ -54,7 +44,7 @@ static void add_reindexed(struct lexer rest, struct strbuf *out)
         strbuf_adds(out, LOCK_COMMANDS_ALL);
         return;
     }
-    for (struct lex_token t = lex_next(&rest); !ends_statement(&t); t = lex_next(&rest))
+    for (struct lex_token t = lex_next(&rest); !lex_ends_statement(&t); t = lex_next(&rest))
         last = t;
     if ((last.kind != LEX_IDENT && last.kind != LEX_QIDENT) || !lex_name(&last, buf, &name))
         return;
@@ -73,9 +63,9 @@ bool lock_commands_find(struct slice sql, bool backslash, struct strbuf *reindex
     do {
         t = lex_next(&lx);
         found |= may_lock(&t, lx);
-        if (is_word(&t, "reindex") && !has_word(lx, "concurrently"))
+        if (lex_is_word(&t, "reindex") && !has_word(lx, "concurrently"))
             add_reindexed(lx, reindexed);
-        while (!ends_statement(&t))
+        while (!lex_ends_statement(&t))
             t = lex_next(&lx);
     } while (t.kind == LEX_SEMI);
     return found;

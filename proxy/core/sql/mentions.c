@@ -61,7 +61,7 @@ static void decode_odd_name(struct scanner *s)
     size_t n = 0;
     for (size_t i = quoted; i < text.n - quoted && n < LEX_NAME_MAX; i += 1U + (text.p[i] == '"')) {
         const char c = text.p[i];
-        name[n++] = !quoted && c >= 'A' && c <= 'Z' ? (char)(c + 32) : c;
+        name[n++] = quoted ? c : str_lower(c);
     }
     s->m.name.n = utf8_prefix((struct slice){name, n});
     s->m.key = mentions_key((struct slice){name, n});
@@ -109,11 +109,6 @@ static bool is_name(const struct lex_token *t)
     return t->kind == LEX_IDENT || t->kind == LEX_QIDENT || t->kind == LEX_UIDENT;
 }
 
-static bool is_word(const struct lex_token *t, const char *word)
-{
-    return t->kind == LEX_IDENT && lex_is(t, word);
-}
-
 static void advance(struct scanner *s)
 {
     struct mention *m = &s->m;
@@ -154,8 +149,9 @@ static bool precedes_target(const struct scanner *s)
     case WORD_UPDATE:
         /* Not FOR [NO KEY] UPDATE, the UPDATE SET of ON CONFLICT and MERGE, or a column. */
         return s->previous != WORD_FOR && s->previous != WORD_KEY && s->previous != WORD_DO &&
-               !(s->in_merge && is_word(&s->before, "then") && is_word(&s->m.next, "set")) &&
-               is_name(&s->m.next) && !is_word(&s->m.next, "from");
+               !(s->in_merge && lex_is_word(&s->before, "then") &&
+                 lex_is_word(&s->m.next, "set")) &&
+               is_name(&s->m.next) && !lex_is_word(&s->m.next, "from");
     default:
         return false;
     }
@@ -184,13 +180,13 @@ static void follow_word(struct scanner *s)
     case WORD_FROM: /* Not that of extract() or IS DISTINCT FROM. */
     case WORD_JOIN:
     case WORD_TABLE:
-        if (s->word != WORD_FROM || (!(s->in_value & 1) && !is_word(&s->before, "distinct"))) {
+        if (s->word != WORD_FROM || (!(s->in_value & 1) && !lex_is_word(&s->before, "distinct"))) {
             s->in_from |= 1;
             s->expected = EXPECT_SOURCE;
         }
         break;
     case WORD_WITH:
-        if (!is_word(next, "ordinality") && !is_word(next, "time")) {
+        if (!lex_is_word(next, "ordinality") && !lex_is_word(next, "time")) {
             end_clause(s);
             s->in_with |= 1;
         }
@@ -208,7 +204,7 @@ static void follow_word(struct scanner *s)
             s->facts |= MENTIONS_SELECT_INTO;
         break;
     case WORD_EXECUTE: /* Not a column or variable of that name. */
-        if (next->kind != LEX_OP && next->kind != LEX_SEMI && !is_word(next, "from") &&
+        if (next->kind != LEX_OP && next->kind != LEX_SEMI && !lex_is_word(next, "from") &&
             (next->kind != LEX_PUNCT || lex_is_punct(next, '(')))
             s->facts |= MENTIONS_EXECUTES;
         break;
@@ -216,7 +212,7 @@ static void follow_word(struct scanner *s)
         s->facts |= MENTIONS_OPAQUE;
         break;
     case WORD_REFRESH:
-        s->expected = is_word(next, "materialized") ? EXPECT_VIEW : EXPECT_NOTHING;
+        s->expected = lex_is_word(next, "materialized") ? EXPECT_VIEW : EXPECT_NOTHING;
         break;
     default:
         break;
@@ -227,7 +223,7 @@ static unsigned source_roles(const struct scanner *s)
 {
     const bool begins_query =
         s->word == WORD_SELECT || s->word == WORD_WITH || s->word == WORD_TABLE;
-    if (begins_query || (s->m.roles & MENTION_CALL) || is_word(&s->m.next, "from"))
+    if (begins_query || (s->m.roles & MENTION_CALL) || lex_is_word(&s->m.next, "from"))
         return 0;
     for (unsigned i = 0; i < s->n_with_queries && !(s->m.roles & MENTION_QUALIFIED); i++)
         if (s->with_queries[i] == s->m.key)
@@ -240,7 +236,7 @@ static void report_name(struct scanner *s)
     struct mention *m = &s->m;
     m->roles |= lex_is_punct(&m->next, '(') ? MENTION_CALL : 0U;
     if (UNLIKELY(s->expected == EXPECT_VIEW)) {
-        if (!is_word(&m->token, "materialized") && !is_word(&m->next, "concurrently"))
+        if (!lex_is_word(&m->token, "materialized") && !lex_is_word(&m->next, "concurrently"))
             s->expected = EXPECT_TARGET;
     } else if (s->expected && s->word != WORD_ONLY && s->word != WORD_LATERAL &&
                !lex_is_punct(&m->next, '.')) {
@@ -249,7 +245,7 @@ static void report_name(struct scanner *s)
     }
     if (UNLIKELY(s->in_with & 1) && s->n_with_queries < WITH_QUERIES_MAX &&
         (s->previous == WORD_WITH || lex_is_punct(&s->before, ',') ||
-         is_word(&s->before, "recursive")))
+         lex_is_word(&s->before, "recursive")))
         s->with_queries[s->n_with_queries++] = m->key;
     s->sink.on_mention(s->sink.arg, m);
     if ((m->roles & (MENTION_TARGET | MENTION_SOURCE)) || lex_is_punct(&m->next, '.'))
@@ -380,9 +376,9 @@ static void scan_body(struct scanner *s)
                                          "comment", "import",  "reassign", "security", "do",
                                          "analyze", "analyse", "reindex",  "cluster"};
     for (; !at_end(s); advance(s)) {
-        if (s->m.token.kind == LEX_SEMI || (!s->expected && is_word(&s->m.token, "loop")))
+        if (s->m.token.kind == LEX_SEMI || (!s->expected && lex_is_word(&s->m.token, "loop")))
             begin_statement(s);
-        if (is_word(&s->m.token, "returning"))
+        if (lex_is_word(&s->m.token, "returning"))
             end_clause(s);
         if (may_begin_command(s)) {
             s->m.roles |= MENTION_COMMAND;

@@ -47,12 +47,6 @@ static void report_name(const struct walk *w, struct slice name, bool local)
                      w->defines ? SETTING_DEFINED : scope);
 }
 
-static bool is_string(const struct lex_token *t)
-{
-    return t->kind == LEX_STRING || t->kind == LEX_ESTRING || t->kind == LEX_USTRING ||
-           t->kind == LEX_DOLLAR;
-}
-
 /* Returns the text between the quotes of a string, as it is written. */
 static struct slice string_content(const struct lex_token *t)
 {
@@ -94,7 +88,7 @@ static struct slice constant_argument(const struct walk *w, struct lexer lx)
             return value;
         value = (struct slice){lx.p, (size_t)(close - lx.p)};
         lx.p = close + 2;
-    } else if (is_string(&t)) {
+    } else if (lex_is_string(&t)) {
         value = string_content(&t);
     } else if (t.kind == LEX_PARAM) {
         value = parameter_value(w, t.text);
@@ -236,7 +230,7 @@ static void take_token(struct walk *w, const struct lex_token *t)
     struct level *l = &w->levels[w->depth];
     const bool first = l->prev.kind == LEX_END || l->prev.kind == LEX_SEMI ||
                        (w->depth > 0 && opens_block(&l->prev)) ||
-                       (l->doubled && l->has_dynamic_sql && is_string(&l->prev));
+                       (l->doubled && l->has_dynamic_sql && lex_is_string(&l->prev));
     l->prev = *t;
     if (first)
         l->has_body = lex_is(t, "do");
@@ -248,7 +242,7 @@ static void take_token(struct walk *w, const struct lex_token *t)
         read_set(w, l->lx);
     else if (lex_is(t, "set_config"))
         read_set_config(w, l->lx);
-    else if (is_string(t) && (l->has_body || l->has_dynamic_sql))
+    else if (lex_is_string(t) && (l->has_body || l->has_dynamic_sql))
         enter_string(w, t);
 }
 

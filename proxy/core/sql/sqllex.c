@@ -363,11 +363,6 @@ struct lex_token lex_next(struct lexer *lx)
     return t;
 }
 
-static char fold(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c | 0x20) : c;
-}
-
 bool lex_is(const struct lex_token *t, const char *lower)
 {
     struct slice s = t->text;
@@ -377,7 +372,7 @@ bool lex_is(const struct lex_token *t, const char *lower)
     if (t->kind != LEX_IDENT || s.n != n)
         return false;
     for (size_t i = 0; i < n; i++) {
-        if (fold(s.p[i]) != lower[i])
+        if (str_lower(s.p[i]) != lower[i])
             return false;
     }
     return true;
@@ -414,17 +409,6 @@ static uint64_t load_word(const char *p, size_t n)
     return v;
 }
 
-/* As lex_fold_word; also where words are the other way round. */
-static uint64_t fold_word(uint64_t v)
-{
-    const uint64_t ones = UINT64_C(0x0101010101010101);
-    uint64_t low = v & (ones * 0x7f);
-    uint64_t from_a = low + ones * (0x80 - 'A');
-    uint64_t behind_z = low + ones * (0x7f - 'Z');
-    uint64_t upper = (from_a ^ behind_z) & ~v & (ones * 0x80);
-    return v | (upper >> 2);
-}
-
 /* One to eight bytes of a text that goes on to `end`: usually far enough to read eight and drop what is too much. */
 static uint64_t load_within(const char *p, size_t n, const char *end)
 {
@@ -456,7 +440,7 @@ bool lex_name_words(const struct lex_token *t, const char *end, uint64_t w[LEX_N
         return false;
     for (size_t i = 0; i < s.n; i += 8) {
         const uint64_t v = load_within(s.p + i, s.n - i < 8 ? s.n - i : 8, end);
-        w[i / 8] = bare ? fold_word(v) : v;
+        w[i / 8] = bare ? lex_fold_word(v) : v;
     }
     *n = s.n;
     return true;

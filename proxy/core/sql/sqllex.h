@@ -59,6 +59,23 @@ struct lex_token lex_next_raw(struct lexer *lx);
 bool lex_is(const struct lex_token *t, const char *lower);
 bool lex_is_any(const struct lex_token *t, const char *const *lower, size_t n);
 
+/* A key word is never quoted. */
+static inline bool lex_is_word(const struct lex_token *t, const char *lower)
+{
+    return t->kind == LEX_IDENT && t->text.n == strlen(lower) && lex_is(t, lower);
+}
+
+static inline bool lex_is_string(const struct lex_token *t)
+{
+    return t->kind == LEX_STRING || t->kind == LEX_ESTRING || t->kind == LEX_USTRING ||
+           t->kind == LEX_DOLLAR;
+}
+
+static inline bool lex_ends_statement(const struct lex_token *t)
+{
+    return t->kind == LEX_SEMI || t->kind == LEX_END || t->kind == LEX_ERROR;
+}
+
 static inline bool lex_is_punct(const struct lex_token *t, char c)
 {
     return t->kind == LEX_PUNCT && t->text.p[0] == c;
@@ -87,10 +104,9 @@ enum lex_class {
 };
 extern const uint8_t lex_classes[256];
 
-#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
 #define LEX_BYTES(b) (UINT64_C(0x0101010101010101) * (b))
 
-/* fold() for eight bytes at once: sets bit 5 of the bytes from 'A' to 'Z'. No sum carries into the next byte. */
+/* str_lower() for eight bytes at once: sets bit 5 of the bytes from 'A' to 'Z'. No sum carries into the next byte. */
 static inline uint64_t lex_fold_word(uint64_t v)
 {
     const uint64_t low = v & LEX_BYTES(0x7f);
@@ -98,6 +114,7 @@ static inline uint64_t lex_fold_word(uint64_t v)
     return v | ((upper & LEX_BYTES(0x80)) >> 2);
 }
 
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
 /* Which of eight folded bytes are part of identifiers: their highest bits. */
 static inline uint64_t lex_ident_bytes(uint64_t folded)
 {

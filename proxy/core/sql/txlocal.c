@@ -62,10 +62,8 @@ static bool is_repeatable_setting(struct slice name)
         if (name.n >= n && slice_ieq((struct slice){name.p, n}, prefixes[i]))
             return false;
     }
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (slice_ieq(name, names[i]))
-            return false;
-    }
+    if (slice_ieq_any(name, names, ARRAY_LEN(names)))
+        return false;
     return name.n > 0;
 }
 
@@ -91,15 +89,11 @@ static bool parse_set(struct parser *p)
 static bool parameter_value(const struct parser *p, struct slice *value)
 {
     const struct slice text = p->at.text;
-    unsigned number = 0;
+    uint64_t number = 0;
     if (!p->values || text.n > 1 + PARAMETER_DIGITS_MAX)
         return false;
-    for (size_t i = 1; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9')
-            return false;
-        number = 10 * number + (unsigned)(text.p[i] - '0');
-    }
-    if (number == 0 || number > p->values->n_params)
+    if (!slice_to_u64((struct slice){text.p + 1, text.n - 1}, &number) || number == 0 ||
+        number > p->values->n_params)
         return false;
     struct reader params = p->values->params;
     for (unsigned i = 0; i < number; i++) {
@@ -197,11 +191,6 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
     return kind;
 }
 
-static bool is_letter(char c)
-{
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
-}
-
 /* The word may stand beside a time of day, or in an array or range. Other words make it prose. */
 bool txlocal_value_tells_time(struct slice value)
 {
@@ -209,7 +198,7 @@ bool txlocal_value_tells_time(struct slice value)
     bool found = false;
     for (size_t i = 0; value.n <= TIME_TEXT_MAX && i < value.n; i++) {
         struct slice word = {value.p + i, 0};
-        for (; i < value.n && is_letter(value.p[i]); i++)
+        for (; i < value.n && str_is_letter(value.p[i]); i++)
             word.n++;
         if (slice_ieq(word, "now") || slice_ieq(word, "today") || slice_ieq(word, "tomorrow") ||
             slice_ieq(word, "yesterday"))

@@ -8,14 +8,9 @@
 static const usec_t DOWN_AFTER = 4 * USEC_PER_SEC;
 enum { DOWN_ROUNDS = 3 };
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static bool is_path_char(char c)
 {
-    return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '/' || c == '_';
+    return str_is_alnum(c) || c == '/' || c == '_';
 }
 
 /* Translations keep a path as it is, and the server names its files relative to the data
@@ -30,7 +25,7 @@ static bool names_data_file(struct slice text)
         for (size_t i = 0; i < ARRAY_LEN(folders); i++) {
             const size_t n = strlen(folders[i]);
             if (rest.n > n && slice_starts(rest, folders[i]) &&
-                (is_digit(rest.p[n]) || rest.p[n] == 'p'))
+                (str_is_digit(rest.p[n]) || rest.p[n] == 'p'))
                 return true;
         }
     }
