@@ -10,7 +10,6 @@
 #include "replication/publish/publish.h"
 #include "proxy/conf/foreign.h"
 #include "proxy/context/proxy.h"
-#include "stats.h"
 #include "averages.h"
 #include "console_call.h"
 #include "merge.h"
@@ -209,7 +208,7 @@ static void user_row(struct table *out, const struct config *conf, const struct 
     table_cell_i64(out, user_sum(pools, user, "cl_"));
 }
 
-static void on_users(void *arg, struct table *t)
+struct table *bouncer_users(const struct console_call *call, struct table *t)
 {
     static const char *const columns[] = {"name",
                                           "pool_size",
@@ -219,9 +218,8 @@ static void on_users(void *arg, struct table *t)
                                           "current_connections",
                                           "max_user_client_connections",
                                           "current_client_connections"};
-    struct console_call *call = arg;
     const struct config *conf = call->proxy->conf;
-    struct table *out = t ? table_new(columns, (int)ARRAY_LEN(columns)) : NULL;
+    struct table *out = table_new(columns, (int)ARRAY_LEN(columns));
     for (int row = 0; out && row < table_n_rows(t); row++)
         if (table_find_row(out, table_get(t, row, 1)) < 0)
             user_row(out, conf, t, table_get(t, row, 1));
@@ -234,38 +232,21 @@ static void on_users(void *arg, struct table *t)
             table_find_row(out, name + 2) < 0)
             user_row(out, conf, t, name + 2);
     }
-    table_free(t);
-    console_answer_rows(call, out, tag);
+    return out;
 }
 
-void bouncer_users(struct console_call *call)
-{
-    proxy_gather(call->proxy, stats_cols_pools, stats_n_cols_pools, stats_rows_pools, on_users,
-                 call);
-}
+/* ---- SHOW ACTIVE_SOCKETS ------------------------------------------------------------------------------------------ */
 
-/* ---- SHOW SOCKETS, ACTIVE_SOCKETS --------------------------------------------------------------------------------- */
-
-static void on_sockets(void *arg, struct table *t)
+struct table *bouncer_active_sockets(const struct console_call *call, struct table *t)
 {
-    struct console_call *call = arg;
-    struct table *out = t;
-    if (t && call->parsed.id == CONSOLE_SHOW_ACTIVE_SOCKETS) {
-        const int state = table_find(t, "state");
-        out = table_new(stats_cols_sockets, stats_n_cols_sockets);
-        for (int row = 0; out && row < table_n_rows(t); row++)
-            for (int col = 0;
-                 strcmp(table_get(t, row, state), "idle") != 0 && col < table_n_cols(t); col++)
-                table_copy(out, t, row, col);
-        table_free(t);
-    }
-    console_answer_rows(call, out, tag);
-}
-
-void bouncer_sockets(struct console_call *call)
-{
-    proxy_gather(call->proxy, stats_cols_sockets, stats_n_cols_sockets, stats_rows_sockets,
-                 on_sockets, call);
+    const int state = table_find(t, "state");
+    struct table *out = merge_like(t);
+    (void)call;
+    for (int row = 0; out && row < table_n_rows(t); row++)
+        for (int col = 0; strcmp(table_get(t, row, state), "idle") != 0 && col < table_n_cols(t);
+             col++)
+            table_copy(out, t, row, col);
+    return out;
 }
 
 /* ---- Names of hosts ----------------------------------------------------------------------------------------------- */

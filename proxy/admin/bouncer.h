@@ -23,10 +23,11 @@ struct table *bouncer_stats_sums(const struct averages *a, const struct table *s
 void bouncer_config_rows(struct table *t, const struct config *conf);
 /* The nodes whose hosts are names: SHOW DNS_HOSTS. */
 struct table *bouncer_dns_table(const struct proxy *p) MUST_CHECK;
+/* These make an answer of the workers' rows, as the functions of traffic.h do. */
+struct table *bouncer_users(const struct console_call *call, struct table *t);
+struct table *bouncer_active_sockets(const struct console_call *call, struct table *t);
 
 void bouncer_dns_hosts(struct console_call *call);
-void bouncer_users(struct console_call *call);
-void bouncer_sockets(struct console_call *call); /* SOCKETS, ACTIVE_SOCKETS */
 void bouncer_nothing(struct console_call *call); /* FDS, PEERS, PEER_POOLS, DNS_ZONES */
 
 #endif

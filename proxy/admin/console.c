@@ -6,17 +6,19 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/table.h"
+#include "replication/service/status.h"
 #include "proxy/context/proxy.h"
 #include "proxy/core/version.h"
 #include "averages.h"
 #include "bouncer.h"
 #include "commands.h"
 #include "console_call.h"
-#include "costs.h"
 #include "explain_login.h"
+#include "merge.h"
 #include "rule_counts.h"
 #include "settings.h"
 #include "show.h"
+#include "stats.h"
 #include "traffic.h"
 
 struct console *console_new(struct proxy *p, const struct daemon_ops *daemon)
@@ -83,84 +85,110 @@ static void console_noise_tag(struct console_call *call)
 
 /* ---- Dispatch ----------------------------------------------------------------------------------------------------- */
 
-typedef void (*console_fn)(struct console_call *call);
-
-static const console_fn functions[CONSOLE_ID_NR] = {
-    [CONSOLE_SHOW_HELP] = show_help,
-    [CONSOLE_SHOW_CLUSTERS] = show_clusters,
-    [CONSOLE_SHOW_TOPOLOGY] = show_clusters,
-    [CONSOLE_SHOW_NODES] = traffic_nodes,
-    [CONSOLE_SHOW_LAG] = show_lag,
-    [CONSOLE_SHOW_SLOTS] = show_slots,
-    [CONSOLE_SHOW_MEMBERS] = show_members,
-    [CONSOLE_SHOW_EVENTS] = show_events,
-    [CONSOLE_SHOW_FAILOVER] = show_failover,
-    [CONSOLE_SHOW_FAILED_CHECKS] = show_failed_checks,
-    [CONSOLE_SHOW_POOLS] = traffic_pools,
-    [CONSOLE_SHOW_STATS] = traffic_stats,
-    [CONSOLE_SHOW_STATS_TOTALS] = traffic_stats,
-    [CONSOLE_SHOW_STATS_AVERAGES] = traffic_stats,
-    [CONSOLE_SHOW_TOTALS] = traffic_stats,
-    [CONSOLE_SHOW_CLIENTS] = traffic_clients,
-    [CONSOLE_SHOW_PINS] = traffic_pins,
-    [CONSOLE_SHOW_SERVERS] = traffic_servers,
-    [CONSOLE_SHOW_ROUTES] = traffic_routes,
-    [CONSOLE_SHOW_RULES] = rule_counts_show,
-    [CONSOLE_SHOW_USERS] = bouncer_users,
-    [CONSOLE_SHOW_SOCKETS] = bouncer_sockets,
-    [CONSOLE_SHOW_ACTIVE_SOCKETS] = bouncer_sockets,
-    [CONSOLE_SHOW_FDS] = bouncer_nothing,
-    [CONSOLE_SHOW_DNS_HOSTS] = bouncer_dns_hosts,
-    [CONSOLE_SHOW_DNS_ZONES] = bouncer_nothing,
-    [CONSOLE_SHOW_PEERS] = bouncer_nothing,
-    [CONSOLE_SHOW_PEER_POOLS] = bouncer_nothing,
-    [CONSOLE_SHOW_STATEMENTS] = costs_statements,
-    [CONSOLE_SHOW_STATS_USERS] = costs_users,
-    [CONSOLE_SHOW_DATABASES] = traffic_databases,
-    [CONSOLE_SHOW_LISTS] = traffic_lists,
-    [CONSOLE_SHOW_MEM] = traffic_memory,
-    [CONSOLE_SHOW_STATE] = show_state,
-    [CONSOLE_SHOW_PAUSES] = show_pauses,
-    [CONSOLE_SHOW_CONFIG] = show_config,
-    [CONSOLE_SHOW_VERSION] = show_version,
-    [CONSOLE_EXPLAIN_ROUTE] = commands_explain,
-    [CONSOLE_EXPLAIN_LOGIN] = explain_login,
-    [CONSOLE_RELOAD] = settings_reload,
-    [CONSOLE_SWITCHOVER] = commands_manager,
-    [CONSOLE_FAILOVER] = commands_manager,
-    [CONSOLE_ROLL] = commands_manager,
-    [CONSOLE_CANCEL] = commands_manager,
-    [CONSOLE_ADOPT] = commands_manager,
-    [CONSOLE_REBUILD] = commands_manager,
-    [CONSOLE_DRAIN] = commands_manager,
-    [CONSOLE_UNDRAIN] = commands_manager,
-    [CONSOLE_MAINTENANCE] = commands_manager,
-    [CONSOLE_PAUSE] = commands_control,
-    [CONSOLE_RESUME] = commands_control,
-    [CONSOLE_RECONNECT] = commands_control,
-    [CONSOLE_WAIT_CLOSE] = commands_control,
-    [CONSOLE_DISABLE] = commands_control,
-    [CONSOLE_ENABLE] = commands_control,
-    [CONSOLE_KILL] = commands_control,
-    [CONSOLE_KILL_CLIENT] = commands_control,
-    [CONSOLE_SHUTDOWN] = commands_shutdown,
-    [CONSOLE_RESTART] = commands_restart,
-    [CONSOLE_TAKEOVER] = commands_takeover,
-    [CONSOLE_SELECT_VERSION] = console_noise_value,
-    [CONSOLE_SELECT_DATABASE] = console_noise_value,
-    [CONSOLE_SELECT] = console_noise_value,
-    [CONSOLE_SHOW_ISOLATION] = console_noise_value,
-    [CONSOLE_SHOW_SERVER_VERSION] = console_noise_value,
-    [CONSOLE_SET] = settings_set,
-    [CONSOLE_RESET] = settings_set,
-    [CONSOLE_DISCARD] = console_noise_tag,
-    [CONSOLE_DEALLOCATE] = console_noise_tag,
-    [CONSOLE_BEGIN] = console_noise_tag,
-    [CONSOLE_START_TRANSACTION] = console_noise_tag,
-    [CONSOLE_COMMIT] = console_noise_tag,
-    [CONSOLE_END] = console_noise_tag,
-    [CONSOLE_ROLLBACK] = console_noise_tag,
+/* A command has one of `run`, `status` and `from`. */
+static const struct handler {
+    /* This function takes the call and answers it, now or later. */
+    void (*run)(struct console_call *call);
+    /* The answer is this table of the manager. */
+    struct table *(*status)(struct manager *m);
+    /* The answer is this table of the workers. With n_keys, rows that agree in so many first
+     * columns become one. With `answer`, they then pass through that function (traffic.h). */
+    enum stats_table from;
+    int n_keys;
+    struct table *(*answer)(const struct console_call *call, struct table *t);
+} handlers[CONSOLE_ID_NR] = {
+    [CONSOLE_SHOW_HELP] = {.run = show_help},
+    [CONSOLE_SHOW_CLUSTERS] = {.run = show_clusters},
+    [CONSOLE_SHOW_TOPOLOGY] = {.run = show_clusters},
+    [CONSOLE_SHOW_NODES] = {.from = STATS_NODES, .n_keys = 2, .answer = traffic_nodes},
+    [CONSOLE_SHOW_LAG] = {.status = status_lag},
+    [CONSOLE_SHOW_SLOTS] = {.status = status_slots},
+    [CONSOLE_SHOW_MEMBERS] = {.status = status_members},
+    [CONSOLE_SHOW_EVENTS] = {.status = status_events},
+    [CONSOLE_SHOW_FAILOVER] = {.status = status_failover},
+    [CONSOLE_SHOW_FAILED_CHECKS] = {.run = show_failed_checks},
+    [CONSOLE_SHOW_POOLS] = {.from = STATS_POOLS, .n_keys = 2, .answer = traffic_pools},
+    [CONSOLE_SHOW_STATS] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},
+    [CONSOLE_SHOW_STATS_TOTALS] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},
+    [CONSOLE_SHOW_STATS_AVERAGES] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},
+    [CONSOLE_SHOW_TOTALS] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},
+    [CONSOLE_SHOW_CLIENTS] = {.from = STATS_CLIENTS},
+    [CONSOLE_SHOW_PINS] = {.from = STATS_CLIENTS, .answer = traffic_pins},
+    [CONSOLE_SHOW_SERVERS] = {.from = STATS_SERVERS},
+    [CONSOLE_SHOW_ROUTES] = {.from = STATS_ROUTES, .n_keys = 1},
+    [CONSOLE_SHOW_RULES] = {.run = rule_counts_show},
+    [CONSOLE_SHOW_USERS] = {.from = STATS_POOLS, .answer = bouncer_users},
+    [CONSOLE_SHOW_SOCKETS] = {.from = STATS_SOCKETS},
+    [CONSOLE_SHOW_ACTIVE_SOCKETS] = {.from = STATS_SOCKETS, .answer = bouncer_active_sockets},
+    [CONSOLE_SHOW_FDS] = {.run = bouncer_nothing},
+    [CONSOLE_SHOW_DNS_HOSTS] = {.run = bouncer_dns_hosts},
+    [CONSOLE_SHOW_DNS_ZONES] = {.run = bouncer_nothing},
+    [CONSOLE_SHOW_PEERS] = {.run = bouncer_nothing},
+    [CONSOLE_SHOW_PEER_POOLS] = {.run = bouncer_nothing},
+    [CONSOLE_SHOW_STATEMENTS] = {.from = STATS_STATEMENTS,
+                                 .n_keys = 4,
+                                 .answer = traffic_statements},
+    [CONSOLE_SHOW_STATS_USERS] = {.from = STATS_USERS, .n_keys = 2},
+    [CONSOLE_SHOW_DATABASES] = {.from = STATS_POOLS, .n_keys = 1, .answer = traffic_databases},
+    [CONSOLE_SHOW_LISTS] = {.from = STATS_POOLS, .n_keys = 2, .answer = traffic_lists},
+    [CONSOLE_SHOW_MEM] = {.from = STATS_MEMORY, .n_keys = 2, .answer = traffic_memory},
+    [CONSOLE_SHOW_STATE] = {.run = show_state},
+    [CONSOLE_SHOW_PAUSES] = {.run = show_pauses},
+    [CONSOLE_SHOW_CONFIG] = {.run = show_config},
+    [CONSOLE_SHOW_VERSION] = {.run = show_version},
+    [CONSOLE_EXPLAIN_ROUTE] = {.run = commands_explain},
+    [CONSOLE_EXPLAIN_LOGIN] = {.run = explain_login},
+    [CONSOLE_RELOAD] = {.run = settings_reload},
+    [CONSOLE_SWITCHOVER] = {.run = commands_manager},
+    [CONSOLE_FAILOVER] = {.run = commands_manager},
+    [CONSOLE_ROLL] = {.run = commands_manager},
+    [CONSOLE_CANCEL] = {.run = commands_manager},
+    [CONSOLE_ADOPT] = {.run = commands_manager},
+    [CONSOLE_REBUILD] = {.run = commands_manager},
+    [CONSOLE_DRAIN] = {.run = commands_manager},
+    [CONSOLE_UNDRAIN] = {.run = commands_manager},
+    [CONSOLE_MAINTENANCE] = {.run = commands_manager},
+    [CONSOLE_PAUSE] = {.run = commands_control},
+    [CONSOLE_RESUME] = {.run = commands_control},
+    [CONSOLE_RECONNECT] = {.run = commands_control},
+    [CONSOLE_WAIT_CLOSE] = {.run = commands_control},
+    [CONSOLE_DISABLE] = {.run = commands_control},
+    [CONSOLE_ENABLE] = {.run = commands_control},
+    [CONSOLE_KILL] = {.run = commands_control},
+    [CONSOLE_KILL_CLIENT] = {.run = commands_control},
+    [CONSOLE_SHUTDOWN] = {.run = commands_shutdown},
+    [CONSOLE_RESTART] = {.run = commands_restart},
+    [CONSOLE_TAKEOVER] = {.run = commands_takeover},
+    [CONSOLE_SELECT_VERSION] = {.run = console_noise_value},
+    [CONSOLE_SELECT_DATABASE] = {.run = console_noise_value},
+    [CONSOLE_SELECT] = {.run = console_noise_value},
+    [CONSOLE_SHOW_ISOLATION] = {.run = console_noise_value},
+    [CONSOLE_SHOW_SERVER_VERSION] = {.run = console_noise_value},
+    [CONSOLE_SET] = {.run = settings_set},
+    [CONSOLE_RESET] = {.run = settings_set},
+    [CONSOLE_DISCARD] = {.run = console_noise_tag},
+    [CONSOLE_DEALLOCATE] = {.run = console_noise_tag},
+    [CONSOLE_BEGIN] = {.run = console_noise_tag},
+    [CONSOLE_START_TRANSACTION] = {.run = console_noise_tag},
+    [CONSOLE_COMMIT] = {.run = console_noise_tag},
+    [CONSOLE_END] = {.run = console_noise_tag},
+    [CONSOLE_ROLLBACK] = {.run = console_noise_tag},
 };
+
+static void on_worker_rows(void *arg, struct table *t)
+{
+    struct console_call *call = arg;
+    const struct handler *h = &handlers[call->parsed.id];
+    if (t && h->n_keys) {
+        struct table *merged = merge_rows(t, h->n_keys);
+        table_free(t);
+        t = merged;
+    }
+    struct table *answer = t && h->answer ? h->answer(call, t) : t;
+    if (answer != t)
+        table_free(t);
+    console_answer_rows(call, answer, "SHOW");
+}
 
 static bool console_allowed(const struct console_call *call)
 {
@@ -231,5 +259,11 @@ void console_run(struct console *c, const struct console_req *req)
                       {"node", *call->parsed.node ? call->parsed.node : NULL}),
                "%s: %s%s%s", call->req.user, call->command->words, *call->parsed.node ? " " : "",
                call->parsed.node);
-    functions[call->parsed.id](call);
+    const struct handler *h = &handlers[call->parsed.id];
+    if (h->run)
+        h->run(call);
+    else if (h->status)
+        console_answer_rows(call, h->status(call->proxy->manager), "SHOW");
+    else
+        stats_gather(call->proxy, h->from, on_worker_rows, call);
 }

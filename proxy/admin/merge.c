@@ -107,7 +107,7 @@ static void merge_add_cell(struct table *out, const struct merge_run *r, int col
     table_cell_i64(out, v);
 }
 
-static struct table *merge_like(const struct table *t)
+struct table *merge_like(const struct table *t)
 {
     const char *names[TABLE_COLS_MAX];
     for (int col = 0; col < table_n_cols(t); col++)

@@ -32,31 +32,6 @@ void show_clusters(struct console_call *call)
     console_answer_rows(call, show_cluster_rows(call->proxy), tag);
 }
 
-void show_slots(struct console_call *call)
-{
-    console_answer_rows(call, status_slots(call->proxy->manager), tag);
-}
-
-void show_members(struct console_call *call)
-{
-    console_answer_rows(call, status_members(call->proxy->manager), tag);
-}
-
-void show_lag(struct console_call *call)
-{
-    console_answer_rows(call, status_lag(call->proxy->manager), tag);
-}
-
-void show_events(struct console_call *call)
-{
-    console_answer_rows(call, status_events(call->proxy->manager), tag);
-}
-
-void show_failover(struct console_call *call)
-{
-    console_answer_rows(call, status_failover(call->proxy->manager), tag);
-}
-
 void show_failed_checks(struct console_call *call)
 {
     console_answer_rows(call, failed_checks_table(call->proxy), tag);

@@ -10,11 +10,6 @@ void show_help(struct console_call *call);
 /* Returns the rows of SHOW CLUSTERS, owned; NULL without memory. Manager's thread. */
 struct table *show_cluster_rows(const struct proxy *p);
 void show_clusters(struct console_call *call);
-void show_slots(struct console_call *call);
-void show_members(struct console_call *call);
-void show_lag(struct console_call *call);
-void show_events(struct console_call *call);
-void show_failover(struct console_call *call);
 void show_failed_checks(struct console_call *call);
 void show_pauses(struct console_call *call);
 void show_state(struct console_call *call);

@@ -11,12 +11,11 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/net/tls.h"
+#include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/request/wait_reasons.h"
 
-#define COLS(name, ...)                                    \
-    const char *const stats_cols_##name[] = {__VA_ARGS__}; \
-    const int stats_n_cols_##name = (int)ARRAY_LEN(stats_cols_##name)
+#define COLS(name, ...) static const char *const stats_cols_##name[] = {__VA_ARGS__}
 
 COLS(pools, "database", "user", "cl_active", "cl_waiting", "cl_active_cancel_req",
      "cl_waiting_cancel_req", "sv_active", "sv_active_cancel", "sv_being_canceled", "sv_idle",
@@ -149,7 +148,7 @@ static struct elsewhere elsewhere(const struct pool_group *g, usec_t now)
     return e;
 }
 
-void stats_rows_pools(struct worker *w, struct table *t)
+static void stats_rows_pools(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
     const usec_t now = worker_now();
@@ -177,7 +176,7 @@ static void cells_group(struct table *t, const struct group_stats *s)
         table_cell_u64(t, v[i]);
 }
 
-void stats_rows_stats(struct worker *w, struct table *t)
+static void stats_rows_stats(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->pools.groups, g, tmp)
@@ -187,7 +186,7 @@ void stats_rows_stats(struct worker *w, struct table *t)
     }
 }
 
-void stats_rows_users(struct worker *w, struct table *t)
+static void stats_rows_users(struct worker *w, struct table *t)
 {
     struct pool_group *g, *tmp;
     HASH_ITER(hh, w->pools.groups, g, tmp)
@@ -208,7 +207,7 @@ static void cells_primary(struct table *t, const struct statement *s)
     table_cell(t, a.advice);
 }
 
-void stats_rows_statements(struct worker *w, struct table *t)
+static void stats_rows_statements(struct worker *w, struct table *t)
 {
     for (int i = 0; i < STATEMENTS_MAX; i++) {
         const struct statement *s = &w->costs.rows[0][0] + i;
@@ -299,7 +298,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     table_cell(t, client_phase_name(c));
 }
 
-void stats_rows_clients(struct worker *w, struct table *t)
+static void stats_rows_clients(struct worker *w, struct table *t)
 {
     const usec_t now = worker_now();
     LIST_FOR_EACH (n, &w->clients.all)
@@ -379,12 +378,12 @@ static void rows_servers(struct worker *w, struct table *t, server_row_fn row)
     }
 }
 
-void stats_rows_servers(struct worker *w, struct table *t)
+static void stats_rows_servers(struct worker *w, struct table *t)
 {
     rows_servers(w, t, row_server);
 }
 
-void stats_rows_sockets(struct worker *w, struct table *t)
+static void stats_rows_sockets(struct worker *w, struct table *t)
 {
     const usec_t now = worker_now();
     LIST_FOR_EACH (n, &w->clients.all) {
@@ -405,7 +404,7 @@ static uint64_t servers_on(struct worker *w, int cluster, int node)
     return n;
 }
 
-void stats_rows_nodes(struct worker *w, struct table *t)
+static void stats_rows_nodes(struct worker *w, struct table *t)
 {
     for (int cl = 0; cl < REPL_CLUSTERS_MAX; cl++) {
         const struct topology *topo = worker_topo(w, cl);
@@ -423,7 +422,7 @@ void stats_rows_nodes(struct worker *w, struct table *t)
     }
 }
 
-void stats_rows_traffic(struct worker *w, struct table *t)
+static void stats_rows_traffic(struct worker *w, struct table *t)
 {
     struct {
         uint64_t queries, query_time, waiting;
@@ -457,7 +456,7 @@ void stats_rows_traffic(struct worker *w, struct table *t)
     }
 }
 
-void stats_rows_routes(struct worker *w, struct table *t)
+static void stats_rows_routes(struct worker *w, struct table *t)
 {
     for (int i = 1; i < RR_NR; i++) {
         table_cell(t, route_reason_token((enum route_reason)i));
@@ -495,7 +494,7 @@ static void row_memory(struct table *t, const char *name, size_t size, const siz
         table_cell_u64(t, v[i]);
 }
 
-void stats_rows_memory(struct worker *w, struct table *t)
+static void stats_rows_memory(struct worker *w, struct table *t)
 {
     const struct slab *const slabs[] = {&w->clients.slab, &w->requests.slab, &w->transactions.slab};
     const struct pstmt_cache *p = &w->pstmts;
@@ -522,7 +521,7 @@ void stats_rows_memory(struct worker *w, struct table *t)
                (size_t[]){HASH_COUNT(p->all) - p->unused.count, p->unused.count, p->bytes});
 }
 
-void stats_rows_times(struct worker *w, struct table *t)
+static void stats_rows_times(struct worker *w, struct table *t)
 {
     const struct {
         const char *name;
@@ -536,4 +535,25 @@ void stats_rows_times(struct worker *w, struct table *t)
         for (int k = 0; k <= TIME_BUCKETS; k++)
             table_cell_u64(t, rows[i].c->n[k]);
     }
+}
+
+#define SOURCE(name) stats_cols_##name, (int)ARRAY_LEN(stats_cols_##name), stats_rows_##name
+
+void stats_gather(struct proxy *p, enum stats_table which, void (*done)(void *arg, struct table *t),
+                  void *arg)
+{
+    static const struct {
+        const char *const *columns;
+        int n_columns;
+        void (*rows)(struct worker *w, struct table *t);
+    } sources[] = {
+        [STATS_POOLS] = {SOURCE(pools)},     [STATS_DATABASES] = {SOURCE(stats)},
+        [STATS_USERS] = {SOURCE(users)},     [STATS_STATEMENTS] = {SOURCE(statements)},
+        [STATS_CLIENTS] = {SOURCE(clients)}, [STATS_SERVERS] = {SOURCE(servers)},
+        [STATS_SOCKETS] = {SOURCE(sockets)}, [STATS_NODES] = {SOURCE(nodes)},
+        [STATS_TRAFFIC] = {SOURCE(traffic)}, [STATS_ROUTES] = {SOURCE(routes)},
+        [STATS_MEMORY] = {SOURCE(memory)},   [STATS_TIMES] = {SOURCE(times)},
+    };
+    proxy_gather(p, sources[which].columns, sources[which].n_columns, sources[which].rows, done,
+                 arg);
 }

@@ -6,30 +6,16 @@
 #include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/table.h"
+#include "replication/base/table_sort.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/service/status.h"
 #include "control.h"
 #include "proxy/context/proxy.h"
 #include "proxy/pool/shares.h"
-#include "stats.h"
 #include "averages.h"
 #include "bouncer.h"
 #include "console_call.h"
 #include "merge.h"
-
-static const char tag[] = "SHOW";
-
-#define TRAFFIC_GATHER(call, what, done)                                                         \
-    proxy_gather((call)->proxy, stats_cols_##what, stats_n_cols_##what, stats_rows_##what, done, \
-                 call)
-
-/* Takes t; the rows of all workers become one for each key. */
-static struct table *traffic_merged(struct table *t, int n_keys)
-{
-    struct table *merged = t ? merge_rows(t, n_keys) : NULL;
-    table_free(t);
-    return merged;
-}
 
 static void traffic_add(struct table *out, const char *name, long long n)
 {
@@ -39,14 +25,11 @@ static void traffic_add(struct table *out, const char *name, long long n)
 
 /* ---- SHOW STATS and its parts ------------------------------------------------------------------------------------- */
 
-static void traffic_on_stats(void *arg, struct table *t)
+struct table *traffic_stats(const struct console_call *call, struct table *t)
 {
-    struct console_call *call = arg;
     struct averages *averages = &call->console->averages;
     const usec_t now = clock_now(clock_real());
-    struct table *merged = traffic_merged(t, 1);
-    struct table *stats = merged ? averages_add(averages, merged, now) : NULL;
-    table_free(merged);
+    struct table *stats = averages_add(averages, t, now);
     if (stats && call->parsed.id != CONSOLE_SHOW_STATS) {
         struct table *part =
             call->parsed.id == CONSOLE_SHOW_TOTALS
@@ -55,52 +38,36 @@ static void traffic_on_stats(void *arg, struct table *t)
         table_free(stats);
         stats = part;
     }
-    console_answer_rows(call, stats, tag);
+    return stats;
 }
 
-void traffic_stats(struct console_call *call)
+/* Texts that differ in the length of a list are counted apart by a worker, and look the same. */
+struct table *traffic_statements(const struct console_call *call, struct table *t)
 {
-    TRAFFIC_GATHER(call, stats, traffic_on_stats);
+    struct table *shown = merge_without(t, "key");
+    struct table *out = shown ? table_sorted(shown, "time_us", "calls") : NULL;
+    (void)call;
+    table_free(shown);
+    return out;
 }
 
 /* ---- Pools, connections ------------------------------------------------------------------------------------------- */
 
 /* Workers count by node too, but exporters expect one row for each database and user; SHOW SERVERS has the nodes. */
-static void traffic_on_pools(void *arg, struct table *t)
+struct table *traffic_pools(const struct console_call *call, struct table *t)
 {
-    struct table *merged = traffic_merged(t, 2);
-    struct table *out = merged ? merge_without(merged, "node") : NULL;
-    table_free(merged);
-    console_answer_rows(arg, out, tag);
-}
-
-void traffic_pools(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, pools, traffic_on_pools);
-}
-
-static void traffic_on_connections(void *arg, struct table *t)
-{
-    console_answer_rows(arg, t, tag);
-}
-
-void traffic_clients(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, clients, traffic_on_connections);
-}
-
-void traffic_servers(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, servers, traffic_on_connections);
+    (void)call;
+    return merge_without(t, "node");
 }
 
 /* Clients whose column "pin" says something. */
-static void traffic_on_pins(void *arg, struct table *t)
+struct table *traffic_pins(const struct console_call *call, struct table *t)
 {
     static const char *const columns[] = {"id",   "user", "database", "addr",
                                           "port", "node", "pin",      "application_name"};
     struct table *out = table_new(columns, (int)ARRAY_LEN(columns));
-    int pin = t ? table_find(t, "pin") : -1;
+    int pin = table_find(t, "pin");
+    (void)call;
     for (int row = 0; out && pin >= 0 && row < table_n_rows(t); row++) {
         const char *reason = table_get(t, row, pin);
         if (!reason || !*reason)
@@ -113,23 +80,7 @@ static void traffic_on_pins(void *arg, struct table *t)
                 table_cell(out, NULL);
         }
     }
-    table_free(t);
-    console_answer_rows(arg, out, tag);
-}
-
-void traffic_pins(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, clients, traffic_on_pins);
-}
-
-static void traffic_on_routes(void *arg, struct table *t)
-{
-    console_answer_rows(arg, traffic_merged(t, 1), tag);
-}
-
-void traffic_routes(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, routes, traffic_on_routes);
+    return out;
 }
 
 /* ---- SHOW NODES --------------------------------------------------------------------------------------------------- */
@@ -166,26 +117,21 @@ static struct table *traffic_join(const struct table *left, const struct table *
     return out;
 }
 
-static void traffic_on_nodes(void *arg, struct table *t)
+struct table *traffic_nodes(const struct console_call *call, struct table *t)
 {
-    struct console_call *call = arg;
-    struct table *const parts[] = {traffic_merged(t, 2), status_spread(call->proxy->manager),
-                                   shares_table(call->proxy->shares),
-                                   status_repairs(call->proxy->manager),
-                                   status_differences(call->proxy->manager)};
-    struct table *out = status_nodes(call->proxy->manager);
+    struct table *const parts[] = {
+        status_spread(call->proxy->manager), shares_table(call->proxy->shares),
+        status_repairs(call->proxy->manager), status_differences(call->proxy->manager)};
+    struct table *nodes = status_nodes(call->proxy->manager);
+    struct table *out = nodes ? traffic_join(nodes, t) : NULL;
+    table_free(nodes);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         struct table *joined = out && parts[i] ? traffic_join(out, parts[i]) : NULL;
         table_free(out);
         table_free(parts[i]);
         out = joined;
     }
-    console_answer_rows(call, out, tag);
-}
-
-void traffic_nodes(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, nodes, traffic_on_nodes);
+    return out;
 }
 
 /* ---- SHOW DATABASES ----------------------------------------------------------------------------------------------- */
@@ -252,7 +198,7 @@ static void traffic_database_row(const struct console_call *call, struct table *
 }
 
 /* Databases in use, then configured ones that nobody uses now. */
-static void traffic_on_databases(void *arg, struct table *t)
+struct table *traffic_databases(const struct console_call *call, struct table *pools)
 {
     static const char *const columns[] = {"name",
                                           "host",
@@ -272,22 +218,14 @@ static void traffic_on_databases(void *arg, struct table *t)
                                           "paused",
                                           "disabled",
                                           "cluster"};
-    struct console_call *call = arg;
     const struct config *conf = call->proxy->conf;
-    struct table *pools = traffic_merged(t, 1);
-    struct table *out = pools ? table_new(columns, (int)ARRAY_LEN(columns)) : NULL;
+    struct table *out = table_new(columns, (int)ARRAY_LEN(columns));
     for (int row = 0; out && row < table_n_rows(pools); row++)
         traffic_database_row(call, out, table_get(pools, row, 0), pools, row);
     for (int i = 0; out && i < conf->n_databases; i++)
         if (table_find_row(pools, conf->databases[i].name) < 0)
             traffic_database_row(call, out, conf->databases[i].name, pools, -1);
-    table_free(pools);
-    console_answer_rows(call, out, tag);
-}
-
-void traffic_databases(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, pools, traffic_on_databases);
+    return out;
 }
 
 /* ---- SHOW LISTS --------------------------------------------------------------------------------------------------- */
@@ -305,14 +243,12 @@ static int traffic_distinct(const struct table *pools, int col)
 }
 
 /* pgbouncer's list, in its order; what tanist does not have is 0. */
-static void traffic_on_lists(void *arg, struct table *t)
+struct table *traffic_lists(const struct console_call *call, struct table *pools)
 {
     static const char *const columns[] = {"list", "items"};
     static const char *const absent[] = {"dns_zones", "dns_queries", "dns_pending"};
-    const struct console_call *call = arg;
-    struct table *pools = traffic_merged(t, 2);
     struct table *names = bouncer_dns_table(call->proxy);
-    struct table *out = pools ? table_new(columns, 2) : NULL;
+    struct table *out = table_new(columns, 2);
     if (out) {
         traffic_add(out, "databases", traffic_distinct(pools, 0));
         traffic_add(out, "users", traffic_distinct(pools, 1));
@@ -331,32 +267,19 @@ static void traffic_on_lists(void *arg, struct table *t)
             traffic_add(out, absent[i], 0);
     }
     table_free(names);
-    table_free(pools);
-    console_answer_rows(arg, out, tag);
-}
-
-void traffic_lists(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, pools, traffic_on_lists);
+    return out;
 }
 
 /* ---- SHOW MEM ----------------------------------------------------------------------------------------------------- */
 
 /* What the workers have of each kind, and what the allocator has of the system: that is all of it, and more. */
-static void traffic_on_memory(void *arg, struct table *t)
+struct table *traffic_memory(const struct console_call *call, struct table *t)
 {
-    struct table *out = traffic_merged(t, 2);
     const struct mallinfo2 heap = mallinfo2();
-    if (out) {
-        const size_t cells[] = {1, heap.uordblks, heap.fordblks, heap.arena + heap.hblkhd};
-        table_cell(out, "heap");
-        for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-            table_cell_u64(out, cells[i]);
-    }
-    console_answer_rows(arg, out, tag);
-}
-
-void traffic_memory(struct console_call *call)
-{
-    TRAFFIC_GATHER(call, memory, traffic_on_memory);
+    const size_t cells[] = {1, heap.uordblks, heap.fordblks, heap.arena + heap.hblkhd};
+    (void)call;
+    table_cell(t, "heap");
+    for (size_t i = 0; i < ARRAY_LEN(cells); i++)
+        table_cell_u64(t, cells[i]);
+    return t;
 }

@@ -47,8 +47,7 @@ static void history_on_tick(uv_timer_t *t)
     if (h->asking)
         return;
     h->asking = true;
-    proxy_gather(h->proxy, stats_cols_traffic, stats_n_cols_traffic, stats_rows_traffic,
-                 history_on_answer, h);
+    stats_gather(h->proxy, STATS_TRAFFIC, history_on_answer, h);
 }
 
 void history_init(struct history *h, struct proxy *p)

@@ -180,16 +180,12 @@ static void metrics_on_rules(void *arg, struct table *t)
 }
 
 static void metrics_ask(struct proxy *p, struct scrape *s, enum metric_source to, int n_keys,
-                        const char *const *columns, int n_columns,
-                        void (*rows)(struct worker *w, struct table *t))
+                        enum stats_table from)
 {
     s->queries[to] = (struct metrics_query){.of = s, .to = to, .n_keys = n_keys};
     s->waiting++;
-    proxy_gather(p, columns, n_columns, rows, metrics_on_answer, &s->queries[to]);
+    stats_gather(p, from, metrics_on_answer, &s->queries[to]);
 }
-
-#define METRICS_ASK(to, n_keys, what) \
-    metrics_ask(p, s, to, n_keys, stats_cols_##what, stats_n_cols_##what, stats_rows_##what)
 
 void metrics_show(const struct exchange *x)
 {
@@ -210,12 +206,12 @@ void metrics_show(const struct exchange *x)
     s->tables[FROM_REPAIRS] = status_repairs(p->manager);
     s->tables[FROM_DIFFERENCES] = status_differences(p->manager);
     s->tables[FROM_SLOTS] = status_slots(p->manager);
-    METRICS_ASK(FROM_TRAFFIC, 2, nodes);
-    METRICS_ASK(FROM_POOLS, 2, pools);
-    METRICS_ASK(FROM_DATABASES, 1, stats);
-    METRICS_ASK(FROM_ROUTES, 1, routes);
-    METRICS_ASK(FROM_MEMORY, 1, memory);
-    METRICS_ASK(FROM_TIMES, 1, times);
+    metrics_ask(p, s, FROM_TRAFFIC, 2, STATS_NODES);
+    metrics_ask(p, s, FROM_POOLS, 2, STATS_POOLS);
+    metrics_ask(p, s, FROM_DATABASES, 1, STATS_DATABASES);
+    metrics_ask(p, s, FROM_ROUTES, 1, STATS_ROUTES);
+    metrics_ask(p, s, FROM_MEMORY, 1, STATS_MEMORY);
+    metrics_ask(p, s, FROM_TIMES, 1, STATS_TIMES);
     s->waiting++;
     rule_counts_gather(p, metrics_on_rules, s);
     metrics_finish(s);
