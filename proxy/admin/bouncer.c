@@ -143,9 +143,9 @@ static void config_default_cell(struct table *t, const struct foreign_name *b,
 static const void *instance_of(const struct conf_section *s, const struct config *conf)
 {
     const char *name = "";
-    const void *first = s->at(conf, 0, &name), *at = first;
+    const void *first = conf_instance(s, conf, 0, &name), *at = first;
     for (int i = 1; at && strcmp(s->kind, "pool") == 0 && strcmp(name, "*") != 0; i++)
-        at = s->at(conf, i, &name);
+        at = conf_instance(s, conf, i, &name);
     return at ? at : first;
 }
 

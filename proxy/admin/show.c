@@ -43,7 +43,7 @@ static void show_config_section(struct table *t, const struct conf_section *s, c
 {
     const char *name = "";
     const void *instance;
-    for (int at = 0; (instance = s->at(root, at, &name)) != NULL; at++)
+    for (int at = 0; (instance = conf_instance(s, root, at, &name)) != NULL; at++)
         for (int i = 0; i < s->n_settings; i++) {
             const struct conf_setting *row = &s->settings[i];
             char value[CONF_VALUE_MAX];

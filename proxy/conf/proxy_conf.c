@@ -635,20 +635,6 @@ static void *config_named_get(const struct named_spec *s, const char *name, bool
         return &c->kind_##s[i];                                                         \
     }
 
-#define SINGLE_SECTION(kind_, member)                                                   \
-    static void *kind_##_get(void *root, const char *name, bool *is_new, struct err *e) \
-    {                                                                                   \
-        (void)name;                                                                     \
-        (void)e;                                                                        \
-        *is_new = false;                                                                \
-        return &((struct config *)root)->member;                                        \
-    }                                                                                   \
-    static const void *kind_##_at(const void *root, int i, const char **name)           \
-    {                                                                                   \
-        *name = "";                                                                     \
-        return i == 0 ? &((const struct config *)root)->member : NULL;                  \
-    }
-
 /* config_named_get writes the name at the start of an element. */
 _Static_assert(offsetof(struct listen_conf, name) == 0, "name first");
 _Static_assert(offsetof(struct database_conf, name) == 0, "name first");
@@ -659,11 +645,6 @@ NAMED_SECTION(listen, CONF_LISTENS_MAX, CONF_NAME_MAX)
 NAMED_SECTION(database, CONF_DATABASES_MAX, CONF_NAME_MAX)
 NAMED_SECTION(pool, CONF_POOLS_MAX, 2 * CONF_NAME_MAX)
 NAMED_SECTION(user, CONF_USERS_MAX, CONF_NAME_MAX)
-SINGLE_SECTION(tanist, tanist)
-SINGLE_SECTION(server_tls, server_tls)
-SINGLE_SECTION(auth, auth)
-SINGLE_SECTION(admin, admin)
-SINGLE_SECTION(http, http)
 
 _Static_assert(offsetof(struct rule, name) == 0, "name first");
 
@@ -684,53 +665,40 @@ static const void *rule_at(const void *root, int i, const char **name)
     return &c->rules.rules[i];
 }
 
-/* [routing] holds settings of both planes, so its instance is the whole configuration and its rows are put together
- * below with offsets from there. */
-static void *routing_get(void *root, const char *name, bool *is_new, struct err *e)
-{
-    (void)name;
-    (void)e;
-    *is_new = false;
-    return root;
-}
-
-static const void *routing_at(const void *root, int i, const char **name)
-{
-    *name = "";
-    return i == 0 ? root : NULL;
-}
-
 /* ---- The list of sections ----------------------------------------------------------------------------------------- */
 
-#define SECTION(kind_, named_, example_, doc_)                                                 \
-    {                                                                                          \
-        .kind = #kind_, .named = (named_), .settings = kind_##_rows,                           \
-        .n_settings = (int)ARRAY_LEN(kind_##_rows), .doc = (doc_), .example_name = (example_), \
-        .get = kind_##_get, .at = kind_##_at                                                   \
+#define SECTION(kind_, ...)                                                                   \
+    {                                                                                         \
+        .kind = #kind_, .settings = kind_##_rows, .n_settings = (int)ARRAY_LEN(kind_##_rows), \
+        __VA_ARGS__                                                                           \
     }
+#define UNNAMED(kind_, doc_) SECTION(kind_, .doc = (doc_), .offset = offsetof(struct config, kind_))
+#define NAMED(kind_, example_, doc_)                                                             \
+    SECTION(kind_, .doc = (doc_), .named = true, .example_name = (example_), .get = kind_##_get, \
+            .at = kind_##_at)
 
 const struct conf_section proxy_conf_sections[] = {
-    SECTION(tanist, false, NULL, "The daemon."),
-    SECTION(listen, true, "main",
-            "A port for clients; several may be given. The first one is also the port of the "
-            "control socket. Without any, "
-            "one listens on 127.0.0.1:6432."),
-    SECTION(database, true, "*",
-            "Which databases clients may ask for, by the name they use; * is any other. Without "
-            "any such section every "
-            "database of the only cluster is offered."),
-    SECTION(pool, true, "*",
-            "Server connections for DATABASE.USER, DATABASE.*, *.USER or * (all others). Only the "
-            "most specific section applies, in this order; nothing is inherited from the others."),
-    SECTION(user, true, "app", "Limits of one user, over all its databases."),
-    SECTION(server_tls, false, NULL, "TLS towards the nodes."),
-    SECTION(routing, false, NULL, "Where statements go, and which replicas may serve reads."),
-    SECTION(rule, true, "reports",
-            "A routing rule. The first rule whose conditions all match a statement applies to it, "
-            "and no other. Conditions are comma-separated lists; an empty one matches everything, "
-            "and a name that ends with * is a prefix."),
-    SECTION(auth, false, NULL, "Authentication of clients."),
-    SECTION(admin, false, NULL, "Access to the console (database tanist)."),
-    SECTION(http, false, NULL, "Status, health checks, metrics and commands by HTTP."),
+    UNNAMED(tanist, "The daemon."),
+    NAMED(listen, "main",
+          "A port for clients; several may be given. The first one is also the port of the "
+          "control socket. Without any, "
+          "one listens on 127.0.0.1:6432."),
+    NAMED(database, "*",
+          "Which databases clients may ask for, by the name they use; * is any other. Without "
+          "any such section every "
+          "database of the only cluster is offered."),
+    NAMED(pool, "*",
+          "Server connections for DATABASE.USER, DATABASE.*, *.USER or * (all others). Only the "
+          "most specific section applies, in this order; nothing is inherited from the others."),
+    NAMED(user, "app", "Limits of one user, over all its databases."),
+    UNNAMED(server_tls, "TLS towards the nodes."),
+    UNNAMED(routing, "Where statements go, and which replicas may serve reads."),
+    NAMED(rule, "reports",
+          "A routing rule. The first rule whose conditions all match a statement applies to it, "
+          "and no other. Conditions are comma-separated lists; an empty one matches everything, "
+          "and a name that ends with * is a prefix."),
+    UNNAMED(auth, "Authentication of clients."),
+    UNNAMED(admin, "Access to the console (database tanist)."),
+    UNNAMED(http, "Status, health checks, metrics and commands by HTTP."),
 };
 const int proxy_conf_n_sections = (int)ARRAY_LEN(proxy_conf_sections);

@@ -1,6 +1,5 @@
 /* One list of all sections, those of both planes: what the file, SHOW CONFIG and the man page are made from. */
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -31,19 +30,6 @@ static void config_routing_add(struct conf_section *routing, const struct conf_s
     }
 }
 
-/* How far the instance of a replication section lies from the root. */
-static size_t config_base_of(const struct conf_section *s)
-{
-    struct config *root = calloc(1, sizeof *root);
-    BUG_ON(!root);
-    const char *name = "";
-    const void *instance = s->at(root, 0, &name);
-    BUG_ON(!instance);
-    size_t base = (size_t)((const char *)instance - (const char *)root);
-    free(root);
-    return base;
-}
-
 static const struct conf_section *config_find_section(const struct conf_section *s, int n,
                                                       const char *kind)
 {
@@ -69,11 +55,13 @@ static void config_sections_build(void)
         if (strcmp(order[i], "routing") != 0)
             continue;
         struct conf_section *routing = &all_sections[n_all_sections - 1];
+        /* [routing] holds settings of both planes, so its instance is the whole configuration. */
+        routing->offset = 0;
         routing->settings = all_routing_rows;
         routing->n_settings = 0;
-        config_routing_add(routing, own, offsetof(struct config, routing));
+        config_routing_add(routing, own, own->offset);
         if (repl)
-            config_routing_add(routing, repl, config_base_of(repl));
+            config_routing_add(routing, repl, repl->offset);
     }
 }
 

@@ -199,7 +199,8 @@ static bool open_instances(struct load *l, const struct ini_where *at)
             continue;
         bool is_new = false;
         struct err e = {0};
-        l->instances[i] = sec->get(l->root, l->name, &is_new, &e);
+        l->instances[i] =
+            sec->get ? sec->get(l->root, l->name, &is_new, &e) : (char *)l->root + sec->offset;
         if (!l->instances[i]) {
             add_error(l, at, "section [%s%s%s]: %s", l->kind, *l->name ? " " : "", l->name, e.text);
             return false;
@@ -456,7 +457,7 @@ static void check_required(struct load *l)
         const struct conf_section *sec = &l->sections[i];
         const char *name = "";
         const void *instance;
-        for (int k = 0; (instance = sec->at(l->root, k, &name)) != NULL; k++) {
+        for (int k = 0; (instance = conf_instance(sec, l->root, k, &name)) != NULL; k++) {
             char section[2 * NAME_MAX_BYTES];
             (void)snprintf(section, sizeof(section), "%s%s%s", sec->kind, *name ? " " : "", name);
             for (int j = 0; j < sec->n_settings; j++) {
@@ -490,4 +491,12 @@ int conf_load(void *root, const struct conf_section *sections, int n_sections,
     check_required(&l);
     map_free(&l.given);
     return diags->n_errors ? ERR_INVALID : 0;
+}
+
+const void *conf_instance(const struct conf_section *s, const void *root, int i, const char **name)
+{
+    if (s->at)
+        return s->at(root, i, name);
+    *name = "";
+    return i == 0 ? (const char *)root + s->offset : NULL;
 }

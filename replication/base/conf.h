@@ -67,7 +67,12 @@ struct conf_section {
     void *(*get)(void *root, const char *name, bool *is_new, struct err *e);
     /* Iterates existing instances for printing: i from 0; NULL at the end; *name gets its name. */
     const void *(*at)(const void *root, int i, const char **name);
+    /* An unnamed section needs neither function if its struct lies at this offset in the root. */
+    size_t offset;
 };
+
+/* Returns instance i of any section, as `at` does. */
+const void *conf_instance(const struct conf_section *s, const void *root, int i, const char **name);
 
 /* Where a value came from: for diagnostics and SHOW CONFIG. */
 struct conf_where {

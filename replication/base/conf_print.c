@@ -175,7 +175,7 @@ void conf_print_dump(const void *root, const struct conf_section *sections, int 
         const struct conf_section *sec = &sections[i];
         const char *name = "";
         const void *instance;
-        for (int k = 0; (instance = sec->at(root, k, &name)) != NULL; k++) {
+        for (int k = 0; (instance = conf_instance(sec, root, k, &name)) != NULL; k++) {
             if (sec->named || !same_kind_as_before(sections, i)) {
                 fprintf(out, "%s[%s%s%s]\n", first ? "" : "\n", sec->kind, sec->named ? " " : "",
                         sec->named ? name : "");
@@ -230,10 +230,10 @@ static const void *find_instance(const void *root, const struct conf_section *se
                                  int place)
 {
     const char *other = "";
-    const void *instance = sec->at(root, place, &other);
+    const void *instance = conf_instance(sec, root, place, &other);
     if (instance && strcmp(other, name) == 0)
         return instance;
-    for (int k = 0; (instance = sec->at(root, k, &other)) != NULL; k++) {
+    for (int k = 0; (instance = conf_instance(sec, root, k, &other)) != NULL; k++) {
         if (!sec->named || strcmp(other, name) == 0)
             return instance;
     }
@@ -247,7 +247,7 @@ void conf_diff(const void *old_root, const void *new_root, const struct conf_sec
         const struct conf_section *sec = &sections[i];
         const char *name = "";
         const void *was, *is;
-        for (int k = 0; (was = sec->at(old_root, k, &name)) != NULL; k++) {
+        for (int k = 0; (was = conf_instance(sec, old_root, k, &name)) != NULL; k++) {
             is = find_instance(new_root, sec, name, k);
             if (!is)
                 cb(sec->kind, name, NULL, arg);
@@ -257,7 +257,7 @@ void conf_diff(const void *old_root, const void *new_root, const struct conf_sec
                     cb(sec->kind, name, s, arg);
             }
         }
-        for (int k = 0; (is = sec->at(new_root, k, &name)) != NULL; k++) {
+        for (int k = 0; (is = conf_instance(sec, new_root, k, &name)) != NULL; k++) {
             if (!find_instance(old_root, sec, name, k))
                 cb(sec->kind, name, NULL, arg);
         }

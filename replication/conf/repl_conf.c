@@ -344,48 +344,6 @@ static const void *node_at(const void *root, int i, const char **name)
     return &c->nodes[i];
 }
 
-static void *failover_get(void *root, const char *name, bool *is_new, struct err *e)
-{
-    (void)name;
-    (void)e;
-    *is_new = false;
-    return &((struct repl_conf *)root)->failover;
-}
-
-static const void *failover_at(const void *root, int i, const char **name)
-{
-    *name = "";
-    return i == 0 ? &((const struct repl_conf *)root)->failover : NULL;
-}
-
-static void *lag_get(void *root, const char *name, bool *is_new, struct err *e)
-{
-    (void)name;
-    (void)e;
-    *is_new = false;
-    return &((struct repl_conf *)root)->lag;
-}
-
-static const void *lag_at(const void *root, int i, const char **name)
-{
-    *name = "";
-    return i == 0 ? &((const struct repl_conf *)root)->lag : NULL;
-}
-
-static void *coordination_get(void *root, const char *name, bool *is_new, struct err *e)
-{
-    (void)name;
-    (void)e;
-    *is_new = false;
-    return &((struct repl_conf *)root)->coordination;
-}
-
-static const void *coordination_at(const void *root, int i, const char **name)
-{
-    *name = "";
-    return i == 0 ? &((const struct repl_conf *)root)->coordination : NULL;
-}
-
 const struct conf_section repl_conf_sections[] = {
     {.kind = "cluster",
      .named = true,
@@ -408,22 +366,19 @@ const struct conf_section repl_conf_sections[] = {
      .settings = failover_rows,
      .n_settings = (int)ARRAY_LEN(failover_rows),
      .doc = "What happens when the primary is down.",
-     .get = failover_get,
-     .at = failover_at},
+     .offset = offsetof(struct repl_conf, failover)},
     {.kind = "routing",
      .named = false,
      .settings = lag_rows,
      .n_settings = (int)ARRAY_LEN(lag_rows),
      .doc = "Lag limits for reads.",
-     .get = lag_get,
-     .at = lag_at},
+     .offset = offsetof(struct repl_conf, lag)},
     {.kind = "coordination",
      .named = false,
      .settings = coordination_rows,
      .n_settings = COORDINATION_ROWS,
      .doc = "Several tanists in front of one cluster, which agree by etcd.",
-     .get = coordination_get,
-     .at = coordination_at},
+     .offset = offsetof(struct repl_conf, coordination)},
 };
 const int repl_conf_n_sections = (int)ARRAY_LEN(repl_conf_sections);
 
