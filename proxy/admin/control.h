@@ -13,7 +13,6 @@
 struct control;
 struct pool_group;
 struct proxy;
-struct worker;
 
 bool control_paused(const struct control_gates *c, const char *database);
 bool control_disabled(const struct control_gates *c, const char *database);

@@ -61,7 +61,6 @@ struct worker_stats {
         classes[REASON_NR];    /* of requests that were routed, by what their text was taken for */
     uint64_t hints, hints_odd; /* in comments; and those of which something was not understood */
     uint64_t learned;          /* reads that a replica refused */
-    uint64_t pins[16];         /* by enum pin */
     struct time_counts statements, transactions, waits;
 };
 

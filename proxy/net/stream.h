@@ -18,7 +18,6 @@
 #include "replication/base/loop.h"
 
 struct tls;
-struct tls_ctx;
 struct stream;
 struct stream_poll;
 

@@ -16,7 +16,6 @@
 #include "proxy/context/worker_parts.h"
 
 struct lease;
-struct limit;
 struct pool_group;
 struct server;
 struct worker;

@@ -76,8 +76,6 @@ void session_set_pins(struct session *ss, unsigned pinned)
     const enum pin before = ss->pin;
     ss->pinned = pinned;
     ss->pin = look_pin(pinned);
-    if (ss->pin != PIN_NONE && before == PIN_NONE)
-        ss->w->stats.pins[ss->pin]++;
     if (ss->pin == PIN_NONE && before != PIN_NONE)
         log_debug("session.unpinned", "client %llu is free again", (unsigned long long)ss->serial);
     if (pinned & SESSION_STICKY)
