@@ -4,6 +4,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
+#include <ctype.h>
 #include <string.h>
 
 #include "replication/base/fnv.h"
@@ -256,13 +257,40 @@ static void fnv_is_stable(void **state)
     assert_int_equal(fnv32(slice_of("foobar")), 0xbf9cf968U);
 }
 
+static void classes_agree_with_the_c_locale(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 256; i++) {
+        const char c = (char)i;
+        assert_int_equal(str_is_digit(c), isdigit(i) != 0);
+        assert_int_equal(str_is_letter(c), isalpha(i) != 0);
+        assert_int_equal(str_is_alnum(c), isalnum(i) != 0);
+        assert_int_equal(str_is_space(c), isspace(i) != 0);
+        assert_int_equal((uint8_t)str_lower(c), tolower(i));
+        assert_int_equal(slice_is_ascii((struct slice){&c, 1}), i < 128);
+    }
+}
+
+static void word_lists(void **state)
+{
+    static const char *const words[] = {"on", "off"};
+    (void)state;
+    assert_true(slice_eq_any((struct slice){"offer", 3}, words, 2));
+    assert_false(slice_eq_any(slice_of("off"), words, 1));
+    assert_false(slice_eq_any(slice_of("OFF"), words, 2));
+    assert_true(slice_ieq_any(slice_of("OFF"), words, 2));
+    assert_false(slice_ieq_any(slice_of("o"), words, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fnv_is_stable),  cmocka_unit_test(slices),  cmocka_unit_test(hashes),
-        cmocka_unit_test(builder_bounds), cmocka_unit_test(quoting), cmocka_unit_test(json),
-        cmocka_unit_test(utf8),           cmocka_unit_test(copies),  cmocka_unit_test(numbers),
-        cmocka_unit_test(distances),
+        cmocka_unit_test(fnv_is_stable), cmocka_unit_test(slices),
+        cmocka_unit_test(hashes),        cmocka_unit_test(builder_bounds),
+        cmocka_unit_test(quoting),       cmocka_unit_test(json),
+        cmocka_unit_test(utf8),          cmocka_unit_test(copies),
+        cmocka_unit_test(numbers),       cmocka_unit_test(distances),
+        cmocka_unit_test(word_lists),    cmocka_unit_test(classes_agree_with_the_c_locale),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
