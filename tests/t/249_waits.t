@@ -79,7 +79,7 @@ sub leave_replica_behind
 sub stop_samples
 {
     my @pids = map { @$_ } @{ $direct->query(q(SELECT pid FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'postgres'))->{rows} };
-    TestEnv::suspend($_) for @pids;
+    TestEnv::suspend($_) for grep { kill 'STOP', $_ } @pids;    # A short-lived one may have ended.
     push @undo, sub { kill 'CONT', @pids };
     return;
 }
@@ -122,7 +122,7 @@ sub follow_read
         sub {
             my $head = start($t->wire, 'TABLE t');
             push @others, $head;
-            poll_until(sub { shown($head) ne 'idle' });
+            poll_until(sub { shown($head) ne 'idle' || !$head->silent_for(0) });
             start($w, 'TABLE t');
             return $w if shown($w) eq 'waiting split-off';
             $_->cancel && $_->result for $w, $head;
