@@ -68,7 +68,7 @@ static void move_behind(struct wait *w, struct list *queue, struct list_node *ah
 static void start_clocks(struct wait *w)
 {
     const bool held = w->reason == WAIT_NODE || w->reason == WAIT_REPLICA;
-    w->since = clock_now(clock_real());
+    w->since = w->joined_at = clock_now(clock_real());
     if (held) {
         w->hold = w->reason;
         w->held_at = w->held_at ? w->held_at : w->since;

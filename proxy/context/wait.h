@@ -54,7 +54,8 @@ struct wait {
     struct list *queue;
     struct list_node node;
     struct loop_task check;
-    usec_t since;
+    /* The wait began at `since`. Only `joined_at` moves when wait_retry queues the client again. */
+    usec_t since, joined_at;
     /* A request may wait several times. These are when it was first queued and first held, and
      * when its waits for samples end. Each is 0 until then, and again after wait_reset. */
     usec_t queued_at, held_at, until;

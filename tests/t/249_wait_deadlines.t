@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use TestEnv qw(poll_until);
+use Time::HiRes qw(time);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
@@ -45,6 +46,22 @@ subtest 'when_no_replica = wait' => sub {
     $w->read_until('N');
     $t->console('UNDRAIN pg2');
     is_deeply($w->result->{rows}, [ [1] ], 'client_hold does not');
+    $t->set('routing', when_no_replica => undef);
+};
+
+subtest 'total_wait_time' => sub {
+    my $t = $daemons{manual};
+    my $w = $t->wire;
+    my $waited = sub { (grep { $_->{database} eq 'app' } $t->console('SHOW STATS'))[0]{total_wait_time} / 1e6 };
+    $t->set('routing', when_no_replica => 'wait');
+    $t->console('DRAIN pg2');
+    limits($t, '1h', '1s');
+    my ($began, $before) = (time, $waited->());
+    $w->query('TABLE t');
+    my $counted = $waited->() - $before;
+    cmp_ok($counted, '>', 0, 'a hold counts');
+    cmp_ok($counted, '<=', time - $began, 'but only once');
+    $t->console('UNDRAIN pg2');
     $t->set('routing', when_no_replica => undef);
 };
 

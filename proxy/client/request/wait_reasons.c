@@ -322,7 +322,7 @@ static void count_wait(struct client *c, const struct wait *w)
 {
     const usec_t now = worker_now(), waited = now - w->since;
     if (c->group)
-        c->group->stats.wait_time += (uint64_t)waited;
+        c->group->stats.wait_time += (uint64_t)(now - w->joined_at);
     if (!wait_is_unlinked(w))
         return;
     time_count(&c->w->stats.waits, waited);
