@@ -120,10 +120,8 @@ static bool commands_relative(const char *text, usec_t *delay)
     const size_t n = strspn(text, "0123456789");
     char number[10];
     uint64_t value;
-    if (n == 0 || n >= sizeof number)
+    if (n == 0 || !slice_copy(number, sizeof number, (struct slice){text, n}))
         return false;
-    memcpy(number, text, n);
-    number[n] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(units); i++)
         if (strcmp(text + n, units[i].unit) == 0 && str_to_u64(number, &value)) {
             *delay = (usec_t)value * units[i].length;

@@ -26,10 +26,8 @@ struct pgpool {
 static bool split(const char *text, char name[TOPO_NAME_MAX], char value[VALUE_MAX])
 {
     size_t n = strcspn(text, " \t=#"), v = 0;
-    if (n == 0 || n >= TOPO_NAME_MAX)
+    if (n == 0 || !slice_copy(name, TOPO_NAME_MAX, (struct slice){text, n}))
         return false;
-    memcpy(name, text, n);
-    name[n] = '\0';
     text += n + strspn(text + n, " \t");
     text += *text == '=';
     text += strspn(text, " \t");

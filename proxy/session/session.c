@@ -118,10 +118,8 @@ bool session_set_params(struct session *ss, const struct params *p)
 static bool is_known(const struct session *ss, struct slice name)
 {
     char n[128];
-    if (name.n >= sizeof(n) || !ss->params)
+    if (!slice_copy(n, sizeof(n), name) || !ss->params)
         return false;
-    memcpy(n, name.p, name.n);
-    n[name.n] = 0;
     return params_get(&ss->params->p, n) != NULL;
 }
 

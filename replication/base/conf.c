@@ -240,12 +240,10 @@ static bool enter(struct load *l, const struct ini_where *at, struct slice kind,
             add_error(l, at, "section [%s] takes no name", sec->kind);
         return false;
     }
-    if (name.n >= sizeof(l->name)) {
+    if (!slice_copy(l->name, sizeof(l->name), name)) {
         add_error(l, at, "the name of section [%s] is too long", sec->kind);
         return false;
     }
-    memcpy(l->name, name.p, name.n);
-    l->name[name.n] = '\0';
     l->kind = sec->kind;
     if (!open_instances(l, at)) {
         l->kind = NULL;

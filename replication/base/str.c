@@ -256,6 +256,16 @@ void strbuf_add_json(struct strbuf *b, const char *p, size_t n)
     strbuf_addc(b, '"');
 }
 
+bool slice_copy(char *dst, size_t cap, struct slice s)
+{
+    if (s.n >= cap)
+        return false;
+    if (s.n)
+        memcpy(dst, s.p, s.n);
+    dst[s.n] = '\0';
+    return true;
+}
+
 bool str_copy(char *dst, size_t cap, const char *src)
 {
     BUG_ON(cap == 0);

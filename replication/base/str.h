@@ -93,6 +93,8 @@ void strbuf_add_json_char(struct strbuf *b, const char *p, size_t len);
 
 /* Copies with truncation, always terminates; returns false if it did not fit. cap is at least 1. */
 bool str_copy(char *dst, size_t cap, const char *src);
+/* Copies and terminates s. Returns false, and leaves dst alone, if that does not fit. */
+bool slice_copy(char *dst, size_t cap, struct slice s) MUST_CHECK;
 
 /* Strict decimal, whole string, no sign for the unsigned one. false if malformed or out of range. */
 bool slice_to_u64(struct slice s, uint64_t *out);

@@ -46,10 +46,8 @@ static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMM
 static bool take_word(const char **p, char *out, size_t cap)
 {
     const size_t n = strcspn(*p, " ");
-    if (n >= cap || !(*p)[n])
+    if (!(*p)[n] || !slice_copy(out, cap, (struct slice){*p, n}))
         return false;
-    memcpy(out, *p, n);
-    out[n] = '\0';
     *p += n + 1;
     return true;
 }

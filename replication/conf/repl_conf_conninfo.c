@@ -45,11 +45,7 @@ static bool list_at(const char *list, int i, char *out, size_t cap)
         p++;
     }
     const size_t n = strcspn(p, ",");
-    if (n >= cap)
-        return false;
-    memcpy(out, p, n);
-    out[n] = '\0';
-    return true;
+    return slice_copy(out, cap, (struct slice){p, n});
 }
 
 static int list_count(const char *list)

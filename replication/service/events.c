@@ -118,11 +118,7 @@ static bool find_field(const char *line, const char *key, char *out, size_t cap)
         return true;
     }
     const size_t n = strcspn(at, " ");
-    if (n >= cap)
-        return false;
-    memcpy(out, at, n);
-    out[n] = '\0';
-    return true;
+    return slice_copy(out, cap, (struct slice){at, n});
 }
 
 static void add_message(struct table *t, const struct event *ev)

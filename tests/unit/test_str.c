@@ -271,6 +271,17 @@ static void classes_agree_with_the_c_locale(void **state)
     }
 }
 
+static void slices_are_copied_whole_or_not_at_all(void **state)
+{
+    char out[4];
+    (void)state;
+    assert_true(slice_copy(out, sizeof(out), (struct slice){"offer", 3}));
+    assert_false(slice_copy(out, sizeof(out), slice_of("long")));
+    assert_string_equal(out, "off");
+    assert_true(slice_copy(out, sizeof(out), (struct slice){0}));
+    assert_string_equal(out, "");
+}
+
 static void word_lists(void **state)
 {
     static const char *const words[] = {"on", "off"};
@@ -285,12 +296,19 @@ static void word_lists(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fnv_is_stable), cmocka_unit_test(slices),
-        cmocka_unit_test(hashes),        cmocka_unit_test(builder_bounds),
-        cmocka_unit_test(quoting),       cmocka_unit_test(json),
-        cmocka_unit_test(utf8),          cmocka_unit_test(copies),
-        cmocka_unit_test(numbers),       cmocka_unit_test(distances),
-        cmocka_unit_test(word_lists),    cmocka_unit_test(classes_agree_with_the_c_locale),
+        cmocka_unit_test(fnv_is_stable),
+        cmocka_unit_test(slices),
+        cmocka_unit_test(hashes),
+        cmocka_unit_test(builder_bounds),
+        cmocka_unit_test(quoting),
+        cmocka_unit_test(json),
+        cmocka_unit_test(utf8),
+        cmocka_unit_test(copies),
+        cmocka_unit_test(numbers),
+        cmocka_unit_test(distances),
+        cmocka_unit_test(word_lists),
+        cmocka_unit_test(slices_are_copied_whole_or_not_at_all),
+        cmocka_unit_test(classes_agree_with_the_c_locale),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,10 +39,8 @@ bool hba_address_read(struct slice text, struct hba_address *out)
 {
     char copy[INET6_ADDRSTRLEN + 32];
     struct in_addr v4;
-    if (text.n >= sizeof(copy))
+    if (!slice_copy(copy, sizeof(copy), text))
         return false;
-    memcpy(copy, text.p, text.n);
-    copy[text.n] = '\0';
     /* PostgreSQL uses getaddrinfo(), which takes the short and octal forms of inet_aton(). */
     if (strspn(copy, "0123456789abcdefABCDEFxX.") == text.n && inet_aton(copy, &v4)) {
         *out = (struct hba_address){.family = HBA_IPV4};

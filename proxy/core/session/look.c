@@ -331,12 +331,10 @@ void look_row(struct look_seen *seen, struct slice name, struct slice value, con
             add_channel(&seen->channels, value);
         return;
     }
-    if (name.n >= sizeof(n) || value.n >= sizeof(v)) {
+    if (!slice_copy(n, sizeof(n), name) || !slice_copy(v, sizeof(v), value)) {
         seen->found |= LOOK_STATE;
         return;
     }
-    memcpy(n, name.p, name.n);
-    n[name.n] = 0;
     /* A custom setting has no source that one could ask for, but a RESET leaves it empty. */
     if (seen->reset && value.n == 0 && is_custom(n) && seen->base && params_get(seen->base, n))
         value.p = NULL;
@@ -344,8 +342,6 @@ void look_row(struct look_seen *seen, struct slice name, struct slice value, con
         params_remove(&seen->settings, n);
         return;
     }
-    memcpy(v, value.p, value.n);
-    v[value.n] = 0;
     if (params_set(&seen->settings, n, v, &e) < 0)
         seen->found |= LOOK_STATE;
 }

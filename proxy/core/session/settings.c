@@ -64,15 +64,6 @@ static bool may_begin(struct slice sql)
     return (a == 's' && (c == 't' || c == 'o')) || (a == 'r' && c == 's');
 }
 
-static bool copy(char *out, size_t cap, struct slice s)
-{
-    if (s.n >= cap)
-        return false;
-    memcpy(out, s.p, s.n);
-    out[s.n] = '\0';
-    return true;
-}
-
 /* 'text', a word, or a number with a unit behind it. */
 static bool read_value(struct lexer *lx, struct lex_token *t, struct settings_command *out)
 {
@@ -86,7 +77,7 @@ static bool read_value(struct lexer *lx, struct lex_token *t, struct settings_co
     } else if (t->kind != LEX_NUMBER) {
         return false;
     }
-    if (!copy(out->value, sizeof(out->value), v))
+    if (!slice_copy(out->value, sizeof(out->value), v))
         return false;
     *t = lex_next(lx);
     return true;

@@ -13,10 +13,8 @@ static usec_t parse_time(struct slice value)
     } units[] = {{"", 1},      {"us", 1e-3}, {"ms", 1},   {"s", 1e3},
                  {"min", 6e4}, {"h", 36e5},  {"d", 864e5}};
     char text[48], *end;
-    if (value.n == 0 || value.n >= sizeof(text))
+    if (value.n == 0 || !slice_copy(text, sizeof(text), value))
         return 0;
-    memcpy(text, value.p, value.n);
-    text[value.n] = '\0';
     /* PostgreSQL reads integers in octal and hexadecimal too. */
     double number = (double)strtoll(text, &end, 0);
     if (*end == '.' || *end == 'e' || *end == 'E')

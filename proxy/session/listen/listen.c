@@ -104,10 +104,8 @@ static struct sub *find(const struct session *ss, struct slice channel)
 {
     char name[CHANNELS_NAME_MAX];
     struct sub *s = NULL;
-    if (list_empty(&ss->subs) || channel.n >= sizeof(name))
+    if (list_empty(&ss->subs) || !slice_copy(name, sizeof(name), channel))
         return NULL;
-    memcpy(name, channel.p, channel.n);
-    name[channel.n] = 0;
     const struct topic *t = topic_find(ss->w, ss->group, name);
     if (t)
         HASH_FIND_PTR(t->by_session, &ss, s);
