@@ -66,13 +66,29 @@ static void add_name(struct strbuf *b, const char *keyword, const char *name)
     strbuf_add_sql_ident(b, name);
 }
 
+/* Begins sql with `words [node] [CLUSTER name]`, and returns the buffer to append options to. */
+static struct strbuf cluster_command(const struct cli *cli, const char *words, const char *node,
+                                     char sql[CLI_SQL_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, sql, CLI_SQL_MAX);
+    strbuf_adds(&b, words);
+    add_name(&b, " ", node);
+    add_name(&b, " CLUSTER ", cli->cluster);
+    return b;
+}
+
+static int change_cluster(const struct cli *cli, const char *words, const char *node)
+{
+    char sql[CLI_SQL_MAX];
+    cluster_command(cli, words, node, sql);
+    return change(cli, sql);
+}
+
 static int promote(const struct cli *cli, const char *word)
 {
     char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    strbuf_adds(&b, word);
-    add_name(&b, " CLUSTER ", cli->cluster);
+    struct strbuf b = cluster_command(cli, word, NULL, sql);
     add_name(&b, " TO ", cli->to);
     if (cli->at) {
         strbuf_adds(&b, " AT ");
@@ -140,10 +156,7 @@ int cli_roll(const struct cli *cli)
 {
     enum { DAY_S = 86400 };
     char sql[CLI_SQL_MAX], dry_run[CLI_SQL_MAX + 16];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    strbuf_adds(&b, "ROLL");
-    add_name(&b, " CLUSTER ", cli->cluster);
+    cluster_command(cli, "ROLL", NULL, sql);
     snprintf(dry_run, sizeof dry_run, "%s DRY RUN", sql);
     const int rc = change(cli, dry_run);
     if (rc != CLI_OK || cli->dry_run)
@@ -154,12 +167,7 @@ int cli_roll(const struct cli *cli)
 
 int cli_cancel(const struct cli *cli)
 {
-    char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    strbuf_adds(&b, "CANCEL");
-    add_name(&b, " CLUSTER ", cli->cluster);
-    return change(cli, sql);
+    return change_cluster(cli, "CANCEL", NULL);
 }
 
 int cli_failover(const struct cli *cli)
@@ -170,10 +178,7 @@ int cli_failover(const struct cli *cli)
 int cli_adopt(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    add_name(&b, "ADOPT ", cli->args[0]);
-    add_name(&b, " CLUSTER ", cli->cluster);
+    struct strbuf b = cluster_command(cli, "ADOPT", cli->args[0], sql);
     if (cli->dry_run)
         strbuf_adds(&b, " DRY RUN");
     if (!cli->dry_run && !confirmed(cli, sql))
@@ -185,11 +190,8 @@ int cli_adopt(const struct cli *cli)
 int cli_rebuild(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];
-    struct strbuf b;
     struct cli_conn *conn;
-    strbuf_init(&b, sql, sizeof sql);
-    add_name(&b, "REBUILD ", cli->args[0]);
-    add_name(&b, " CLUSTER ", cli->cluster);
+    struct strbuf b = cluster_command(cli, "REBUILD", cli->args[0], sql);
     if (cli->in_place)
         strbuf_adds(&b, " IN PLACE");
     if (!confirmed(cli, sql))
@@ -212,24 +214,14 @@ int cli_rebuild(const struct cli *cli)
     return rc;
 }
 
-static int on_node(const struct cli *cli, const char *word)
-{
-    char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    add_name(&b, word, cli->args[0]);
-    add_name(&b, " CLUSTER ", cli->cluster);
-    return change(cli, sql);
-}
-
 int cli_drain(const struct cli *cli)
 {
-    return on_node(cli, "DRAIN ");
+    return change_cluster(cli, "DRAIN", cli->args[0]);
 }
 
 int cli_undrain(const struct cli *cli)
 {
-    return on_node(cli, "UNDRAIN ");
+    return change_cluster(cli, "UNDRAIN", cli->args[0]);
 }
 
 static const char *database_command(const struct cli *cli, const char *word, char sql[CLI_SQL_MAX])
@@ -302,12 +294,7 @@ int cli_maintenance(const struct cli *cli)
         fprintf(stderr, "tanist: maintenance is on or off, not \"%s\"\n", cli->args[0]);
         return CLI_USAGE;
     }
-    char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    strbuf_adds(&b, on ? "MAINTENANCE ON" : "MAINTENANCE OFF");
-    add_name(&b, " CLUSTER ", cli->cluster);
-    return change(cli, sql);
+    return change_cluster(cli, on ? "MAINTENANCE ON" : "MAINTENANCE OFF", NULL);
 }
 
 int cli_reload(const struct cli *cli)
