@@ -52,7 +52,8 @@ bool standin_plan_read(struct standin_plan *p, uint32_t oid, uint64_t readers, u
     return true;
 }
 
-unsigned standin_plan_used(const struct standin_plan *p)
+/* Returns a bit for each connection that holds a lock. */
+static unsigned standin_plan_used(const struct standin_plan *p)
 {
     unsigned used = 0;
     for (int i = 0; i < p->n; i++)

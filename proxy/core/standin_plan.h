@@ -66,7 +66,4 @@ struct standin_step standin_plan_next(struct standin_plan *p, unsigned usable);
 /* Takes in that a connection holds nothing any more. What was chosen for it is chosen again. */
 void standin_plan_released(struct standin_plan *p, int connection);
 
-/* Returns a bit for each connection that holds a lock. */
-unsigned standin_plan_used(const struct standin_plan *p);
-
 #endif

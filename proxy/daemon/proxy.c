@@ -37,6 +37,7 @@
 #include "successor.h"
 #include "takeover.h"
 #include "proxy/context/test_switches.h"
+#include "proxy/context/worker.h"
 #include "tls_renewal.h"
 #include "worker.h"
 
@@ -82,7 +83,8 @@ void proxy_shutdown(struct proxy *p)
     manager_close(p->manager, on_manager_closed, p);
 }
 
-void proxy_leave(struct proxy *p)
+/* Begins a planned stop (stop.h). Idempotent. */
+static void proxy_leave(struct proxy *p)
 {
     if (p->stopping || p->leaves_until)
         return;
@@ -238,7 +240,7 @@ static void proxy_fini(struct proxy *p)
     /* An answer may be on its way from a worker to the console and back. */
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < p->n_workers; i++)
-            worker_drain(p->workers[i]);
+            drain_loop(&p->workers[i]->loop);
         drain_loop(&p->loop);
     }
     for (int i = 0; i < p->n_workers; i++)

@@ -18,7 +18,5 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
 void proxy_open(struct proxy *p);
 /* Closes every connection now and ends the manager's loop. Idempotent. */
 void proxy_shutdown(struct proxy *p);
-/* Begins a planned stop (stop.h). Idempotent. */
-void proxy_leave(struct proxy *p);
 
 #endif

@@ -390,14 +390,6 @@ void worker_join(struct worker *w)
     loop_join(&w->loop);
 }
 
-void worker_drain(struct worker *w)
-{
-    for (struct loop_msg *m = loop_take_msgs(&w->loop), *next; m; m = next) {
-        next = m->next;
-        m->run(m, &w->loop);
-    }
-}
-
 void worker_free(struct worker *w)
 {
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)

@@ -31,9 +31,7 @@ void worker_hand_over(struct worker *w, int successor_fd, bool overdue);
 void worker_stop(struct worker *w);
 /* Waits for the thread to end, after worker_stop. */
 void worker_join(struct worker *w);
-/* Runs the messages that are left in its queue, after all workers were joined. */
-void worker_drain(struct worker *w);
-/* Frees it, after worker_drain. */
+/* Frees it, after all workers were joined and the messages left in its queue have run. */
 void worker_free(struct worker *w);
 
 /* Takes an accepted socket, and closes it if it cannot become a client. Any thread. */

@@ -293,7 +293,6 @@ static void do_action(struct cluster *c, const struct failover_effect *fx)
     if (fx->kind == FX_STEP_DOWN)
         c->run.step_down_at = clock_now(c->clock);
     if (fx->kind == FX_PROMOTE) {
-        c->run.promote_sent_at = clock_now(c->clock);
         if (c->failover.kind == FAILOVER_UNPLANNED)
             c->run.lost_time = lost_time(c, fx->node);
         c->run.lost_unseen = cluster_silent_until(c) >

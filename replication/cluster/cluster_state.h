@@ -85,7 +85,7 @@ struct cluster_runs {
 
 /* Moments of a run, for the report and the log. */
 struct cluster_run {
-    usec_t detected_at, held_at, drained_at, promote_sent_at, promoted_at, announced_at;
+    usec_t detected_at, held_at, drained_at, promoted_at, announced_at;
     usec_t step_down_at; /* the old primary was told to restart, or to stop */
     /* Receives the results of FX_STOP and FX_START (cluster_stop.h). */
     void (*stop_ended)(struct cluster *c, const struct failover_effect *fx, const struct err *e);

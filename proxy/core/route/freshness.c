@@ -79,7 +79,8 @@ void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_
     f->seen_upto = 0;
 }
 
-lsn_t freshness_position(const struct topo_sample *s, bool async)
+/* The position that bounds all acknowledged commits before the sample. async: somebody may commit without a flush. */
+static lsn_t freshness_position(const struct topo_sample *s, bool async)
 {
     return s->flush_covers && !async ? s->flush_lsn : lsn_of_insert(s->insert_lsn);
 }

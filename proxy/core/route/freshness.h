@@ -104,9 +104,6 @@ static inline bool freshness_settled(const struct freshness *f)
     return !f->dirty && !f->open;
 }
 
-/* The position that bounds all acknowledged commits before the sample. async: somebody may commit without a flush. */
-lsn_t freshness_position(const struct topo_sample *s, bool async);
-
 /* Commits that were acknowledged before a moment, perhaps without a flush. */
 struct unflushed {
     usec_t at;

@@ -326,7 +326,7 @@ static bool step_revoking(const struct failover_ctx *c)
     return true;
 }
 
-bool failover_run_all_asked(const struct failover_ctx *c, usec_t since)
+static bool failover_run_all_asked(const struct failover_ctx *c, usec_t since)
 {
     for (int i = 0; i < c->in->view->n_nodes; i++)
         if (failover_run_ready(c, i) && failover_run_node(c, i)->obs.sent_at < since)

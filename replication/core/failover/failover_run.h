@@ -84,6 +84,5 @@ bool failover_end_pointed(const struct failover_ctx *c, int to);
 bool failover_end_repointing(const struct failover_ctx *c);
 bool failover_end_waiting(const struct failover_ctx *c);
 bool failover_end_aborting(const struct failover_ctx *c);
-bool failover_run_all_asked(const struct failover_ctx *c, usec_t since);
 
 #endif
