@@ -4,8 +4,6 @@
 
 #include "replication/action/actions_pg.h"
 #include "replication/base/bug.h"
-#include "replication/base/log.h"
-#include "replication/base/str.h"
 #include "replication/cluster/cluster.h"
 #include "replication/cluster/cluster_command.h"
 #include "replication/cluster/cluster_configure.h"

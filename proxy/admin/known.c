@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/manager.h"
 #include "replication/publish/publish.h"
 #include "replication/service/query.h"
 #include "proxy/pool/limits.h"

@@ -1,7 +1,5 @@
 #include "show.h"
 
-#include <time.h>
-
 #include "replication/base/table.h"
 #include "replication/service/status.h"
 #include "control.h"

@@ -2,12 +2,10 @@
 
 #include <assert.h>
 #include <string.h>
-#include <time.h>
 
 #include "replication/base/attrs.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/phase.h"
-#include "proxy/client/state/server_lease.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/net/tls.h"

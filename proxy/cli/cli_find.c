@@ -1,7 +1,6 @@
 #include "cli_find.h"
 
 #include <dirent.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/str.h"

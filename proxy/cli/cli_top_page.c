@@ -1,7 +1,6 @@
 #include "cli_top_page.h"
 
 #include <stdint.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"

@@ -1,7 +1,5 @@
 #include "proxy_conf.h"
 
-#include "replication/base/bug.h"
-#include "replication/base/log.h"
 #include "replication/base/map.h"
 #include "replication/base/str.h"
 #include "replication/publish/publish.h"

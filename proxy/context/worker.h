@@ -10,7 +10,6 @@
 #include "replication/base/list.h"
 #include "replication/base/loop.h"
 #include "replication/base/prng.h"
-#include "replication/base/slab.h"
 #include "replication/publish/publish.h"
 #include "proxy/core/route/statements.h"
 #include "proxy/core/commit/doubt.h"

@@ -6,10 +6,8 @@
 #define TANIST_CORE_RAW_NAME_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "replication/base/attrs.h"
-#include "replication/base/str.h"
 
 /* PostgreSQL cuts names to this many bytes. */
 enum { RAW_NAME_MAX = 63, RAW_NAME_HEX_ROOM = 2 * RAW_NAME_MAX + 1 };

@@ -1,13 +1,10 @@
 #include "drain.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
-#include "replication/base/log.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/async_commits.h"
-#include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"

@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_SERVICE_H
 #define TANIST_PROXY_SERVICE_H
 
-#include <stdbool.h>
-
 struct inherited;
 
 /* Sockets of a .socket unit. */

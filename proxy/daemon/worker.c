@@ -1,11 +1,9 @@
 #include "worker.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "replication/base/bug.h"
-#include "replication/base/log.h"
 #include "proxy/context/note.h"
 #include "proxy/admin/control.h"
 #include "proxy/core/admission.h"
@@ -17,7 +15,6 @@
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/client_events.h"
-#include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/own/moves_on.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/own/weak_commits.h"

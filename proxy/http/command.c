@@ -1,9 +1,7 @@
 #include "command.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"

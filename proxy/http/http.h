@@ -5,8 +5,6 @@
 #ifndef TANIST_PROXY_HTTP_HTTP_H
 #define TANIST_PROXY_HTTP_HTTP_H
 
-#include <stdbool.h>
-
 #include "replication/base/err.h"
 
 struct config;

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_HTTP_LISTENER_H
 #define TANIST_PROXY_HTTP_LISTENER_H
 
-#include <stdbool.h>
-
 #include "replication/base/err.h"
 #include "proxy/conf/proxy_conf.h"
 

@@ -1,7 +1,5 @@
 #include "metrics_table.h"
 
-#include <stddef.h>
-
 #include "replication/base/attrs.h"
 
 #define MS 1e-3

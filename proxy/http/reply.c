@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "replication/base/table.h"
 #include "http_private.h"

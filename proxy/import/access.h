@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_IMPORT_ACCESS_H
 #define TANIST_PROXY_IMPORT_ACCESS_H
 
-#include <stdbool.h>
-
 struct draft;
 struct pair;
 struct source_line;

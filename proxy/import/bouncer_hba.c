@@ -1,7 +1,6 @@
 /* auth_type = hba. tanist reads the same files, but as PostgreSQL does: pgbouncer skips each line that it does not understand. */
 #include "bouncer.h"
 
-#include "replication/base/str.h"
 #include "proxy/conf/hba_files.h"
 #include "draft.h"
 #include "source.h"

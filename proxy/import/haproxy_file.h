@@ -5,8 +5,6 @@
 
 #include <stdbool.h>
 
-#include "replication/base/attrs.h"
-
 struct draft;
 struct nodes_server;
 struct source;

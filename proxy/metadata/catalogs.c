@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "replication/base/log.h"
-#include "proxy/graph/graph.h"
 #include "catalogs_private.h"
 #include "proxy/context/worker.h"
 

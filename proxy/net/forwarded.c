@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replication/base/str.h"
-
 enum { V1_MAX = 107, V2_HEAD = 16 };
 
 static void write_peer(struct forwarded *out, int family, const void *address, unsigned port)

@@ -1,5 +1,4 @@
 /* Who gets a server: checkout and release, the queue, logins, and what a failed login means for those that wait. */
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"

@@ -1,7 +1,5 @@
 #include "role_servers.h"
 
-#include <stdlib.h>
-
 #include "proxy/metadata/failed_checks.h"
 #include "lease.h"
 #include "pool_private.h"

@@ -7,7 +7,6 @@
 #define TANIST_SESSION_DISCARDS_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "replication/base/attrs.h"
 

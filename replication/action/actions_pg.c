@@ -5,8 +5,6 @@
 
 #include "actions_pg_private.h"
 #include "replication/base/bug.h"
-#include "replication/base/log.h"
-#include "replication/base/str.h"
 #include "fencing_lock.h"
 
 enum { POLL_MS = 10, LINGER_MS = 1000 };

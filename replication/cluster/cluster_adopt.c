@@ -1,6 +1,5 @@
 #include "cluster_adopt.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "cluster_history.h"

@@ -6,7 +6,6 @@
 #include "cluster_observe.h"
 #include "cluster_publish.h"
 #include "replication/base/bug.h"
-#include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/monitor/name_watch.h"
 

@@ -1,7 +1,6 @@
 #include "cluster_failover.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "cluster_action.h"

@@ -1,7 +1,5 @@
 #include "cluster_node_repair.h"
 
-#include <stdio.h>
-
 #include "cluster_node_command.h"
 #include "replication/base/log.h"
 

@@ -2,7 +2,6 @@
 
 #include "cluster_follow.h"
 #include "cluster_slots.h"
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 

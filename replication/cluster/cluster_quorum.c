@@ -5,7 +5,6 @@
 #include "cluster_action.h"
 #include "cluster_etcd.h"
 #include "cluster_publish.h"
-#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 

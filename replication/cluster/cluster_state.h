@@ -20,7 +20,6 @@
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
 #include "replication/core/decide/rejoin.h"
-#include "replication/core/decide/slots.h"
 #include "replication/core/observe/term.h"
 #include "replication/monitor/node.h"
 #include "replication/publish/publish.h"

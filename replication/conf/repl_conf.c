@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/pg/passfile.h"
 #include "replication/pg/pgconn.h"

@@ -5,6 +5,7 @@
 #ifndef TANIST_ETCD_TEXT_H
 #define TANIST_ETCD_TEXT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/core/coordination/kv.h"

@@ -3,11 +3,8 @@
 #define TANIST_CLIENT_HOME_SERVER_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "replication/base/attrs.h"
-#include "replication/base/clock.h"
-#include "replication/base/list.h"
 
 struct client;
 

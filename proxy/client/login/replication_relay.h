@@ -6,10 +6,6 @@
 #ifndef TANIST_CLIENT_REPLICATION_RELAY_H
 #define TANIST_CLIENT_REPLICATION_RELAY_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-
 struct client;
 
 /* The client is authenticated: it waits for a server of its own, or hears why there is none. */

@@ -5,7 +5,6 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
 #include "proxy/client/transaction/transaction.h"

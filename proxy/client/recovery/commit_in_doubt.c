@@ -8,7 +8,6 @@
 #include "proxy/core/commit/doubt.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/session_private.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"

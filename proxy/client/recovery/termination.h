@@ -7,7 +7,6 @@
 #include <stdbool.h>
 
 #include "replication/base/attrs.h"
-#include "proxy/core/commit/terminated.h"
 
 struct client;
 struct server;

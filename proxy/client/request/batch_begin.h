@@ -3,7 +3,6 @@
 #define TANIST_CLIENT_BATCH_BEGIN_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "replication/base/attrs.h"
 #include "proxy/client/route/inspect.h"

@@ -4,11 +4,7 @@
 #define TANIST_CLIENT_TANIST_SETTINGS_H
 
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 
-#include "replication/base/clock.h"
-#include "proxy/core/route/freshness.h"
 #include "proxy/client/state/step.h"
 
 struct client;

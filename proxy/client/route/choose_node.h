@@ -4,7 +4,6 @@
 #define TANIST_CLIENT_CHOOSE_NODE_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "replication/base/clock.h"
 #include "proxy/core/route/route.h"

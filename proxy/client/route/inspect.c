@@ -1,7 +1,5 @@
 #include "inspect.h"
 
-#include <string.h>
-
 #include "proxy/core/route/hint.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/group_catalog.h"

@@ -7,7 +7,6 @@
 #define TANIST_CLIENT_TRANSACTION_NODE_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "replication/base/clock.h"
 #include "proxy/core/route/txnode.h"

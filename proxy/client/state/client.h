@@ -15,7 +15,6 @@
 #include "proxy/net/inbuf.h"
 #include "proxy/net/stream.h"
 #include "proxy/pool/lease.h"
-#include "proxy/pool/prepared.h"
 #include "proxy/session/session.h"
 #include "phase.h"
 #include "step.h"

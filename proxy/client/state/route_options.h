@@ -2,8 +2,6 @@
 #ifndef TANIST_CLIENT_ROUTE_OPTIONS_H
 #define TANIST_CLIENT_ROUTE_OPTIONS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "proxy/core/route/freshness.h"
 

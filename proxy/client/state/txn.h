@@ -6,7 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "replication/base/list.h"
 #include "proxy/core/route/txnode.h"
 #include "proxy/core/slotset.h"
 #include "proxy/core/sql/classify.h"

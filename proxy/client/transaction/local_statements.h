@@ -7,8 +7,6 @@
 #define TANIST_CLIENT_LOCAL_STATEMENTS_H
 
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"

@@ -11,7 +11,6 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
-#include "local_statements.h"
 #include "proxy/client/state/server_lease.h"
 #include "transaction.h"
 #include "machine.h"

@@ -8,7 +8,6 @@
 
 #include "replication/base/clock.h"
 #include "replication/core/topology.h"
-#include "balance.h"
 #include "freshness.h"
 
 /* WAIT: a replica will have what the read needs in a moment; ask again with a newer snapshot, or when the time is over.

@@ -4,7 +4,6 @@
 #define TANIST_CORE_STATEMENTS_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_CODE_EFFECTS_H
 #define TANIST_CORE_CODE_EFFECTS_H
 
-#include "effects.h"
 #include "mentions.h"
 
 enum setting_use { SETTING_ASKED = 1, SETTING_SET_LOCAL, SETTING_SET };

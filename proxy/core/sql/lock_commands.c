@@ -1,7 +1,5 @@
 #include "lock_commands.h"
 
-#include <string.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "sqllex.h"

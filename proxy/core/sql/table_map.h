@@ -7,7 +7,6 @@
 #define TANIST_CORE_TABLE_MAP_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

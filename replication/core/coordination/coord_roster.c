@@ -1,5 +1,4 @@
 /* The roster of failsafe mode (coord_failsafe.h): which members it lists, when it changes, and which members a promotion waits for. */
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "coord_private.h"

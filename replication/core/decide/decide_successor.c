@@ -1,8 +1,6 @@
 /* Which primary, if any, succeeds the announced one. */
 #include "decide_private.h"
 
-#include <string.h>
-
 #include "history.h"
 #include "replication/base/bug.h"
 #include "replication/core/observe/manager_signs.h"

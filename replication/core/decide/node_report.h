@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_NODE_REPORT_H
 #define TANIST_CORE_NODE_REPORT_H
 
-#include "replication/base/err.h"
 #include "replication/core/topology.h"
 
 enum node_action {

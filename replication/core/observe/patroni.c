@@ -1,7 +1,5 @@
 #include "patroni.h"
 
-#include <stddef.h>
-
 #include "replication/base/bug.h"
 
 /* Before a lease can expire, transactions get this long to end, and then the replicas as long to receive them. */

@@ -6,7 +6,6 @@
 #define TANIST_CORE_PATRONI_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "replication/base/clock.h"
 
