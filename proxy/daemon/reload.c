@@ -75,12 +75,9 @@ static void keep_old(const char *section, const char *name, const struct conf_se
     const struct conf_section *sec = r->sections;
     while (strcmp(sec->kind, section) != 0)
         sec++;
-    bool is_new = false;
-    struct err e = {0};
-    char *to = sec->get(r->new, "", &is_new, &e);
-    const char *from = sec->at(r->old, 0, &name);
-    BUG_ON(!to || !from);
-    memcpy(to + s->offset, from + s->offset, s->size);
+    const size_t offset = sec->offset + s->offset;
+    BUG_ON(sec->get);
+    memcpy((char *)r->new + offset, (const char *)r->old + offset, s->size);
     log_warning("config.restart.needed", "%s.%s changed, which needs a restart", section, s->name);
     if (r->names) {
         strbuf_adds(r->names, r->n ? ", " : "");
