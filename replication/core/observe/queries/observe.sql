@@ -78,6 +78,7 @@ SELECT r.rec, s.system_identifier,
     p.pending, pg_size_bytes(current_setting('wal_segment_size')),
     CASE WHEN NOT r.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.checkpoint_lsn END,
     CASE WHEN NOT r.rec THEN y.lsn END,
+    -- A replica asks for a stream, or sleeps, only when it has replayed the WAL on its own disk.
     r.rec AND y.unasked AND a.idle IS NOT TRUE,
     current_setting('max_connections'), current_setting('max_worker_processes'),
     current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
