@@ -211,7 +211,7 @@ my %cases  = (
         enter  => 'SELECT pg_terminate_backend(pg_backend_pid())', shown => qr/^waiting/, seconds => 5, late => '40001' },
     CATALOG => {
         settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
-        shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '40001' },
+        shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '08007' },
     OWN_REPLICA => {
         client => sub { on_replica('BEGIN READ ONLY') }, obstacle => \&leave_replica_behind, settings => { routing => { freshness_wait => undef } },
         enter  => $READ, shown => qr/^read recent-write$/, limit => [ routing => 'read_only_wait' ], late => 'ok' },

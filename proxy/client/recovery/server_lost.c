@@ -115,13 +115,11 @@ bool server_lost_awaits_catalog(struct client *c, usec_t now)
 
 void server_lost_end_read(struct client *c)
 {
-    enum loss_verdict verdict = LOSS_ABORTED;
+    enum loss_verdict verdict = c->on_replica ? LOSS_ABORTED : LOSS_IN_DOUBT;
     if (catalog_describes_read(c)) {
         const struct classification k = client_reclassify(c);
-        if (k.bits != CLASS_READ && !c->on_replica)
-            verdict = LOSS_IN_DOUBT;
-        else if (k.bits == CLASS_READ && !(k.touches & ~(unsigned)TOUCH_CUSTOM))
-            verdict = LOSS_DONE;
+        if (k.bits == CLASS_READ)
+            verdict = k.touches & ~(unsigned)TOUCH_CUSTOM ? LOSS_ABORTED : LOSS_DONE;
     }
     wait_end(&c->session.lease.wait);
     wait_reset(&c->session.lease.wait);
