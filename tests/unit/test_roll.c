@@ -287,6 +287,13 @@ static void failover_stops_the_roll(void **state)
     in.primary = -1;
     assert_int_equal(step(), ROLL_TASK_NONE);
     assert_int_equal(r.state, ROLL_OVER);
+
+    cluster_of(3);
+    start();
+    (void)step();
+    v.nodes[roll_drained_node(&r)].obs.role = ROLE_PRIMARY;
+    assert_int_equal(step(), ROLL_TASK_NONE);
+    assert_has(r.why.text, "promoted outside of tanist");
 }
 
 static void lost_primary_ends_the_drain(void **state)

@@ -216,6 +216,8 @@ enum roll_task roll_step(struct roll *r, const struct roll_input *in)
     if (r->state != ROLL_OVER && r->state != ROLL_SWITCHING && !is(r, AWAY) &&
         in->view->nodes[r->primary].health.verdict == HEALTH_DOWN)
         roll_cancel(r, "the primary is down");
+    if (is(r, DRAINS) && in->view->nodes[roll_node(r)].obs.role == ROLE_PRIMARY)
+        roll_cancel(r, "the replica was promoted outside of tanist");
     const bool replaced = is(r, AWAY) && in->primary != r->primary;
     if (r->why.code && (!is(r, FINISHES) || replaced))
         r->state = ROLL_OVER;
