@@ -219,8 +219,7 @@ static void write_to_copies(struct sim *s, struct sim_history *h)
 
 /* ---- the operator ---- */
 
-/* What the operator does is a fault like any other: the time to recover counts from now. */
-static void allow_time(struct sim *s)
+void sim_history_allow_time(struct sim *s)
 {
     s->heal_at = s->now;
     if (s->now < SIM_FAULTS_END + SIM_REST)
@@ -252,7 +251,7 @@ static void choose_history(struct sim *s, struct sim_daemon *leader)
     if (!all_ran)
         return;
     s->history.choices++;
-    allow_time(s);
+    sim_history_allow_time(s);
     if (chosen < 0) {
         (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .to = -1});
         return;
@@ -279,13 +278,13 @@ static void settle(struct sim *s)
     }
     /* A snapshot or a copy may have a fence of which tanist knows nothing any more. */
     if (s->nodes[primary].read_only)
-        allow_time(s);
+        sim_history_allow_time(s);
     s->nodes[primary].read_only = false;
     for (int i = 0; i < s->n_nodes && !unaided; i++) {
         const struct sim_node *n = &s->nodes[i], *p = &s->nodes[primary];
         if (i == primary || (n->recovery && sim_pg_has(p, n->branch, n->flush)))
             continue;
-        allow_time(s);
+        sim_history_allow_time(s);
         sim_pg_rebuild(s, i, primary);
     }
 }

@@ -50,6 +50,8 @@ struct sim_history {
     long removals, choices;
     /* A primary from a snapshot has acknowledged a commit. */
     bool snapshot_served;
+    /* The operator had to rebuild a node that was protected after an ordinary restart. */
+    bool needless_protection;
 };
 
 /* history.c */
@@ -59,6 +61,8 @@ void sim_history_init(struct sim *s);
  * to a human. */
 void sim_history_tick(struct sim *s);
 
+/* What the operator does is a fault like any other: the time to recover counts from now. */
+void sim_history_allow_time(struct sim *s);
 /* A daemon has crashed, and has lost what it knew of positions. */
 void sim_history_daemon_crashed(struct sim *s);
 /* Returns true if the last node that was set back had this WAL, and has lost it by that. */

@@ -100,7 +100,7 @@ struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
     long zones_lost, yields, fetches;
-    long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served;
+    long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served, needless;
 };
 
 static void add(struct sums *t, const struct sim_check *c)
@@ -145,6 +145,7 @@ static bool run_seeds(const struct options *o, struct sums *t)
         t->removals += sim.history.removals;
         t->choices += sim.history.choices;
         t->snapshots_served += sim.history.snapshot_served;
+        t->needless += sim.history.needless_protection;
         if (!ok && !o->go_on)
             return false;
         if (!ok)
@@ -171,8 +172,8 @@ static void print_sums(const struct sums *t, const char *prefix)
            t->history_faults[HISTORY_FAULT_PROMOTION], t->history_faults[HISTORY_FAULT_RESTORE],
            t->history_faults[HISTORY_FAULT_RESTART]);
     printf("%s%ld repairs removed commits that were given up, %ld histories chosen by hand, %ld "
-           "snapshots served\n",
-           prefix, t->removals, t->choices, t->snapshots_served);
+           "snapshots served, %ld runs protected a node needlessly\n",
+           prefix, t->removals, t->choices, t->snapshots_served, t->needless);
 }
 
 static bool same_hash(uint64_t seed)

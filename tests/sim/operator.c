@@ -56,9 +56,15 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
         return;
     for (int i = 0; i < c->n_nodes; i++) {
         const enum node_repair_state state = c->nodes[i]->repair.state;
-        if (c->view.nodes[i].history != HISTORY_SHARED &&
-            (state == NODE_REPAIR_PROTECTED || state == NODE_REPAIR_NEEDS_REBUILD))
-            sim_operator_rebuild(s, leader, i);
+        if (c->view.nodes[i].history == HISTORY_SHARED ||
+            (state != NODE_REPAIR_PROTECTED && state != NODE_REPAIR_NEEDS_REBUILD))
+            continue;
+        /* The quorum may need the node, so writes have waited for the operator. */
+        if (c->view.nodes[i].history == HISTORY_UNCOMPARED) {
+            s->history.needless_protection |= !s->history.tampered;
+            sim_history_allow_time(s);
+        }
+        sim_operator_rebuild(s, leader, i);
     }
 }
 

@@ -201,7 +201,8 @@ static bool is_compared(const struct trial *t, int i, lsn_t start)
     if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
         return false;
     const bool extended = n->extended_after && n->extended_after >= a->incarnation_since;
-    return replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
+    return n->timeline == a->timeline &&
+           (extended || replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
 /* Marks each node of `timeline` that may have other WAL after `start` than the announced primary has. */

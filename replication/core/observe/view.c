@@ -169,11 +169,16 @@ static bool woke(struct view *v, int i, const struct health *was, const struct h
 /* A WAL record names the one before it. So a replica that replays what it receives has its source's history. */
 static void watch_replay(struct view_node *n, const struct observation *o)
 {
-    if (o->role != ROLE_REPLICA || o->unread_wal || (n->wal_end_at && o->replay_lsn <= n->wal_end))
-        return;
-    n->extended_after = n->wal_end_at;
-    n->wal_end = position(o);
-    n->wal_end_at = o->sent_at;
+    const bool extended = n->wal_end_at && o->replay_lsn > n->wal_end;
+    if (extended)
+        n->extended_after = n->wal_end_at;
+    /* More WAL may still come from its own disk or from the archive, which has the old history. */
+    if (o->role != ROLE_REPLICA || o->unread_wal || (o->restores && !o->streaming)) {
+        n->wal_end_at = 0;
+    } else if (extended || !n->wal_end_at || position(o) == n->wal_end) {
+        n->wal_end = position(o);
+        n->wal_end_at = o->sent_at;
+    }
 }
 
 static bool take_probe(struct view *v, int i, const struct health_policy *p,
@@ -198,7 +203,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->stall = (struct stall){0};
         n->outgrown = false;
         n->incarnation_since = o->received_at;
-        n->wal_end_at = n->extended_after = 0;
+        n->wal_end_at = 0;
     }
     watch_replay(n, o);
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
