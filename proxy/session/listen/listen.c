@@ -28,42 +28,31 @@ struct sub {
     struct session *session;
     bool live; /* the client hears it; before, its LISTEN has not been answered */
     bool put;  /* listen_put */
-    /* The list of on_gap, while its session is still to be told; else NULL. */
+    /* The list of listen_on_gap, while its session is still to be told; else NULL. */
     struct list *gap;
     struct list_node of_gap;
 };
 
-static bool ask_hub(struct worker *w, struct hub_msg *m)
+static bool ask_for(struct worker *w, note_fn *fn, const struct topic *t)
 {
-    if (!m)
-        return false;
-    m->proxy = w->proxy;
-    m->worker = w->id;
-    m->msg.run = listen_on_hub;
-    if (loop_post(&w->proxy->loop, &m->msg))
-        return true;
-    free(m);
-    return false;
+    struct hub_msg m = listen_msg(t->cluster, t->dbname, t->channel);
+    m.worker = w->id;
+    return note_send(&w->proxy->loop, fn, &m, sizeof(m));
 }
 
-static bool ask_for(struct worker *w, enum hub_word word, const struct topic *t)
-{
-    return ask_hub(w, listen_msg(word, t->cluster, t->dbname, t->channel, ""));
-}
-
-static struct topic *topic_find(const struct worker *w, const struct pool_group *g,
+static struct topic *topic_find(const struct worker *w, int cluster, const char *dbname,
                                 const char *channel)
 {
     char key[LISTEN_KEY_MAX];
     struct topic *t = NULL;
-    listen_key(key, g->cluster, g->dbname, channel);
+    listen_key(key, cluster, dbname, channel);
     HASH_FIND_STR(w->listen.topics, key, t);
     return t;
 }
 
 static struct topic *topic_get(struct worker *w, const struct pool_group *g, const char *channel)
 {
-    struct topic *t = topic_find(w, g, channel);
+    struct topic *t = topic_find(w, g->cluster, g->dbname, channel);
     if (t)
         return t;
     t = calloc(1, sizeof(*t));
@@ -74,7 +63,7 @@ static struct topic *topic_get(struct worker *w, const struct pool_group *g, con
     str_copy(t->channel, sizeof(t->channel), channel);
     t->cluster = g->cluster;
     list_init(&t->subs);
-    if (!ask_for(w, HUB_WANT, t)) {
+    if (!ask_for(w, hub_on_want, t)) {
         free(t);
         return NULL;
     }
@@ -94,7 +83,7 @@ static void sub_free(struct sub *s)
     free(s);
     if (!list_empty(&t->subs))
         return;
-    (void)ask_for(w, HUB_DROP, t);
+    (void)ask_for(w, hub_on_drop, t);
     w->listen.topics_ended++;
     HASH_DEL(w->listen.topics, t);
     free(t);
@@ -106,7 +95,7 @@ static struct sub *find(const struct session *ss, struct slice channel)
     struct sub *s = NULL;
     if (list_empty(&ss->subs) || !slice_copy(name, sizeof(name), channel))
         return NULL;
-    const struct topic *t = topic_find(ss->w, ss->group, name);
+    const struct topic *t = topic_find(ss->w, ss->group->cluster, ss->group->dbname, name);
     if (t)
         HASH_FIND_PTR(t->by_session, &ss, s);
     return s;
@@ -196,13 +185,10 @@ const char *listen_next(const struct session *ss, struct list_node **at)
 
 const char *listen_put_next(struct session *ss, struct list_node **at)
 {
-    struct list *l = &ss->subs;
-    *at = *at ? list_next(l, *at) : list_first(l);
-    if (!*at)
-        return NULL;
-    struct sub *s = LIST_ENTRY(*at, struct sub, of_session);
-    s->put = true;
-    return s->topic->channel;
+    const char *channel = listen_next(ss, at);
+    if (channel)
+        LIST_ENTRY(*at, struct sub, of_session)->put = true;
+    return channel;
 }
 
 void listen_put_none(struct session *ss)
@@ -247,10 +233,10 @@ static void sync_move(struct session *ss, struct list *to)
 bool listen_sync(struct session *ss)
 {
     struct worker *w = ss->w;
-    struct hub_msg *m = listen_msg(HUB_SYNC, ss->group->cluster, ss->group->dbname, "", "");
-    if (m)
-        m->number = w->listen.sync_asked + 1;
-    if (!ask_hub(w, m))
+    struct hub_msg m = listen_msg(ss->group->cluster, ss->group->dbname, "");
+    m.worker = w->id;
+    m.number = w->listen.sync_asked + 1;
+    if (!note_send(&w->proxy->loop, hub_on_sync, &m, sizeof(m)))
         return false;
     ss->sync_no = ++w->listen.sync_asked;
     sync_move(ss, &w->listen.syncing);
@@ -269,8 +255,10 @@ static bool is_of(const struct session *ss, const struct hub_msg *m)
 }
 
 /* Going on may close any client, so those that are due are set apart first. */
-static void on_synced(struct worker *w, const struct hub_msg *m)
+void listen_on_synced(void *owner, const void *copy)
 {
+    struct worker *w = owner;
+    const struct hub_msg *m = copy;
     struct list_node *n;
     LIST_FOR_EACH (at, &w->listen.syncing) {
         struct session *ss = CONTAINER_OF(at, struct session, of_sync);
@@ -289,16 +277,19 @@ static void on_synced(struct worker *w, const struct hub_msg *m)
 
 /* -- from the hub ------------------------------------------------------------------------------------------------------- */
 
-static void on_note(struct worker *w, const struct hub_msg *m)
+void listen_on_heard(void *owner, const void *copy)
 {
-    char key[LISTEN_KEY_MAX];
-    struct topic *t = NULL;
-    listen_key(key, m->cluster, m->dbname, m->channel);
-    HASH_FIND_STR(w->listen.topics, key, t);
-    if (t && m->word == HUB_HEARD)
+    const struct hub_msg *m = copy;
+    struct topic *t = topic_find(owner, m->cluster, m->dbname, m->channel);
+    if (t)
         t->heard = true;
-    if (m->word != HUB_NOTE)
-        return; /* who waits for a channel that cannot be heard learns it from HUB_SYNCED */
+}
+
+void listen_on_notification(void *owner, const void *copy)
+{
+    const struct worker *w = owner;
+    const struct hub_notification *m = copy;
+    struct topic *t = topic_find(w, m->on.cluster, m->on.dbname, m->on.channel);
     /* Each comes once: it goes to the end of the list first. A session may close when it hears, and the topic end with it. */
     for (size_t left = t ? t->subs.count : 0; t && left > 0; left--) {
         struct list_node *n = list_pop_front(&t->subs);
@@ -308,16 +299,18 @@ static void on_note(struct worker *w, const struct hub_msg *m)
         const struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
         const uint64_t ended = w->listen.topics_ended;
         if (s->live)
-            s->session->ops->notified(s->session, m->channel, m->payload, m->pid);
+            s->session->ops->notified(s->session, m->on.channel, m->payload, m->pid);
         if (ended != w->listen.topics_ended)
-            HASH_FIND_STR(w->listen.topics, key, t);
+            t = topic_find(w, m->on.cluster, m->on.dbname, m->on.channel);
     }
 }
 
 /* A session is told once, at the first of its channels, unless its first LISTEN is still running.
  * Telling it may close any client, so the sessions are collected first. */
-static void on_gap(const struct worker *w, const struct hub_msg *m)
+void listen_on_gap(void *owner, const void *copy)
 {
+    const struct worker *w = owner;
+    const struct hub_msg *m = copy;
     const struct topic *t, *next;
     struct list due;
     list_init(&due);
@@ -338,18 +331,4 @@ static void on_gap(const struct worker *w, const struct hub_msg *m)
         s->gap = NULL;
         s->session->ops->missed(s->session, (unsigned)m->number);
     }
-}
-
-void listen_on_worker(struct loop_msg *lm, struct loop *on)
-{
-    struct hub_msg *m = CONTAINER_OF(lm, struct hub_msg, msg);
-    struct worker *w = on->data;
-    if (m->word == HUB_SYNCED) {
-        on_synced(w, m);
-    } else if (m->word == HUB_GAP) {
-        on_gap(w, m);
-    } else {
-        on_note(w, m);
-    }
-    free(m);
 }

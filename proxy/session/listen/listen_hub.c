@@ -36,43 +36,26 @@ void listen_key(char key[LISTEN_KEY_MAX], int cluster, const char *dbname, const
     snprintf(key, LISTEN_KEY_MAX, "%d/%zu/%s/%s", cluster, strlen(dbname), dbname, channel);
 }
 
-struct hub_msg *listen_msg(enum hub_word word, int cluster, const char *dbname, const char *channel,
-                           const char *payload)
+struct hub_msg listen_msg(int cluster, const char *dbname, const char *channel)
 {
-    const size_t n = strlen(payload) + 1;
-    struct hub_msg *m = calloc(1, sizeof(*m) + n);
-    if (!m)
-        return NULL;
-    m->word = word;
-    m->cluster = cluster;
-    str_copy(m->dbname, sizeof(m->dbname), dbname);
-    str_copy(m->channel, sizeof(m->channel), channel);
-    memcpy(m->payload, payload, n);
+    struct hub_msg m = {.cluster = cluster};
+    str_copy(m.dbname, sizeof(m.dbname), dbname);
+    str_copy(m.channel, sizeof(m.channel), channel);
     return m;
 }
 
-static void post(struct hub *h, int worker, struct hub_msg *m)
+/* The note begins with a struct hub_msg. Returns false if one of the workers does not get it. */
+static bool tell(struct hub *h, uint64_t workers, note_fn *fn, const void *note, size_t size)
 {
-    m->msg.run = listen_on_worker;
-    if (loop_post(&h->proxy->workers[worker]->loop, &m->msg))
-        return;
-    log_error("listen.dropped", "worker %d is too far behind to receive channel %s", worker,
-              m->channel);
-    free(m);
-}
-
-static void tell(struct hub *h, uint64_t workers, const struct hub_msg *m)
-{
+    bool all = true;
     for (int i = 0; i < h->proxy->n_workers; i++) {
-        if (!(workers >> i & 1))
+        if (!(workers >> i & 1) || note_send(&h->proxy->workers[i]->loop, fn, note, size))
             continue;
-        struct hub_msg *copy = listen_msg(m->word, m->cluster, m->dbname, m->channel, m->payload);
-        if (!copy)
-            return;
-        copy->pid = m->pid;
-        copy->number = m->number;
-        post(h, i, copy);
+        log_error("listen.dropped", "worker %d is too far behind to receive channel %s", i,
+                  ((const struct hub_msg *)note)->channel);
+        all = false;
     }
+    return all;
 }
 
 static struct wish *wish_of(const struct hub *h, int cluster, const char *dbname,
@@ -90,13 +73,12 @@ static void on_listening(void *arg, int cluster, const char *dbname, const char 
 {
     struct hub *h = arg;
     const struct wish *wish = wish_of(h, cluster, dbname, channel);
+    const struct hub_msg m = listen_msg(cluster, dbname, channel);
+    /* A session that waits for a channel learns of the failure when its sync is done. */
     if (e->code)
         log_warning("listen.failed", "cannot listen in database %s: %s", dbname, e->text);
-    struct hub_msg *m =
-        wish ? listen_msg(e->code ? HUB_FAILED : HUB_HEARD, cluster, dbname, channel, "") : NULL;
-    if (m)
-        tell(h, wish->workers, m);
-    free(m);
+    else if (wish)
+        tell(h, wish->workers, listen_on_heard, &m, sizeof(m));
 }
 
 static void on_notified(void *arg, int cluster, const char *dbname, const char *channel,
@@ -104,24 +86,24 @@ static void on_notified(void *arg, int cluster, const char *dbname, const char *
 {
     struct hub *h = arg;
     const struct wish *wish = wish_of(h, cluster, dbname, channel);
-    struct hub_msg *m = wish ? listen_msg(HUB_NOTE, cluster, dbname, channel, payload) : NULL;
+    const size_t n = strlen(payload) + 1;
+    struct hub_notification *m = wish ? malloc(sizeof(*m) + n) : NULL;
     if (!m)
         return;
+    m->on = listen_msg(cluster, dbname, channel);
     m->pid = pid;
-    tell(h, wish->workers, m);
+    memcpy(m->payload, payload, n);
+    tell(h, wish->workers, listen_on_notification, m, sizeof(*m) + n);
     free(m);
 }
 
 static void on_resumed(void *arg, int cluster, const char *dbname, usec_t gap)
 {
-    struct hub_msg *m = listen_msg(HUB_GAP, cluster, dbname, "", "");
+    struct hub_msg m = listen_msg(cluster, dbname, "");
     log_warning("listen.gap", "notifications of %d ms may have been missed in database %s",
                 (int)(gap / USEC_PER_MS), dbname);
-    if (!m)
-        return;
-    m->number = (uint64_t)(gap / USEC_PER_MS);
-    tell(arg, UINT64_MAX, m);
-    free(m);
+    m.number = (uint64_t)(gap / USEC_PER_MS);
+    tell(arg, UINT64_MAX, listen_on_gap, &m, sizeof(m));
 }
 
 /* -- meetings --------------------------------------------------------------------------------------------------------- */
@@ -154,18 +136,22 @@ static void on_synced(void *arg, int cluster, const char *dbname)
         more |= y->asked[i] > y->covered[i];
         if (y->covered[i] == y->told[i])
             continue;
-        struct hub_msg *m = listen_msg(HUB_SYNCED, cluster, dbname, "", "");
-        if (!m)
-            continue; /* the next one tells it */
-        m->number = y->told[i] = y->covered[i];
-        post(h, i, m);
+        struct hub_msg m = listen_msg(cluster, dbname, "");
+        m.number = y->covered[i];
+        if (tell(h, UINT64_C(1) << i, listen_on_synced, &m, sizeof(m)))
+            y->told[i] = m.number;
     }
     if (more)
         meet(h, y, cluster, dbname);
 }
 
-static void sync_asked(struct hub *h, const struct hub_msg *m)
+void hub_on_sync(void *owner, const void *copy)
 {
+    const struct proxy *p = owner;
+    const struct hub_msg *m = copy;
+    struct hub *h = p->hub;
+    if (p->stopping)
+        return;
     struct meeting *y = meeting_of(h, m->cluster, m->dbname);
     if (!y) {
         y = calloc(1, sizeof(*y));
@@ -184,8 +170,13 @@ static void sync_asked(struct hub *h, const struct hub_msg *m)
 static const struct channels_ops ops = {
     .listening = on_listening, .notified = on_notified, .resumed = on_resumed, .synced = on_synced};
 
-static void want(struct hub *h, const struct hub_msg *m)
+void hub_on_want(void *owner, const void *copy)
 {
+    const struct proxy *p = owner;
+    const struct hub_msg *m = copy;
+    struct hub *h = p->hub;
+    if (p->stopping)
+        return;
     struct wish *wish = wish_of(h, m->cluster, m->dbname, m->channel);
     struct err e = {0};
     if (!wish) {
@@ -200,10 +191,13 @@ static void want(struct hub *h, const struct hub_msg *m)
         on_listening(h, m->cluster, m->dbname, m->channel, &e);
 }
 
-static void drop(struct hub *h, const struct hub_msg *m)
+void hub_on_drop(void *owner, const void *copy)
 {
+    const struct proxy *p = owner;
+    const struct hub_msg *m = copy;
+    struct hub *h = p->hub;
     struct wish *wish = wish_of(h, m->cluster, m->dbname, m->channel);
-    if (!wish)
+    if (!wish || p->stopping)
         return;
     wish->workers &= ~(UINT64_C(1) << m->worker);
     if (wish->workers)
@@ -211,21 +205,6 @@ static void drop(struct hub *h, const struct hub_msg *m)
     manager_unlisten(h->proxy->manager, m->cluster, m->dbname, m->channel);
     HASH_DEL(h->all, wish);
     free(wish);
-}
-
-void listen_on_hub(struct loop_msg *lm, struct loop *on)
-{
-    struct hub_msg *m = CONTAINER_OF(lm, struct hub_msg, msg);
-    (void)on;
-    if (m->proxy->stopping)
-        ; /* nobody listens any more */
-    else if (m->word == HUB_WANT)
-        want(m->proxy->hub, m);
-    else if (m->word == HUB_SYNC)
-        sync_asked(m->proxy->hub, m);
-    else
-        drop(m->proxy->hub, m);
-    free(m);
 }
 
 /* -- life --------------------------------------------------------------------------------------------------------------- */

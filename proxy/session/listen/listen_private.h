@@ -4,44 +4,33 @@
 
 #include <stdint.h>
 
-#include "replication/base/attrs.h"
-#include "replication/base/loop.h"
 #include "replication/service/channels.h"
 #include "proxy/conf/proxy_conf.h"
-
-struct proxy;
-
-enum hub_word {
-    HUB_WANT = 1, /* to the hub: a channel */
-    HUB_DROP,
-    HUB_SYNC,  /* to the hub: tell me when I have all that was sent until now */
-    HUB_HEARD, /* to workers: the channel is heard; it cannot be; somebody notified */
-    HUB_FAILED,
-    HUB_NOTE,
-    HUB_SYNCED, /* the answer to HUB_SYNC of that number and those before */
-    HUB_GAP     /* what was sent for a while is lost */
-};
+#include "proxy/context/note.h"
 
 struct hub_msg {
-    struct loop_msg msg;
-    struct proxy *proxy;
-    enum hub_word word;
-    int worker, cluster, pid;
-    uint64_t number; /* of HUB_SYNC; milliseconds of HUB_GAP */
+    int worker, cluster;
+    uint64_t number; /* of a sync; milliseconds of a gap */
     char dbname[CONF_NAME_MAX], channel[CHANNELS_NAME_MAX];
-    char payload[]; /* of a notification */
+};
+
+struct hub_notification {
+    struct hub_msg on;
+    int pid;
+    char payload[];
 };
 
 enum { LISTEN_KEY_MAX = 160 };
 
 /* What is known by (cluster, database, channel). The length tells where the database's name ends. */
 void listen_key(char key[LISTEN_KEY_MAX], int cluster, const char *dbname, const char *channel);
-/* NULL: no memory. */
-struct hub_msg *listen_msg(enum hub_word word, int cluster, const char *dbname, const char *channel,
-                           const char *payload);
+struct hub_msg listen_msg(int cluster, const char *dbname, const char *channel);
 
-/* Run on the hub's thread, and on a worker's. */
-void listen_on_hub(struct loop_msg *m, struct loop *on);
-void listen_on_worker(struct loop_msg *m, struct loop *on);
+/* These notes go to the hub. The worker wants a channel, or no longer, or asks to be told when it has all that was sent until now. */
+note_fn hub_on_want, hub_on_drop, hub_on_sync;
+/* These go to workers. The channel is heard; the syncs up to that number are done; what was sent for a while is lost. */
+note_fn listen_on_heard, listen_on_synced, listen_on_gap;
+/* This one has a struct hub_notification. */
+note_fn listen_on_notification;
 
 #endif
