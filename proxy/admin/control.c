@@ -145,19 +145,12 @@ static void kill_clients(struct worker *w, const struct control_req *r)
     }
 }
 
-static bool any_server(const struct server *s, usec_t now)
-{
-    (void)s;
-    (void)now;
-    return true;
-}
-
 static void kill_servers(struct pool *p)
 {
     struct server *s; /* no client is left that could be linked to one */
-    while ((s = pool_find(&p->busy, any_server, 0)) != NULL)
+    while ((s = pool_find(&p->busy, NULL, 0)) != NULL)
         server_close(s, "KILL");
-    while ((s = pool_find(&p->login, any_server, 0)) != NULL)
+    while ((s = pool_find(&p->login, NULL, 0)) != NULL)
         server_close(s, "KILL");
 }
 

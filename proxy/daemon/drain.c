@@ -34,8 +34,7 @@ static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
     const usec_t now = worker_now();
     int left = 0;
     struct server *old;
-    while ((old = pool_find(&p->idle, is_old, 0)) != NULL)
-        server_close(old, "its node changed its role");
+    pool_close_idle(p, is_old, 0, "its node changed its role");
     while ((old = pool_find(&p->login, is_old, 0)) != NULL) {
         struct err e;
         err_set(&e, ERR_STATE, "node %s changed its role", p->name);

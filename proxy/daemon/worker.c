@@ -311,20 +311,13 @@ struct legacy {
     bool overdue;
 };
 
-static bool any_server(const struct server *s, usec_t now)
-{
-    (void)s;
-    (void)now;
-    return true;
-}
-
 /* Both processes have pools now: ours keeps no more servers than it has clients. */
 static void close_spare(struct pool_group *g)
 {
     struct server *s;
     for (int i = 0; i < POOL_SLOTS; i++)
         while (g->pools[i] && g->pools[i]->idle.count > g->n_clients &&
-               (s = pool_find(&g->pools[i]->idle, any_server, 0)) != NULL)
+               (s = pool_find(&g->pools[i]->idle, NULL, 0)) != NULL)
             server_close(s, "its clients have gone on to another process");
 }
 

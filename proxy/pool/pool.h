@@ -210,9 +210,11 @@ void pool_want_welcome(struct pool_group *g);
 /* A server that connected then tells it; it is taken if one is needed and that is young enough. */
 void pool_welcome_offered(struct pool_group *g, struct params_ref *welcome, usec_t connected_at);
 
-/* The first of a pool's list that passes. Closing it may change every list: search again afterwards. */
+/* The first of a pool's list that passes; all pass a NULL test. Closing it may change every list: search again afterwards. */
 typedef bool (*server_test)(const struct server *s, usec_t now);
 struct server *pool_find(const struct list *l, server_test test, usec_t now);
+/* Closes each idle server connection that passes. */
+void pool_close_idle(struct pool *p, server_test test, usec_t now, const char *why);
 
 /* Nodes whose logins have failed just now, and that this worker has no server of: bits by index. */
 uint64_t pool_avoid_now(struct pool_group *g);

@@ -227,7 +227,6 @@ struct eviction {
     struct worker *from;
     struct limit *at;
     struct limit *of; /* a reference to the pool that needs room */
-    int hops;
     char key[POOL_KEY_MAX];
     char node[TOPO_NAME_MAX];
 };
@@ -246,9 +245,7 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
         return;
     }
     const bool done = w->life.stopping || evict_here(w, v->at, v->of);
-    v->hops++;
-    struct worker *next =
-        done || v->hops >= x->n_workers ? v->from : x->workers[(w->id + 1) % x->n_workers];
+    struct worker *next = done ? v->from : x->workers[(w->id + 1) % x->n_workers];
     if (!loop_post(&next->loop, &v->msg))
         BUG("the queue of a worker is full of requests");
 }
@@ -268,7 +265,7 @@ void pool_make_room(struct pool *p)
     struct eviction *v = calloc(1, sizeof(*v));
     if (!v)
         return;
-    *v = (struct eviction){.from = w, .at = at, .of = limit_ref(p->limit), .hops = 1};
+    *v = (struct eviction){.from = w, .at = at, .of = limit_ref(p->limit)};
     v->msg.run = on_eviction;
     str_copy(v->key, sizeof(v->key), p->group->key);
     str_copy(v->node, sizeof(v->node), p->name);
@@ -318,7 +315,6 @@ void pool_wake_claimants(struct pool *p)
 }
 
 struct rival {
-    const struct pool *mine;
     usec_t since;
     int servers;
 };
@@ -335,7 +331,7 @@ bool pool_yields(struct pool *p, const struct server *s)
     const usec_t now = worker_now();
     for (int i = 0; i < LIMIT_SHARED_NR; i++) {
         struct limit *at = p->limit->shared[i];
-        struct rival r = {.mine = p};
+        struct rival r = {0};
         if (has_room(at) || !limit_oldest(at, p->limit, copy_rival, &r))
             continue;
         const struct poolpolicy_claim c = {.mine = limit_servers(p->limit),

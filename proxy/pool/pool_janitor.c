@@ -18,10 +18,16 @@ struct server *pool_find(const struct list *l, server_test test, usec_t now)
 {
     for (struct list_node *n = list_first(l); n; n = list_next(l, n)) {
         struct server *s = LIST_ENTRY(n, struct server, node);
-        if (test(s, now))
+        if (!test || test(s, now))
             return s;
     }
     return NULL;
+}
+
+void pool_close_idle(struct pool *p, server_test test, usec_t now, const char *why)
+{
+    for (struct server *s; (s = pool_find(&p->idle, test, now)) != NULL;)
+        server_close(s, why);
 }
 
 static bool idle_is_over(const struct server *s, usec_t now)
@@ -68,21 +74,12 @@ static bool cancel_is_due(const struct server *s, usec_t now)
     return s->state == SERVER_CLEANING && s->cancel_at && now > s->cancel_at;
 }
 
-static bool any(const struct server *s, usec_t now)
-{
-    (void)s;
-    (void)now;
-    return true;
-}
-
 /* Each close may change the lists in any way (waiters are served, others are closed), so the search begins anew. */
 static void expire_servers(struct pool *p, usec_t now)
 {
     struct server *s;
-    while ((s = pool_find(&p->idle, idle_is_over, now)) != NULL)
-        server_close(s, "idle or old");
-    while ((s = pool_find(&p->idle, exceeds_node_limit, now)) != NULL)
-        server_close(s, "the node's limit was lowered");
+    pool_close_idle(p, idle_is_over, now, "idle or old");
+    pool_close_idle(p, exceeds_node_limit, now, "the node's limit was lowered");
     while ((s = pool_find(&p->login, login_is_over, now)) != NULL) {
         struct err e;
         err_set(&e, ERR_TIMEOUT, "login to node %s took longer than server_connect_timeout",
@@ -151,9 +148,8 @@ void pool_group_gate(struct pool_group *g)
 {
     for (int i = 0; i < POOL_SLOTS; i++) {
         struct pool *p = g->pools[i];
-        struct server *s;
-        while (p && g->paused && (s = pool_find(&p->idle, any, 0)) != NULL)
-            server_close(s, "its database is paused");
+        if (p && g->paused)
+            pool_close_idle(p, NULL, 0, "its database is paused");
         if (p && !g->paused)
             pool_kick(p);
     }
@@ -172,9 +168,8 @@ void pool_group_reconnect(struct pool_group *g, usec_t before)
     g->reconnect_at = before;
     for (int i = 0; i < POOL_SLOTS; i++) {
         struct pool *p = g->pools[i];
-        struct server *s;
-        while (p && (s = pool_find(&p->idle, is_older, 0)) != NULL)
-            server_close(s, "RECONNECT");
+        if (p)
+            pool_close_idle(p, is_older, 0, "RECONNECT");
     }
 }
 

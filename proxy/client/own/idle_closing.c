@@ -27,7 +27,6 @@ enum idle_closing_state {
 
 struct idle_closing {
     struct list_node node;
-    uint64_t id;
     uint32_t slot; /* of its client */
     uint64_t serial;
     int cluster;
@@ -48,9 +47,7 @@ enum lap_step {
 struct lap {
     struct loop_msg msg;
     struct worker *from;
-    uint64_t of; /* id */
-    uint32_t slot;
-    uint64_t serial;
+    struct idle_closing *of; /* It lasts while it is asking, and only `from` may use it. */
     int cluster;
     struct dbcommand command;
     enum lap_step step;
@@ -71,27 +68,18 @@ static void count_clients(struct lap *l, struct worker *w)
     HASH_ITER(hh, w->pools.groups, g, tmp)
     l->clients += is_meant(l, g) ? g->n_clients : 0;
     /* Its own session does not count: a database may be the template while one is in it. */
-    const struct client *c = w == l->from ? client_find(w, l->slot, l->serial) : NULL;
+    const struct client *c = w == l->from ? client_find(w, l->of->slot, l->of->serial) : NULL;
     if (c && is_meant(l, c->group))
         l->clients--;
 }
 
-static bool any(const struct server *s, usec_t now)
-{
-    (void)s;
-    (void)now;
-    return true;
-}
-
 static void close_stale(struct pool *p)
 {
-    struct server *s;
     LIST_FOR_EACH (n, &p->busy)
         LIST_ENTRY(n, struct server, node)->close_after = true;
     LIST_FOR_EACH (n, &p->login)
         LIST_ENTRY(n, struct server, node)->close_after = true;
-    while ((s = pool_find(&p->idle, any, 0)) != NULL)
-        server_close(s, "its database has another name now");
+    pool_close_idle(p, NULL, 0, "its database has another name now");
 }
 
 static void close_servers(const struct lap *l, struct worker *w)
@@ -178,17 +166,6 @@ static void lap_starts(struct lap *l, enum lap_step step)
         BUG("the queue of a worker is full of requests");
 }
 
-static struct idle_closing *find(struct worker *w, uint64_t id)
-{
-    for (struct list_node *n = list_first(&w->idle_closings); n;
-         n = list_next(&w->idle_closings, n)) {
-        struct idle_closing *v = LIST_ENTRY(n, struct idle_closing, node);
-        if (v->id == id)
-            return v;
-    }
-    return NULL;
-}
-
 static void end(struct worker *w, struct idle_closing *v)
 {
     list_remove(&w->idle_closings, &v->node);
@@ -209,8 +186,7 @@ static void settle(struct worker *w, struct idle_closing *v)
 static void lap_ends(struct lap *l)
 {
     struct worker *w = l->from;
-    struct idle_closing *v = find(w, l->of);
-    BUG_ON(!v);
+    struct idle_closing *v = l->of;
     if (l->step == LAP_COUNTS && l->clients == 0 && v->state == IDLE_CLOSING_RUNS) {
         lap_starts(l, LAP_CLOSES);
         return;
@@ -227,12 +203,7 @@ static void ask(struct worker *w, struct idle_closing *v, enum lap_step step)
     struct lap *l = calloc(1, sizeof(*l));
     if (!l)
         return; /* the janitor comes back to it */
-    *l = (struct lap){.from = w,
-                      .of = v->id,
-                      .slot = v->slot,
-                      .serial = v->serial,
-                      .cluster = v->cluster,
-                      .command = v->command};
+    *l = (struct lap){.from = w, .of = v, .cluster = v->cluster, .command = v->command};
     v->asking = true;
     lap_starts(l, step);
 }
@@ -281,8 +252,7 @@ void idle_closing_begin(struct client *c, struct slice sql)
     struct idle_closing *v = calloc(1, sizeof(*v));
     if (!v)
         return;
-    *v = (struct idle_closing){.id = worker_serial(w),
-                               .slot = c->links.slot,
+    *v = (struct idle_closing){.slot = c->links.slot,
                                .serial = c->session.serial,
                                .cluster = c->group->cluster,
                                .command = command,
