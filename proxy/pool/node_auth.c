@@ -3,11 +3,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/base64.h"
-#include "node_binding.h"
 #include "proxy/metadata/password.h"
 #include "proxy/net/stream.h"
+#include "proxy/net/tls.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/context/worker.h"
@@ -51,6 +52,60 @@ static int unknown_key(const struct node_auth *a, const char *what, struct err *
 {
     err_set(e, ERR_AUTH, "node asks for %s of user \"%s\", which is not known", what, a->user);
     return with_sqlstate(e, "28P01");
+}
+
+/* The SQLSTATE is that of a node without the required TLS: the client's password is not at fault. */
+static int refuse_unbound(struct err *e, const char *why)
+{
+    err_set(e, ERR_AUTH, "[server_tls] channel_binding is require, but %s", why);
+    return with_sqlstate(e, "08001");
+}
+
+/* Checks each authentication request of the node before it is answered, AuthenticationOk included. scram is the exchange on this
+ * connection, or NULL. With require, anything but a complete bound exchange is ERR_AUTH. */
+static int check_binding(enum channel_binding setting, const struct msg_auth *request,
+                         const struct scram_client *scram, struct err *e)
+{
+    const uint32_t code = request->code;
+    if (setting != BINDING_REQUIRE || code == AUTH_SASL || code == AUTH_SASL_CONTINUE ||
+        code == AUTH_SASL_FINAL)
+        return 0;
+    if (code == AUTH_OK && scram && scram->state == SCRAM_DONE && scram->gs2 == SCRAM_GS2_BOUND)
+        return 0;
+    return refuse_unbound(e, "the node does not authenticate by SCRAM: use scram-sha-256 in its "
+                             "pg_hba.conf");
+}
+
+/* Binds a new exchange if the setting, the node's offer and the connection allow it; tls may be NULL. Returns ERR_AUTH if they do
+ * not and the setting is require. */
+static int choose_binding(enum channel_binding setting, const struct msg_auth *offer,
+                          const struct tls *tls, struct scram_client *scram, struct err *e)
+{
+    struct scram_binding binding = {0};
+    const bool offered = decode_auth_offers(offer, SCRAM_MECHANISM_PLUS);
+    /* Unlike libpq, this accepts an offer without TLS: a local tunnel, such as a cloud's auth proxy, encrypts the rest of the way. */
+    if (tls && setting != BINDING_DISABLE)
+        binding.n = tls_server_end_point(tls, binding.hash);
+    if (binding.n > 0)
+        scram_client_bind(scram, &binding, offered);
+    if (setting != BINDING_REQUIRE || scram->gs2 == SCRAM_GS2_BOUND)
+        return 0;
+    if (!tls)
+        return refuse_unbound(e, "the connection to the node has no TLS: reach it by TCP");
+    if (!offered)
+        return refuse_unbound(e,
+                              "the node does not offer SCRAM-SHA-256-PLUS: let no proxy end TLS");
+    return refuse_unbound(e, "no binding is defined for the node's certificate: have it signed by "
+                             "RSA or ECDSA");
+}
+
+bool node_auth_may_unbind(enum channel_binding setting, const struct scram_client *scram,
+                          const struct err *e)
+{
+    /* PostgreSQL has 28000 during the exchange only for the binding; a wrong password is 28P01. Source: auth-scram.c. */
+    return setting == BINDING_PREFER && scram && scram->gs2 != SCRAM_GS2_UNBOUND &&
+           (scram->state == SCRAM_WAIT_FINAL || scram->state == SCRAM_WAIT_SIGNATURE) &&
+           e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
 }
 
 static int send_password(const struct node_auth *a, const char *password, struct err *e)
@@ -122,7 +177,7 @@ static int begin_scram(const struct node_auth *a, const struct msg_auth *offer, 
         scram_client_init_keys(scram, &k->scram);
     else
         scram_client_init_password(scram, password_text(k->password));
-    if (node_binding_choose(a->binding, offer, a->st->tls, scram, e) < 0)
+    if (choose_binding(a->binding, offer, a->st->tls, scram, e) < 0)
         return e->code;
     if (scram_client_first(scram, nonce, &wf) < 0)
         return auth_error(e, ERR_AUTH, "28000", "cannot begin SCRAM");
@@ -159,7 +214,7 @@ static int continue_scram(const struct node_auth *a, struct slice in, struct err
 int node_auth_answer(const struct node_auth *a, const struct msg_auth *request, struct err *e)
 {
     const struct scram_client *scram = *a->scram;
-    if (node_binding_check(a->binding, request, scram, e) < 0)
+    if (check_binding(a->binding, request, scram, e) < 0)
         return e->code;
     switch (request->code) {
     case AUTH_OK:

@@ -1,4 +1,4 @@
-/* The use of TLS, and the answers to a node's authentication requests, for the logins of pools and for password checks. Worker's thread. */
+/* The use of TLS and channel binding, and the answers to a node's authentication requests, for the logins of pools and for password checks. Worker's thread. */
 #ifndef TANIST_POOL_NODE_AUTH_H
 #define TANIST_POOL_NODE_AUTH_H
 
@@ -19,6 +19,11 @@ enum tls_mode node_auth_tls_mode(const struct worker *w, const struct topo_node 
 bool node_auth_wants_tls(enum tls_mode mode, bool other_way);
 /* May a failure on the first connection, st, be tried the other way, as libpq does? */
 bool node_auth_has_other_way(enum tls_mode mode, const struct stream *st);
+
+/* Should a login that ended with e be tried again with BINDING_DISABLE? scram may be NULL. A node behind a proxy that ends TLS and
+ * encrypts again refuses every binding, and prefer must not lock it out. */
+bool node_auth_may_unbind(enum channel_binding setting, const struct scram_client *scram,
+                          const struct err *e);
 
 /* One login, as it is at the moment of a request. Nothing of it is kept. */
 struct node_auth {

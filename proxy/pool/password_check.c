@@ -6,7 +6,6 @@
 
 #include "replication/base/bug.h"
 #include "node_auth.h"
-#include "node_binding.h"
 #include "proxy/metadata/password.h"
 #include "server.h"
 #include "proxy/core/login_order.h"
@@ -169,7 +168,7 @@ static bool tries_again(struct password_check *l, const struct err *e)
                          e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
     const bool broken = l->state == LOGIN_TLS && e->code == ERR_TLS;
     struct err again = {0};
-    if (node_binding_may_drop(l->binding, l->scram, e)) {
+    if (node_auth_may_unbind(l->binding, l->scram, e)) {
         l->binding = BINDING_DISABLE;
     } else if ((no_line || broken) && !l->other_way &&
                node_auth_has_other_way(l->tls_mode, &l->st)) {

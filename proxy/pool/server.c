@@ -321,6 +321,14 @@ static void to_list(struct server *s, enum server_state st, struct list *l)
     list_push_front(l, &s->node);
 }
 
+void lease_forget_last(struct lease *l)
+{
+    if (!l || !l->last)
+        return;
+    l->last->last_of = NULL;
+    l->last = NULL;
+}
+
 static void assign(struct server *s, struct lease *l)
 {
     if (l->last != s) {

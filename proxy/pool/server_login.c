@@ -9,7 +9,6 @@
 #include "replication/service/login_check.h"
 #include "lease.h"
 #include "node_auth.h"
-#include "node_binding.h"
 #include "pool.h"
 #include "reports.h"
 #include "role_servers.h"
@@ -81,8 +80,8 @@ static bool try_unbound(struct server *s, const struct err *e)
 {
     struct pool *p = s->pool;
     struct err again = {0};
-    if (!node_binding_may_drop((enum channel_binding)s->w->conf->server_tls.channel_binding,
-                               s->scram, e))
+    if (!node_auth_may_unbind((enum channel_binding)s->w->conf->server_tls.channel_binding,
+                              s->scram, e))
         return false;
     if (worker_now() >= p->unbound_until)
         LOG_AT(

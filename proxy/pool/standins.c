@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/service/query.h"
@@ -12,10 +13,11 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/lock_commands.h"
 #include "lease.h"
-#include "locks_sql.h"
 #include "pool.h"
 #include "server.h"
 #include "standins_primary.h"
+
+EMBED_SQL(locks_sql_readers, SQL_FILE("readers"));
 
 enum { TICK_MS = 5, READERS_MAX = 2048, NUMBER_TEXT_MAX = 21, BLIND_ROUNDS_MAX = 3 };
 

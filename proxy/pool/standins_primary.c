@@ -3,13 +3,16 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/mentions.h"
-#include "locks_sql.h"
 #include "proxy/context/read_locks.h"
+
+EMBED_SQL(locks_sql_survey, SQL_FILE("survey"));
+EMBED_SQL(locks_sql_take, SQL_FILE("take"));
 
 enum { SQL_MAX = 11 * STANDIN_RELATIONS_MAX + STANDINS_NAMES_MAX + 4096 };
 

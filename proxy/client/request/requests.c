@@ -18,7 +18,6 @@
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
-#include "copy_in.h"
 #include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/failed_transaction.h"
 #include "proxy/client/own/forward.h"

@@ -1,11 +1,15 @@
 #include "send_message.h"
 
+#include <stdio.h>
+
 #include "proxy/pool/pool.h"
 #include "proxy/session/named_settings.h"
 #include "proxy/session/prepared/prepare.h"
+#include "proxy/session/rewrite.h"
+#include "proxy/wire/errresp.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/commit_xid.h"
-#include "extended_protocol.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/rule_limits.h"
@@ -40,10 +44,50 @@ static struct step send_simple(struct client *c, const struct frame *f)
                                                                              : forward_no_room(c);
 }
 
+/* Asks the server for the answers that it owes. Returns false if there are none. */
+static bool await_answers(struct client *c)
+{
+    struct server *s = c->session.server;
+    gather_flush(&c->w->gather);
+    client_send_synthesized(c, s);
+    if (pipeline_empty(&s->pl))
+        return false;
+    forward_flush(c);
+    return true;
+}
+
+/* Forwards a Parse, Bind, Describe, Close or Execute. Only a Bind may be incomplete. */
 static struct step send_extended(struct client *c, const struct frame *f)
 {
     const size_t have = (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
-    return extended_forward(c, f, c->input.view + FRAME_HEADER, have);
+    struct session *ss = &c->session;
+    BUG_ON(!ss->server || have > f->body_len);
+    if (f->type == MSG_F_EXECUTE) {
+        c->group->stats.queries++;
+        c->batch->asked++;
+        return forward_expecting(c, f, PL_EXECUTE);
+    }
+    if (UNLIKELY(session_names_may_vanish(ss)) && await_answers(c))
+        return step_stops(STEP_AWAITS_SERVER);
+    switch (session_rewrite(ss, f, c->input.view + FRAME_HEADER, have, c->tx.changed_settings)) {
+    case REWRITE_AS_IS:
+        return forward_message(c, f);
+    case REWRITE_RENAMED:
+        input_forward_rest(&c->input, f->body_len - (uint32_t)have);
+        return step_used(FRAME_HEADER + have);
+    case REWRITE_REPLACED:
+        if (UNLIKELY(ss->sql->irreversible))
+            client_retain_end(c);
+        input_drop_rest(&c->input, f->body_len - (uint32_t)have);
+        return step_used(FRAME_HEADER + have);
+    case REWRITE_INCOMPLETE:
+        return step_stops(STEP_NEEDS_INPUT);
+    case REWRITE_WAITS:
+        return step_stops(STEP_AWAITS_SERVER);
+    case REWRITE_NO_ROOM:
+    default:
+        return forward_no_room(c);
+    }
 }
 
 /* In PostgreSQL 18 a Sync directly behind a Query within a pipeline reports the end of the transaction but does not commit it, and
@@ -84,5 +128,37 @@ struct step client_send_message(struct client *c, const struct frame *f)
     default:
         client_breaks_protocol(c, "unexpected message type");
         return step_stops(STEP_CLOSED);
+    }
+}
+
+/* Nothing of it goes to the server: that may have ended the COPY with an error by now, and would run it. */
+static struct step refuse_in_copy(struct client *c, uint8_t type)
+{
+    char text[80];
+    snprintf(text, sizeof(text), "unexpected message type 0x%02X during COPY from stdin", type);
+    client_say_error(c, ERRRESP_PROTOCOL_VIOLATION, text, NULL);
+    client_fatal(c, ERRRESP_PROTOCOL_VIOLATION,
+                 "terminating connection because protocol synchronization was lost", NULL);
+    return step_stops(STEP_CLOSED);
+}
+
+/* While PostgreSQL copies in it ignores Sync and Flush, and takes any message but data for a client that lost its place: the
+ * COPY fails and the session ends. Source: CopyGetData in copyfromparse.c. */
+struct step client_copy_forward(struct client *c, const struct frame *f)
+{
+    switch (f->type) {
+    case MSG_F_COPY_DATA:
+    case MSG_F_COPY_DONE:
+    case MSG_F_COPY_FAIL:
+        if (stream_kept(&c->session.server->st) > STREAM_HIGH)
+            return step_stops(STEP_AWAITS_SERVER);
+        client_aim(c);
+        c->session.server->copy = f->type == MSG_F_COPY_DATA ? COPY_IN : COPY_ENDED;
+        return forward_message(c, f);
+    case MSG_F_SYNC:
+    case MSG_F_FLUSH:
+        return f->total <= c->input.view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
+    default:
+        return refuse_in_copy(c, f->type);
     }
 }

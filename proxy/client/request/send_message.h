@@ -23,4 +23,7 @@ static inline bool msg_is_copy(uint8_t type)
     return type == MSG_F_COPY_DATA || type == MSG_F_COPY_DONE || type == MSG_F_COPY_FAIL;
 }
 
+/* During COPY FROM STDIN, forwards or drops the message at the head of the view. Any but data, Sync and Flush closes the client. */
+struct step client_copy_forward(struct client *c, const struct frame *f);
+
 #endif
