@@ -1,10 +1,12 @@
 #include "successor.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "replication/base/bug.h"
@@ -14,7 +16,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/core/takeover/carried.h"
 #include "proxy/http/http.h"
-#include "cancel_inlet.h"
+#include "proxy/client/client_events.h"
 #include "listener.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/fdpass.h"
@@ -42,7 +44,7 @@ enum successor_state {
     SUCCESSOR_SERVES /* and we end when our clients have */
 };
 
-/* The way to it. */
+/* A socket to it. */
 struct way {
     uv_poll_t poll;
     int fd;
@@ -59,8 +61,9 @@ struct successor {
     struct child *child; /* NULL: none runs */
     enum successor_state state;
     struct way *way; /* NULL: none */
-    /* NULL: it cannot send us cancel requests. */
-    struct cancel_inlet *cancels;
+    /* Cancel requests have a socket of their own: anybody can cause them, and "end" must never find
+     * its socket full. NULL: it cannot send us any. */
+    struct way *cancels;
     daemon_done done; /* of who has asked for it; NULL: nobody waits */
     void *arg;
     uv_timer_t again;
@@ -102,16 +105,26 @@ static void on_way_closed(uv_handle_t *h)
     free(CONTAINER_OF((uv_poll_t *)h, struct way, poll));
 }
 
-static void part(struct successor *s)
+static void watch_way(struct successor *s, struct way *w, uv_poll_cb on_readable)
 {
-    struct way *w = s->way;
-    cancel_inlet_close(s->cancels);
-    s->cancels = NULL;
+    w->poll.data = s;
+    BUG_ON(uv_poll_init(&s->proxy->loop.uv, &w->poll, w->fd) != 0);
+    uv_poll_start(&w->poll, UV_READABLE, on_readable);
+}
+
+static void close_way(struct way *w)
+{
     if (!w)
         return;
-    s->way = NULL;
     uv_close((uv_handle_t *)&w->poll, on_way_closed);
     close(w->fd);
+}
+
+static void part(struct successor *s)
+{
+    close_way(s->cancels);
+    close_way(s->way);
+    s->cancels = s->way = NULL;
 }
 
 static void on_child_closed(uv_handle_t *h)
@@ -167,16 +180,41 @@ static void fail(struct successor *s, const char *why)
     answer(s, &e);
 }
 
+/* This process has no listening socket any more. For each cancel request that it cannot match, the new one sends one end of a
+ * socket pair (members_set_elder), which is treated like an accepted connection. */
+static void on_cancel(uv_poll_t *h, int status, int events)
+{
+    const struct successor *s = h->data;
+    struct fdpass_msg m;
+    struct err e = {0};
+    (void)events;
+    const int rc = status < 0 ? ERR_IO : fdpass_recv(s->cancels->fd, &m, &e);
+    if (rc == ERR_EOF || rc == ERR_IO)
+        uv_poll_stop(h);
+    for (int i = 0; rc == 0 && i < m.n_fds; i++) {
+        proxy_count_client(s->proxy, 1);
+        worker_give_client(s->proxy->workers[0], m.fds[i], &(struct client_entry){0});
+    }
+}
+
 /* Versions that do not know the message ignore it, and close the descriptor. */
 static void offer_cancels(struct successor *s)
 {
     struct err e = {0};
-    int theirs = -1;
-    s->cancels = cancel_inlet_new(s->proxy, &theirs, &e);
-    if (!s->cancels || fdpass_send(s->way->fd, "cancels", TAKEOVER_VERSION, &theirs, 1, &e) < 0)
+    int fds[2], rc;
+    struct way *w = calloc(1, sizeof(*w));
+    if (w && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) == 0) {
+        w->fd = fds[0];
+        watch_way(s, w, on_cancel);
+        s->cancels = w;
+        rc = fdpass_send(s->way->fd, "cancels", TAKEOVER_VERSION, &fds[1], 1, &e);
+        close(fds[1]);
+    } else {
+        rc = err_errno(&e, errno, "cannot make a socket pair");
+        free(w);
+    }
+    if (rc < 0)
         log_warning("cancel.failed", "cancel requests will not reach the old process: %s", e.text);
-    if (theirs >= 0)
-        close(theirs);
 }
 
 static void retire(struct successor *s)
@@ -364,9 +402,7 @@ int successor_meet(struct proxy *p, struct err *e)
         free(w);
         return e->code;
     }
-    w->poll.data = s;
-    BUG_ON(uv_poll_init(&s->proxy->loop.uv, &w->poll, w->fd) != 0);
-    uv_poll_start(&w->poll, UV_READABLE, on_successor);
+    watch_way(s, w, on_successor);
     uv_timer_start(&s->again, on_again, AGAIN_MS, AGAIN_MS);
     s->way = w;
     s->state = SUCCESSOR_MET;

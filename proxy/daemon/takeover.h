@@ -6,7 +6,7 @@
  *                       <-- "sockets"   those that it listens on
  *     "decide"          -->             stops deciding, lets go of the files in state_dir
  *                       <-- "yours"
- *                       <-- "cancels"   where we pass on cancel requests for its clients (cancel_inlet.h)
+ *                       <-- "cancels"   where we pass on cancel requests for its clients (successor.c)
  *     "serves"          -->             closes its sockets: we accept now. Its clients stay with it until they end
  *                       <-- "held"      the sockets that systemd keeps open, if there are any
  *     "end"             -->             the primary is about to change, or we stop: it ends at once

@@ -29,7 +29,7 @@ bool members_unheard(struct members *m);
  * our own connection to etcd. */
 bool members_have_other(struct members *m);
 
-/* Takes fd, the socket to the old process of a restart (daemon/cancel_inlet.h), which gets every
+/* Takes fd, the socket to the old process of a restart (daemon/successor.c), which gets every
  * cancel request from now on. -1: that process has ended. */
 void members_set_elder(struct members *m, int fd);
 
