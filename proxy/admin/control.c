@@ -199,18 +199,17 @@ static void on_order(struct loop_msg *m, struct loop *on)
     struct part *k = CONTAINER_OF(m, struct part, msg);
     struct worker *w = on->data;
     const struct control_req *r = &k->req;
-    struct pool_group *g, *tmp;
     if (!k->counting && !w->life.stopping) {
         change_gates(&w->control, r, k->at);
-        HASH_ITER(hh, w->pools.groups, g, tmp)
-        control_apply(&w->control, g); /* before anybody is closed, which would let others go on */
+        /* before anybody is closed, which would let others go on */
+        GROUPS_FOR_EACH (g, w)
+            control_apply(&w->control, g);
         if (r->op == CONTROL_KILL)
             kill_clients(w, r);
         if (r->op == CONTROL_KILL_CLIENT)
             k->left = kill_one(w, r->client);
     }
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (!meant(r, g) || r->op == CONTROL_KILL_CLIENT)
             continue;
         if (!k->counting)

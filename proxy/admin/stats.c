@@ -148,10 +148,8 @@ static struct elsewhere elsewhere(const struct pool_group *g, usec_t now)
 
 static void stats_rows_pools(struct worker *w, struct table *t)
 {
-    struct pool_group *g, *tmp;
     const usec_t now = worker_now();
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         struct elsewhere e = elsewhere(g, now); /* in the first row */
         for (int i = 0; i < POOL_SLOTS; i++) {
             if (!g->pools[i])
@@ -176,9 +174,7 @@ static void cells_group(struct table *t, const struct group_stats *s)
 
 static void stats_rows_stats(struct worker *w, struct table *t)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         table_cell(t, g->database);
         cells_group(t, &g->stats);
     }
@@ -186,9 +182,7 @@ static void stats_rows_stats(struct worker *w, struct table *t)
 
 static void stats_rows_users(struct worker *w, struct table *t)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         table_cell(t, g->database);
         table_cell(t, g->user);
         cells_group(t, &g->stats);
@@ -365,15 +359,14 @@ static void rows_of(struct worker *w, struct table *t, const struct list *l, ser
 
 static void rows_servers(struct worker *w, struct table *t, server_row_fn row)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    for (int i = 0; i < POOL_SLOTS; i++) {
-        if (!g->pools[i])
-            continue;
-        rows_of(w, t, &g->pools[i]->busy, row);
-        rows_of(w, t, &g->pools[i]->idle, row);
-        rows_of(w, t, &g->pools[i]->login, row);
-    }
+    GROUPS_FOR_EACH (g, w)
+        for (int i = 0; i < POOL_SLOTS; i++) {
+            if (!g->pools[i])
+                continue;
+            rows_of(w, t, &g->pools[i]->busy, row);
+            rows_of(w, t, &g->pools[i]->idle, row);
+            rows_of(w, t, &g->pools[i]->login, row);
+        }
 }
 
 static void stats_rows_servers(struct worker *w, struct table *t)
@@ -394,11 +387,11 @@ static void stats_rows_sockets(struct worker *w, struct table *t)
 
 static uint64_t servers_on(struct worker *w, int cluster, int node)
 {
-    struct pool_group *g, *tmp;
     uint64_t n = 0;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->cluster == cluster && g->pools[node])
-        n += g->pools[node]->idle.count + g->pools[node]->busy.count + g->pools[node]->login.count;
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == cluster && g->pools[node])
+            n += g->pools[node]->idle.count + g->pools[node]->busy.count +
+                 g->pools[node]->login.count;
     return n;
 }
 
@@ -425,9 +418,7 @@ static void stats_rows_traffic(struct worker *w, struct table *t)
     struct {
         uint64_t queries, query_time, waiting;
     } groups[REPL_CLUSTERS_MAX] = {0};
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         groups[g->cluster].queries += g->stats.queries;
         groups[g->cluster].query_time += g->stats.query_time;
         groups[g->cluster].waiting += g->welcome_waiters.count;

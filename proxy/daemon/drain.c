@@ -81,10 +81,8 @@ static int sweep(struct worker *w, int cluster, bool cut)
     /* While there is no writer all who write are held, and the sessions that rest on the old one will lose it anyway. */
     const struct topology *t = worker_topo(w, cluster);
     const bool held = t && t->writer == TOPO_NO_WRITER;
-    struct pool_group *g, *tmp;
     int left = 0;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (g->cluster != cluster)
             continue;
         for (int i = 0; i < POOL_SLOTS; i++)
@@ -120,15 +118,15 @@ static void check_waits(struct worker *w, int cluster)
 /* Who waits in a pool of a node that changed chooses again. */
 static void reroute(struct worker *w, int cluster, const uint8_t *changes)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    for (int i = 0; g->cluster == cluster && i < POOL_SLOTS; i++) {
-        if (!g->pools[i] || (i < TOPO_NODES_MAX && !changes[i]))
-            continue;
-        g->pools[i]->retry_at = 0; /* what failed before says nothing about the node as it is now */
-        if (!list_empty(&g->pools[i]->waiters))
-            pool_reroute(g->pools[i]);
-    }
+    GROUPS_FOR_EACH (g, w)
+        for (int i = 0; g->cluster == cluster && i < POOL_SLOTS; i++) {
+            if (!g->pools[i] || (i < TOPO_NODES_MAX && !changes[i]))
+                continue;
+            g->pools[i]->retry_at =
+                0; /* what failed before says nothing about the node as it is now */
+            if (!list_empty(&g->pools[i]->waiters))
+                pool_reroute(g->pools[i]);
+        }
 }
 
 static bool same_places(const struct topology *a, const struct topology *b)
@@ -155,10 +153,9 @@ static void move_places(struct worker *w, int cluster, const struct topology *ol
 
 static void want_welcomes(struct worker *w, int cluster)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->cluster == cluster)
-        pool_want_welcome(g);
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == cluster)
+            pool_want_welcome(g);
 }
 
 void drain_look_again(struct worker *w, int cluster)

@@ -55,10 +55,9 @@ static void end_moved_clients(struct loop_task *task)
 
 static void end_moved(struct worker *w)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->moved)
-        pool_group_reconnect(g, worker_now());
+    GROUPS_FOR_EACH (g, w)
+        if (g->moved)
+            pool_group_reconnect(g, worker_now());
     end_moved_clients(&w->life.end_moved);
 }
 
@@ -90,7 +89,6 @@ void worker_configure(struct worker *w)
 static void adopt_config(struct worker *w, struct config_mail *m)
 {
     struct config *c = m->conf;
-    struct pool_group *g, *tmp;
     config_unref(w->conf);
     w->conf = c;
     tls_ctx_unref(w->server_tls);
@@ -98,8 +96,8 @@ static void adopt_config(struct worker *w, struct config_mail *m)
     free(m);
     w->weak = client_weak_policy(c);
     rule_states_configure(w);
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    pool_group_configure(g, c);
+    GROUPS_FOR_EACH (g, w)
+        pool_group_configure(g, c);
     spread_configure(w);
     end_moved(w);
     rule_states_wake(w);
@@ -288,12 +286,11 @@ int worker_start(struct worker *w, struct err *e)
 static void on_leave(void *owner, const void *copy)
 {
     struct worker *w = owner;
-    struct pool_group *g, *tmp;
     (void)copy;
     const bool first = !w->life.leaving;
     w->life.leaving = true;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    g->moved = true;
+    GROUPS_FOR_EACH (g, w)
+        g->moved = true;
     /* This message repeats. Each reconnect would discard the logins that waiting clients need. */
     if (first)
         end_moved(w);
@@ -325,18 +322,17 @@ static void on_hand_over(void *owner, const void *copy)
 {
     const struct legacy *l = copy;
     struct worker *w = owner;
-    struct pool_group *g, *tmp;
     if (w->life.successor_fd >= 0)
         close(w->life.successor_fd);
     w->life.successor_fd = l->successor_fd;
     w->life.overdue = l->overdue;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    g->moved = true; /* so that each client is looked at when its transaction ends */
+    GROUPS_FOR_EACH (g, w)
+        g->moved = true; /* so that each client is looked at when its transaction ends */
     for (uint32_t i = 0; i < w->clients.n_slots; i++)
         if (w->clients.slots[i])
             (void)client_moves_on(w->clients.slots[i]);
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    close_spare(g);
+    GROUPS_FOR_EACH (g, w)
+        close_spare(g);
 }
 
 void worker_hand_over(struct worker *w, int successor_fd, bool overdue)

@@ -38,19 +38,18 @@ static void learn_settings(struct pool_group *g)
 
 void group_catalog_adopt(struct worker *w, int cluster, const char *dbname, struct catalog_ref *ref)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->cluster == cluster && strcmp(g->dbname, dbname) == 0) {
-        const bool is_new = g->catalog != ref;
-        catalog_unref(g->catalog);
-        g->catalog = catalog_take(ref);
-        if (g->catalog && is_new)
-            learn_settings(g);
-        if (g->catalog)
-            pool_want_welcome(g);
-        else
-            (void)pool_group_forget(g);
-    }
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == cluster && strcmp(g->dbname, dbname) == 0) {
+            const bool is_new = g->catalog != ref;
+            catalog_unref(g->catalog);
+            g->catalog = catalog_take(ref);
+            if (g->catalog && is_new)
+                learn_settings(g);
+            if (g->catalog)
+                pool_want_welcome(g);
+            else
+                (void)pool_group_forget(g);
+        }
 }
 
 bool group_catalog_verified(struct pool_group *g, usec_t since)

@@ -169,6 +169,11 @@ struct pool_watch {
     void (*roles_moved)(struct worker *w, int cluster);
 };
 
+/* The loop over a worker's groups. Its body may free the current group, but no other. */
+#define GROUPS_FOR_EACH(g, w)                                                            \
+    for (struct pool_group *g = (w)->pools.groups, *g##_next = g ? g->hh.next : NULL; g; \
+         g = g##_next, g##_next = g ? g->hh.next : NULL)
+
 /* user: the client's; the group has another one if the database says so. */
 struct pool_group *pool_group_get(struct worker *w, const struct database_conf *db,
                                   const char *database, const char *user,

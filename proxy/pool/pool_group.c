@@ -123,10 +123,9 @@ bool pool_group_forget(struct pool_group *g)
 /* Of the databases and users that came and went the oldest makes room. */
 static bool forget_one(struct worker *w)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (pool_group_forget(g))
-        return true;
+    GROUPS_FOR_EACH (g, w)
+        if (pool_group_forget(g))
+            return true;
     return false;
 }
 
@@ -176,9 +175,8 @@ struct pool_group *pool_group_get(struct worker *w, const struct database_conf *
 
 void pool_groups_fini(struct worker *w)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    group_free(g, "shutting down");
+    GROUPS_FOR_EACH (g, w)
+        group_free(g, "shutting down");
 }
 
 /* Pools of nodes that are gone stay behind the last node until they are empty: they have no current server. */
@@ -208,10 +206,8 @@ static void group_move(struct pool_group *g, const struct topology *t)
 
 void pool_groups_move(struct worker *w, int cluster, const struct topology *t)
 {
-    struct pool_group *g, *tmp;
     memset(w->pools.in_flight[cluster], 0, sizeof(w->pools.in_flight[cluster]));
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (g->cluster != cluster)
             continue;
         group_move(g, t);

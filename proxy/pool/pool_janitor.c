@@ -207,10 +207,8 @@ static int count_demand(const struct pool *p, usec_t now)
 
 void pool_groups_tick(struct worker *w, usec_t now)
 {
-    struct pool_group *g, *tmp;
     int rooms = 0;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         pool_want_welcome(g);
         keep_group_warm(g, now);
     }

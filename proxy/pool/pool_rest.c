@@ -32,23 +32,20 @@ static bool has_servers(const struct pool_group *g)
  * all workers forget the database at once. */
 static void forget_user(struct pool_group *g)
 {
-    struct pool_group *heir, *tmp;
     const struct group_stats s = g->stats;
-    HASH_ITER(hh, g->w->pools.groups, heir, tmp)
-    if (heir != g && strcmp(heir->database, g->database) == 0) {
-        if (pool_group_forget(g))
-            counters_inherit(&heir->stats, &s);
-        return;
-    }
+    GROUPS_FOR_EACH (heir, g->w)
+        if (heir != g && strcmp(heir->database, g->database) == 0) {
+            if (pool_group_forget(g))
+                counters_inherit(&heir->stats, &s);
+            return;
+        }
     if (!has_servers(g))
         catalogs_unused(g->w, g->cluster, g->dbname);
 }
 
 void pool_groups_rest(struct worker *w, usec_t now)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         role_key_rest(g);
         if (g->n_clients > 0 || g->stats.logins != g->logins_seen) {
             note_use(g, now);

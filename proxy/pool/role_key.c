@@ -206,10 +206,9 @@ static void on_key(void *owner, const void *copy)
 {
     const struct key_note *n = copy;
     struct worker *w = owner;
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (takes_note(g, n) && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
-        g->role.due = true;
+    GROUPS_FOR_EACH (g, w)
+        if (takes_note(g, n) && replace(g, &n->creds) && g->role.key != ROLE_KEY_GOOD)
+            g->role.due = true;
     password_unref(n->creds.password);
 }
 
@@ -218,7 +217,7 @@ static void on_refused_key(void *owner, const void *copy)
 {
     const struct key_note *n = copy;
     const struct worker *w = owner;
-    for (struct pool_group *g = w->pools.groups; g; g = g->hh.next)
+    GROUPS_FOR_EACH (g, w)
         if (g->cluster == n->cluster && !g->replication && strcmp(g->user, n->user) == 0 &&
             strcmp(g->dbname, n->dbname) == 0 && role_key_is_password(g) &&
             g->creds.accepted_at <= n->creds.accepted_at && creds_equal(&g->creds, &n->creds))

@@ -50,10 +50,8 @@ static void distrust(struct pool_group *g, usec_t distrusted_at)
 
 void roles_adopt(struct worker *w, const struct role_update *update)
 {
-    struct pool_group *g, *tmp;
     bool changed = false;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (g->cluster != update->cluster || g->replication)
             continue;
         if (update->status.distrusted_at) {
@@ -66,11 +64,11 @@ void roles_adopt(struct worker *w, const struct role_update *update)
     }
     if (changed)
         w->watch->roles_moved(w, update->cluster);
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->cluster == update->cluster && g->role.asked) {
-        g->role.asked = false;
-        pool_want_welcome(g);
-    }
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == update->cluster && g->role.asked) {
+            g->role.asked = false;
+            pool_want_welcome(g);
+        }
 }
 
 void roles_expect(struct pool_group *g, uint32_t oid)
@@ -109,9 +107,7 @@ bool roles_admit(struct server *s)
 
 void roles_list_pools(struct worker *w, struct table *t)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (g->replication)
             continue;
         table_cell(t, g->dbname);

@@ -62,7 +62,6 @@ static void look_at(struct worker *w, int cluster)
 {
     const struct topology *t = worker_topo(w, cluster);
     struct spread *s = &w->spread[cluster];
-    struct pool_group *g, *tmp;
     struct limit *before[TOPO_NODES_MAX];
     memcpy(before, s->limits, sizeof(before));
     memset(s->limits, 0, sizeof(s->limits));
@@ -74,9 +73,9 @@ static void look_at(struct worker *w, int cluster)
     }
     for (int i = 0; i < TOPO_NODES_MAX; i++)
         limit_unref(before[i]);
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (g->cluster == cluster)
-        spread_group(g);
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == cluster)
+            spread_group(g);
 }
 
 void spread_configure(struct worker *w)

@@ -64,9 +64,8 @@ static bool is_meant(const struct lap *l, const struct pool_group *g)
 
 static void count_clients(struct lap *l, struct worker *w)
 {
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    l->clients += is_meant(l, g) ? g->n_clients : 0;
+    GROUPS_FOR_EACH (g, w)
+        l->clients += is_meant(l, g) ? g->n_clients : 0;
     /* Its own session does not count: a database may be the template while one is in it. */
     const struct client *c = w == l->from ? client_find(w, l->of->slot, l->of->serial) : NULL;
     if (c && is_meant(l, c->group))
@@ -85,9 +84,7 @@ static void close_stale(struct pool *p)
 static void close_servers(const struct lap *l, struct worker *w)
 {
     const struct topology *t = worker_topo(w, l->cluster);
-    struct pool_group *g, *tmp;
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    {
+    GROUPS_FOR_EACH (g, w) {
         if (!is_meant(l, g))
             continue;
         if (l->step == LAP_CLOSES)
@@ -112,12 +109,11 @@ static void end_clients(const struct lap *l, struct worker *w)
 
 static void forget(const struct lap *l, struct worker *w)
 {
-    struct pool_group *g, *tmp;
     if (l->command.force)
         end_clients(l, w);
-    HASH_ITER(hh, w->pools.groups, g, tmp)
-    if (is_meant(l, g))
-        (void)pool_group_forget(g);
+    GROUPS_FOR_EACH (g, w)
+        if (is_meant(l, g))
+            (void)pool_group_forget(g);
 }
 
 static void take_part(struct lap *l, struct worker *w)
