@@ -29,13 +29,13 @@ static const usec_t FAILSAFE_WAIT = 10 * USEC_PER_SEC;
 static const usec_t RULES_WAIT = 10 * USEC_PER_SEC;
 
 struct takeover {
-    struct proxy *proxy;
+    struct proxy *proxy; /* NULL before takeover_start */
     char path[CONF_PATH_MAX + 16];
     int listen_fd; /* where the other one comes to; -1: it has come */
     int fd;        /* to it; -1: it has ended */
     uv_poll_t poll;
     uv_timer_t ready_check;
-    bool started, serves;
+    bool serves;
     usec_t started_at;
 };
 
@@ -257,7 +257,6 @@ static void on_ready_check(uv_timer_t *h)
 void takeover_start(struct takeover *t, struct proxy *p)
 {
     t->proxy = p;
-    t->started = true;
     t->started_at = clock_now(clock_real());
     t->poll.data = t->ready_check.data = t;
     publish_elder(p->publish, end_elder, t);
@@ -286,7 +285,7 @@ int takeover_elder_pid(const struct takeover *t)
 
 void takeover_close(struct takeover *t)
 {
-    if (!t || !t->started)
+    if (!t || !t->proxy)
         return;
     if (t->serves)
         end_elder(t);

@@ -48,8 +48,7 @@ static bool next_value_is(struct reader *values, uint64_t expected)
     char text[24];
     struct slice value;
     snprintf(text, sizeof(text), "%llu", (unsigned long long)expected);
-    return decode_value_next(values, &value) && value.n == strlen(text) &&
-           memcmp(value.p, text, value.n) == 0;
+    return decode_value_next(values, &value) && slice_eq(value, text);
 }
 
 /* IDENTIFY_SYSTEM returns the system identifier and the timeline. A replica's timeline may have changed since its last probe. */

@@ -113,13 +113,10 @@ void client_breaks_protocol(struct client *c, const char *what)
 static void answer_and_skip(struct client *c)
 {
     track_writes_finish(c, TX_IDLE);
-    if (c->batch->sent == BATCH_WHOLE) {
+    if (c->batch->sent == BATCH_WHOLE)
         client_send_ready(c);
-        client_batch_reset(c, false);
-        return;
-    }
-    /* The rest up to Sync is still to come, or waits in c->in. */
-    c->answers.skip = SKIP_TO_SYNC;
+    else /* The rest up to Sync is still to come, or waits in c->in. */
+        c->answers.skip = SKIP_TO_SYNC;
     client_batch_reset(c, false);
 }
 

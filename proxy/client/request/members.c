@@ -23,7 +23,7 @@ struct members {
     void *arg;
     struct list senders;
     int elder;
-    bool closing;
+    /* Set by members_close. */
     void (*closed)(void *arg);
     void *closed_arg;
 };
@@ -72,9 +72,8 @@ static void release(struct request *r)
 
 static void end_if_closed(struct members *m)
 {
-    if (!m->closing || !list_empty(&m->senders))
-        return;
-    m->closed(m->closed_arg);
+    if (m->closed && list_empty(&m->senders))
+        m->closed(m->closed_arg);
 }
 
 static void on_closed(struct oneshot *c)
@@ -208,7 +207,7 @@ static bool is_repeated(const struct table *t, int row, const char *address)
 void members_cancel(struct members *m, const struct members_cancel *k, void (*done)(void *arg),
                     void *arg)
 {
-    struct request *r = m->closing ? NULL : calloc(1, sizeof(*r));
+    struct request *r = m->closed ? NULL : calloc(1, sizeof(*r));
     if (!r) {
         done(arg);
         return;
@@ -241,7 +240,6 @@ void members_free(struct members *m)
 
 void members_close(struct members *m, void (*done)(void *arg), void *arg)
 {
-    m->closing = true;
     m->closed = done;
     m->closed_arg = arg;
     LIST_FOR_EACH (n, &m->senders)
