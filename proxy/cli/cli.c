@@ -49,38 +49,50 @@ struct option {
     char letter;     /* 0: none */
     const char *arg; /* NULL: a switch; in []: may be left out, and follows a = */
     enum option_id id;
+    /* The offset in struct cli of a switch's bool, or of the value; 0 if apply_option() needs none. */
+    size_t member;
     const char *doc;
 };
 
+#define AT(member) offsetof(struct cli, member)
+
 static const struct option options[] = {
-    {"config", 'c', "FILE", OPT_CONFIG,
+    {"config", 'c', "FILE", OPT_CONFIG, AT(src.file),
      "configuration file; default $TANIST_CONF, else " SYSTEM_CONF_FILE},
-    {"set", 's', "SECTION.NAME=VALUE", OPT_SET,
+    {"set", 's', "SECTION.NAME=VALUE", OPT_SET, 0,
      "one setting, overriding the file; may be repeated"},
-    {"format", 'f', "table|json|tsv", OPT_FORMAT, "how to print"},
-    {"wide", 'w', NULL, OPT_WIDE, "all columns, also those that do not fit the terminal"},
-    {"watch", 0, "[SECONDS]", OPT_WATCH, "repeat, by default every 2 seconds"},
-    {"follow", 0, NULL, OPT_FOLLOW, "keep printing new events"},
-    {"to", 't', "NODE", OPT_TO, "the node to promote; default: the best candidate"},
-    {"output", 'o', "FILE", OPT_OUTPUT, "write to this new file, not to standard output"},
-    {"at", 0, "TIME", OPT_AT, "begin then: YYYY-MM-DD HH:MM[:SS] (UTC, or with a zone), or +10min"},
-    {"cluster", 0, "NAME", OPT_CLUSTER, "which cluster, if there are several"},
-    {"database", 'd', "NAME", OPT_DATABASE,
+    {"format", 'f', "table|json|tsv", OPT_FORMAT, 0, "how to print"},
+    {"wide", 'w', NULL, OPT_WIDE, AT(wide), "all columns, also those that do not fit the terminal"},
+    {"watch", 0, "[SECONDS]", OPT_WATCH, AT(watch_s), "repeat, by default every 2 seconds"},
+    {"follow", 0, NULL, OPT_FOLLOW, AT(follow), "keep printing new events"},
+    {"to", 't', "NODE", OPT_TO, AT(to), "the node to promote; default: the best candidate"},
+    {"output", 'o', "FILE", OPT_OUTPUT, AT(output),
+     "write to this new file, not to standard output"},
+    {"at", 0, "TIME", OPT_AT, AT(at),
+     "begin then: YYYY-MM-DD HH:MM[:SS] (UTC, or with a zone), or +10min"},
+    {"cluster", 0, "NAME", OPT_CLUSTER, AT(cluster), "which cluster, if there are several"},
+    {"database", 'd', "NAME", OPT_DATABASE, AT(database),
      "database of the session; default postgres, for a login the user's name"},
-    {"user", 'U', "NAME", OPT_USER, "user of the session"},
-    {"application", 0, "NAME", OPT_APPLICATION, "application_name of its session"},
-    {"address", 0, "ADDRESS", OPT_ADDRESS, "address of its client, or unix; default 127.0.0.1"},
-    {"listener", 0, "NAME", OPT_LISTENER, "listener of its client; default: the first"},
-    {"tls", 0, NULL, OPT_TLS, "its client uses TLS"},
-    {"replication", 0, NULL, OPT_REPLICATION, "its client asks for physical replication"},
-    {"timeout", 0, "SECONDS", OPT_TIMEOUT, "how long to wait for the answer"},
-    {"dry-run", 'n', NULL, OPT_DRY_RUN, "only print what would be done"},
-    {"accept-data-loss", 0, NULL, OPT_ACCEPT, "promote although commits may be lost"},
-    {"in-place", 0, NULL, OPT_IN_PLACE, "remove the old data first, where two copies do not fit"},
-    {"yes", 'y', NULL, OPT_YES, "do not ask"},
-    {"takeover", 0, NULL, OPT_TAKEOVER, "take over from the daemon that runs, without a pause"},
-    {"live", 0, NULL, OPT_LIVE, "also connect to every node, and to etcd"},
-    {"crash-at", 0, "TOKEN", OPT_CRASH_AT,
+    {"user", 'U', "NAME", OPT_USER, AT(user), "user of the session"},
+    {"application", 0, "NAME", OPT_APPLICATION, AT(application), "application_name of its session"},
+    {"address", 0, "ADDRESS", OPT_ADDRESS, AT(address),
+     "address of its client, or unix; default 127.0.0.1"},
+    {"listener", 0, "NAME", OPT_LISTENER, AT(listener),
+     "listener of its client; default: the first"},
+    {"tls", 0, NULL, OPT_TLS, AT(tls), "its client uses TLS"},
+    {"replication", 0, NULL, OPT_REPLICATION, AT(replication),
+     "its client asks for physical replication"},
+    {"timeout", 0, "SECONDS", OPT_TIMEOUT, AT(timeout_s), "how long to wait for the answer"},
+    {"dry-run", 'n', NULL, OPT_DRY_RUN, AT(dry_run), "only print what would be done"},
+    {"accept-data-loss", 0, NULL, OPT_ACCEPT, AT(accept_data_loss),
+     "promote although commits may be lost"},
+    {"in-place", 0, NULL, OPT_IN_PLACE, AT(in_place),
+     "remove the old data first, where two copies do not fit"},
+    {"yes", 'y', NULL, OPT_YES, AT(yes), "do not ask"},
+    {"takeover", 0, NULL, OPT_TAKEOVER, AT(takeover),
+     "take over from the daemon that runs, without a pause"},
+    {"live", 0, NULL, OPT_LIVE, AT(live), "also connect to every node, and to etcd"},
+    {"crash-at", 0, "TOKEN", OPT_CRASH_AT, 0,
      "for tests: exit at once when a failover enters this state, or before this step"},
 };
 
@@ -313,72 +325,28 @@ static bool add_set(struct cli *cli, const char *value)
     return true;
 }
 
-static bool apply_option(struct cli *cli, enum option_id id, const char *value)
+static bool apply_option(struct cli *cli, const struct option *o, const char *value)
 {
-    switch ((unsigned)id) {
-    case OPT_CONFIG:
-        cli->src.file = value;
-        return true;
+    void *member = (char *)cli + o->member;
+    switch ((unsigned)o->id) {
     case OPT_SET:
         return add_set(cli, value);
     case OPT_FORMAT:
         return set_format(cli, value);
-    case OPT_TO:
-        cli->to = value;
-        return true;
-    case OPT_OUTPUT:
-        cli->output = value;
-        return true;
-    case OPT_AT:
-        cli->at = value;
-        return true;
-    case OPT_CLUSTER:
-        cli->cluster = value;
-        return true;
-    case OPT_DATABASE:
-        cli->database = value;
-        return true;
-    case OPT_USER:
-        cli->user = value;
-        return true;
-    case OPT_APPLICATION:
-        cli->application = value;
-        return true;
-    case OPT_ADDRESS:
-        cli->address = value;
-        return true;
-    case OPT_LISTENER:
-        cli->listener = value;
-        return true;
-    case OPT_TLS:
-        return cli->tls = true;
-    case OPT_REPLICATION:
-        return cli->replication = true;
     case OPT_TIMEOUT:
-        return set_seconds(&cli->timeout_s, "timeout", value);
-    case OPT_DRY_RUN:
-        return cli->dry_run = true;
-    case OPT_IN_PLACE:
-        return cli->in_place = true;
-    case OPT_ACCEPT:
-        return cli->accept_data_loss = true;
-    case OPT_YES:
-        return cli->yes = true;
-    case OPT_TAKEOVER:
-        return cli->takeover = true;
-    case OPT_LIVE:
-        return cli->live = true;
-    case OPT_WIDE:
-        return cli->wide = true;
+        return set_seconds(member, o->name, value);
     case OPT_WATCH:
-        return set_seconds(&cli->watch_s, "watch", value ? value : "2");
-    case OPT_FOLLOW:
-        return cli->follow = true;
+        return set_seconds(member, o->name, value ? value : "2");
     case OPT_CRASH_AT:
         crash_at_set(value);
         return true;
     default:
-        BUG("an option without a handler");
+        BUG_ON(!o->member);
+        if (o->arg)
+            *(const char **)member = value;
+        else
+            *(bool *)member = true;
+        return true;
     }
 }
 
@@ -403,7 +371,7 @@ static bool parse_option(struct cli *cli, const struct command *c, char **argv, 
         return false;
     }
     *i += takes_argument(o) && !equals;
-    return apply_option(cli, o->id, value);
+    return apply_option(cli, o, value);
 }
 
 static bool parse_arguments(struct cli *cli, const struct command *c, char **argv)
