@@ -47,7 +47,7 @@ struct cli {
 /* The whole program; returns its exit code. */
 int cli_main(int argc, char **argv);
 
-/* Commands, in cli_daemon.c, cli_show.c, cli_explain_login.c, cli_top.c and cli_admin.c. */
+/* Commands, in cli_daemon.c, cli_show.c, cli_top.c and cli_admin.c. */
 int cli_serve(const struct cli *cli);
 int cli_check(const struct cli *cli);
 int cli_config_dump(const struct cli *cli);

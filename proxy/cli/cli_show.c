@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "replication/base/str.h"
@@ -51,6 +52,8 @@ struct view {
     const char *const *columns; /* without a width; NULL: all */
     const char *const *narrow;  /* on a terminal, the most important first */
     const char *note;           /* of these, the one that is shown below each row */
+    /* The optional test of the rows that makes the exit code CLI_REFUSED. */
+    bool (*refuses)(const struct table *t);
 };
 
 static int show(const struct cli *cli, const struct view *v, FILE *out)
@@ -66,6 +69,8 @@ static int show(const struct cli *cli, const struct view *v, FILE *out)
         cli_print_people(t, v->narrow, v->note, &cli->style, out);
     else if (t)
         cli_print_people(t, v->columns, NULL, &cli->style, out);
+    if (t && v->refuses && v->refuses(t))
+        rc = CLI_REFUSED;
     table_free(t);
     cli_conn_close(conn);
     return rc;
@@ -80,7 +85,7 @@ static int topology(const struct cli *cli, FILE *out)
     static const char *const narrow[] = {"node", "role",   "state",   "readable",       "lag_bytes",
                                          "host", "port",   "reason",  "replay_lsn",     "timeline",
                                          "zone", "weight", "cluster", "server_version", NULL};
-    return show(cli, &(struct view){"SHOW NODES", columns, narrow, "reason"}, out);
+    return show(cli, &(struct view){"SHOW NODES", columns, narrow, "reason", NULL}, out);
 }
 
 static int pools(const struct cli *cli, FILE *out)
@@ -91,15 +96,12 @@ static int pools(const struct cli *cli, FILE *out)
     static const char *const narrow[] = {"database", "user",      "cl_active", "cl_waiting",
                                          "maxwait",  "sv_active", "sv_idle",   "sv_used",
                                          "sv_login", "pool_mode", NULL};
-    return show(cli, &(struct view){"SHOW POOLS", columns, narrow, NULL}, out);
+    return show(cli, &(struct view){"SHOW POOLS", columns, narrow, NULL, NULL}, out);
 }
 
-static int explain(const struct cli *cli, FILE *out)
+/* Appends the options that describe a session, without the closing parenthesis. Returns false if there are none. */
+static bool open_session_options(const struct cli *cli, struct strbuf *b)
 {
-    char sql[CLI_SQL_MAX];
-    struct strbuf b;
-    strbuf_init(&b, sql, sizeof sql);
-    strbuf_adds(&b, "EXPLAIN ROUTE ");
     const char *const options[][2] = {{"DATABASE", cli->database},
                                       {"USER", cli->user},
                                       {"APPLICATION", cli->application},
@@ -109,16 +111,26 @@ static int explain(const struct cli *cli, FILE *out)
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         if (!options[i][1])
             continue;
-        strbuf_addf(&b, "%s%s ", given++ ? ", " : "(", options[i][0]);
-        strbuf_add_sql_ident(&b, options[i][1]);
+        strbuf_addf(b, "%s%s ", given++ ? ", " : "(", options[i][0]);
+        strbuf_add_sql_ident(b, options[i][1]);
     }
-    strbuf_adds(&b, given ? ") " : "");
+    return given > 0;
+}
+
+static int explain(const struct cli *cli, FILE *out)
+{
+    char sql[CLI_SQL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof sql);
+    strbuf_adds(&b, "EXPLAIN ROUTE ");
+    if (open_session_options(cli, &b))
+        strbuf_adds(&b, ") ");
     strbuf_adds(&b, cli->args[0]);
     if (b.truncated) {
         fprintf(stderr, "tanist: the statement is longer than %d bytes\n", CLI_SQL_MAX - 256);
         return CLI_USAGE;
     }
-    return show(cli, &(struct view){sql, NULL, NULL, "explanation"}, out);
+    return show(cli, &(struct view){sql, NULL, NULL, "explanation", NULL}, out);
 }
 
 /* ---- Status ------------------------------------------------------------------------------------------------------- */
@@ -189,7 +201,7 @@ static int events(const struct cli *cli, FILE *out)
 {
     static const char *const narrow[] = {"time",    "level",   "event", "node",
                                          "cluster", "message", NULL};
-    return show(cli, &(struct view){"SHOW EVENTS", event_columns, narrow, "message"}, out);
+    return show(cli, &(struct view){"SHOW EVENTS", event_columns, narrow, "message", NULL}, out);
 }
 
 /* Those that are newer than *last, which moves on. */
@@ -261,4 +273,30 @@ int cli_pools(const struct cli *cli)
 int cli_explain(const struct cli *cli)
 {
     return print_or_watch(cli, explain);
+}
+
+static bool is_login_refused(const struct table *t)
+{
+    const int row = table_find_row(t, "verdict");
+    return row < 0 || strcmp(table_get(t, row, 1), "refuse") == 0;
+}
+
+int cli_explain_login(const struct cli *cli)
+{
+    if (!cli->user) {
+        fputs("tanist: explain-login needs --user NAME\n", stderr);
+        return CLI_USAGE;
+    }
+    char sql[CLI_SQL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof sql);
+    strbuf_adds(&b, "EXPLAIN LOGIN ");
+    (void)open_session_options(cli, &b);
+    strbuf_addf(&b, "%s%s)", cli->tls ? ", TLS" : "", cli->replication ? ", REPLICATION" : "");
+    if (b.truncated) {
+        fputs("tanist: a name is too long\n", stderr);
+        return CLI_USAGE;
+    }
+
+    return show(cli, &(struct view){sql, NULL, NULL, "explanation", is_login_refused}, stdout);
 }
