@@ -10,6 +10,7 @@
 
 #include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
+#include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
@@ -17,7 +18,6 @@
 #include "replication/service/node_check.h"
 #include "replication/service/etcd_check.h"
 #include "cli_ask.h"
-#include "cli_check_tls.h"
 #include "cli_conn.h"
 #include "cli_hba_check.h"
 #include "cli_slots.h"
@@ -325,6 +325,36 @@ static int check_section(const struct config *c, const struct node_conf *section
     return answer.n > 0 ? bad : check_node(c, section, timeout_s, out, any_tls);
 }
 
+/* A proxy on this host brings clients from other hosts. */
+static bool serves_only_this_host(const struct listen_conf *l)
+{
+    return !*l->proxy_protocol_from && (strcmp(l->address, "localhost") == 0 ||
+                                        networks_contain("127.0.0.0/8, ::1", slice_of(l->address)));
+}
+
+/* Warns of listeners without TLS. Call it only if a node has ssl = on. */
+static void check_plain_listeners(const struct config *c)
+{
+    int local = 0;
+    for (int i = 0; i < c->n_listens; i++) {
+        const struct listen_conf *l = &c->listens[i];
+        if (l->tls != TLS_OFF)
+            continue;
+        if (serves_only_this_host(l))
+            local++;
+        else
+            fprintf(stderr,
+                    "warning: the nodes offer TLS, but [listen %s] does not, so clients with "
+                    "sslmode=prefer connect unencrypted: set tls, tls_cert_file and tls_key_file\n",
+                    l->name);
+    }
+    /* Debian's default cluster has ssl = on, and our default listener is on loopback, where nothing is exposed. */
+    if (local == c->n_listens)
+        fprintf(stderr,
+                "note: the nodes offer TLS, but tanist, which listens only on loopback, does "
+                "not: set tls in [listen] for clients with sslmode=require\n");
+}
+
 /* Nodes of one cluster are copies of one system. */
 static int check_same_system(const struct table *t)
 {
@@ -356,7 +386,7 @@ static int check_live(const struct cli *cli, const struct config *c)
         bad +=
             check_section(c, &c->repl.nodes[i], cli->timeout_s ? cli->timeout_s : 5, t, &any_tls);
     if (any_tls)
-        cli_check_plain_listeners(c);
+        check_plain_listeners(c);
     bad += check_same_system(t);
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);

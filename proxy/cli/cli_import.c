@@ -14,18 +14,6 @@
 #include "proxy/net/tls.h"
 #include "cli.h"
 
-static bool write_all(int fd, const char *text)
-{
-    for (size_t n = strlen(text); n > 0;) {
-        const ssize_t done = write(fd, text, n);
-        if (done < 0 && errno != EINTR)
-            return false;
-        text += done > 0 ? done : 0;
-        n -= done > 0 ? (size_t)done : 0;
-    }
-    return true;
-}
-
 /* A new file that only its owner can read, as there may be passwords in it. */
 static int create(const char *path, const char *text)
 {
@@ -36,7 +24,7 @@ static int create(const char *path, const char *text)
             fputs("Choose another name, or remove the file first.\n", stderr);
         return CLI_USAGE;
     }
-    const bool written = write_all(fd, text);
+    const bool written = dprintf(fd, "%s", text) >= 0;
     if (close(fd) == 0 && written)
         return CLI_OK;
     fprintf(stderr, "tanist: cannot write %s: %s\n", path, strerror(errno));
@@ -67,7 +55,7 @@ static bool passes_check(const char *text, const char *name)
     char path[32];
     struct config *c = NULL;
     const int fd = memfd_create("import", MFD_CLOEXEC);
-    if (fd < 0 || !write_all(fd, text)) {
+    if (fd < 0 || dprintf(fd, "%s", text) < 0) {
         fprintf(stderr, "tanist: cannot check the result: %s\n", strerror(errno));
         return false;
     }

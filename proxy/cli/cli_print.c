@@ -5,7 +5,6 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "cli_colour.h"
 #include "cli_text.h"
 
 /* Which columns of a table are shown. */
@@ -49,6 +48,35 @@ static const char *bool_text(const char *column, const char *text, const char *y
 
 /* ---- For people --------------------------------------------------------------------------------------------------- */
 
+/* A colour says how bad a value is. Nothing is shown by colour alone. */
+enum cli_colour { CLI_PLAIN = 0, CLI_BOLD, CLI_GOOD, CLI_WARNING, CLI_BAD, CLI_COLOUR_NR };
+
+static const char *const colour_codes[CLI_COLOUR_NR] = {"\033[0m", "\033[1m", "\033[32m",
+                                                        "\033[33m", "\033[31m"};
+
+static const struct {
+    const char *column, *text;
+    enum cli_colour colour;
+} colours[] = {
+    {"state", "ok", CLI_GOOD},           {"state", "suspect", CLI_WARNING},
+    {"state", "unknown", CLI_WARNING},   {"state", "paused", CLI_WARNING},
+    {"state", "down", CLI_BAD},          {"role", "primary", CLI_BOLD},
+    {"writer", "none", CLI_BAD},         {"readable", "f", CLI_WARNING},
+    {"eligible", "f", CLI_WARNING},      {"failover_possible", "f", CLI_WARNING},
+    {"failover_safe", "f", CLI_WARNING}, {"level", "notice", CLI_BOLD},
+    {"level", "warning", CLI_WARNING},   {"level", "error", CLI_BAD},
+    {"level", "fatal", CLI_BAD},         {"decides", "t", CLI_BOLD},
+    {"state", "silent", CLI_BAD},        {"state", "behind", CLI_WARNING},
+};
+
+static enum cli_colour colour_of(const char *column, const char *text)
+{
+    for (size_t i = 0; text && i < ARRAY_LEN(colours); i++)
+        if (strcmp(colours[i].column, column) == 0 && strcmp(colours[i].text, text) == 0)
+            return colours[i].colour;
+    return CLI_PLAIN;
+}
+
 static int width_of(const char *s)
 {
     return cli_text_width(slice_of(s));
@@ -68,10 +96,10 @@ static void put_cell(const struct cell *c, FILE *out)
     if (c->right)
         fprintf(out, "%*s", pad, "");
     if (c->colour && *text)
-        fputs(cli_colour_code(c->colour), out);
+        fputs(colour_codes[c->colour], out);
     cli_text_put(slice_of(text), CLI_TEXT_LINE, out);
     if (c->colour && *text)
-        fputs(cli_colour_code(CLI_PLAIN), out);
+        fputs(colour_codes[CLI_PLAIN], out);
     if (!c->right && !c->last)
         fprintf(out, "%*s", pad, "");
     if (!c->last)
@@ -179,7 +207,7 @@ static void print_line(const struct layout *l, const struct table *t, int row, b
                                .last = i == l->shown.n - 1,
                                .colour = !colour   ? CLI_PLAIN
                                          : row < 0 ? CLI_BOLD
-                                                   : cli_colour_of(name, table_get(t, row, col))};
+                                                   : colour_of(name, table_get(t, row, col))};
         put_cell(&c, out);
     }
     fputc('\n', out);
