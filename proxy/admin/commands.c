@@ -72,17 +72,6 @@ static void commands_on_done(void *arg, const struct err *e, const char *text)
         console_answer_tag(call, call->command->words);
 }
 
-static int commands_cluster(struct console_call *call)
-{
-    const struct repl_conf *r = &call->proxy->conf->repl;
-    if (!*call->parsed.cluster)
-        return -1;
-    for (int i = 0; i < r->n_clusters; i++)
-        if (strcmp(r->clusters[i].name, call->parsed.cluster) == 0)
-            return i;
-    return -2;
-}
-
 static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
 {
     switch ((int)parsed->id) {
@@ -153,16 +142,17 @@ static bool commands_time(const char *text, usec_t *delay)
 
 void commands_manager(struct console_call *call)
 {
+    const char *cluster = call->parsed.cluster;
     struct manager_cmd cmd = {
         .kind = commands_kind(&call->parsed),
-        .cluster = commands_cluster(call),
+        .cluster = *cluster ? repl_conf_cluster_index(&call->proxy->conf->repl, cluster) : -1,
         .dry_run = call->parsed.dry_run,
         .accept_data_loss = call->parsed.accept_data_loss,
         .in_place = call->parsed.in_place,
     };
-    if (cmd.cluster == -2) {
+    if (cmd.cluster < 0 && *cluster) {
         char message[128];
-        snprintf(message, sizeof message, "there is no cluster \"%s\"", call->parsed.cluster);
+        snprintf(message, sizeof message, "there is no cluster \"%s\"", cluster);
         console_answer_error(call, ERRRESP_INVALID_PARAMETER_VALUE, message,
                              "SHOW CLUSTERS lists them.");
         return;

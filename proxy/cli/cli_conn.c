@@ -195,11 +195,13 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
     return rc == ERR_IO && !*e->sqlstate ? cli_conn_missing(dir, port, e) : rc;
 }
 
-int cli_conn_open_node(const char *conninfo, const struct node_conf *node, int timeout_s,
+int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e)
 {
     char port_text[16];
     snprintf(port_text, sizeof port_text, "%d", (int)node->port);
+    const int cluster = repl_conf_cluster_index(repl, node->cluster);
+    const char *conninfo = cluster < 0 ? "" : repl->clusters[cluster].monitor;
     /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
     const char *const keys[] = {"dbname", "host", "hostaddr", "port", "application_name", NULL};
     const char *const values[] = {conninfo,  node->host,     node->found_at,

@@ -15,8 +15,9 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
  * else 0. The default state_dir depends on the user, so the daemon's may be another one. */
 int cli_conn_find_forbidden(int port, struct err *e) MUST_CHECK;
 struct node_conf;
+struct repl_conf;
 /* A node by the monitor's connection string; host and port are added. */
-int cli_conn_open_node(const char *conninfo, const struct node_conf *node, int timeout_s,
+int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e) MUST_CHECK;
 void cli_conn_close(struct cli_conn *c); /* NULL is fine */
 

@@ -202,14 +202,6 @@ static int check_tls(const struct config *c)
     return bad;
 }
 
-static const char *monitor_of(const struct config *c, const struct node_conf *n)
-{
-    for (int i = 0; i < c->repl.n_clusters; i++)
-        if (strcmp(c->repl.clusters[i].name, n->cluster) == 0)
-            return c->repl.clusters[i].monitor;
-    return "";
-}
-
 /* clang-format off */
 EMBED_SQL(cli_sql_node_facts, SQL_FILE("node_facts"));
 EMBED_SQL(cli_sql_lacks_13,
@@ -239,7 +231,7 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
 {
     struct cli_conn *conn = NULL;
     struct table *lacks = NULL;
-    int rc = cli_conn_open_node(monitor_of(c, n), n, timeout_s, &conn, e);
+    int rc = cli_conn_open_node(&c->repl, n, timeout_s, &conn, e);
     if (rc == 0)
         rc = cli_conn_query(conn, cli_sql_node_facts, timeout_s, facts, e);
     const char *quorum = c->repl.failover.synchronous == REPL_QUORUM ? "t" : "f";

@@ -28,7 +28,8 @@ static bool serves(const struct config *c, struct cli_conn *conn, int timeout_s)
         return false;
     for (int row = 0; !ours && row < table_n_rows(clusters); row++) {
         const char *name = table_get(clusters, row, 0);
-        ours = c->repl.n_clusters ? config_cluster_index(c, name) >= 0 : strcmp(name, "main") == 0;
+        ours = c->repl.n_clusters ? repl_conf_cluster_index(&c->repl, name) >= 0
+                                  : strcmp(name, "main") == 0;
     }
     table_free(clusters);
     return ours;

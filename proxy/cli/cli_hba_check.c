@@ -28,7 +28,7 @@ static bool node_has(const struct hba_check *k, int row, const char *column, con
 static int connect_to_row(const struct hba_check *k, int row, struct cli_conn **out, struct err *e)
 {
     const struct repl_conf *repl = &k->conf->repl;
-    const char *name = table_value(k->nodes, row, "node"), *monitor = "";
+    const char *name = table_value(k->nodes, row, "node");
     const int section = repl_conf_section_of(repl, name);
     if (section < 0)
         return err_set(e, ERR_NOTFOUND, "the node is not configured");
@@ -36,10 +36,7 @@ static int connect_to_row(const struct hba_check *k, int row, struct cli_conn **
     const char *found_at = strrchr(name, '@');
     if (node.discover && found_at)
         repl_conf_found_node(&repl->nodes[section], found_at + 1, &node);
-    for (int i = 0; i < repl->n_clusters; i++)
-        if (strcmp(repl->clusters[i].name, node.cluster) == 0)
-            monitor = repl->clusters[i].monitor;
-    return cli_conn_open_node(monitor, &node, k->timeout_s, out, e);
+    return cli_conn_open_node(repl, &node, k->timeout_s, out, e);
 }
 
 /* ---- Without rules ------------------------------------------------------------------------------------------------ */

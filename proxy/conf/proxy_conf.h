@@ -240,8 +240,6 @@ const struct database_conf *config_database(const struct config *c, const char *
 /* The same for a login. What a physical replication client calls its database means nothing, so any will do to find its cluster. */
 const struct database_conf *config_login_database(const struct config *c, const char *database,
                                                   bool physical_replication);
-/* Index in c->repl.clusters; -1: there is none of that name. */
-int config_cluster_index(const struct config *c, const char *name);
 /* That of its cluster. */
 int config_database_cluster(const struct config *c, const struct database_conf *d);
 /* Functions that the settings declare, for classify_opts.override; NULL when there are none. Borrowed. */

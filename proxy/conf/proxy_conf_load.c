@@ -192,7 +192,7 @@ static void config_check_database(struct config *c, struct database_conf *d,
                       c->repl.n_clusters);
         return;
     }
-    if (!*d->cluster || config_cluster_index(c, d->cluster) >= 0)
+    if (!*d->cluster || repl_conf_cluster_index(&c->repl, d->cluster) >= 0)
         return;
     const char *best = NULL;
     unsigned best_distance = 3;

@@ -7,14 +7,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/map.h"
 
-int config_cluster_index(const struct config *c, const char *name)
-{
-    for (int i = 0; i < c->repl.n_clusters; i++)
-        if (strcmp(c->repl.clusters[i].name, name) == 0)
-            return i;
-    return -1;
-}
-
 const struct database_conf *config_database(const struct config *c, const char *database)
 {
     int i = map_get(c->database_names, database, strlen(database));
@@ -32,7 +24,7 @@ const struct database_conf *config_login_database(const struct config *c, const 
 
 int config_database_cluster(const struct config *c, const struct database_conf *d)
 {
-    int i = config_cluster_index(c, d->cluster);
+    int i = repl_conf_cluster_index(&c->repl, d->cluster);
     BUG_ON(i < 0); /* config_check made sure */
     return i;
 }

@@ -279,14 +279,21 @@ static const struct conf_setting lag_rows[] = {
 
 /* ---- section instances ---- */
 
+int repl_conf_cluster_index(const struct repl_conf *c, const char *name)
+{
+    for (int i = 0; i < c->n_clusters; i++)
+        if (strcmp(c->clusters[i].name, name) == 0)
+            return i;
+    return -1;
+}
+
 static void *cluster_get(void *root, const char *name, bool *is_new, struct err *e)
 {
     struct repl_conf *c = root;
     *is_new = false;
-    for (int i = 0; i < c->n_clusters; i++) {
-        if (strcmp(c->clusters[i].name, name) == 0)
-            return &c->clusters[i];
-    }
+    const int known = repl_conf_cluster_index(c, name);
+    if (known >= 0)
+        return &c->clusters[known];
     if (c->n_clusters >= REPL_CLUSTERS_MAX) {
         err_set(e, ERR_LIMIT, "more than %d clusters", REPL_CLUSTERS_MAX);
         return NULL;
@@ -429,15 +436,6 @@ static void check_cluster(const struct repl_conf *c, const struct cluster_conf *
         conf_diag_add(diags, true, section, "monitor", "has a passfile of no use: %s", text);
 }
 
-static bool cluster_exists(const struct repl_conf *c, const char *name)
-{
-    for (int i = 0; i < c->n_clusters; i++) {
-        if (strcmp(c->clusters[i].name, name) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool is_base_url(const char *url)
 {
     const char *host = strncmp(url, "http://", 7) == 0    ? url + 7
@@ -464,7 +462,7 @@ static void check_node(struct repl_conf *c, int at, struct conf_diags *diags)
     else if (!n->cluster[0] && c->n_clusters > 1)
         conf_diag_add(diags, false, section, "cluster", "is needed because there are %d clusters",
                       c->n_clusters);
-    else if (n->cluster[0] && !cluster_exists(c, n->cluster))
+    else if (n->cluster[0] && repl_conf_cluster_index(c, n->cluster) < 0)
         conf_diag_add(diags, false, section, "cluster",
                       "is unknown: there is no section [cluster %s]", n->cluster);
     if (n->patroni[0] && !is_base_url(n->patroni))

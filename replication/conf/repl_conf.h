@@ -133,6 +133,9 @@ struct repl_conf {
 extern const struct conf_section repl_conf_sections[];
 extern const int repl_conf_n_sections;
 
+/* Returns the index of the cluster with that name, or -1. */
+int repl_conf_cluster_index(const struct repl_conf *c, const char *name);
+
 /* Semantic checks after loading: references, duplicates, ranges between settings; fills node_conf.cluster when there
  * is one cluster. Adds to diags. */
 void repl_conf_check(struct repl_conf *c, struct conf_diags *diags);
