@@ -69,10 +69,13 @@ static int bad_value(const struct conf_setting *s, const char *text, struct err 
                    strlen(text) > 64 ? "..." : "", why);
 }
 
-static int check_range(const struct conf_setting *s, int64_t v, const char *text, struct err *e)
+static int store_in_range(const struct conf_setting *s, int64_t *field, int64_t v, const char *text,
+                          struct err *e)
 {
-    if ((s->min == 0 && s->max == 0) || (v >= s->min && v <= s->max))
+    if ((s->min == 0 && s->max == 0) || (v >= s->min && v <= s->max)) {
+        *field = v;
         return 0;
+    }
     char low[32], high[32];
     conf_field_text(s, &s->min, low, sizeof(low));
     conf_field_text(s, &s->max, high, sizeof(high));
@@ -143,10 +146,7 @@ static int parse_int(const struct conf_setting *s, int64_t *field, const char *t
         !scale(&n, 1, &v))
         return bad_value(s, text, e, "expected a whole number%s",
                          s->flags & CONF_AUTO ? " or auto" : "");
-    const int rc = check_range(s, v, text, e);
-    if (rc == 0)
-        *field = v;
-    return rc;
+    return store_in_range(s, field, v, text, e);
 }
 
 static int parse_percent(const struct conf_setting *s, int64_t *field, const char *text,
@@ -157,10 +157,7 @@ static int parse_percent(const struct conf_setting *s, int64_t *field, const cha
     if (!read_number(text, &n) || n.millionths || (n.rest.n && !slice_eq(n.rest, "%")) ||
         !scale(&n, 1, &v))
         return bad_value(s, text, e, "expected a percentage such as 70%%");
-    const int rc = check_range(s, v, text, e);
-    if (rc == 0)
-        *field = v;
-    return rc;
+    return store_in_range(s, field, v, text, e);
 }
 
 static int bad_unit(const struct conf_setting *s, const char *text, struct err *e)
@@ -210,10 +207,7 @@ static int parse_with_unit(const struct conf_setting *s, int64_t *out, const cha
     }
     if (v < 0 && s->min >= 0)
         return bad_value(s, text, e, "cannot be negative");
-    const int rc = check_range(s, v, text, e);
-    if (rc == 0)
-        *out = v;
-    return rc;
+    return store_in_range(s, out, v, text, e);
 }
 
 static int parse_bool(const struct conf_setting *s, bool *field, const char *text, struct err *e)
@@ -266,8 +260,6 @@ static int parse_string(const struct conf_setting *s, char *field, const char *t
 
 int conf_field_parse(const struct conf_setting *s, void *field, const char *text, struct err *e)
 {
-    int64_t v = 0;
-    int rc;
     switch (s->type) {
     case CONF_BOOL:
         return parse_bool(s, field, text, e);
@@ -276,12 +268,8 @@ int conf_field_parse(const struct conf_setting *s, void *field, const char *text
     case CONF_PERCENT:
         return parse_percent(s, field, text, e);
     case CONF_DURATION:
-        return parse_with_unit(s, field, text, e);
     case CONF_BYTES:
-        rc = parse_with_unit(s, &v, text, e);
-        if (rc == 0)
-            *(uint64_t *)field = (uint64_t)v;
-        return rc;
+        return parse_with_unit(s, field, text, e);
     case CONF_STRING:
         return parse_string(s, field, text, e);
     case CONF_ENUM:
