@@ -87,11 +87,4 @@ struct msgtype {
 
 extern const struct msgtype msgtype_table[FRAME_DIR_NR][256];
 
-/* The name for logs and errors; "unknown" when there is no such type. */
-static inline const char *msgtype_name(enum frame_dir dir, uint8_t type)
-{
-    const char *name = msgtype_table[dir][type].name;
-    return name ? name : "unknown";
-}
-
 #endif

@@ -189,22 +189,3 @@ void startup_write_cancel(struct writer *w, uint32_t pid, const uint8_t *key, si
     write_u32(w, pid);
     write_bytes(w, key, key_len);
 }
-
-int startup_parse_negotiate(const uint8_t *body, size_t n, struct startup_negotiate *out)
-{
-    struct reader r = reader_of(body, n);
-    const uint32_t version = read_u32(&r);
-    const uint32_t n_options = read_u32(&r);
-    const uint8_t *options = r.p;
-    /* Each option takes at least its NUL, so a lying count ends the loop by running out of bytes. */
-    for (uint32_t i = 0; i < n_options && !r.bad; i++)
-        (void)read_cstr(&r);
-    /* Accept the bare minor number of the documentation as well as the version that servers send. */
-    if (!reader_done(&r) || (version >> 16 != 3 && version >> 16 != 0))
-        return ERR_PROTO;
-    *out = (struct startup_negotiate){.minor = (uint16_t)version,
-                                      .n_options = n_options,
-                                      .options = options,
-                                      .options_len = (size_t)(r.p - options)};
-    return 0;
-}

@@ -78,16 +78,4 @@ void startup_write(struct writer *w, uint16_t minor, const struct startup_pair *
 void startup_write_ssl(struct writer *w);
 void startup_write_cancel(struct writer *w, uint32_t pid, const uint8_t *key, size_t key_len);
 
-/* Body of NegotiateProtocolVersion from a server. */
-struct startup_negotiate {
-    uint16_t minor; /* newest minor version of protocol 3 that the server offers */
-    uint32_t n_options;
-    const uint8_t *options; /* option\0option\0..., options the server does not know */
-    size_t options_len;
-};
-
-/* 0 or ERR_PROTO. */
-MUST_CHECK int startup_parse_negotiate(const uint8_t *body, size_t n,
-                                       struct startup_negotiate *out);
-
 #endif

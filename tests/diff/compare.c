@@ -5,6 +5,7 @@
 
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
+#include "tests/unit/wire_readers.h"
 
 enum { FIRST_NORMAL_OID = 16384, FIELDS = 18 /* of a column in RowDescription, behind its name */ };
 

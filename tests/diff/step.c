@@ -5,6 +5,7 @@
 
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
+#include "tests/unit/wire_readers.h"
 
 enum { SHOW_MAX = 2000 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proxy/wire/startup.h"
+#include "tests/unit/wire_readers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -129,7 +129,7 @@ static inline const struct catalog *classify_test_catalog(void)
         BUG_ON(rc < 0);
     }
     for (const char *list = classify_primary_relations; classify_next_word(&list, &word);) {
-        rc = catalog_add_relation(&c, word);
+        rc = catalog_add_row(&c, "r", word, CATALOG_BIT_PRIMARY);
         BUG_ON(rc < 0);
     }
     for (const char *list = classify_loud_functions; classify_next_word(&list, &word);) {

@@ -27,7 +27,7 @@ static struct candidate_rules rules(void)
 static void expect(const struct candidate_rules *r, int node, enum candidate_reason why)
 {
     (void)candidate_rank(&v, r, &list);
-    assert_string_equal(candidate_reason_name(list.reason[node]), candidate_reason_name(why));
+    assert_int_equal(list.reason[node], why);
     for (int i = 0; i < list.n; i++)
         assert_int_equal(list.order[i] == node && why != CANDIDATE_OK, 0);
 }

@@ -24,7 +24,7 @@ static void test_answers(void **state)
     assert_int_equal(catalog_add_function(&c, slice_of("mixed"), true), 0);
     assert_int_equal(catalog_add_function(&c, slice_of("mixed2"), true), 0);
     assert_int_equal(catalog_add_function(&c, slice_of("mixed2"), false), 0);
-    assert_int_equal(catalog_add_relation(&c, slice_of("cache")), 0);
+    assert_int_equal(catalog_add_row(&c, "r", slice_of("cache"), CATALOG_BIT_PRIMARY), 0);
     assert_int_equal(catalog_add_function(&c, slice_of("cache"), false), 0);
     catalog_seal(&c);
     assert_int_equal(c.n_functions, 7);

@@ -11,6 +11,7 @@
 #include "replication/base/prng.h"
 #include "replication/base/str.h"
 #include "replication/core/failover/failover.h"
+#include "replication/core/failover/failover_run.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC
@@ -216,7 +217,8 @@ static void run(void)
     for (int i = 0; i < 20000 && failover_running(&f); i++) {
         if (answer_one())
             continue;
-        usec_t next = failover_next(&f);
+        const usec_t again = failover_run_ask_at(&f);
+        const usec_t next = again < f.deadline ? again : f.deadline;
         assert_true(next != USEC_NEVER);
         now = next > now ? next : now + MS;
         event(FAILOVER_EV_TICK, FX_NONE, -1, 0);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proxy/wire/frame.h"
+#include "wire_readers.h"
 
 struct row {
     uint8_t byte;

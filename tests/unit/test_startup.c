@@ -11,6 +11,7 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/startup.h"
 #include "replication/base/err.h"
+#include "wire_readers.h"
 
 /* Parses an exact heap copy, so that the address sanitizer sees a read behind the end. */
 static enum startup_kind parse_exact(const uint8_t *p, size_t n, struct startup *out,

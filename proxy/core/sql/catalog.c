@@ -196,14 +196,6 @@ int catalog_add_function(struct catalog *c, struct slice name, bool is_volatile)
     return rc;
 }
 
-int catalog_add_relation(struct catalog *c, struct slice name)
-{
-    int rc = catalog_add(c, name, CATALOG_BIT_PRIMARY);
-    if (rc == 0)
-        c->n_relations++;
-    return rc;
-}
-
 /* What the grammar itself makes of LIKE and SIMILAR TO, and of comparisons that no operator is written for (IN, DISTINCT,
  * GROUP BY, ...). */
 static unsigned operator_facts(struct slice name)

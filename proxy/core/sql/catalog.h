@@ -130,7 +130,6 @@ static inline unsigned catalog_if_written(uint64_t bits)
  * the memory is used up: drop the catalog then, an incomplete one would be wrong. Bits add up, in whatever order they come. */
 int catalog_add(struct catalog *c, struct slice name, uint64_t bits) MUST_CHECK;
 int catalog_add_function(struct catalog *c, struct slice name, bool is_volatile) MUST_CHECK;
-int catalog_add_relation(struct catalog *c, struct slice name) MUST_CHECK;
 /* Adds a name of a kind: "f" function, "r" relation or type, "k" key that is no name, "o" operator,
  * "s" custom setting, "d" enum catalog_fact without a name. Other kinds are ERR_INVALID. */
 int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint64_t bits)

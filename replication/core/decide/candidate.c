@@ -216,52 +216,39 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     return out->n ? out->order[0] : -1;
 }
 
-static const struct {
-    const char *name, *text;
-} reasons[CANDIDATE_NR] = {
-    [CANDIDATE_OK] = {"ok", "may be promoted"},
-    [CANDIDATE_IS_WRITER] = {"is-writer", "is the present or old primary"},
-    [CANDIDATE_EXCLUDED] = {"excluded", "its promotion failed in this attempt"},
-    [CANDIDATE_UNKNOWN] = {"unknown", "has never been observed"},
-    [CANDIDATE_DOWN] = {"down", "does not answer now"},
-    [CANDIDATE_NOT_REPLICA] = {"not-replica", "is not a replica"},
-    [CANDIDATE_FOREIGN] = {"foreign", "belongs to another cluster (system identifier differs)"},
-    [CANDIDATE_TIMELINE] =
-        {"timeline", "is not on the newest timeline: its promotion would reuse a timeline ID"},
-    [CANDIDATE_REFILLING] = {"refilling", "changed its timeline just now and has not received "
-                                          "again what it had replayed: promoted, it would crash"},
-    [CANDIDATE_LAG] = {"lag",
-                       "lacks more than failover_max_lag of the primary's last known position"},
-    [CANDIDATE_NOT_PROMOTABLE] = {"not-promotable", "has promotable = off"},
-    [CANDIDATE_FOUND] = {"found", "was found by a name (discover = on)"},
-    [CANDIDATE_DELAYED] = {"delayed", "replays late on purpose (recovery_min_apply_delay)"},
-    [CANDIDATE_DRAINED] = {"drained", "was drained by the operator"},
-    [CANDIDATE_VERSION] = {"version", "runs a PostgreSQL older than 13"},
-    [CANDIDATE_NOT_REVOKED] = {"not-revoked",
-                               "was not detached from the old primary in this attempt"},
-    [CANDIDATE_NOT_NAMED] = {"not-named", "is not the node that the operator named"},
-    [CANDIDATE_LIMITS] = {"limits",
-                          "has a lower max_connections, max_worker_processes, max_wal_senders, "
-                          "max_prepared_transactions or max_locks_per_transaction than the "
-                          "primary: raise it there and restart"},
-    [CANDIDATE_PAUSED] = {"paused",
-                          "has paused its replay, and a promotion may shut it down: see its log"},
+static const char *const reasons[CANDIDATE_NR] = {
+    [CANDIDATE_OK] = "may be promoted",
+    [CANDIDATE_IS_WRITER] = "is the present or old primary",
+    [CANDIDATE_EXCLUDED] = "its promotion failed in this attempt",
+    [CANDIDATE_UNKNOWN] = "has never been observed",
+    [CANDIDATE_DOWN] = "does not answer now",
+    [CANDIDATE_NOT_REPLICA] = "is not a replica",
+    [CANDIDATE_FOREIGN] = "belongs to another cluster (system identifier differs)",
+    [CANDIDATE_TIMELINE] = "is not on the newest timeline: its promotion would reuse a timeline ID",
+    [CANDIDATE_REFILLING] = "changed its timeline just now and has not received "
+                            "again what it had replayed: promoted, it would crash",
+    [CANDIDATE_LAG] = "lacks more than failover_max_lag of the primary's last known position",
+    [CANDIDATE_NOT_PROMOTABLE] = "has promotable = off",
+    [CANDIDATE_FOUND] = "was found by a name (discover = on)",
+    [CANDIDATE_DELAYED] = "replays late on purpose (recovery_min_apply_delay)",
+    [CANDIDATE_DRAINED] = "was drained by the operator",
+    [CANDIDATE_VERSION] = "runs a PostgreSQL older than 13",
+    [CANDIDATE_NOT_REVOKED] = "was not detached from the old primary in this attempt",
+    [CANDIDATE_NOT_NAMED] = "is not the node that the operator named",
+    [CANDIDATE_LIMITS] = "has a lower max_connections, max_worker_processes, max_wal_senders, "
+                         "max_prepared_transactions or max_locks_per_transaction than the "
+                         "primary: raise it there and restart",
+    [CANDIDATE_PAUSED] = "has paused its replay, and a promotion may shut it down: see its log",
     [CANDIDATE_NO_ALTER_SYSTEM] =
-        {"no-alter-system",
-         "has allow_alter_system = off, so it cannot be cut off from the old primary"},
-    [CANDIDATE_NO_PROMOTE] = {"no-promote", "does not let the monitoring role call pg_promote()"},
-    [CANDIDATE_NOT_STREAMING] = {"not-streaming", "receives no WAL from the primary: see its log"},
-    [CANDIDATE_BEHIND] = {"behind", "is behind in replay"},
+        "has allow_alter_system = off, so it cannot be cut off from the old primary",
+    [CANDIDATE_NO_PROMOTE] = "does not let the monitoring role call pg_promote()",
+    [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
+    [CANDIDATE_BEHIND] = "is behind in replay",
 };
-
-const char *candidate_reason_name(enum candidate_reason r)
-{
-    return (unsigned)r < CANDIDATE_NR ? reasons[r].name : "invalid";
-}
 
 const char *candidate_reason_text(enum candidate_reason r)
 {
-    return (unsigned)r < CANDIDATE_NR ? reasons[r].text : "is in an invalid state";
+    return (unsigned)r < CANDIDATE_NR ? reasons[r] : "is in an invalid state";
 }
 
 void candidate_reasons(const struct view *v, const struct candidate_list *list, int primary,

@@ -70,7 +70,6 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
 /* < 0 when a is better than b; never 0 for a != b. Both eligible. */
 int candidate_compare(const struct view *v, int a, int b);
 
-const char *candidate_reason_name(enum candidate_reason r);
 const char *candidate_reason_text(enum candidate_reason r);
 
 struct strbuf;

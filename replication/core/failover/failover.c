@@ -68,14 +68,6 @@ bool failover_running(const struct failover *f)
     return f->sm.state != FAILOVER_STEADY;
 }
 
-usec_t failover_next(const struct failover *f)
-{
-    if (!failover_running(f))
-        return USEC_NEVER;
-    const usec_t again = failover_run_ask_at(f);
-    return again < f->deadline ? again : f->deadline;
-}
-
 void failover_check(const struct failover *f)
 {
     enum failover_state s = failover_state_of(f);

@@ -245,9 +245,6 @@ int failover_start(struct failover *f, const struct failover_request *r,
 void failover_step(struct failover *f, const struct failover_event *ev,
                    const struct failover_input *in, struct failover_effects *fx);
 
-/* When the next TICK is due (USEC_NEVER in STEADY); ticks at every change of the view come besides. */
-usec_t failover_next(const struct failover *f);
-
 bool failover_running(const struct failover *f);
 enum failover_state failover_state_of(const struct failover *f);
 const char *failover_state_name(enum failover_state s);
