@@ -615,53 +615,30 @@ static void *config_named_get(const struct named_spec *s, const char *name, bool
     return element;
 }
 
-#define NAMED_SECTION(kind_, max_, name_cap_)                                           \
+/* config_named_get() writes the name at the start of an element. */
+#define NAMED_SECTION(kind_, type_, array_, n_, max_)                                   \
+    _Static_assert(offsetof(type_, name) == 0, "name first");                           \
     static void *kind_##_get(void *root, const char *name, bool *is_new, struct err *e) \
     {                                                                                   \
         struct config *c = root;                                                        \
-        struct named_spec s = {c->kind_##s, &c->kind_##_names,     &c->n_##kind_##s,    \
-                               (max_),      sizeof c->kind_##s[0], (name_cap_),         \
-                               #kind_};                                                 \
+        struct named_spec s = {c->array_,     &c->kind_##_names,        &c->n_, (max_), \
+                               sizeof(type_), sizeof c->array_[0].name, #kind_};        \
         return config_named_get(&s, name, is_new, e);                                   \
     }                                                                                   \
     static const void *kind_##_at(const void *root, int i, const char **name)           \
     {                                                                                   \
         const struct config *c = root;                                                  \
-        if (i >= c->n_##kind_##s)                                                       \
+        if (i >= c->n_)                                                                 \
             return NULL;                                                                \
-        *name = c->kind_##s[i].name;                                                    \
-        return &c->kind_##s[i];                                                         \
+        *name = c->array_[i].name;                                                      \
+        return &c->array_[i];                                                           \
     }
 
-/* config_named_get writes the name at the start of an element. */
-_Static_assert(offsetof(struct listen_conf, name) == 0, "name first");
-_Static_assert(offsetof(struct database_conf, name) == 0, "name first");
-_Static_assert(offsetof(struct pool_conf, name) == 0, "name first");
-_Static_assert(offsetof(struct user_conf, name) == 0, "name first");
-
-NAMED_SECTION(listen, CONF_LISTENS_MAX, CONF_NAME_MAX)
-NAMED_SECTION(database, CONF_DATABASES_MAX, CONF_NAME_MAX)
-NAMED_SECTION(pool, CONF_POOLS_MAX, 2 * CONF_NAME_MAX)
-NAMED_SECTION(user, CONF_USERS_MAX, CONF_NAME_MAX)
-
-_Static_assert(offsetof(struct rule, name) == 0, "name first");
-
-static void *rule_get(void *root, const char *name, bool *is_new, struct err *e)
-{
-    struct config *c = root;
-    const struct named_spec s = {c->rules.rules,      &c->rule_names, &c->rules.n, RULES_MAX,
-                                 sizeof(struct rule), RULE_NAME_MAX,  "rule"};
-    return config_named_get(&s, name, is_new, e);
-}
-
-static const void *rule_at(const void *root, int i, const char **name)
-{
-    const struct config *c = root;
-    if (i >= c->rules.n)
-        return NULL;
-    *name = c->rules.rules[i].name;
-    return &c->rules.rules[i];
-}
+NAMED_SECTION(listen, struct listen_conf, listens, n_listens, CONF_LISTENS_MAX)
+NAMED_SECTION(database, struct database_conf, databases, n_databases, CONF_DATABASES_MAX)
+NAMED_SECTION(pool, struct pool_conf, pools, n_pools, CONF_POOLS_MAX)
+NAMED_SECTION(user, struct user_conf, users, n_users, CONF_USERS_MAX)
+NAMED_SECTION(rule, struct rule, rules.rules, rules.n, RULES_MAX)
 
 /* ---- The list of sections ----------------------------------------------------------------------------------------- */
 

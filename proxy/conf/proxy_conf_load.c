@@ -51,33 +51,15 @@ static void config_default_state_dir(char *out, size_t cap)
         (void)str_copy(out, cap, "/tmp/tanist");
 }
 
-static void config_apply_defaults(const struct conf_section *s, void *instance)
-{
-    for (int i = 0; i < s->n_settings; i++) {
-        struct err e = {0};
-        if (s->settings[i].def &&
-            conf_set_value(&s->settings[i], instance, s->settings[i].def, &e) != 0)
-            BUG(e.text);
-    }
-}
-
 /* A named section that the file does not have at all. */
 static void config_add_default(struct config *c, const char *kind, const char *name,
                                struct conf_diags *diags)
 {
     int n;
     const struct conf_section *sections = config_sections(&n);
-    for (int i = 0; i < n; i++) {
-        if (strcmp(sections[i].kind, kind) != 0)
-            continue;
-        bool is_new = false;
-        struct err e = {0};
-        void *instance = sections[i].get(c, name, &is_new, &e);
-        if (!instance)
-            conf_diag_add(diags, false, kind, name, "%s", e.text);
-        else if (is_new)
-            config_apply_defaults(&sections[i], instance);
-    }
+    struct err e = {0};
+    if (!conf_add_instance(conf_find_section(sections, n, kind), c, name, &e))
+        conf_diag_add(diags, false, kind, name, "%s", e.text);
 }
 
 /* How the other tanists and their clients know this one. Needs the first listener. */

@@ -30,15 +30,6 @@ static void config_routing_add(struct conf_section *routing, const struct conf_s
     }
 }
 
-static const struct conf_section *config_find_section(const struct conf_section *s, int n,
-                                                      const char *kind)
-{
-    for (int i = 0; i < n; i++)
-        if (strcmp(s[i].kind, kind) == 0)
-            return &s[i];
-    return NULL;
-}
-
 /* In the order in which a reader of the sample file wants to meet them. */
 static void config_sections_build(void)
 {
@@ -47,9 +38,9 @@ static void config_sections_build(void)
         "routing", "rule",   "failover", "coordination", "auth",     "admin", "http"};
     for (size_t i = 0; i < ARRAY_LEN(order); i++) {
         const struct conf_section *own =
-            config_find_section(proxy_conf_sections, proxy_conf_n_sections, order[i]);
+            conf_find_section(proxy_conf_sections, proxy_conf_n_sections, order[i]);
         const struct conf_section *repl =
-            config_find_section(repl_conf_sections, repl_conf_n_sections, order[i]);
+            conf_find_section(repl_conf_sections, repl_conf_n_sections, order[i]);
         BUG_ON(!own && !repl);
         config_sections_add(own ? own : repl);
         if (strcmp(order[i], "routing") != 0)

@@ -498,3 +498,21 @@ const void *conf_instance(const struct conf_section *s, const void *root, int i,
     *name = "";
     return i == 0 ? (const char *)root + s->offset : NULL;
 }
+
+const struct conf_section *conf_find_section(const struct conf_section *s, int n, const char *kind)
+{
+    for (int i = 0; i < n; i++)
+        if (strcmp(s[i].kind, kind) == 0)
+            return &s[i];
+    return NULL;
+}
+
+void *conf_add_instance(const struct conf_section *s, void *root, const char *name, struct err *e)
+{
+    bool is_new = false;
+    BUG_ON(!s || !s->named);
+    void *instance = s->get(root, name, &is_new, e);
+    for (int i = 0; instance && is_new && i < s->n_settings; i++)
+        conf_field_default(&s->settings[i], conf_field(&s->settings[i], instance));
+    return instance;
+}

@@ -71,6 +71,10 @@ struct conf_section {
     size_t offset;
 };
 
+/* Returns the first of n sections that has this kind, or NULL. */
+const struct conf_section *conf_find_section(const struct conf_section *s, int n, const char *kind);
+/* Returns the instance of a named section, or NULL with e set. A new one gets its defaults. */
+void *conf_add_instance(const struct conf_section *s, void *root, const char *name, struct err *e);
 /* Returns instance i of any section, as `at` does. */
 const void *conf_instance(const struct conf_section *s, const void *root, int i, const char **name);
 

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/pg/pgconn.h"
 
@@ -56,28 +55,12 @@ static int list_count(const char *list)
     return n;
 }
 
-static int set_defaults(void *instance, const struct conf_section *section, struct err *e)
-{
-    for (int i = 0; i < section->n_settings; i++) {
-        const struct conf_setting *row = &section->settings[i];
-        if (row->def && conf_set_value(row, instance, row->def, e) != 0)
-            return err_wrap(e, "default of %s", row->name);
-    }
-    return 0;
-}
-
 /* The instance of a section by its name, with its defaults; NULL with err set. */
 static void *get(struct repl_conf *c, const char *kind, const char *name, struct err *e)
 {
-    for (int i = 0; i < repl_conf_n_sections; i++) {
-        const struct conf_section *section = &repl_conf_sections[i];
-        bool is_new;
-        if (strcmp(section->kind, kind) != 0)
-            continue;
-        void *instance = section->get(c, name, &is_new, e);
-        return instance && is_new && set_defaults(instance, section, e) != 0 ? NULL : instance;
-    }
-    BUG("no such section");
+    const struct conf_section *s =
+        conf_find_section(repl_conf_sections, repl_conf_n_sections, kind);
+    return conf_add_instance(s, c, name, e);
 }
 
 static bool host_repeats(const char *hosts, int n, const char *host)
