@@ -105,21 +105,10 @@ uint8_t *answer_tag(const char *tag, enum answer_form form, size_t *n)
     struct writer w = writer_of(bytes, FIXED_MAX + TAG_MAX);
     if (form == ANSWER_DESCRIBE)
         encode_empty(&w, MSG_B_NO_DATA);
+    else if (!tag)
+        encode_empty(&w, MSG_B_EMPTY_QUERY_RESPONSE);
     else
         encode_command_complete(&w, tag);
-    return answer_end(&w, form, n);
-}
-
-uint8_t *answer_empty(enum answer_form form, size_t *n)
-{
-    uint8_t *bytes = malloc(FIXED_MAX);
-    if (!bytes)
-        return NULL;
-    struct writer w = writer_of(bytes, FIXED_MAX);
-    if (form == ANSWER_DESCRIBE)
-        encode_empty(&w, MSG_B_NO_DATA);
-    else
-        encode_empty(&w, MSG_B_EMPTY_QUERY_RESPONSE);
     return answer_end(&w, form, n);
 }
 

@@ -23,10 +23,8 @@ uint8_t *answer_table(const struct table *t, const char *tag, enum answer_form f
 /* A report: rows of one column; with Execute, whose Describe said NoData, they come as notices. */
 uint8_t *answer_report(const struct table *t, const char *tag, enum answer_form form, size_t *n)
     MUST_CHECK;
-/* A tag alone. */
+/* A tag alone; NULL answers an empty query. */
 uint8_t *answer_tag(const char *tag, enum answer_form form, size_t *n) MUST_CHECK;
-/* For an empty query. */
-uint8_t *answer_empty(enum answer_form form, size_t *n) MUST_CHECK;
 uint8_t *answer_error(const struct errresp *err, enum answer_form form, size_t *n) MUST_CHECK;
 
 #endif

@@ -58,6 +58,9 @@ static void console_noise_value(struct console_call *call)
     case CONSOLE_SELECT_VERSION:
         console_value(call, "version", "tanist " TANIST_VERSION, "SELECT 1");
         return;
+    case CONSOLE_SHOW_VERSION:
+        console_value(call, "version", "tanist " TANIST_VERSION, "SHOW");
+        return;
     case CONSOLE_SELECT_DATABASE:
         console_value(call, "current_database", call->req.database, "SELECT 1");
         return;
@@ -135,7 +138,7 @@ static const struct handler {
     [CONSOLE_SHOW_STATE] = {.run = show_state},
     [CONSOLE_SHOW_PAUSES] = {.run = show_pauses},
     [CONSOLE_SHOW_CONFIG] = {.run = show_config},
-    [CONSOLE_SHOW_VERSION] = {.run = show_version},
+    [CONSOLE_SHOW_VERSION] = {.run = console_noise_value},
     [CONSOLE_EXPLAIN_ROUTE] = {.run = commands_explain},
     [CONSOLE_EXPLAIN_LOGIN] = {.run = explain_login},
     [CONSOLE_RELOAD] = {.run = settings_reload},
@@ -240,7 +243,7 @@ void console_run(struct console *c, const struct console_req *req)
         return;
     }
     if (call->parsed.id == CONSOLE_EMPTY) {
-        console_answer_empty(call);
+        console_answer_tag(call, NULL);
         return;
     }
     call->command = console_command(call->parsed.id);

@@ -93,14 +93,6 @@ void console_answer_tag(struct console_call *call, const char *tag)
     console_finish(call, bytes, n);
 }
 
-void console_answer_empty(struct console_call *call)
-{
-    BUG_ON(call->req.result);
-    size_t n = 0;
-    uint8_t *bytes = answer_empty(call->req.form, &n);
-    console_finish(call, bytes, n);
-}
-
 void console_answer_errresp(struct console_call *call, struct errresp err)
 {
     size_t n = 0;

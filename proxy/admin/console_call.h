@@ -35,10 +35,8 @@ struct console_call *console_call_new(struct console *c, const struct console_re
 void console_answer_rows(struct console_call *call, struct table *t, const char *tag);
 /* Answers in the same way with a report (answer.h) and the command's tag. */
 void console_answer_report(struct console_call *call, struct table *t);
-/* Answers with a command tag and no rows. */
+/* Answers with a command tag and no rows. NULL answers an empty query. */
 void console_answer_tag(struct console_call *call, const char *tag);
-/* Answers an empty query, which only clients of PostgreSQL's protocol can send. */
-void console_answer_empty(struct console_call *call);
 /* Answers with an error. The hint may be NULL. */
 void console_answer_error(struct console_call *call, enum errresp_code code, const char *message,
                           const char *hint);

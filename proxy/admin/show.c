@@ -5,7 +5,6 @@
 #include "control.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/context/proxy.h"
-#include "proxy/core/version.h"
 #include "bouncer.h"
 #include "console_call.h"
 
@@ -66,15 +65,6 @@ void show_config(struct console_call *call)
         show_config_section(t, &sections[i], call->proxy->conf);
     if (t)
         bouncer_config_rows(t, call->proxy->conf);
-    console_answer_rows(call, t, tag);
-}
-
-void show_version(struct console_call *call)
-{
-    static const char *const columns[] = {"version"};
-    struct table *t = table_new(columns, 1);
-    if (t)
-        table_cell(t, "tanist " TANIST_VERSION);
     console_answer_rows(call, t, tag);
 }
 

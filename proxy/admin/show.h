@@ -14,6 +14,5 @@ void show_failed_checks(struct console_call *call);
 void show_pauses(struct console_call *call);
 void show_state(struct console_call *call);
 void show_config(struct console_call *call);
-void show_version(struct console_call *call);
 
 #endif

@@ -104,11 +104,11 @@ static void test_others(void **state)
     assert_string_equal(types_of(bytes, n), "CZ");
     bytes = answer_tag("RELOAD", ANSWER_EXECUTE, &n);
     assert_string_equal(types_of(bytes, n), "C");
-    bytes = answer_empty(ANSWER_SIMPLE, &n);
+    bytes = answer_tag(NULL, ANSWER_SIMPLE, &n);
     assert_string_equal(types_of(bytes, n), "IZ");
-    bytes = answer_empty(ANSWER_DESCRIBE, &n);
+    bytes = answer_tag(NULL, ANSWER_DESCRIBE, &n);
     assert_string_equal(types_of(bytes, n), "n");
-    bytes = answer_empty(ANSWER_EXECUTE, &n);
+    bytes = answer_tag(NULL, ANSWER_EXECUTE, &n);
     assert_string_equal(types_of(bytes, n), "I");
     bytes = answer_tag("RELOAD", ANSWER_DESCRIBE, &n);
     assert_string_equal(types_of(bytes, n), "n");
