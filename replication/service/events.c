@@ -166,11 +166,6 @@ int64_t events_last(struct events *ev)
     return id;
 }
 
-struct table *events_table(struct events *ev)
-{
-    return events_after(ev, 0);
-}
-
 struct table *events_after(struct events *ev, int64_t id)
 {
     static const char *const columns[] = {"time", "level",   "event", "cluster",

@@ -13,9 +13,8 @@ enum { EVENTS_MAX = 1000 };
 struct events *events_new(void);
 /* No other thread may log any more. */
 void events_free(struct events *ev);
-/* time, level, event, cluster, node, message, id (a number that grows, also over a restart); oldest first. Returns owned, NULL without memory. */
-struct table *events_table(struct events *ev);
-/* The same, but only those with a larger id. */
+/* time, level, event, cluster, node, message, id (a number that grows, also over a restart); oldest first. Returns owned, NULL without memory.
+ * Only events with a larger id are listed. */
 struct table *events_after(struct events *ev, int64_t id);
 int64_t events_last(struct events *ev); /* id; 0: there are none */
 

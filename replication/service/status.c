@@ -187,7 +187,7 @@ struct table *status_lag(struct manager *m)
 
 struct table *status_events(struct manager *m)
 {
-    return events_table(m->events);
+    return events_after(m->events, 0);
 }
 
 struct table *status_events_after(struct manager *m, int64_t id)
