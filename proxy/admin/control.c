@@ -41,25 +41,16 @@ bool control_disabled(const struct control_gates *c, const char *database)
     return g && g->disabled;
 }
 
-/* NULL: there are too many. */
-static struct control_gate *get_gate(struct control_gates *c, const char *database)
+/* Returns the index of the database's gate, or else of an unused one; CONTROL_NAMES_MAX if all are in use. */
+static int gate_index(const struct control_gates *c, const char *database)
 {
-    for (int i = 0; i < c->n; i++) {
-        struct control_gate *g = &c->gates[i];
-        if (strcmp(g->database, database) == 0)
-            return g;
-    }
-    for (int i = 0; i < c->n; i++) /* one that says nothing any more */
-        if (!c->gates[i].paused && !c->gates[i].disabled) {
-            str_copy(c->gates[i].database, sizeof(c->gates[i].database), database);
-            return &c->gates[i];
-        }
-    if (c->n == CONTROL_NAMES_MAX)
-        return NULL;
-    struct control_gate *g = &c->gates[c->n++];
-    *g = (struct control_gate){.paused = false};
-    str_copy(g->database, sizeof(g->database), database);
-    return g;
+    const struct control_gate *g = find_gate(c, database);
+    if (g)
+        return (int)(g - c->gates);
+    int i = 0;
+    while (i < c->n && (c->gates[i].paused || c->gates[i].disabled))
+        i++;
+    return i;
 }
 
 /* KILL pauses what may be paused already. */
@@ -80,8 +71,12 @@ static void change_gates(struct control_gates *c, const struct control_req *r, u
         set_gate(&c->all_paused, &c->all_paused_at, pause, now);
         return;
     }
-    struct control_gate *g = get_gate(c, r->database);
-    BUG_ON(!g);
+    const int i = gate_index(c, r->database);
+    BUG_ON(i == CONTROL_NAMES_MAX);
+    if (i == c->n)
+        c->gates[c->n++] = (struct control_gate){0};
+    struct control_gate *g = &c->gates[i];
+    str_copy(g->database, sizeof(g->database), r->database);
     if (r->op == CONTROL_DISABLE || r->op == CONTROL_ENABLE)
         set_gate(&g->disabled, &g->disabled_at, r->op == CONTROL_DISABLE, now);
     else
@@ -230,7 +225,7 @@ struct control {
     struct control_gates gates;
     struct list orders; /* under way */
     uv_timer_t timer;   /* while orders count */
-    bool ticking, stopped;
+    bool stopped;
 };
 
 struct control *control_new(struct proxy *p)
@@ -369,10 +364,8 @@ static void on_timer(uv_timer_t *t)
         o->counting = true;
         tell_workers(o);
     }
-    if (!some) {
+    if (!some)
         uv_timer_stop(t);
-        c->ticking = false;
-    }
 }
 
 /* Whoever connects to a database that has no section of its own gets the one of *. */
@@ -413,7 +406,6 @@ static bool is_known(const struct control *c, const struct control_req *r)
 static int check(const struct control *c, const struct control_req *r, struct err *e)
 {
     const char *db = r->database;
-    struct control_gates *room = NULL;
     const size_t most = r->op == CONTROL_WAIT_CLOSE ? WAIT_CLOSES_MAX : ORDERS_MAX;
     if (c->orders.count >= most)
         return err_set(e, ERR_LIMIT, "%zu orders are under way already", most);
@@ -427,17 +419,10 @@ static int check(const struct control *c, const struct control_req *r, struct er
                        db);
     if (r->op == CONTROL_RESUME && !(*db ? g && g->paused : c->gates.all_paused))
         return err_set(e, ERR_STATE, *db ? "database \"%s\" is not paused" : "not paused%s", db);
-    if (!*db || g)
-        return 0;
-    room = malloc(sizeof(*room));
-    if (!room)
-        return err_set(e, ERR_NOMEM, "out of memory");
-    *room = c->gates;
-    const bool fits = get_gate(room, db) != NULL;
-    free(room);
-    return fits ? 0
-                : err_set(e, ERR_LIMIT, "%d databases are paused or disabled already",
-                          CONTROL_NAMES_MAX);
+    if (*db && gate_index(&c->gates, db) == CONTROL_NAMES_MAX)
+        return err_set(e, ERR_LIMIT, "%d databases are paused or disabled already",
+                       CONTROL_NAMES_MAX);
+    return 0;
 }
 
 static bool issue(struct control *c, const struct control_req *req, control_done done, void *arg)
@@ -451,10 +436,8 @@ static bool issue(struct control *c, const struct control_req *req, control_done
     change_gates(&c->gates, req, o->at);
     tell_workers(o);
     tell_manager(c);
-    if (waits(o) && !c->ticking) {
-        c->ticking = true;
+    if (waits(o) && !uv_is_active((uv_handle_t *)&c->timer))
         uv_timer_start(&c->timer, on_timer, COUNT_MS, COUNT_MS);
-    }
     return true;
 }
 
