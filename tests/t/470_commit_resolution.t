@@ -143,7 +143,9 @@ sub dies
     my @others = grep { $_ ne $old } $c->names;
     my %w = map { $_ => $t->wire } @which;
     my $reader = $t->wire;
-    $_->value('SELECT 1') for values %w, $reader;
+    # After a read on a replica that then freezes, a write could wait for monotonic_wait, and get the notice of query_wait_notify.
+    $_->value('/* tanist: primary */ SELECT 1') for values %w;
+    $reader->value('SELECT 1');
     my $mark = $t->log_offset;
     if ($replicated) {
         $c->freeze($_) for @others;
