@@ -189,14 +189,15 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
             ask_for_copy(r);
     } else if (need == NODE_NEED_COPY) {
         fail(r, NODE_REPAIR_NEEDS_REBUILD, DIVERGED);
-    } else if (need == NODE_NEED_OPERATOR) {
-        r->state = NODE_REPAIR_PROTECTED;
     } else if (need == NODE_NEED_TIME) {
-        if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_PROTECTED ||
-            r->state == NODE_REPAIR_WAITING)
+        /* The receiver of a protected replica runs for a moment at each attempt. */
+        if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_WAITING ||
+            (r->state == NODE_REPAIR_PROTECTED && !view_is_protected(s->n)))
             r->state = NODE_REPAIR_NONE;
     } else if (!may_act(r, s)) {
         return NO_STEP;
+    } else if (need == NODE_NEED_OPERATOR) {
+        r->state = NODE_REPAIR_PROTECTED;
     } else if (hands_off) {
         r->state = NODE_REPAIR_LEFT_ALONE;
     } else if (need == NODE_NEED_PRIMARY) {
