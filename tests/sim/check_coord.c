@@ -4,7 +4,8 @@
 
 #include "sim.h"
 
-#define SERVE_WITHIN (15 * SIM_SEC)
+#define COPY_JOINS_WITHIN (10 * SIM_SEC)
+#define SERVE_WITHIN      (15 * SIM_SEC)
 /* A member that has seen the primary go back takes so long to obey a leader that keeps it. */
 #define OVERRULED_AFTER (30 * SIM_SEC)
 
@@ -135,10 +136,13 @@ void sim_check_healed(struct sim *s)
     const struct sim_reign *r = &s->check.reign;
     const usec_t since = r->since > s->heal_at ? r->since : s->heal_at;
     const usec_t within = SERVE_WITHIN + (s->history.tampered ? OVERRULED_AFTER : 0);
-    if (!s->store.on || !s->healed || r->writer < 0 || s->now - since < within ||
-        sim_check_hopeless(s))
+    if (!s->store.on || !s->healed || r->writer < 0)
         return;
-    sim_check_coord_end(s, r->writer);
+    /* A new copy that the quorum needs must first start, and get its name. */
+    if (sim_check_hopeless(s))
+        s->check.hopeless_at = s->now;
+    if (s->now - since >= within && s->now - s->check.hopeless_at >= COPY_JOINS_WITHIN)
+        sim_check_coord_end(s, r->writer);
 }
 
 bool sim_check_all_serve(struct sim *s, int primary)

@@ -283,6 +283,7 @@ struct sim_ack {
 };
 
 struct sim_check {
+    usec_t hopeless_at;        /* when too few nodes could last follow the primary for its quorum */
     int newest_writer;         /* of the newest snapshot, or state, with a writer */
     uint64_t newest_writer_at; /* its epoch; among several its reign */
     lsn_t acked_lsn;           /* newest acknowledged write of the present writer */
