@@ -91,9 +91,9 @@ void cluster_slots_take(struct cluster *c, int node, const struct observe_slots 
     cluster_slots_look(c, &l);
     if (!slots_known(&l, l.primary))
         return;
+    /* A replica's answer also tells which slot of the primary is its own, and so no other program's. */
     for (int i = 0; i < c->view.n_nodes; i++)
-        if (i == node || node == l.primary)
-            c->view.nodes[i].slots_lacking = slots_lacking(&l, i);
+        c->view.nodes[i].slots_lacking = slots_lacking(&l, i);
     if (node == c->topo.writer && node == l.primary)
         note_originals(c, &l);
 }
