@@ -203,6 +203,22 @@ static void snapshot_that_only_replicas_know(void **state)
     assert_int_equal(m.writer_lsn, 9 * MB);
 }
 
+static void replicas_answer_after_the_snapshot(void **state)
+{
+    for (int advanced = 0; advanced <= 1; advanced++) {
+        assert_int_equal(setup(state), 0);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        restart_primary(0, 9 * MB);
+        (void)round_of_probes();
+        assert_int_equal(m.writer_lsn, 10 * MB);
+        coreview_replica(&v, 1, 0, 11 * MB, 11 * MB);
+        v.nodes[1].extended_after = advanced ? now : 0;
+        assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+        assert_int_equal(v.nodes[1].history, advanced ? HISTORY_DIVERGED : HISTORY_SHARED);
+        assert_int_equal(m.writer_lsn, advanced ? 10 * MB : 11 * MB);
+    }
+}
+
 static void restore_needs_maintenance(void **state)
 {
     (void)state;
@@ -347,6 +363,7 @@ int main(void)
         cmocka_unit_test_setup(honest_restart, setup),
         cmocka_unit_test_setup(snapshot_that_has_written_on, setup),
         cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
+        cmocka_unit_test_setup(replicas_answer_after_the_snapshot, setup),
         cmocka_unit_test_setup(restore_needs_maintenance, setup),
         cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
         cmocka_unit_test_setup(followers_share_the_refusal, setup),

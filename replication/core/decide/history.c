@@ -294,6 +294,23 @@ static bool is_former_set_back(const struct trial *t, int i)
            timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && n->obs.flush_lsn < fork;
 }
 
+/* The primary may be refused before a replica has answered, and the journal's position may be old. A replica that stands still beyond
+ * all WAL of that primary has the acknowledged history. */
+static bool learn_from_replica(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    if (a->history != HISTORY_DIVERGED || !view_of_cluster(n, t->m->system_identifier) ||
+        n->obs.role != ROLE_REPLICA || n->timeline != t->m->timeline || is_judged(t->m, n->name))
+        return false;
+    if (n->extended_after >= a->incarnation_since && n->extended_after)
+        return false;
+    if (n->obs.replay_lsn <= later(a->obs.flush_lsn, t->m->writer_lsn) ||
+        view_position(t->v, i) > history_acknowledged(t->v, t->m))
+        return false;
+    t->m->writer_lsn = view_position(t->v, i);
+    return true;
+}
+
 /* A replica that has replayed WAL of a refused primary has that primary's history. */
 static bool judge_replica(const struct trial *t, int i)
 {
@@ -406,7 +423,8 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced && (judge_other(&t, i) || judge_replica(&t, i));
+        changed |= i != s.announced &&
+                   (judge_other(&t, i) || learn_from_replica(&t, i) || judge_replica(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }
