@@ -346,7 +346,10 @@ Where statements go, and which replicas may serve reads\.
 	Send statements that only read to replicas\. off: everything goes to the primary\.
 
 *consistency* (eventual \| session \| bounded \| global \| primary \| acknowledged; default acknowledged)
-	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that this tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
+	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that a tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
+
+*consistency_scope* (cluster \| local; default cluster)
+	Whose commits a read at level acknowledged must see\. cluster: those of every tanist\. Beside other tanists, a read on a replica then also takes a round trip to the primary\. local: only those of this tanist, which suits one that is far from the primary\.
 
 *transaction_reads* (primary \| replica; default primary)
 	Where a READ COMMITTED transaction that may write runs while it only reads\. replica: each read is routed like one outside of a transaction, and with its first other statement the transaction begins again on the primary\. That can change answers: its now() is then later than its first reads (see applications\.md)\. READ ONLY transactions use replicas in any case\.

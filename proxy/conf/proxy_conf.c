@@ -26,6 +26,7 @@ static const char *const consistencies[] = {"eventual", "session",      "bounded
                                             "primary",  "acknowledged", NULL};
 static const char *const own_consistencies[] = {"auto",   "eventual", "session",      "bounded",
                                                 "global", "primary",  "acknowledged", NULL};
+static const char *const consistency_scopes[] = {"cluster", "local", NULL};
 static const char *const balances[] = {"least_busy", "round_robin", "random", "latency", NULL};
 static const char *const balance_bys[] = {"statement", "session", NULL};
 static const char *const transaction_reads[] = {"primary", "replica", NULL};
@@ -355,12 +356,17 @@ static const struct conf_setting routing_rows[] = {
      .doc = "Send statements that only read to replicas. off: everything goes to the primary."},
     {ROW(struct routing_conf, consistency), .type = CONF_ENUM, .def = "acknowledged",
      .values = consistencies, .flags = CONF_RELOAD,
+     .doc = "What a read must not miss. eventual: any replica within the lag limits may serve it. "
+            "session: nothing that this session has written or seen. acknowledged: as session, and "
+            "no commit that a tanist has acknowledged to any client. bounded: as session, and no "
+            "commit that is older than max_lag. global: no commit from before the read, whichever "
+            "way it reached the primary. primary: reads go to the primary."},
+    {ROW(struct routing_conf, consistency_scope), .type = CONF_ENUM, .def = "cluster",
+     .values = consistency_scopes, .flags = CONF_RELOAD,
      .doc =
-         "What a read must not miss. eventual: any replica within the lag limits may serve it. "
-         "session: nothing that this session has written or seen. acknowledged: as session, and "
-         "no commit that this tanist has acknowledged to any client. bounded: as session, and no "
-         "commit that is older than max_lag. global: no commit from before the read, whichever "
-         "way it reached the primary. primary: reads go to the primary."},
+         "Whose commits a read at level acknowledged must see. cluster: those of every tanist. "
+         "Beside other tanists, a read on a replica then also takes a round trip to the primary. "
+         "local: only those of this tanist, which suits one that is far from the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc = "Where a READ COMMITTED transaction that may write runs while it only reads. replica: "

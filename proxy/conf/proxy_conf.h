@@ -33,6 +33,7 @@ enum route_mode { ROUTE_AUTO = 1, ROUTE_PRIMARY, ROUTE_REPLICA };
 enum pool_mode { POOL_SESSION = 1, POOL_TRANSACTION, POOL_STATEMENT };
 enum backend_pid { PID_VIRTUAL = 1, PID_SERVER };
 enum transaction_reads { TRANSACTION_READS_PRIMARY = 1, TRANSACTION_READS_REPLICA };
+enum consistency_scope { CONSISTENCY_SCOPE_CLUSTER = 1, CONSISTENCY_SCOPE_LOCAL };
 enum balance_by { BALANCE_BY_STATEMENT = 1, BALANCE_BY_SESSION };
 enum auth_method {
     METHOD_SCRAM = 1,
@@ -137,6 +138,7 @@ struct server_tls_conf { /* [server_tls]: towards nodes */
 struct routing_conf { /* [routing], with the lag rows of repl_conf */
     bool read_write_split;
     int consistency;       /* enum consistency */
+    int consistency_scope; /* enum consistency_scope */
     int transaction_reads; /* enum transaction_reads */
     usec_t freshness_wait, catch_up_wait, read_only_wait, monotonic_wait, table_lock_wait;
     int balance;    /* enum balance_policy of core/route/balance.h */
