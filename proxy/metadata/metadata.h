@@ -16,6 +16,8 @@ struct metadata_ops {
     void (*on_roles)(struct worker *w, const struct role_update *update);
     /* server_hba_of() has another answer for the cluster. */
     void (*on_rules)(struct worker *w, int cluster);
+    /* This answers last_commits_await(). */
+    void (*on_seen)(struct worker *w, int cluster);
     /* This adds the database, the user and the cluster of each pool to t. */
     void (*list_pools)(struct worker *w, struct table *t);
     /* The note has a struct password_job, and this ends it by login_cache_post(). */

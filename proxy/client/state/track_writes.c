@@ -115,7 +115,7 @@ struct slotset track_writes_reads(const struct client *c)
     return reads;
 }
 
-struct route_need track_writes_need(const struct client *c, usec_t began)
+struct table_reads track_writes_tables(const struct client *c)
 {
     const bool in_block =
         c->session.deferred || c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
@@ -123,5 +123,11 @@ struct route_need track_writes_need(const struct client *c, usec_t began)
     /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
     if (in_block && txn_lasts(&c->txn))
         slotset_add(&reads, SLOT_ANY_WRITE);
-    return last_writes_need(c->group->last_writes, &reads, began);
+    return (struct table_reads){reads, c->group->catalog ? c->group->catalog->tables->id : 0};
+}
+
+struct route_need track_writes_need(const struct client *c, usec_t began)
+{
+    const struct table_reads reads = track_writes_tables(c);
+    return last_writes_need(c->group->last_writes, &reads.slots, began);
 }

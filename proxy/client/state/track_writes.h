@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "proxy/core/route/route.h"
-#include "proxy/core/slotset.h"
+#include "proxy/core/route/table_commits.h"
 
 struct client;
 
@@ -36,6 +36,9 @@ void track_writes_finish(struct client *c, uint8_t status);
 bool track_writes_saw_ddl(const struct client *c);
 /* Returns the slots that the present batch may read. */
 struct slotset track_writes_reads(const struct client *c);
+/* Returns the tables whose commits the present batch must see. The result stays valid for
+ * last_commits_of() when the catalog is replaced. */
+struct table_reads track_writes_tables(const struct client *c);
 /* Returns what a replica must have for the present batch, which arrived at `began`. */
 struct route_need track_writes_need(const struct client *c, usec_t began);
 
