@@ -53,7 +53,7 @@ int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
         return cli_ask_complain(&e, NULL);
     if (cli->quiet)
         return CLI_NOT_RUNNING;
-    /* Errors in the file may be why we look at the wrong place. */
+    /* Errors in the file may be why the wrong address was tried. */
     conf_diags_print(&diags, stderr);
     if (cli->src.file && access(cli->src.file, R_OK) != 0 && errno == EACCES)
         fputs("tanist: cannot find the daemon without its configuration: run this as the "

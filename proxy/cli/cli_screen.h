@@ -1,4 +1,4 @@
-/* The terminal that a person looks at. Main thread of a process that is no daemon. */
+/* The user's terminal. Main thread of a process that is no daemon. */
 #ifndef TANIST_PROXY_CLI_SCREEN_H
 #define TANIST_PROXY_CLI_SCREEN_H
 
@@ -18,7 +18,7 @@ void cli_screen_draw(const char *text);
  * ends the process. */
 bool cli_screen_open(void);
 void cli_screen_close(void);
-/* The next key within so many ms; 0: none; CLI_KEY_END: Ctrl-C, or a signal, or the terminal is gone. */
+/* Returns the next key, or 0 at the timeout. CLI_KEY_END: Ctrl-C, or a signal, or the terminal is gone. */
 enum { CLI_KEY_END = 3 };
 int cli_screen_key(int ms);
 

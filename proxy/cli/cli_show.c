@@ -235,7 +235,7 @@ static int follow_daemon(const struct cli *cli, int64_t *last)
     return CLI_OK;
 }
 
-/* Until somebody ends it, also over the end of a daemon and the start of the next one. */
+/* This runs until the user ends it, also over the end of a daemon and the start of the next one. */
 static int follow_events(const struct cli *cli)
 {
     struct cli now = *cli;

@@ -195,7 +195,7 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     /* The client would take an error for the rest of that message. */
     if (cut_off)
         client_close(c, why);
-    else if (l->homing == HOMING) /* the login goes on without a home */
+    else if (l->homing == HOMING) /* The login gets no dedicated backend. */
         client_wake(c);
     else if (!termination_awaits(c, aborted))
         client_on_server_lost(c, aborted, why);
@@ -233,7 +233,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .use = stalls_use,
                                            .blocked = stalls_on_blocked,
                                            .standins_part = replica_locks_part,
-                                           .home_ended = termination_of_backend,
+                                           .dedicated_ended = termination_of_backend,
                                            .ended = ended};
 
 static const struct session_ops session_ops = {.matched = matched,
@@ -267,7 +267,7 @@ static bool slots_grow(struct worker *w)
     return true;
 }
 
-/* In turn, and half of them stay free: clients tell connections apart by the process id that they are told (cancel_pid), so that
+/* In turn, and half of them stay free: clients identify connections by the process id that they receive (cancel_pid), so that
  * of a connection that has ended is not given to the next ones. */
 static bool slot_take(struct worker *w, struct client *c)
 {

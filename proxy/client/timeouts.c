@@ -89,8 +89,8 @@ static void end_session(struct client *c, enum poolpolicy_over over, bool by_ses
     client_fatal(c, ends[over].code, ends[over].what, NULL);
 }
 
-/* A batch is looked at as a whole, so it waits for its Sync; but if nothing more comes, what there is of it goes: an error in it is
- * told before the Sync, as PostgreSQL does. */
+/* A batch is inspected as a whole, so it waits for its Sync; but if nothing more comes, what there is of it goes: an error in it is
+ * sent before the Sync, as PostgreSQL does. */
 static void send_unfinished(struct client *c)
 {
     const size_t n = c->phase == PHASE_READ && !c->session.server ? c->in.n : 0;

@@ -1,4 +1,4 @@
-/* Times of clients: queries, transactions, idleness (for waits, see context/wait.h). Nobody has a timer: the worker's janitor looks at a
+/* Times of clients: queries, transactions, idleness (for waits, see context/wait.h). No client has a timer: the worker's janitor checks a
  * bounded number of clients at each tick, in turn. */
 #ifndef TANIST_CLIENT_TIMEOUTS_H
 #define TANIST_CLIENT_TIMEOUTS_H
@@ -7,7 +7,7 @@
 
 struct worker;
 
-/* From the janitor. Looks at some clients at each call, and at all of them within a few calls. */
+/* From the janitor. Checks some clients at each call, and all of them within a few calls. */
 void client_timeouts_tick(struct worker *w, usec_t now);
 
 #endif

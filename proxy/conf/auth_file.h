@@ -1,5 +1,5 @@
 /* A file of users and their secrets, as pgbouncer has it: lines of "user" "secret", where the secret is a SCRAM verifier, an md5
- * hash, or the password itself. Part of the configuration: immutable once loaded, any thread may look. */
+ * hash, or the password itself. Part of the configuration: immutable once loaded, any thread may read it. */
 #ifndef TANIST_PROXY_CONF_AUTH_FILE_H
 #define TANIST_PROXY_CONF_AUTH_FILE_H
 

@@ -87,7 +87,7 @@ struct waits {
 void waits_start(struct waits *all, struct loop *loop, const struct wait_ops *ops);
 /* Closes the timer and frees the heap, after the last wait_fini. */
 void waits_stop(struct waits *all);
-/* Makes room for so many clients in all. Returns false without memory. */
+/* Makes room for the given total of clients. Returns false without memory. */
 bool waits_reserve(struct waits *all, uint32_t clients) MUST_CHECK;
 
 /* Prepares the zeroed wait of a new client. */

@@ -30,7 +30,7 @@ enum {
     WINDOW_PERIOD_ROUNDS = 10,
     WINDOW_PROBE_ROUNDS = 2,
     WINDOW_PROBE_DIVISOR = 8,
-    /* A pool probes if it had so many connections busy on average. */
+    /* A pool probes if it had this many connections busy on average. */
     WINDOW_PROBE_BUSY = 2,
     /* A probe shows a queue if the mean hold before it was this much of the mean hold in it. */
     WINDOW_QUEUE_PERCENT = 125,

@@ -1,7 +1,7 @@
 /* Sets of table slots. Pure.
  *
- * The name of a table hashes to one of SLOTS_NR slots, so a set of tables has a fixed size. Tables that share a slot are not told
- * apart, which only makes a read wait for more commits than it must. */
+ * The name of a table hashes to one of SLOTS_NR slots, so a set of tables has a fixed size. Tables that share a slot are not
+ * distinguished, which only makes a read wait for more commits than it must. */
 #ifndef TANIST_CORE_SLOTSET_H
 #define TANIST_CORE_SLOTSET_H
 

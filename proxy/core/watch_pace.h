@@ -9,7 +9,7 @@
 struct watch_pause {
     /* The first pause counts from the start of a run, the second from its end. */
     usec_t after_success, after_failure;
-    /* A query keeps its backend busy for at most one part in so many. 0 sets no limit. */
+    /* A query keeps its backend busy for at most the elapsed time divided by this. 0 sets no limit. */
     int duty;
 };
 

@@ -109,7 +109,7 @@ void drain_check(struct worker *w, int cluster, usec_t now)
 static void check_waits(struct worker *w, int cluster)
 {
     struct list *queues = w->waits.queues[cluster];
-    client_async_look(w, cluster);
+    client_async_check(w, cluster);
     wait_check_queue(&queues[QUEUE_HELD], SIZE_MAX);
     wait_check_queue(&queues[QUEUE_OWN_REPLICA], SIZE_MAX);
     wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);

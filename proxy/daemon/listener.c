@@ -33,7 +33,7 @@ enum {
     PLACE_MAX = TOPO_HOST_MAX + 16
 };
 
-/* Two threads: the manager knows what is open, the first worker accepts. What it is told by a commit belongs to it from then on:
+/* Two threads: the manager knows what is open, the first worker accepts. What a commit hands to it belongs to it from then on:
  * the handle, the door, and the end of a socket that is closed. */
 
 /* What connections get from their [listen] section. */

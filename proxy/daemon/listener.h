@@ -22,7 +22,7 @@ int listeners_prepare(struct listeners *l, const struct config *c, struct err *e
 void listeners_commit(struct listeners *l);
 void listeners_abort(struct listeners *l);
 
-/* Those that are open, for another process: so many, max at most. */
+/* Lists at most `max` open sockets for another process, and returns their number. */
 int listeners_fds(const struct listeners *l, int *fds, int max);
 
 /* Returns the TLS context that [listen] number index has in service, borrowed until the next commit; NULL if it has none. */

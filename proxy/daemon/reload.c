@@ -20,7 +20,7 @@
 #include "proxy/net/tls.h"
 #include "worker.h"
 
-/* The diagnostics go to the log, the first one to whoever asked. */
+/* The diagnostics go to the log, the first one to the requester. */
 static int refuse(const struct conf_diags *diags, struct err *e)
 {
     const struct conf_diag *first = NULL;

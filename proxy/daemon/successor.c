@@ -438,7 +438,7 @@ void successor_program(char *out, size_t cap)
     out[n > 0 ? n : 0] = '\0';
 }
 
-/* One that has come, and failed then, was told by its way. */
+/* A new process that connected and then failed has been reported through that connection. */
 static void on_exit_status(uv_process_t *h, int64_t status, int signal)
 {
     const struct child *c = CONTAINER_OF(h, struct child, process);

@@ -127,7 +127,7 @@ enum graph_state graph_step(struct graph *g)
         p->on_node(g, g->at_node);
         g->at_node = g->at_node->next;
     } else if (p->spreads && g->queue) {
-        graph_spread(g);
+        graph_propagate(g);
     } else {
         g->phase++;
         g->at_row = g->rows;

@@ -109,7 +109,7 @@ void graph_use(struct graph *g, struct node *user, struct node *used)
 }
 
 /* A node returns to the queue only with a further bit, so the closure ends, also with circles. */
-void graph_spread(struct graph *g)
+void graph_propagate(struct graph *g)
 {
     struct node *n = g->queue;
     BUG_ON(!n);

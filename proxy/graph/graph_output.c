@@ -11,7 +11,7 @@
 enum {
     /* A longer key is cut, and is still too long for the catalog. */
     KEY_BYTES = 2 * LEX_NAME_MAX,
-    /* Calls of a variadic function are told apart up to this many more arguments. */
+    /* Calls of a variadic function are distinguished up to this many more arguments. */
     MORE_ARGUMENTS = 4,
     /* This is FUNC_MAX_ARGS of PostgreSQL. */
     ARGUMENTS_MAX = 100

@@ -146,7 +146,7 @@ void graph_use(struct graph *g, struct node *user, struct node *used);
 /* Call this when a node that has users gets a further effect. */
 void graph_enqueue(struct graph *g, struct node *n);
 /* Passes what the first node of the queue has on to its users. */
-void graph_spread(struct graph *g);
+void graph_propagate(struct graph *g);
 
 /* graph_objects.c: the node and the names of a row, then its edges, then those that were put off. */
 void graph_declare(struct graph *g, struct row *r);

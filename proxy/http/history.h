@@ -1,4 +1,4 @@
-/* Counters of the last hour, for the dashboard's charts: whoever opens it after an alarm sees what came before. Manager's thread;
+/* Counters of the last hour, for the dashboard's charts: an operator who opens it after an alarm sees what came before. Manager's thread;
  * owner: http.c.
  *
  * One sample each 10 s while HTTP is on. */

@@ -202,7 +202,7 @@ void metrics_show(const struct exchange *x)
     s->tables[FROM_RUNS] = status_runs(p->manager);
     s->tables[FROM_MEMBERS] = metrics_members(p);
     s->tables[FROM_NODES] = status_nodes(p->manager);
-    s->tables[FROM_SPREAD] = status_spread(p->manager);
+    s->tables[FROM_NODE_LOAD] = status_spread(p->manager);
     s->tables[FROM_REPAIRS] = status_repairs(p->manager);
     s->tables[FROM_DIFFERENCES] = status_differences(p->manager);
     s->tables[FROM_SLOTS] = status_slots(p->manager);

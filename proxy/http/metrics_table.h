@@ -13,7 +13,7 @@ enum metric_source {
     FROM_RUNS,
     FROM_MEMBERS,
     FROM_NODES,
-    FROM_SPREAD,
+    FROM_NODE_LOAD,
     FROM_REPAIRS,
     FROM_DIFFERENCES,
     FROM_SLOTS,

@@ -1,6 +1,6 @@
 /* Text that grows, up to a bound: bodies of HTTP answers. Not pure (malloc); one thread at a time.
  *
- * Beyond the bound or without memory nothing more is added and `failed` is set; whoever sends the text looks at that once, at the
+ * Beyond the bound or without memory nothing more is added and `failed` is set; the sender of the text checks that once, at the
  * end. */
 #ifndef TANIST_PROXY_HTTP_OUTBUF_H
 #define TANIST_PROXY_HTTP_OUTBUF_H

@@ -102,7 +102,7 @@ static bool expects_success(const struct haproxy_section *s)
     return !expect || haproxy_starts(expect, "http-check expect status 200");
 }
 
-/* Are clients spread over several servers that are not reserves? */
+/* Are clients balanced over several servers that are not reserves? */
 static bool spreads_clients(const struct haproxy_section *s)
 {
     int n = 0;

@@ -12,7 +12,7 @@ struct worker;
 
 struct catalogs {
     struct catalog_entry *all;
-    /* The checks of code keep so many connections. */
+    /* The checks of code keep this many connections. */
     int n_kept[REPL_CLUSTERS_MAX];
 };
 
@@ -36,7 +36,7 @@ void catalogs_leave(struct worker *w, int cluster, const char *dbname);
 void catalogs_forget(struct worker *w, int cluster, const char *dbname);
 /* This worker has not used it for long. If no other one has, all forget it. */
 void catalogs_unused(struct worker *w, int cluster, const char *dbname);
-/* A statement calls a function that the catalog lacks: perhaps somebody has made it past us. */
+/* A statement calls a function that the catalog lacks: it may have been created directly. */
 void catalogs_miss(struct worker *w, int cluster, const char *dbname);
 /* The same after a command that may have changed it. defines: enum classify_defines. */
 void catalogs_changed(struct worker *w, int cluster, const char *dbname, unsigned defines);

@@ -82,7 +82,7 @@ struct login_entry {
 
 struct login_source {
     enum login_reuse reuse;
-    /* The cache keeps so many values besides those that are being read. */
+    /* The cache keeps this many values besides those that are being read. */
     size_t values_max;
     /* This returns an error for a request that must not wait. It may be NULL. */
     int (*admit)(const struct login_entry *e, const struct login_request *r, struct err *why);

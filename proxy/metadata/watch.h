@@ -52,7 +52,7 @@ struct watch_row {
     watch_prepare *prepare;
     /* This acts on the outcome. It may free the watch, unless another run was requested. */
     watch_done *done;
-    /* At most so many watches run at once, and they start in this order. */
+    /* At most this many watches run at once, and they start in this order. */
     int running_max;
     bool (*precedes)(const struct watch *a, const struct watch *b);
 };

@@ -109,7 +109,7 @@ int fdpass_send(int fd, const char *word, uint32_t number, const int *fds, int n
     }
     if (sendmsg(fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0)
         return 0;
-    /* ETOOMANYREFS: so many descriptors are under way already. */
+    /* ETOOMANYREFS: too many descriptors are under way already. */
     if (errno == EAGAIN || errno == EINTR || errno == ENOBUFS || errno == ETOOMANYREFS)
         return err_set(e, ERR_AGAIN, "the other process is behind");
     return err_errno(e, errno, "cannot send to the other process");

@@ -1,5 +1,5 @@
-/* Sockets that listen already and that somebody has given us: the process from which this one takes over, or systemd. Whoever is
- * about to listen somewhere looks here first. Manager's thread. */
+/* Sockets that listen already and that were inherited from the process from which this one takes over, or systemd. Each listener
+ * checks these before it opens a socket. Manager's thread. */
 #ifndef TANIST_PROXY_INHERITED_H
 #define TANIST_PROXY_INHERITED_H
 

@@ -1,5 +1,5 @@
-/* One message over a connection of its own, which the other side closes when it has done what it can: a cancel request. Whoever sends
- * it embeds this; on one loop's thread. */
+/* One message over a connection of its own, which the other side closes when it has done what it can: a cancel request. The sender
+ * embeds this; on one loop's thread. */
 #ifndef TANIST_PROXY_ONESHOT_H
 #define TANIST_PROXY_ONESHOT_H
 

@@ -1,7 +1,7 @@
 /* The answers that a server connection owes, and who gets them. Worker's thread.
  *
  * Each request has an entry in the connection's pipeline, and the entry carries the callbacks of
- * whoever sent it. So the readers of a connection need not know why a request was sent.
+ * its sender. So the readers of a connection need not know why a request was sent.
  *
  * No callback outlives its client: a session that leaves a connection ends all its entries first,
  * by answer_abandon or answer_drop. */

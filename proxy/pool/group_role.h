@@ -26,7 +26,7 @@ struct worker;
 enum role_key {
     ROLE_KEY_GOOD = 0,
     ROLE_KEY_DOUBTED, /* something that decides logins has changed since the last one */
-    ROLE_KEY_REFUSED /* by the primary: until somebody logs in with a new password, the servers that there are must last */
+    ROLE_KEY_REFUSED /* by the primary: until a client logs in with a new password, the servers that there are must last */
 };
 
 /* A pool's test of a key that may expire unseen (role_servers.h). */
@@ -38,7 +38,7 @@ struct key_test {
 
 /* What a worker knows of a group's role. */
 struct group_role {
-    bool known, asked;   /* asked: somebody waits for the answer */
+    bool known, asked;   /* asked: a client waits for the answer */
     bool leaves;         /* sessions are to end with their transaction */
     struct identity now; /* if known */
     /* A client has found another role at this time, so logins wait for a later answer. */
@@ -48,7 +48,7 @@ struct group_role {
     usec_t since;
     usec_t altered_at;  /* the last change of the role or its defaults was learned then; 0: none */
     usec_t prove_after; /* only a younger one can tell the welcome; 0: any */
-    usec_t proven;      /* the one that told it connected then */
+    usec_t proven;      /* when the connection that reported it was opened */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */
     usec_t serializable_until;
     /* The refusal of the key was last sent to the status then. */

@@ -8,7 +8,7 @@
 #include "proxy/wire/msgtype.h"
 #include "server.h"
 
-/* Parse, Bind, Execute and Close take at most so many bytes besides their text and names. */
+/* Parse, Bind, Execute and Close take at most this many bytes besides their text and names. */
 enum { FRAMING_MAX = 48 };
 
 const struct internal internal_query = {.at_once = true};

@@ -1,4 +1,4 @@
-/* A lease: somebody waits for a server connection, and then has it for itself until it gives it back. Pools know no more of whom
+/* A lease: its holder waits for a server connection, and then has it for itself until it gives it back. Pools know no more of whom
  * they serve than this: a client, or a replication client, embeds a lease and hands in a table of functions that tell it what
  * happens. Worker's thread. */
 #ifndef TANIST_POOL_LEASE_H
@@ -25,7 +25,7 @@ enum { LEASE_UNFIT = 0, LEASE_BEST = 100 };
 
 struct lease_ops {
     int (*suits)(const struct lease *l, const struct server *s);
-    /* A connection is its own now: at once, and, behind it, to whoever has waited for it. */
+    /* A connection is its own now: at once, and, behind it, to a holder that has waited for it. */
     void (*linked)(struct lease *l, struct server *s);
     void (*granted)(struct lease *l, struct server *s);
     /* It cannot have one there: it chooses again (e NULL), or hears why. */
@@ -49,13 +49,13 @@ struct lease_ops {
     void (*blocked)(struct lease *l);
     /* May be NULL. */
     struct standins_part (*standins_part)(const struct lease *l);
-    /* An administrator has ended its home (home.h). */
-    void (*home_ended)(struct server *s);
+    /* An administrator has ended its dedicated backend (home.h). */
+    void (*dedicated_ended)(struct server *s);
     /* The connection is not there any more, nor will there be another one: its pool ends, or it was made for one lease. */
     void (*ended)(struct lease *l, struct server *s, const char *why);
 };
 
-/* Whether it has looked for a home (home.h), for which a connection is all that it wants. */
+/* Whether it has sought a dedicated backend (home.h), for which a connection is all that it wants. */
 enum lease_homing { HOMING_NOT_YET = 0, HOMING, HOMING_DONE };
 
 struct lease {

@@ -5,7 +5,7 @@
 #include "server.h"
 #include "proxy/context/worker.h"
 
-/* Servers of before are not used again, nor is what they told for some start-up parameters. */
+/* Servers of before are not used again, nor is what they reported for some start-up parameters. */
 static void renew(struct pool_group *g)
 {
     g->role.since = worker_now();

@@ -31,7 +31,7 @@ static void on_error(struct server *s, const uint8_t *body, size_t n)
     }
     decode_error_to(&m, &e);
     if (s->home_of && slice_eq(m.sqlstate, "57P01"))
-        s->home_of->ops->home_ended(s);
+        s->home_of->ops->dedicated_ended(s);
     if (slice_eq(m.severity, "FATAL") || slice_eq(m.severity, "PANIC")) {
         server_broken(s, &e, false);
         return;

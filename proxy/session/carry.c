@@ -13,7 +13,7 @@ bool session_is_idle(const struct session *ss)
 {
     return ss->tx == TX_IDLE && !ss->server && !ss->lease.wait.reason && !ss->deferred &&
            !ss->awaiting && !ss->sync_in && !ss->pinned && !ss->touches && !ss->releases &&
-           !ss->names && !ss->unlisten && !ss->told_listening && ss->unnamed == ss->unnamed_done;
+           !ss->names && !ss->unlisten && !ss->listen_answered && ss->unnamed == ss->unnamed_done;
 }
 
 /* -- written ------------------------------------------------------------------------------------------------------------ */
@@ -54,7 +54,7 @@ static void carry_min_lsn(const struct session *ss, struct carried *c)
     c->floor = ss->floor;
     c->floor.dirty_async |= ss->floor.notified;
     if (ss->floor.open && t && ss->floor.node < t->n_nodes)
-        c->floor_node = slice_of(t->nodes[ss->floor.node].name);
+        c->min_lsn_node = slice_of(t->nodes[ss->floor.node].name);
 }
 
 void session_carry(const struct session *ss, struct carried *c, struct writer *w)
@@ -63,7 +63,7 @@ void session_carry(const struct session *ss, struct carried *c, struct writer *w
     const char *channel;
     c->params = pairs_of(ss->params);
     c->base = pairs_of(ss->base);
-    c->told = pairs_of(ss->told);
+    c->told = pairs_of(ss->reported);
     carry_min_lsn(ss, c);
     c->touches = ss->prepared.touches;
     c->releases = ss->prepared.releases;
@@ -153,7 +153,7 @@ static void take_min_lsn(struct session *ss, const struct carried *c)
     ss->floor = c->floor;
     if (!c->floor.open)
         return;
-    const int node = t && c->floor_node.n > 0 ? topology_find(t, c->floor_node.p) : -1;
+    const int node = t && c->min_lsn_node.n > 0 ? topology_find(t, c->min_lsn_node.p) : -1;
     ss->floor.node = (int16_t)(node < 0 ? 0 : node);
     if (node < 0)
         ss->floor.incarnation = 0;
@@ -163,8 +163,8 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
 {
     ss->params = params_of(ss->group, c->params);
     ss->base = params_of(ss->group, c->base);
-    ss->told = params_of(ss->group, c->told);
-    if (!ss->params || !ss->base || !ss->told)
+    ss->reported = params_of(ss->group, c->told);
+    if (!ss->params || !ss->base || !ss->reported)
         return false;
     ss->prepared = (struct session_prepared){
         .touches = c->touches, .releases = c->releases, .facts = c->facts, .defines = c->defines};

@@ -1,7 +1,7 @@
 /* What a server may have of other sessions' settings beyond its tracked state.
  *
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
- * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So whoever takes a server over from
+ * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So a session that takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
  * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
  * setting. A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed.

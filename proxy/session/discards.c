@@ -28,7 +28,7 @@ static uint64_t plan_key(const struct session *ss)
 static void refresh_key(struct session *ss)
 {
     struct discards *d = &ss->discards;
-    const struct params *reported = params_said(ss->told);
+    const struct params *reported = params_said(ss->reported);
     const uint64_t of = ss->params->p.hash * 3 + reported->hash;
     if (LIKELY(d->key_of == of && d->key != PLANS_KEY_UNKNOWN))
         return;
@@ -104,7 +104,7 @@ static void mark_discarded(struct session *ss, unsigned due)
 
 static unsigned string_syntax(const struct session *ss)
 {
-    return 1U << params_backslash(ss->told);
+    return 1U << params_backslash(ss->reported);
 }
 
 void discards_add_plans(struct session *ss)

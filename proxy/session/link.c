@@ -60,13 +60,13 @@ void session_give_up(struct session *ss, const char *why)
 
 void session_reports_sent(struct session *ss)
 {
-    params_become(&ss->told, ss->server->reports);
+    params_become(&ss->reported, ss->server->reports);
 }
 
 void session_over(struct session *ss)
 {
     ss->reads_state = false;
-    ss->told_listening = false;
+    ss->listen_answered = false;
     ss->cancelled = 0;
     ss->ops->looked(ss);
 }

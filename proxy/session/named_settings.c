@@ -90,7 +90,7 @@ static void scan_parameters(struct session *ss, const struct classification *k,
                             const struct msg_bind_rest *values)
 {
     const struct setting_search search = {
-        .backslash = params_backslash(ss->told), .found = on_setting, .arg = ss};
+        .backslash = params_backslash(ss->reported), .found = on_setting, .arg = ss};
     if (!values) {
         ss->touches |= k->defines & DEFINES_CODE ? LOOK_SETTING : 0U;
         return;
@@ -110,7 +110,7 @@ void named_settings_note(struct session *ss, const struct classification *k, str
         return;
     const bool bound =
         values.n > 0 && decode_bind_rest((const uint8_t *)values.p, values.n, &rest) == 0;
-    const struct setting_search search = {.backslash = params_backslash(ss->told),
+    const struct setting_search search = {.backslash = params_backslash(ss->reported),
                                           .values = bound ? &rest : NULL,
                                           .found = on_setting,
                                           .arg = ss};

@@ -226,7 +226,7 @@ static enum rewrite rewrite_parse(struct session *ss, const struct msg_parse *m,
         return fail_instead(ss, &no_memory);
 
     struct pstmt *p =
-        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->told));
+        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->reported));
     if (!p)
         return REWRITE_NO_ROOM;
     ss->group->stats.client_parses++;
@@ -276,7 +276,7 @@ static enum rewrite verify_result(struct session *ss, struct named *n)
     return REWRITE_WAITS;
 }
 
-/* PostgreSQL describes the parameters before it looks whether the result has changed. */
+/* PostgreSQL describes the parameters before it checks whether the result has changed. */
 static enum rewrite refuse_changed(struct session *ss, const struct target *t)
 {
     char name[PSTMT_NAME_MAX];

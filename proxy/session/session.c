@@ -44,10 +44,10 @@ bool session_begin(struct session *ss)
     struct err e;
     uint32_t at = 0;
     const char *name, *value;
-    params_become(&ss->told, base->p.n > 0 ? base->told : ss->group->welcome);
+    params_become(&ss->reported, base->p.n > 0 ? base->told : ss->group->welcome);
     params_copy(&p, &base->p);
     /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h). */
-    while (params_next(&ss->told->p, &at, &name, &value))
+    while (params_next(&ss->reported->p, &at, &name, &value))
         if (params_get(&p, name) && !settings_has_prefix(slice_of(name)) &&
             params_set(&p, name, value, &e) < 0)
             return false;
@@ -55,7 +55,7 @@ bool session_begin(struct session *ss)
     if (!own)
         return false;
     if (p.n > 0 && !own->told)
-        own->told = params_take(ss->told);
+        own->told = params_take(ss->reported);
     params_unref(ss->base);
     params_unref(ss->params);
     ss->base = own;
@@ -304,11 +304,11 @@ void session_forget(struct session *ss)
     ss->pinned &= ~(unsigned)TOUCH_SEQUENCE;
     ss->pin = look_pin(ss->pinned);
     ss->reads_state = false;
-    ss->unlisten = ss->told_listening = false;
+    ss->unlisten = ss->listen_answered = false;
     listen_sync_end(ss);
 }
 
-bool session_must_look(const struct session *ss, uint8_t status)
+bool session_must_query(const struct session *ss, uint8_t status)
 {
     if (UNLIKELY(ss->refill) && session_refills(ss, status))
         return true;
@@ -328,9 +328,9 @@ void session_free(struct session *ss)
     named_clear(&ss->made);
     session_set_unnamed(ss, NULL);
     params_unref(ss->params);
-    params_unref(ss->told);
+    params_unref(ss->reported);
     params_unref(ss->base);
-    ss->params = ss->told = ss->base = NULL;
+    ss->params = ss->reported = ss->base = NULL;
 }
 
 /* -- sequences -------------------------------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* A session's state that lives in servers: settings, and what binds it to one server. Worker's thread.
  *
  * The session knows its settings (params) and what pins it. Statements that may change either are noticed
- * (session_note_statement); at the end of their transaction, before the client hears ReadyForQuery, the server is asked what is so
+ * (session_note_statement); at the end of their transaction, before the client receives ReadyForQuery, the server is asked what is so
  * (session_query_state, core/session/look.h) and the answer becomes both the session's state and the server's label. Invariant: the
  * label (server->params) of a server that nobody uses equals its real settings.
  *
@@ -31,7 +31,7 @@ static inline bool session_awaits(const struct session *ss)
 {
     return ss->synced || (ss->server && ss->server->awaited);
 }
-/* Records that the client was told the settings that the linked connection has reported. */
+/* Records that the client has received the settings that the linked connection has reported. */
 void session_reports_sent(struct session *ss);
 
 /* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
@@ -99,23 +99,23 @@ bool session_is_bound(const struct session *ss);
 /* Returns what its transaction may have changed and the server has not reported yet: bits of enum
  * classify_touch. */
 unsigned session_unread_changes(const struct session *ss);
-/* At the end of a batch: must the server be asked before the client is told? */
-bool session_must_look(const struct session *ss, uint8_t status);
+/* At the end of a batch: must the server be asked before the client is answered? */
+bool session_must_query(const struct session *ss, uint8_t status);
 /* Asks, or ends the batch at once if there is nothing to ask. The client's ReadyForQuery has been kept back. */
 void session_query_state(struct session *ss);
-/* All is known that must be: the client may be told ReadyForQuery. */
+/* All is known that must be: the client may be sent ReadyForQuery. */
 void session_over(struct session *ss);
 
 /* Has this server what the session's currval() would say? */
 bool session_owns(const struct session *ss, const struct server *s);
 /* Is its currval() all that keeps it on its server, and would it hardly be asked for, having asked for nothing for so long? Then others who
- * wait may have the server: the session finds its way back, and unless somebody else has written there nothing is lost. */
+ * wait may have the server: the session finds its way back, and unless another session has written there nothing is lost. */
 bool session_lends(const struct session *ss, usec_t rested);
 
 /* It is bound by these: enum classify_touch, LOOK_STATE. */
 void session_set_pins(struct session *ss, unsigned pinned);
 
-/* custom_settings.c. Settings that nobody knows of. The linked server has run code that may have set more than a look finds. */
+/* custom_settings.c. Settings that nobody knows of. The linked server has run code that may have set more than the session-state query finds. */
 void session_composes(struct server *s);
 /* The linked server is about to run the client's batch: must it forget first what others have set there? */
 bool session_takes_over(struct session *ss) MUST_CHECK;

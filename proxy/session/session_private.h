@@ -21,7 +21,7 @@ void session_noticed_nothing(struct session *ss);
 bool session_note_setting(struct session *ss, struct slice name);
 /* Records a write on the linked connection, which now has the session's currval() and lastval(). */
 void session_wrote(struct session *ss);
-/* Must start-up parameters that a RESET took away be set again now, rather than after a look at the transaction's end? */
+/* Must start-up parameters that a RESET took away be set again now, rather than after the session-state query at the transaction's end? */
 bool session_refills(const struct session *ss, uint8_t status);
 
 #endif

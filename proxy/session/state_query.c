@@ -208,7 +208,7 @@ static void on_synced(struct session *ss)
 {
     if (listen_ready(ss)) {
         listen_live(ss);
-        ss->told_listening = false;
+        ss->listen_answered = false;
     } else { /* the session listens to the new ones by itself, then */
         listen_drop_new(ss);
         session_set_pins(ss, ss->pinned | TOUCH_LISTEN);

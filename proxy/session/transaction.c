@@ -52,7 +52,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (status == TX_FAILED)
         ss->facts &= ~(unsigned)FACT_RESETS_ROLE;
     if (UNLIKELY(ss->touches & TOUCH_LISTEN) && status != TX_IDLE)
-        ss->told_listening = true;
+        ss->listen_answered = true;
     /* A rollback has taken the channels off the server, and the next transaction is open already. */
     if (UNLIKELY(ss->undo == UNDONE) && status != TX_IDLE) {
         ss->replayed = REPLAYED_NOT;

@@ -12,6 +12,7 @@
 #include "cold_start.h"
 #include "login_check.h"
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "manager_private.h"
 #include "query.h"
@@ -28,12 +29,7 @@ static const char DISK_SQL[] =
     " pg_catalog.set_config('work_mem', '64kB', true) <> '' AND"
     " pg_catalog.set_config('temp_tablespaces', '', true) = '' THEN 80000 END)";
 
-/* A row if the default holds for the whole server, and no role or database has its own. */
-static const char READ_ONLY_SQL[] =
-    "SELECT 1 FROM pg_catalog.pg_settings WHERE name = 'default_transaction_read_only'"
-    " AND setting = 'on' AND source IN ('configuration file', 'command line') AND NOT EXISTS"
-    " (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) s"
-    " WHERE s ~* '^default_transaction_read_only=(of|f|n|0)')";
+EMBED_SQL(write_check_sql_read_only, SQL_FILE("read_only"));
 
 /* Without an answer of the server the last result stands. */
 static void on_disk_checked(void *arg, const struct query_result *r, const struct err *e)
@@ -58,8 +54,9 @@ static void start_check(struct manager *m, struct cluster *c, enum write_check_k
 {
     struct write_check *k = &c->checks.writes[kind];
     const bool disk = kind == WRITE_CHECK_DISK;
-    const struct query_spec spec = {
-        .cluster = c->index, .sql = disk ? DISK_SQL : READ_ONLY_SQL, .timeout = TIMEOUT};
+    const struct query_spec spec = {.cluster = c->index,
+                                    .sql = disk ? DISK_SQL : write_check_sql_read_only,
+                                    .timeout = TIMEOUT};
     struct err ignored = {0};
     if (k->running || clock_now(c->clock) < k->not_before)
         return;

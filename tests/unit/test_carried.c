@@ -49,7 +49,7 @@ static struct carried sample(void)
                                       .node = 1,
                                       .incarnation = -7,
                                       .read_at = 99},
-                            .floor_node = {"pg2", 3},
+                            .min_lsn_node = {"pg2", 3},
                             .touches = 1U << 31,
                             .wrote = true,
                             .secret = {"\0k", 2},
@@ -93,7 +93,7 @@ static void what_is_written_is_read(void **state)
     same(k.params, c.params);
     same(k.told, c.told);
     same(k.secret, c.secret);
-    assert_string_equal(k.floor_node.p, "pg2");
+    assert_string_equal(k.min_lsn_node.p, "pg2");
     assert_int_equal(k.floor.lsn, c.floor.lsn);
     assert_int_equal(k.floor.incarnation, -7);
     assert_true(k.floor.open && k.wrote && k.has_max_lag);

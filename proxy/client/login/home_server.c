@@ -8,7 +8,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/server_lease.h"
 
-bool home_seek(struct client *c)
+bool dedicated_seek(struct client *c)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     if (LIKELY(c->group->conf.backend_pid != PID_SERVER) ||
@@ -22,17 +22,17 @@ bool home_seek(struct client *c)
     c->session.lease.homing = HOMING;
     if (!pool_checkout(p, &c->session.lease))
         return false;
-    home_found(c);
+    dedicated_found(c);
     return true;
 }
 
-void home_found(struct client *c)
+void dedicated_found(struct client *c)
 {
     struct server *s = c->session.server;
     /* Numbers from KEY_PID_VIRTUAL on are those of sessions. */
     if (!s->home_of && s->pid > 0 && s->pid < KEY_PID_VIRTUAL) {
         home_make(s, &c->session.lease);
-        c->id.home_limit = limit_ref(s->limit);
+        c->id.dedicated_limit = limit_ref(s->limit);
         atomic_fetch_add_explicit(&s->limit->homes, 1, memory_order_relaxed);
         c->id.key_pid = s->pid;
     }

@@ -1,4 +1,4 @@
-/* A session and its home (home.h): how it finds one at its login. Worker's thread. */
+/* How a session finds its dedicated backend (home.h) at its login. Worker's thread. */
 #ifndef TANIST_CLIENT_HOME_SERVER_H
 #define TANIST_CLIENT_HOME_SERVER_H
 
@@ -8,9 +8,9 @@
 
 struct client;
 
-/* At login. true: go on (with or without a home); false: a server logs in, the client is woken afterwards. */
-bool home_seek(struct client *c) MUST_CHECK;
-/* The client that sought was linked: the server becomes its home, if it is nobody's, and goes back to its pool. */
-void home_found(struct client *c);
+/* Returns true if the login may go on, with or without one. Otherwise the client is woken when a connection is open. */
+bool dedicated_seek(struct client *c) MUST_CHECK;
+/* Dedicates the linked connection to the client, unless another session has it, and returns it to its pool. */
+void dedicated_found(struct client *c);
 
 #endif

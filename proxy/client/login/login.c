@@ -303,7 +303,7 @@ void client_login_welcome(struct client *c)
     }
     /* Another client may have verified the same parameters meanwhile. */
     client_move(c, CLIENT_WELCOME);
-    if (!home_seek(c))
+    if (!dedicated_seek(c))
         return;
     if (!session_begin(&c->session)) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
@@ -314,7 +314,7 @@ void client_login_welcome(struct client *c)
     encode_auth(&w, AUTH_OK, (struct slice){0});
     if (!setting_values_login(c, &w))
         return;
-    reports_write(&w, &c->session.told->p);
+    reports_write(&w, &c->session.reported->p);
     encode_parameter_status(&w, "in_hot_standby",
                             client_route_mode(c) == ROUTE_REPLICA ? "on" : "off");
     client_write_key(c, &w);
@@ -355,7 +355,7 @@ void client_login_on_woken(struct client *c)
             send_params(c);
     } else if (c->session.lease.homing == HOMING && !wait_is_unlinked(&c->session.lease.wait)) {
         if (c->session.server)
-            home_found(c);
+            dedicated_found(c);
         c->session.lease.homing = HOMING_DONE;
         client_login_welcome(c);
     }

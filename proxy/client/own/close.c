@@ -24,10 +24,10 @@
 static void leave_backend(struct client *c)
 {
     home_leave(&c->session.lease);
-    if (c->id.home_limit)
-        atomic_fetch_sub_explicit(&c->id.home_limit->homes, 1, memory_order_relaxed);
-    limit_unref(c->id.home_limit);
-    c->id.home_limit = NULL;
+    if (c->id.dedicated_limit)
+        atomic_fetch_sub_explicit(&c->id.dedicated_limit->homes, 1, memory_order_relaxed);
+    limit_unref(c->id.dedicated_limit);
+    c->id.dedicated_limit = NULL;
 }
 
 static void close_relay(struct client *c)

@@ -43,7 +43,7 @@ static void refuse_commit(struct client *c)
 
 static void classify(struct client *c, struct slice sql, struct classification *k)
 {
-    const struct classify_opts opts = {.backslash = params_backslash(c->session.told)};
+    const struct classify_opts opts = {.backslash = params_backslash(c->session.reported)};
     classify_sql(sql, NULL, &opts, k);
 }
 

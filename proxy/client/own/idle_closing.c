@@ -149,7 +149,7 @@ static void on_lap(struct loop_msg *m, struct loop *on)
         BUG("the queue of a worker is full of requests");
 }
 
-/* By a message for its own worker, too: whoever calls may be in the middle of something. */
+/* By a message for its own worker, too: the caller may be in the middle of something. */
 static void lap_starts(struct lap *l, enum lap_step step)
 {
     struct worker *w = l->from;
@@ -237,7 +237,7 @@ void idle_closing_begin(struct client *c, struct slice sql)
     struct worker *w = c->w;
     struct dbcommand command;
     if (c->session.tx != TX_IDLE ||
-        !dbcommand_parse(sql, params_backslash(c->session.told), &command))
+        !dbcommand_parse(sql, params_backslash(c->session.reported), &command))
         return; /* in a transaction it is refused */
     LIST_FOR_EACH (n, &w->idle_closings) {
         const struct idle_closing *v = LIST_ENTRY(n, struct idle_closing, node);

@@ -129,20 +129,20 @@ void client_deliver_notes(struct client *c)
 bool client_receives(struct client *c, struct slice channel, uint32_t *pid)
 {
     const struct session *ss = &c->session;
-    if (ss->told_listening ? listen_hears(ss, channel) : listen_has(ss, channel))
+    if (ss->listen_answered ? listen_hears(ss, channel) : listen_has(ss, channel))
         return false; /* it comes from the hub */
     const bool own = *pid == c->session.server->pid, bound = (ss->pinned & TOUCH_LISTEN) != 0;
     if (own)
         *pid = c->id.key_pid;
     freshness_notified(&c->session.floor, worker_now());
     /* Its LISTEN has not been answered yet: what others send counts from then on, its own from the commit. */
-    return own || bound || ss->told_listening || c->group->conf.pool_mode == POOL_SESSION ||
+    return own || bound || ss->listen_answered || c->group->conf.pool_mode == POOL_SESSION ||
            c->session.lease.home == c->session.server;
 }
 
 void client_write_reports(struct client *c, struct writer *w)
 {
     struct params_ref *now = c->session.server->reports;
-    reports_tell(w, &now->p, &c->session.told->p);
+    reports_tell(w, &now->p, &c->session.reported->p);
     session_reports_sent(&c->session);
 }

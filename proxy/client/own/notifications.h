@@ -12,7 +12,7 @@ struct client;
 struct session;
 struct writer;
 
-/* From its session (struct session_ops): somebody notified; some of that may have been missed. */
+/* From its session (struct session_ops): a notification has arrived; notifications may have been missed. */
 void client_on_notified(struct session *ss, const char *channel, const char *payload, int pid);
 void client_on_missed(struct session *ss, unsigned ms);
 

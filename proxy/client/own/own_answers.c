@@ -174,7 +174,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
     client_ready_since(c, worker_now());
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
     if (c->session.deferred) /* as any error in a block, it stays failed until the client ends it */
-        client_lose_transaction(c, TX_LOST_TOLD);
+        client_lose_transaction(c, TX_LOST_REPORTED);
     if (batch_opened(c->batch))
         answer_and_skip(c);
     else
@@ -201,7 +201,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
         session_forget(&c->session);
         client_let_go(c);
         if (in_tx)
-            client_lose_transaction(c, TX_LOST_TOLD);
+            client_lose_transaction(c, TX_LOST_REPORTED);
     }
     client_error(c, code, message, hint);
 }

@@ -76,7 +76,7 @@ static const char *startup_value(const struct client *c, enum settings_name name
 
 static const char *default_value(const struct client *c, enum settings_name name)
 {
-    return value_in(params_said(c->session.told), name);
+    return value_in(params_said(c->session.reported), name);
 }
 
 /* Makes routing use the value; with NULL, the role's default or else the configuration. A minimum LSN is
@@ -196,7 +196,7 @@ bool setting_values_login(struct client *c, struct writer *w)
         apply(c, name, startup);
     }
     if (find_unknown(&c->session.base->p, params_said(NULL), message) ||
-        find_unknown(params_said(c->session.told), params_said(NULL), message)) {
+        find_unknown(params_said(c->session.reported), params_said(NULL), message)) {
         const struct errresp e = warning(ERRRESP_UNDEFINED_OBJECT, message, setting_values_hint);
         errresp_write(w, &e);
     }

@@ -124,7 +124,7 @@ static void end_on_server(struct client *c, const struct doubt *d, enum doubt_ve
     if (v != DOUBT_IS_COMMITTED)
         batch_failed(c->batch);
     c->batch->commit = BATCH_UNCERTAIN;
-    if (session_must_look(&c->session, TX_IDLE))
+    if (session_must_query(&c->session, TX_IDLE))
         session_query_state(&c->session);
     else
         session_over(&c->session);

@@ -61,7 +61,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         break;
     case LOSS_TRANSACTION:
         c->group->stats.lost++;
-        client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_TOLD : TX_LOST);
+        client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_REPORTED : TX_LOST);
         if (!batch_opened(c->batch)) {
             client_wake(c);
             return;

@@ -1,4 +1,4 @@
-/* An idle transaction whose tables somebody wants to alter (table_locks.h) begins again on the primary, without a request of
+/* An idle transaction whose tables another session wants to alter (table_locks.h) begins again on the primary, without a request of
  * its client. Worker's thread. */
 #ifndef TANIST_CLIENT_IDLE_MOVE_H
 #define TANIST_CLIENT_IDLE_MOVE_H

@@ -1,5 +1,5 @@
 /* The other tanists in front of our clusters. A client's cancel request may come to any of them, so the key that a session receives names
- * the one that has it (core/cancel_key.h), and whoever cannot find the session passes the request on, once. Manager's thread. */
+ * the one that has it (core/cancel_key.h), and a tanist that cannot find the session passes the request on, once. Manager's thread. */
 #ifndef TANIST_PROXY_MEMBERS_H
 #define TANIST_PROXY_MEMBERS_H
 

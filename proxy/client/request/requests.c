@@ -59,13 +59,13 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
            c->batch->tx.isolation == ISOLATION_UNSPECIFIED;
 }
 
-/* Returns where the message that was just inspected goes, as txn_look_amid does. */
+/* Returns where the message that was just inspected goes, as txn_check_amid does. */
 static enum txnode check_amid(struct client *c, uint8_t type, unsigned before)
 {
     if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch))
         return TXNODE_STAY;
     if (c->session.tx != TX_IDLE || (before & CLASS_TX))
-        return txn_look_amid(c, before);
+        return txn_check_amid(c, before);
     return must_leave(c, type, before) ? TXNODE_MOVE : TXNODE_STAY;
 }
 
@@ -155,7 +155,7 @@ static bool has_by_sql(const struct session *s)
 static enum step_stop begin_further(struct client *c, const struct frame *f)
 {
     enum step_stop stop =
-        UNLIKELY(c->on_replica || txn_lost_time(&c->txn)) ? client_begin_look(c) : STEP_GOES_ON;
+        UNLIKELY(c->on_replica || txn_lost_time(&c->txn)) ? client_begin_check(c) : STEP_GOES_ON;
     if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->input.inspected == 0 &&
         f->type != MSG_F_QUERY && f->type != MSG_F_FUNCTION_CALL) {
         struct scanned scanned;

@@ -8,7 +8,7 @@ struct stream;
 /* Reads once from the socket of a client that has logged in, and runs the loop on the worker's buffer without a copy. */
 void client_on_readable(struct stream *st);
 
-/* Works on the client's input until more is needed or somebody must be waited for. Only the client's
+/* Works on the client's input until more is needed or the client must wait. Only the client's
  * socket and its tasks in the run queue call this. Everything else calls client_wake. */
 void client_process(struct client *c);
 

@@ -18,7 +18,7 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 
-/* Queues that a request looks at for one that it can join, newest first. */
+/* A request searches this many queues for one that it can join, newest first. */
 enum { SEARCH_MAX = 16 };
 
 /* -- collecting ------------------------------------------------------------------------------------------------------ */

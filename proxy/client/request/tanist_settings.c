@@ -312,7 +312,7 @@ static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f
 static bool read_request(const struct client *c, const struct frame *f, struct request *r)
 {
     const uint8_t *body = c->input.view + FRAME_HEADER;
-    const bool backslash = params_backslash(c->session.told);
+    const bool backslash = params_backslash(c->session.reported);
     struct slice sql;
     if (f->type == MSG_F_QUERY)
         return f->body_len > 0 &&

@@ -113,7 +113,7 @@ void client_on_state_read(struct session *ss)
         client_drop_unlistened(c);
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes(c);
-    if (ss->told != ss->server->reports)
+    if (ss->reported != ss->server->reports)
         client_write_reports(c, &w);
     stream_send(&c->st, out, w.n);
     if (answers)

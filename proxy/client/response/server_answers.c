@@ -116,7 +116,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         replica_locks_settle(k->c, true);
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
-        session_must_look(&k->c->session, status)) {
+        session_must_query(&k->c->session, status)) {
         k->settles = true; /* The client gets ReadyForQuery afterwards. */
         return;
     }
@@ -124,7 +124,7 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         client_publish_ddl(k->c);
     if (UNLIKELY(k->c->batch->error == BATCH_MUTED))
         k->c->batch->error = BATCH_FAILED;
-    if (UNLIKELY(k->c->session.told != s->reports) && !reply_moves(k)) {
+    if (UNLIKELY(k->c->session.reported != s->reports) && !reply_moves(k)) {
         struct writer w = gather_writer(k->g, REPORTS_ROOM);
         client_write_reports(k->c, &w);
         if (w.n > 0)

@@ -189,7 +189,7 @@ static const struct catalog *catalog_of(const struct client *c)
 
 static struct classify_opts opts_of(const struct client *c)
 {
-    return (struct classify_opts){.backslash = params_backslash(c->session.told),
+    return (struct classify_opts){.backslash = params_backslash(c->session.reported),
                                   .path =
                                       slice_of(c->session.params ? c->session.params->path : NULL),
                                   .override = config_functions(c->w->conf),
@@ -332,7 +332,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     if (rc < 0)
         return rc;
     struct pstmt *st =
-        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.told));
+        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.reported));
     if (!st)
         return ERR_NOMEM;
     classify_stmt(c, st);

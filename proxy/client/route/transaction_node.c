@@ -146,8 +146,8 @@ static enum step_stop fail_cancelled(struct client *c)
 
 /* -- the first batch ------------------------------------------------------------------------------------------------ */
 
-/* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. What looks at the
- * system catalogs first will read all of the database, and lock it: pg_dump. */
+/* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. A transaction that reads
+ * the system catalogs first will read all of the database, and lock it: pg_dump. */
 static bool may_strand(const struct client *c)
 {
     const struct catalog_ref *cat = c->group->catalog;
@@ -258,7 +258,7 @@ static void stay(struct client *c, struct txnode_in in, size_t end)
         (void)client_retain(c, end);
 }
 
-enum step_stop client_begin_look(struct client *c)
+enum step_stop client_begin_check(struct client *c)
 {
     struct scanned scanned;
     const unsigned touches = c->session.touches;
@@ -314,7 +314,7 @@ static bool leaves_behind_end(const struct client *c)
     return other || follows_flush(c);
 }
 
-enum txnode txn_look_amid(struct client *c, unsigned before)
+enum txnode txn_check_amid(struct client *c, unsigned before)
 {
     BUG_ON(!c->session.server || !batch_opened(c->batch));
     if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {

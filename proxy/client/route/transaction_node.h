@@ -25,12 +25,12 @@ bool txn_refuses_unlinked(struct client *c);
 /* Inspects a further batch of a transaction that is on a replica or has lost its now(). Returns
  * STEP_GOES_ON if it is for the linked connection, STEP_AWAITS_WRITE_LEASE while it waits for the
  * replica, and STEP_RESTART if the connection was given back. Else as client_scan. */
-enum step_stop client_begin_look(struct client *c);
+enum step_stop client_begin_check(struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,
  * and perhaps opened portals). Returns TXNODE_STAY, TXNODE_WAIT, TXNODE_MOVE, or TXNODE_REFUSE when
  * it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
-enum txnode txn_look_amid(struct client *c, unsigned before);
+enum txnode txn_check_amid(struct client *c, unsigned before);
 /* Takes a cancel request for a batch in WAIT_OWN_REPLICA, and returns true. */
 bool txn_cancel_wait(struct client *c);
 /* A replica has refused what the primary would have done. True: the transaction must run again. */

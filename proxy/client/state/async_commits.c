@@ -42,7 +42,7 @@ void client_async_end(struct client *c)
     c->activity.async_counted = false;
 }
 
-void client_async_look(struct worker *w, int cluster)
+void client_async_check(struct worker *w, int cluster)
 {
     const struct topology *t = worker_topo(w, cluster);
     struct unflushed *u = &w->requests.unflushed[cluster];

@@ -1,5 +1,5 @@
-/* Sessions with synchronous_commit = off. While there is one, the primary's flush position does not bound what clients were
- * told, so floors are taken from its insert position. Worker's thread. */
+/* Sessions with synchronous_commit = off. While there is one, the primary's flush position does not bound the acknowledged commits,
+ * so minimum LSNs are taken from its insert position. Worker's thread. */
 #ifndef TANIST_CLIENT_ASYNC_COMMITS_H
 #define TANIST_CLIENT_ASYNC_COMMITS_H
 
@@ -15,7 +15,7 @@ void client_async_end(struct client *c);
 /* Only the commit that has just ended may not be flushed. It counts until it is. */
 void client_async_once(struct client *c);
 /* A snapshot has come, which may show that. */
-void client_async_look(struct worker *w, int cluster);
+void client_async_check(struct worker *w, int cluster);
 /* Does any session of its cluster count, on whatever worker? */
 bool client_async_anywhere(const struct client *c);
 

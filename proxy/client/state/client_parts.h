@@ -62,7 +62,7 @@ struct client_id {
     const char *peer, *user, *database, *application_name;
     usec_t connected_at;
     /* This limit counts the client among those with a dedicated backend. It may be NULL. */
-    struct limit *home_limit;
+    struct limit *dedicated_limit;
     /* The rights apply to the console. */
     enum client_rights rights;
     /* The process id that the client was sent is cancel_pid, or that of its dedicated backend. */
@@ -97,7 +97,7 @@ struct client_admission {
 };
 
 /* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not. */
-enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_TOLD };
+enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_REPORTED };
 
 /* What the client's transaction has done, wherever it runs. */
 struct client_tx {

@@ -41,7 +41,7 @@ void client_request_end(struct client *c);
 /* The account of a batch begins anew. retry: the next one goes to the primary. */
 void client_batch_reset(struct client *c, bool retry);
 
-/* So many bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
+/* The given number of bytes of the view are the batch, which may run again. False: they are too many, or there is no memory. */
 bool client_retain(struct client *c, size_t n);
 /* The same for all of client.in, which becomes empty. Returns the bytes, borrowed. Outside of the request loop only. */
 struct inbuf client_retain_input(struct client *c);

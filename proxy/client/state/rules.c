@@ -53,16 +53,16 @@ bool client_rules_refresh(struct client *c)
     struct client_rules *r = c->rules;
     if (!r)
         return false;
-    const struct params *told = params_said(c->session.told);
+    const struct params *settings = params_said(c->session.reported);
     const bool reloaded = r->generation != c->w->rules.generation;
-    if (LIKELY(!reloaded && r->settings == told->hash))
+    if (LIKELY(!reloaded && r->settings == settings->hash))
         return true;
-    const char *reported = params_get(told, "application_name");
+    const char *reported = params_get(settings, "application_name");
     const char *application = reported ? reported : c->id.application_name;
     const uint64_t hash = slice_hash(slice_of(application));
     const bool renamed = hash != r->application;
     r->generation = c->w->rules.generation;
-    r->settings = told->hash;
+    r->settings = settings->hash;
     r->application = hash;
     return (!reloaded && !renamed) || resolve_session(c, application);
 }

@@ -8,14 +8,14 @@
 enum step_stop {
     /* Nothing stops the client. A function that only checks or prepares returns this too. */
     STEP_GOES_ON = 0,
-    /* Nothing was used, but the client's state has changed: the loop looks at the same bytes again. */
+    /* Nothing was used, but the client's state has changed: the loop inspects the same bytes again. */
     STEP_RESTART,
     /* The client is closed. */
     STEP_CLOSED,
     /* The message or the batch is incomplete. */
     STEP_NEEDS_INPUT,
 
-    /* The client is blocked. Its socket is not read, and whoever ends the wait calls client_wake. */
+    /* The client is blocked. Its socket is not read, and the code that ends the wait calls client_wake. */
 
     /* It stands in a queue: for a server connection, a primary, a WAL position. */
     STEP_QUEUED,

@@ -30,7 +30,7 @@ struct tracked_writes {
 
 /* Call before each message of a batch goes to the primary. */
 void track_writes_send(struct client *c);
-/* The batch is over, and its client has not been told yet. status: that of ReadyForQuery. */
+/* The batch is over, and its client has not received the answer yet. status: that of ReadyForQuery. */
 void track_writes_finish(struct client *c, uint8_t status);
 /* Returns whether DDL has come through this process since the catalog was loaded. */
 bool track_writes_saw_ddl(const struct client *c);

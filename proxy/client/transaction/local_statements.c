@@ -98,7 +98,7 @@ const struct classification *local_note_query(struct client *c, struct slice sql
     bool selects = false;
     struct lexer lx;
     struct slice text;
-    lex_init(&lx, sql, params_backslash(c->session.told));
+    lex_init(&lx, sql, params_backslash(c->session.reported));
     for (enum txlocal kind; (kind = txlocal_next(&lx, NULL, &text)) != TXLOCAL_END;) {
         if (kind == TXLOCAL_OTHER || !note(c, text, NULL, no_parameters, index++)) {
             b->n_local = before;

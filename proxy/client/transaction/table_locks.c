@@ -170,7 +170,7 @@ static struct exclusive_locks locks_of(const struct client *c)
     else if (frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, &f) == FRAME_OK &&
              f.type == MSG_F_QUERY && f.total <= c->input.view_n && f.total <= CLIENT_INSPECT_MAX &&
              decode_string(c->input.view + FRAME_HEADER, f.body_len, &sql) == 0)
-        exclusive_locks_add(&locks, sql, params_backslash(c->session.told));
+        exclusive_locks_add(&locks, sql, params_backslash(c->session.reported));
     return locks;
 }
 

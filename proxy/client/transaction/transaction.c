@@ -51,8 +51,8 @@ void client_lose_transaction(struct client *c, enum client_tx_end end)
 
 bool txn_report_loss(struct client *c)
 {
-    const bool first = c->tx.end != TX_LOST_TOLD;
-    c->tx.end = TX_LOST_TOLD;
+    const bool first = c->tx.end != TX_LOST_REPORTED;
+    c->tx.end = TX_LOST_REPORTED;
     return first;
 }
 

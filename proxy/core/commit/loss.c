@@ -27,7 +27,7 @@ static bool took_lock(const struct loss *l)
 }
 
 /* An error withdraws only the last statement of a batch. Locks of earlier batches have pinned the session. */
-static bool was_told_of_lock(const struct loss *l)
+static bool lock_was_reported(const struct loss *l)
 {
     const struct batch *b = l->batch;
     const unsigned begins = (b->each & CLASS_TX_BEGIN) != 0;
@@ -37,7 +37,7 @@ static bool was_told_of_lock(const struct loss *l)
 
 /* The transaction has ended, and what it changed in the session is lost. Success would promise a
  * lock or setting that the session lacks. An error in front of ReadyForQuery withdraws the last
- * statement and what a rollback undoes, but nothing else that the client was told. */
+ * statement and what a rollback undoes, but nothing else that the client has received. */
 static enum loss_verdict judge_lost_changes(const struct loss *l)
 {
     const bool survives_rollback =
@@ -63,7 +63,7 @@ enum loss_verdict loss_judge(const struct loss *l)
 
     if (batch_opened(b) && l->answered)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
-    if (batch_opened(b) && was_told_of_lock(l))
+    if (batch_opened(b) && lock_was_reported(l))
         return LOSS_SESSION;
     if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
         return LOSS_IN_DOUBT;

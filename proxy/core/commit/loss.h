@@ -12,7 +12,7 @@ enum { LOSS_RUNS_MAX = 3 };
 
 struct loss {
     const struct batch *batch;
-    uint8_t tx;    /* what the client was told last: I, T or E */
+    uint8_t tx;    /* the status last sent to the client: I, T or E */
     uint8_t runs;  /* so often the batch has run again */
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */

@@ -127,7 +127,7 @@ static void end_literal(struct translation *t)
     t->literal_bytes = 0;
 }
 
-/* Looks at the part of the pattern that is about to be translated. */
+/* Inspects the part of the pattern that is about to be translated. */
 static void track_literal(struct translation *t)
 {
     const bool escaped = *t->p == '\\';

@@ -1,4 +1,4 @@
-/* When a database is asked about its catalog: while somebody uses it, and only for a reason. Pure. */
+/* When a database is asked about its catalog: while a client uses it, and only for a reason. Pure. */
 #ifndef TANIST_CORE_CATALOG_WATCH_H
 #define TANIST_CORE_CATALOG_WATCH_H
 

@@ -17,7 +17,7 @@ struct shaping {
 /* Sixteen bytes; a comparison sets those that it is true of to 255. */
 typedef uint8_t bytes16 __attribute__((vector_size(16)));
 
-/* The place of the first byte of v that needs a look: a digit, a quote, a dollar, what may begin a comment, and a few more. 16:
+/* The place of the first byte of v that needs inspection: a digit, a quote, a dollar, what may begin a comment, and a few more. 16:
  * there is none. */
 static ALWAYS_INLINE size_t find_odd(bytes16 v)
 {

@@ -1,6 +1,6 @@
 /* What running a piece of code may do. Pure.
  *
- * Effects are found in the text of code (code_effects.h), spread to all that can reach it
+ * Effects are found in the text of code (code_effects.h), propagate to all that can reach it
  * (graph/graph.h), and become part of a statement's classification (classify_effects.c).
  * An effect too many costs time. An effect too few changes an answer. */
 #ifndef TANIST_CORE_EFFECTS_H

@@ -69,7 +69,7 @@ static void text(const struct form *f, struct slice *s)
     }
 }
 
-static void floor_form(const struct form *f, struct freshness *v)
+static void min_lsn_form(const struct form *f, struct freshness *v)
 {
     u64(f, &v->lsn);
     u32(f, &v->timeline);
@@ -117,8 +117,8 @@ static void session_form(const struct form *f, struct carried *c)
     text(f, &c->params);
     text(f, &c->base);
     text(f, &c->told);
-    floor_form(f, &c->floor);
-    text(f, &c->floor_node);
+    min_lsn_form(f, &c->floor);
+    text(f, &c->min_lsn_node);
     u32(f, &c->touches);
     u32(f, &c->releases);
     u32(f, &c->facts);
@@ -209,7 +209,7 @@ static const char *wrong_with(const struct carried *c)
         return "the route of its listener";
     if (c->level >= CONSISTENCY_NR || c->route > ROUTE_MODE_MAX || c->max_lag < 0)
         return "a setting of tanist.*";
-    if (!is_text(c->floor_node, 0, CARRIED_NAME_MAX) || c->floor.dirty_since < 0 ||
+    if (!is_text(c->min_lsn_node, 0, CARRIED_NAME_MAX) || c->floor.dirty_since < 0 ||
         c->floor.read_at < 0 || c->floor.seen_at < 0 || c->floor.xid_at < 0 || c->connected_at < 0)
         return "the floor";
     if (c->secret.n > CARRIED_SECRET_MAX)

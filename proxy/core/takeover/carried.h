@@ -24,7 +24,7 @@ enum {
     CARRIED_STATEMENTS_MAX = 65536
 };
 
-/* Texts are borrowed from whoever writes it, or from the bytes that were read; they have no NUL in them. */
+/* Texts are borrowed from the serializing caller, or from the bytes that were read; they have no NUL in them. */
 struct carried {
     struct slice user, database, application, peer;
     uint32_t pid; /* that its client has received, with the key: for cancel requests */
@@ -41,7 +41,7 @@ struct carried {
     /* Settings: now, those that it began with, and what its client has received. name NUL value NUL, one after another. */
     struct slice params, base, told;
     struct freshness floor;
-    struct slice floor_node; /* name of floor.node, if floor.open */
+    struct slice min_lsn_node; /* name of floor.node, if floor.open */
     /* struct session_prepared */
     uint32_t touches, releases, facts;
     uint8_t defines;

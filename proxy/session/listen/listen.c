@@ -28,7 +28,7 @@ struct sub {
     struct session *session;
     bool live; /* the client hears it; before, its LISTEN has not been answered */
     bool put;  /* listen_put */
-    /* The list of listen_on_gap, while its session is still to be told; else NULL. */
+    /* The list of listen_on_gap, while its session is still to be notified; else NULL. */
     struct list *gap;
     struct list_node of_gap;
 };
@@ -305,8 +305,8 @@ void listen_on_notification(void *owner, const void *copy)
     }
 }
 
-/* A session is told once, at the first of its channels, unless its first LISTEN is still running.
- * Telling it may close any client, so the sessions are collected first. */
+/* A session is notified once, at the first of its channels, unless its first LISTEN is still running.
+ * Notifying it may close any client, so the sessions are collected first. */
 void listen_on_gap(void *owner, const void *copy)
 {
     const struct worker *w = owner;

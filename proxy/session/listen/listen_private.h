@@ -26,7 +26,7 @@ enum { LISTEN_KEY_MAX = 160 };
 void listen_key(char key[LISTEN_KEY_MAX], int cluster, const char *dbname, const char *channel);
 struct hub_msg listen_msg(int cluster, const char *dbname, const char *channel);
 
-/* These notes go to the hub. The worker wants a channel, or no longer, or asks to be told when it has all that was sent until now. */
+/* These notes go to the hub. The worker wants a channel, or no longer, or asks for a note when it has all that was sent until now. */
 note_fn hub_on_want, hub_on_drop, hub_on_sync;
 /* These go to workers. The channel is heard; the syncs up to that number are done; what was sent for a while is lost. */
 note_fn listen_on_heard, listen_on_synced, listen_on_gap;

@@ -19,7 +19,7 @@ enum session_naming {
     NAMES_NONE = 0,
     NAMES_ONE,
     NAMES_ALL,   /* several, or nobody knows which */
-    NAMES_VIEWED /* by a look at pg_prepared_statements */
+    NAMES_VIEWED /* by a query of pg_prepared_statements */
 };
 
 enum { NAMES_FORESEEN_MAX = 8, NAMES_CLOSED_MAX = 8 };

@@ -162,14 +162,15 @@ bool session_prepare_run(struct session *ss, uint64_t sid, const char *sql,
 
 uint64_t session_encoding(const struct session *ss)
 {
-    const char *name = params_get(params_said(ss->told), "client_encoding");
+    const char *name = params_get(params_said(ss->reported), "client_encoding");
     return name ? slice_hash(slice_of(name)) : 0;
 }
 
 bool session_would_misread(const struct session *ss, const struct named *n)
 {
     const unsigned literals = pstmt_literals(n->stmt);
-    return ((literals & LITERALS_BACKSLASH) && n->stmt->backslash != params_backslash(ss->told)) ||
+    return ((literals & LITERALS_BACKSLASH) &&
+            n->stmt->backslash != params_backslash(ss->reported)) ||
            ((literals & LITERALS_ENCODING) && n->encoding && n->encoding != session_encoding(ss));
 }
 

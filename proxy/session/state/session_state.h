@@ -42,7 +42,7 @@ struct session_prepared {
     uint8_t defines;
 };
 
-/* What a session tells whoever has it. Each may close it. */
+/* The callbacks of a session's owner. Each may close it. */
 struct session_ops {
     /* Its server is as the batch needs it, which goes on. refused: the server does not take one of the session's settings. */
     void (*matched)(struct session *ss, const struct err *refused);
@@ -73,7 +73,7 @@ struct discards {
 };
 
 struct session {
-    /* Lent by whoever has it. */
+    /* The owner lends these. */
     const struct session_ops *ops;
     struct worker *w;
     struct pool_group *group; /* NULL until its login */
@@ -82,9 +82,9 @@ struct session {
     uint64_t serial;
 
     /* What it is, and stays between two transactions: carry.c writes it down for another process. */
-    struct params_ref *params; /* its settings, beyond the defaults of role and database */
-    struct params_ref *base;   /* the start-up parameters: what RESET leads to */
-    struct params_ref *told;   /* what the client was told of some of them: reports.h */
+    struct params_ref *params;   /* its settings, beyond the defaults of role and database */
+    struct params_ref *base;     /* the start-up parameters: what RESET leads to */
+    struct params_ref *reported; /* the values sent to the client: reports.h */
     struct freshness floor;
     struct named_map named; /* statements that it has by Parse */
     struct named_map made;  /* by PREPARE */
@@ -94,7 +94,7 @@ struct session {
     bool wrote; /* at all, so that some server may have its currval() */
 
     /* The rest ties it to a transaction or a server, and means nothing while it rests (session_is_idle). */
-    uint8_t tx;        /* enum tx_status, as the client was told */
+    uint8_t tx;        /* enum tx_status, as sent to the client */
     bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
     bool tx_wrote;     /* since the transaction began */
     uint8_t unasked;   /* transactions that wrote since it last asked for currval() */
@@ -123,12 +123,12 @@ struct session {
     bool in_long_query;
     struct setting_stream long_query;
 
-    /* What its transaction may have changed, and what a look at the server has found (state_query.c). */
+    /* What its transaction may have changed, and what the session-state query has found (state_query.c). */
     struct look_names *names;   /* settings; NULL: none */
     unsigned touches, releases; /* enum classify_touch */
     unsigned facts;  /* FACT_ALL_SETTINGS: others than those of names; FACT_RESETS_ROLE */
     unsigned pinned; /* what binds it: enum classify_touch, LOOK_STATE */
-    enum pin pin;    /* the same, as it is told */
+    enum pin pin;    /* the same, as it is shown */
     uint8_t defines; /* enum classify_defines */
     uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
     /* A statement may have set tanist.* for the transaction only. */
@@ -139,7 +139,7 @@ struct session {
     /* Its channels (channels.c). */
     bool unlistens;       /* the transaction may do more with them than add some */
     bool unlisten;        /* the server listens to what is heard elsewhere now */
-    bool told_listening;  /* a LISTEN was answered; the server tells until the transaction ends */
+    bool listen_answered; /* a LISTEN was answered; the server tells until the transaction ends */
     uint8_t replayed;     /* enum session_replayed: they are on the server too, until then */
     uint8_t undo;         /* enum session_undo: does a rollback take them away? */
     struct list *sync_in; /* it waits for all that was sent before (listen_sync); NULL: not */
