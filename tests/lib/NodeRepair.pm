@@ -83,7 +83,7 @@ sub all_follow
 {
     my ($self, $t, $primary) = @_;
     my $c = $self->{cluster};
-    $c->poll_sql($primary, q(SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND pid NOT IN
+    $c->poll_sql($primary, qq(SELECT count(*) FROM $TestEnv::senders WHERE state = 'streaming' AND pid NOT IN
         (SELECT active_pid FROM pg_replication_slots WHERE active AND slot_type = 'logical')), $c->names - 1);
     $self->find_servers;
     return $t->wait_ready(writer => $primary);

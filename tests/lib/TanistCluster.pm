@@ -265,7 +265,7 @@ sub wait_streaming
     my ($self, $n) = @_;
     my $p = $self->primary;
     $n //= scalar $self->replicas;
-    $self->poll_sql($p, "SELECT count(*) >= $n FROM pg_stat_replication WHERE state = 'streaming'");
+    $self->poll_sql($p, "SELECT count(*) >= $n FROM $TestEnv::senders WHERE state = 'streaming'");
 }
 
 # Waits until every running replica has replayed what the primary has written by now.

@@ -31,6 +31,8 @@ our $timeout;
 our $test_max;
 # How much slower than usual everything is.
 our $slow;
+# The rows of pg_stat_replication without the WAL streams of tanists, for a FROM clause.
+our $senders = q((SELECT * FROM pg_stat_replication WHERE application_name NOT LIKE 'tanist-wal %') senders);
 
 sub reachable
 {

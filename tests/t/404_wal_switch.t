@@ -17,11 +17,11 @@ $t->wait_candidates('pg2');
 
 # The base backup began a segment, so nearly all of it is padding: more than the sockets hold.
 my $receiver = $c->sql('pg2', 'SELECT pid FROM pg_stat_wal_receiver');
-my $sender = $c->sql('pg1', 'SELECT pid FROM pg_stat_replication');
+my $sender = $c->sql('pg1', "SELECT pid FROM $TestEnv::senders");
 TestEnv::suspend($receiver);
 my $switch = $c->sql('pg1', 'SELECT pg_switch_wal()');
 # sent_lsn is ahead of the socket by one message of 128 kB at most.
-$c->poll_sql('pg1', "SELECT sent_lsn - '$switch'::pg_lsn > 131072 FROM pg_stat_replication");
+$c->poll_sql('pg1', "SELECT sent_lsn - '$switch'::pg_lsn > 131072 FROM $TestEnv::senders");
 TestEnv::suspend($sender);
 kill 'CONT', $receiver;
 $c->poll_sql('pg2', 'SELECT pg_last_wal_replay_lsn() > pg_last_wal_receive_lsn()');

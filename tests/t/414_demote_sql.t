@@ -36,7 +36,7 @@ sub switchover
     is(Load::describe(map { @$_ } @$s{qw(errors closed died)}), '', "$how: no client saw an error");
     is(join(', ', $load->missing($s, $c->node($to))), '', "$how: every acknowledged row is there");
     $c->node($from)->_update_pid(1);
-    ok($c->poll_sql($to, "SELECT count(*) = 2 FROM pg_stat_replication WHERE state = 'streaming'"), "$how: both others follow $to");
+    ok($c->poll_sql($to, "SELECT count(*) = 2 FROM $TestEnv::senders WHERE state = 'streaming'"), "$how: both others follow $to");
     ok(readable($from), "$how: $from serves reads") or diag(explain(node_row($from)));
     is($c->sql($from, 'SHOW default_transaction_read_only'), 'off', "$how: and is not fenced");
     is(scalar $t->events(qr/^rejoin\./, $mark), 0, "$how: nothing had to be rewound");

@@ -40,7 +40,7 @@ switch_over('pg2', 'pg1');
 ok($t->find_event('node.warning', $mark, node => 'pg2'), 'and so does an event');
 is(md5_hex(slurp_file(kept('pg2') . "/$_")), $sum{$_}, 'a segment that waited is kept') for @waiting;
 ok(-s kept('pg2') . "/$newest", 'and the one that the shutdown has ended');
-ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'"), 'the old primary follows');
+ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM $TestEnv::senders WHERE state = 'streaming'"), 'the old primary follows');
 
 $t->stop;
 done_testing();

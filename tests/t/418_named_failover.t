@@ -30,6 +30,6 @@ like($out, qr/^pg3 is the primary/, 'it is the writer');
 like($out, qr/lacks what another one has/, 'with a detour');
 is($c->sql('pg3', 'SELECT count(*) FROM t', 'app'), '5000', 'it has every row');
 $t->safe_psql('app', 'INSERT INTO t VALUES (0)');
-ok($c->poll_sql('pg3', "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'"), 'pg2 follows it');
+ok($c->poll_sql('pg3', "SELECT count(*) = 1 FROM $TestEnv::senders WHERE state = 'streaming'"), 'pg2 follows it');
 $t->stop;
 done_testing();

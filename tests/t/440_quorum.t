@@ -94,7 +94,7 @@ sub failover
     # The old primary goes on with what it was doing: nobody confirms it, so it says nothing.
     if ($how eq 'freeze') {
         $c->thaw($old);
-        ok($c->poll_sql($old, "SELECT count(*) = 0 FROM pg_stat_replication WHERE state = 'streaming'"), "$how: nobody streams from the old primary");
+        ok($c->poll_sql($old, "SELECT count(*) = 0 FROM $TestEnv::senders WHERE state = 'streaming'"), "$how: nobody streams from the old primary");
         my $timed_out = 0;
         my $rc = eval {
             $c->node($old)->psql('postgres', "BEGIN; SET LOCAL transaction_read_only = off; CREATE TABLE split_brain(); COMMIT;",

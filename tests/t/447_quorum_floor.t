@@ -18,7 +18,7 @@ $t->wait_ready(catalog => 'app');
 my $w = $t->wire;
 ok(!$w->query(q(INSERT INTO load.rows VALUES ('kept', 1)))->{error}, 'a session commits');
 
-my @senders = split /\n/, $c->sql('pg1', 'SELECT pid FROM pg_stat_replication');
+my @senders = split /\n/, $c->sql('pg1', "SELECT pid FROM $TestEnv::senders");
 kill 'STOP', @senders;
 $c->sql('pg1', 'SET synchronous_commit = local; CREATE TABLE unconfirmed ()');
 my $unconfirmed = Load::lsn($c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()'));

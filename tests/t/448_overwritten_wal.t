@@ -26,7 +26,7 @@ $snapshot->restore;
 $c->sql('pg1', 'CREATE TABLE other (i int)');
 $c->wait_streaming(2);
 my $end = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
-$c->poll_sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sent_lsn >= '$end'", 2);
+$c->poll_sql('pg1', "SELECT count(*) FROM $TestEnv::senders WHERE sent_lsn >= '$end'", 2);
 
 my $mark = $t->log_offset;
 $t->start(topology => 0);

@@ -85,7 +85,7 @@ repair_is('pg3', 'needs-rebuild', 'a node without data needs a rebuild');
 ($rc, $out, $err) = $other->cli('rebuild', 'pg3', '--yes');
 is($rc, 0, 'tanist rebuild') or diag($out, $err);
 like($out, qr/^pg3 is getting a new copy: \d+ %$/m, 'shows its progress');
-is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"), 2, 'and ends when the node streams');
+is($c->sql('pg1', "SELECT count(*) FROM $TestEnv::senders WHERE state = 'streaming'"), 2, 'and ends when the node streams');
 
 # ---- A node that is removed during its copy ----
 

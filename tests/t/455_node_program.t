@@ -106,7 +106,7 @@ $c->promote('pg2');
 $r = $program->ends(0, 'rewind after a clean stop', 'rewind', 'pg1', from => 'pg2', SLOT => 'tanist_pg1');
 is($r->{rewound}, 'no', 'only starts it');
 streams('pg1', 'pg2');
-is($c->sql('pg2', 'SELECT usename, application_name FROM pg_stat_replication'), 'replicator|pg1', 'with the login that the new primary had');
+is($c->sql('pg2', "SELECT usename, application_name FROM $TestEnv::senders"), 'replicator|pg1', 'with the login that the new primary had');
 $program->ends(77, 'a standby does not start as a primary', 'start', 'pg1', ROLE => 'primary');
 
 # ---- A crash, at the default wal_keep_size and without an archive ----
@@ -188,7 +188,7 @@ ok(!$r->{progress} && -e "$r->{old_data}/PG_VERSION", 'only finishes the swap, a
 streams('pg1', 'pg2');
 is(readlink "$data{pg1}/pg_wal", "$dir/wal", 'pg_wal is where it was');
 is($c->sql('pg1', "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 's'"), "$dir/space1", 'so is the tablespace');
-$c->poll_sql('pg2', "SELECT state = 'streaming' FROM pg_stat_replication");
+$c->poll_sql('pg2', "SELECT state = 'streaming' FROM $TestEnv::senders");
 $program->ends(0, 'discard', 'discard', 'pg1', from => 'pg2') for 1, 2;
 is_deeply([ glob "$data{pg1}.tanist-* $dir/*.tanist-*" ], [], 'removes all old data');
 

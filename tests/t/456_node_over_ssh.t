@@ -45,7 +45,7 @@ sub sql
 sub streams
 {
     my ($name, $from) = @_;
-    return eventually_ok(sub { sql($from, 'SELECT application_name, state FROM pg_stat_replication') eq "$name|streaming" }, "$name streams from $from")
+    return eventually_ok(sub { sql($from, "SELECT application_name, state FROM $TestEnv::senders") eq "$name|streaming" }, "$name streams from $from")
         || BAIL_OUT(slurp_file("$dir/$name.log"));
 }
 

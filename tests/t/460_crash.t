@@ -86,7 +86,7 @@ for my $step (qw(holding hold drain fence catchup stop-receiver step-down promot
     my $writer = cluster()->{writer};
     is($c->sql($writer, 'SELECT count(*) FROM acked', 'app'), scalar @acked, "$how: no acknowledged write is lost");
     my $replicas = grep { $_->{node} ne $writer } $t->console('SHOW NODES');
-    ok($c->poll_sql($writer, "SELECT count(*) = $replicas FROM pg_stat_replication WHERE state = 'streaming'"), "$how: all others follow $writer");
+    ok($c->poll_sql($writer, "SELECT count(*) = $replicas FROM $TestEnv::senders WHERE state = 'streaming'"), "$how: all others follow $writer");
     note "$how: the writer is $writer";
     $t->stop;
 }

@@ -29,7 +29,7 @@ my @stopped;
 sub hold_commits
 {
     my ($node) = @_;
-    @stopped = split /\n/, $c->sql($node, "SELECT pid FROM pg_stat_replication");
+    @stopped = split /\n/, $c->sql($node, "SELECT pid FROM $TestEnv::senders");
     is(scalar @stopped, 2, "$node: two walsenders") or BAIL_OUT('no replicas');
     kill 'STOP', @stopped;
 }
@@ -158,7 +158,7 @@ sub dies
     my $admin = $t->wire('tanist', user => 'tanist');
     if ($replicated) {
         my $commits = $c->sql($old, 'SELECT pg_current_wal_flush_lsn()');
-        $c->poll_sql($old, "SELECT count(*) = 2 FROM pg_stat_replication WHERE sent_lsn >= '$commits'");
+        $c->poll_sql($old, "SELECT count(*) = 2 FROM $TestEnv::senders WHERE sent_lsn >= '$commits'");
     } else {
         send_query($admin, 'PAUSE app');
         $t->wait_for_event('console.command', $mark, command => 'PAUSE');

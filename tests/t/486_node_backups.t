@@ -95,7 +95,7 @@ for my $case ([qw(rewind pg2 pg1)], [qw(clone pg1 pg2)]) {
     $c->kill9($old);
     $program->ends(0, "$action after a failover", $action, $old, from => $new);
     streams($old, $new);
-    $c->poll_sql($new, "SELECT state = 'streaming' FROM pg_stat_replication");
+    $c->poll_sql($new, "SELECT state = 'streaming' FROM $TestEnv::senders");
     $program->ends(0, 'discard', 'discard', $old, from => $new);
     reach_the_archive($old, @waiting);
     is(join(' ', glob "$data{$old}/pg_wal/archive_status/*.ready"), '', 'after a promotion the node would not archive the files of another');

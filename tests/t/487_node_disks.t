@@ -58,7 +58,7 @@ sub intact
 
 sub discard
 {
-    $c->poll_sql('pg1', "SELECT state = 'streaming' FROM pg_stat_replication");
+    $c->poll_sql('pg1', "SELECT state = 'streaming' FROM $TestEnv::senders");
     return $program->ends(0, 'discard', 'discard', 'pg2', from => 'pg1');
 }
 

@@ -56,7 +56,7 @@ subtest 'it hangs, and its connection stays open' => sub {
     my $w = $t->wire;
     $w->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1)'));
     Readiness::says($t, $NO_QUORUM, 'commits wait');
-    is($c->sql('pg1', 'SELECT state FROM pg_stat_replication'), 'streaming', 'although the primary lists the replica');
+    is($c->sql('pg1', "SELECT state FROM $TestEnv::senders"), 'streaming', 'although the primary lists the replica');
     ok($w->silent_for(0), 'and one really does');
     $c->thaw('pg2');
     is($w->result->{error}, undef, 'until the replica goes on');

@@ -45,7 +45,7 @@ if ($replica == 0) {
     exec 'bash', "$top/contrib/container/replica.sh", '-p', $port, '-k', $dir or die;
 }
 END { my $status = $?; if ($replica) { kill 'INT', $replica; waitpid $replica, 0 } $? = $status }
-ok($primary->poll_query_until('postgres', q{SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'}), 'replica.sh: the replica streams')
+ok($primary->poll_query_until('postgres', qq{SELECT count(*) = 1 FROM $TestEnv::senders WHERE state = 'streaming'}), 'replica.sh: the replica streams')
     or diag(slurp_file("$dir/replica.log"));
 unlike(slurp_file("$dir/pg2/postgresql.auto.conf"), qr/password=/, 'its primary_conninfo has no password');
 
