@@ -351,6 +351,9 @@ Where statements go, and which replicas may serve reads\.
 *consistency_scope* (cluster \| local; default cluster)
 	Whose commits a read at level acknowledged must see\. cluster: those of every tanist\. Beside other tanists, a read on a replica then also takes a round trip to the primary\. local: only those of this tanist, which suits one that is far from the primary\.
 
+*wal_stream* (on or off; default on)
+	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every level keeps its promise, and more reads use the primary\.
+
 *transaction_reads* (primary \| replica; default primary)
 	Where a READ COMMITTED transaction that may write runs while it only reads\. replica: each read is routed like one outside of a transaction, and with its first other statement the transaction begins again on the primary\. That can change answers: its now() is then later than its first reads (see applications\.md)\. READ ONLY transactions use replicas in any case\.
 

@@ -367,6 +367,10 @@ static const struct conf_setting routing_rows[] = {
          "Whose commits a read at level acknowledged must see. cluster: those of every tanist. "
          "Beside other tanists, a read on a replica then also takes a round trip to the primary. "
          "local: only those of this tanist, which suits one that is far from the primary."},
+    {ROW(struct routing_conf, wal_stream), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
+     .doc = "Read the primary's WAL to learn which tables each commit has changed, so that lagging "
+            "replicas can serve the other tables. This tanist then receives as much as a replica. "
+            "off: every level keeps its promise, and more reads use the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc = "Where a READ COMMITTED transaction that may write runs while it only reads. replica: "
