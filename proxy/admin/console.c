@@ -15,6 +15,7 @@
 #include "console_call.h"
 #include "explain_login.h"
 #include "merge.h"
+#include "read_share.h"
 #include "rule_counts.h"
 #include "settings.h"
 #include "show.h"
@@ -119,6 +120,10 @@ static const struct handler {
     [CONSOLE_SHOW_PINS] = {.from = STATS_CLIENTS, .answer = traffic_pins},
     [CONSOLE_SHOW_SERVERS] = {.from = STATS_SERVERS},
     [CONSOLE_SHOW_ROUTES] = {.from = STATS_ROUTES, .n_keys = 1},
+    [CONSOLE_SHOW_READS] = {.from = STATS_READS, .n_keys = 1, .answer = read_share_answer},
+    [CONSOLE_SHOW_PRIMARY_READS] = {.from = STATS_REASONS,
+                                    .n_keys = 5,
+                                    .answer = read_reason_answer},
     [CONSOLE_SHOW_RULES] = {.run = rule_counts_show},
     [CONSOLE_SHOW_USERS] = {.from = STATS_POOLS, .answer = bouncer_users},
     [CONSOLE_SHOW_SOCKETS] = {.from = STATS_SOCKETS},

@@ -56,6 +56,8 @@ enum console_args_kind {
     X(SHOW_PINS, "SHOW PINS", "", LOOK, NONE, "clients bound to one server, and why")              \
     X(SHOW_SERVERS, "SHOW SERVERS", "", LOOK, NONE, "server connections")                          \
     X(SHOW_ROUTES, "SHOW ROUTES", "", LOOK, NONE, "how often each reason decided a route")         \
+    X(SHOW_READS, "SHOW READS", "", LOOK, NONE, "the share of reads that replicas serve")          \
+    X(SHOW_PRIMARY_READS, "SHOW PRIMARY_READS", "", LOOK, NONE, "what keeps reads on the primary") \
     X(SHOW_RULES, "SHOW RULES", "", LOOK, NONE, "routing rules in their order, with counts")       \
     X(SHOW_DATABASES, "SHOW DATABASES", "", LOOK, NONE, "databases in use")                        \
     X(SHOW_USERS, "SHOW USERS", "", LOOK, NONE, "connections and limits of each user")             \

@@ -12,6 +12,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/request/wait_reasons.h"
+#include "read_share.h"
 
 #define COLS(name, ...) static const char *const stats_cols_##name[] = {__VA_ARGS__}
 
@@ -26,7 +27,8 @@ COLS(pools, "database", "user", "cl_active", "cl_waiting", "cl_active_cancel_req
         "total_client_parse_count", "total_server_parse_count", "total_bind_count",                \
         "total_client_login_count", "total_retries", "total_held", "total_lost", "total_in_doubt", \
         "total_resolved", "total_timeouts", "total_weak_commits", "total_weak_refused",            \
-        "total_shared_reads", "total_shared_sends", "total_shared_repeats"
+        "total_shared_reads", "total_shared_sends", "total_shared_repeats", "total_reads",         \
+        "total_replica_reads"
 COLS(stats, "database", GROUP_COLS);
 COLS(users, "database", "user", GROUP_COLS);
 /* key is the id again, among the columns that rows are merged by. */
@@ -44,6 +46,8 @@ COLS(sockets, CONNECTION, "recv_pos", "pkt_pos", "pkt_remain", "send_pos", "send
 COLS(nodes, "cluster", "node", "reads", "writes", "in_flight", "servers", "connects",
      "connect_failures");
 COLS(routes, "reason", "count", "meaning");
+COLS(reads, READ_SHARE_COLUMNS);
+COLS(reasons, READ_REASON_COLUMNS);
 COLS(traffic, "cluster", "reads", "writes", "queries", "query_time", "waiting");
 COLS(memory, "name", "size", "used", "free", "memtotal");
 COLS(times, "name", "sum", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13",
@@ -162,12 +166,12 @@ static void stats_rows_pools(struct worker *w, struct table *t)
 
 static void cells_group(struct table *t, const struct group_stats *s)
 {
-    const uint64_t v[] = {s->assignments,   s->xacts,         s->queries,       s->received,
-                          s->sent,          s->xact_time,     s->query_time,    s->wait_time,
-                          s->client_parses, s->server_parses, s->binds,         s->logins,
-                          s->retries,       s->held,          s->lost,          s->in_doubt,
-                          s->resolved,      s->timeouts,      s->weak,          s->weak_refused,
-                          s->shared_reads,  s->shared_sends,  s->shared_repeats};
+    const uint64_t v[] = {
+        s->assignments,  s->xacts,        s->queries,        s->received,      s->sent,
+        s->xact_time,    s->query_time,   s->wait_time,      s->client_parses, s->server_parses,
+        s->binds,        s->logins,       s->retries,        s->held,          s->lost,
+        s->in_doubt,     s->resolved,     s->timeouts,       s->weak,          s->weak_refused,
+        s->shared_reads, s->shared_sends, s->shared_repeats, s->reads,         s->replica_reads};
     for (size_t i = 0; i < ARRAY_LEN(v); i++)
         table_cell_u64(t, v[i]);
 }
@@ -536,12 +540,21 @@ void stats_gather(struct proxy *p, enum stats_table which, void (*done)(void *ar
         int n_columns;
         void (*rows)(struct worker *w, struct table *t);
     } sources[] = {
-        [STATS_POOLS] = {SOURCE(pools)},     [STATS_DATABASES] = {SOURCE(stats)},
-        [STATS_USERS] = {SOURCE(users)},     [STATS_STATEMENTS] = {SOURCE(statements)},
-        [STATS_CLIENTS] = {SOURCE(clients)}, [STATS_SERVERS] = {SOURCE(servers)},
-        [STATS_SOCKETS] = {SOURCE(sockets)}, [STATS_NODES] = {SOURCE(nodes)},
-        [STATS_TRAFFIC] = {SOURCE(traffic)}, [STATS_ROUTES] = {SOURCE(routes)},
-        [STATS_MEMORY] = {SOURCE(memory)},   [STATS_TIMES] = {SOURCE(times)},
+        [STATS_POOLS] = {SOURCE(pools)},
+        [STATS_DATABASES] = {SOURCE(stats)},
+        [STATS_USERS] = {SOURCE(users)},
+        [STATS_STATEMENTS] = {SOURCE(statements)},
+        [STATS_CLIENTS] = {SOURCE(clients)},
+        [STATS_SERVERS] = {SOURCE(servers)},
+        [STATS_SOCKETS] = {SOURCE(sockets)},
+        [STATS_NODES] = {SOURCE(nodes)},
+        [STATS_TRAFFIC] = {SOURCE(traffic)},
+        [STATS_ROUTES] = {SOURCE(routes)},
+        [STATS_MEMORY] = {SOURCE(memory)},
+        [STATS_TIMES] = {SOURCE(times)},
+        [STATS_READS] = {stats_cols_reads, (int)ARRAY_LEN(stats_cols_reads), read_share_rows},
+        [STATS_REASONS] = {stats_cols_reasons, (int)ARRAY_LEN(stats_cols_reasons),
+                           read_reason_rows},
     };
     proxy_gather(p, sources[which].columns, sources[which].n_columns, sources[which].rows, done,
                  arg);

@@ -19,6 +19,8 @@ enum stats_table {
     STATS_ROUTES,     /* reason, count, meaning */
     STATS_MEMORY,     /* pgbouncer's SHOW MEM */
     STATS_TIMES,      /* name, sum, and each bucket of struct time_counts */
+    STATS_READS,      /* READ_SHARE_COLUMNS of read_share.h */
+    STATS_REASONS,    /* READ_REASON_COLUMNS of read_share.h */
 };
 
 /* Collects a table with one row for each object of each worker, and passes it to done as

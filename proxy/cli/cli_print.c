@@ -144,8 +144,8 @@ static const char *shown(const struct table *t, int row, int col)
 
 enum { LINE_MAX_WIDTH = 80, NOTE_INDENT = 2, NOTE_HANGING = 4 };
 
-/* One line of the text becomes one paragraph. A word that is too long for a line has one of its own. */
-static void print_note(const char *text, FILE *out)
+/* A word that is too long for a line has one of its own. */
+void cli_print_note(const char *text, FILE *out)
 {
     while (*text) {
         int at = 0;
@@ -223,7 +223,7 @@ static void print_table(const struct table *t, const struct selection *s, int no
     for (int row = 0; row < table_n_rows(t); row++) {
         print_line(&l, t, row, style->colour, out);
         if (note >= 0 && table_get(t, row, note))
-            print_note(table_get(t, row, note), out);
+            cli_print_note(table_get(t, row, note), out);
     }
     if (!l.left_out)
         return;
@@ -239,7 +239,7 @@ static bool name_is_number(const char *name)
 {
     static const char *const suffixes[] = {"_ms",   "_us",       "_bytes",       "_count",
                                            "_size", "_failures", "_connections", NULL};
-    static const char *const prefixes[] = {"total_", "avg_", "cl_", "sv_", NULL};
+    static const char *const prefixes[] = {"total_", "recent_", "avg_", "cl_", "sv_", NULL};
     static const char *const names[] = {
         "port",     "epoch_since", "weight", "timeline", "epoch",     "version",
         "probes",   "reads",       "writes", "servers",  "in_flight", "connects",

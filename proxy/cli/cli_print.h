@@ -28,6 +28,9 @@ void cli_print_rows(const struct table *t, const char *const *columns, enum cli_
 void cli_print_people(const struct table *t, const char *const *columns, const char *note,
                       const struct cli_style *style, FILE *out);
 
+/* Prints each line of the text as an indented paragraph of at most 80 columns. */
+void cli_print_note(const char *text, FILE *out);
+
 /* One row of a list that never ends, as one line: a JSON object, or text. */
 void cli_print_line(const struct table *t, int row, const char *const *columns,
                     enum cli_format format, FILE *out);

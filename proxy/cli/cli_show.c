@@ -146,48 +146,47 @@ static int ask_newer(struct cli_conn *conn, const char *sql, struct table **out)
 
 static int status(const struct cli *cli, FILE *out)
 {
+    enum { CLUSTERS, NODES, PAUSES, MEMBERS, CHECKS, SLOTS, READS, PRIMARY_READS, PARTS };
+    static const struct {
+        const char *name, *sql;
+    } sources[PARTS] = {
+        [CLUSTERS] = {"clusters", "SHOW CLUSTERS"},
+        [NODES] = {"nodes", "SHOW NODES"},
+        [PAUSES] = {"pauses", "SHOW PAUSES"},
+        [MEMBERS] = {"members", "SHOW MEMBERS"},
+        [CHECKS] = {"failed_checks", "SHOW FAILED_CHECKS"},
+        [SLOTS] = {"slots", "SHOW SLOTS"},
+        [READS] = {"reads", "SHOW READS"},
+        [PRIMARY_READS] = {"primary_reads", "SHOW PRIMARY_READS"},
+    };
     struct cli_conn *conn;
-    struct table *clusters = NULL, *nodes = NULL, *pauses = NULL, *members = NULL, *checks = NULL;
-    struct table *slots = NULL;
-    int rc = cli_ask_connect(cli, &conn);
-    if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW CLUSTERS", CLI_SHOW_TIMEOUT_S, &clusters);
-    if (rc == CLI_OK)
-        rc = cli_ask(cli, conn, "SHOW NODES", CLI_SHOW_TIMEOUT_S, &nodes);
-    if (rc == CLI_OK)
-        rc = ask_newer(conn, "SHOW PAUSES", &pauses);
-    if (rc == CLI_OK)
-        rc = ask_newer(conn, "SHOW MEMBERS", &members);
-    if (rc == CLI_OK)
-        rc = ask_newer(conn, "SHOW FAILED_CHECKS", &checks);
-    if (rc == CLI_OK)
-        rc = ask_newer(conn, "SHOW SLOTS", &slots);
+    struct table *t[PARTS] = {0};
+    struct cli_print_part parts[PARTS];
+    int n = 0, rc = cli_ask_connect(cli, &conn);
+    for (int i = 0; i < PARTS && rc == CLI_OK; i++) {
+        rc = i <= NODES ? cli_ask(cli, conn, sources[i].sql, CLI_SHOW_TIMEOUT_S, &t[i])
+                        : ask_newer(conn, sources[i].sql, &t[i]);
+        if (t[i])
+            parts[n++] = (struct cli_print_part){sources[i].name, t[i], NULL};
+    }
     if (rc == CLI_OK) {
         /* People get what fits a terminal, programs get everything. */
-        const struct cli_status s = {.clusters = clusters,
-                                     .nodes = nodes,
-                                     .pauses = pauses,
-                                     .members = members,
-                                     .failed_checks = checks,
-                                     .slots = slots};
-        const struct cli_print_part parts[] = {
-            {"clusters", clusters, NULL}, {"nodes", nodes, NULL},          {"pauses", pauses, NULL},
-            {"members", members, NULL},   {"failed_checks", checks, NULL}, {"slots", slots, NULL}};
+        const struct cli_status s = {.clusters = t[CLUSTERS],
+                                     .nodes = t[NODES],
+                                     .pauses = t[PAUSES],
+                                     .members = t[MEMBERS],
+                                     .failed_checks = t[CHECKS],
+                                     .slots = t[SLOTS],
+                                     .reads = t[READS],
+                                     .primary_reads = t[PRIMARY_READS]};
         if (cli->format == CLI_TABLE)
             cli_status_print(&s, &cli->style, out);
         else
-            cli_print_parts(parts,
-                            2 + (pauses != NULL) + (members != NULL) + (checks != NULL) +
-                                (slots != NULL),
-                            cli->format, out);
+            cli_print_parts(parts, n, cli->format, out);
         rc = cli_status_exit(&s);
     }
-    table_free(clusters);
-    table_free(nodes);
-    table_free(pauses);
-    table_free(members);
-    table_free(checks);
-    table_free(slots);
+    for (int i = 0; i < PARTS; i++)
+        table_free(t[i]);
     cli_conn_close(conn);
     return rc;
 }

@@ -5,6 +5,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "cli_reads.h"
 #include "cli_slots.h"
 #include "cli_text.h"
 #include "cli.h"
@@ -178,6 +179,8 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
     }
     if (s->slots)
         cli_slots_print(s->slots, style, out);
+    if (s->reads && s->primary_reads)
+        cli_reads_print(s->reads, s->primary_reads, out);
     if (s->failed_checks)
         print_failed_checks(s->failed_checks, out);
 }

@@ -14,6 +14,8 @@ struct cli_status {
     const struct table *members;          /* SHOW MEMBERS; likewise */
     const struct table *failed_checks;    /* SHOW FAILED_CHECKS; likewise */
     const struct table *slots;            /* SHOW SLOTS; likewise */
+    const struct table *reads;            /* SHOW READS; likewise */
+    const struct table *primary_reads;    /* SHOW PRIMARY_READS; likewise */
 };
 
 /* CLI_OK: every cluster has its primary, this tanist may use it, and nothing is paused. Else CLI_WAITING: some clients wait

@@ -26,6 +26,8 @@ struct group_stats { /* of a database and user */
     uint64_t shared_reads;       /* reads that were sent behind another client's request */
     uint64_t shared_sends;       /* sends that carried such reads */
     uint64_t shared_repeats;     /* those of the reads that ran again on their own */
+    /* These count by statement, as SHOW READS does. */
+    uint64_t reads, replica_reads;
 };
 
 /* How often a time was at most 128 us, 256 us, ..., 67 s, and longer: each has its own count. */

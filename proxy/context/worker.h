@@ -11,6 +11,7 @@
 #include "replication/base/loop.h"
 #include "replication/base/prng.h"
 #include "replication/publish/publish.h"
+#include "proxy/core/route/read_counts.h"
 #include "proxy/core/route/statements.h"
 #include "proxy/core/commit/doubt.h"
 #include "proxy/net/gather.h"
@@ -79,6 +80,7 @@ struct worker {
     struct worker_requests requests;
     struct shared_queues shared;
     struct statements costs;
+    struct read_counts read_counts[REPL_CLUSTERS_MAX];
 
     /* Owner: proxy/client/transaction. */
     struct worker_transactions transactions;

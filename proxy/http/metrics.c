@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "replication/base/table.h"
+#include "replication/base/table_sort.h"
 #include "replication/service/status.h"
 #include "proxy/admin/merge.h"
 #include "proxy/admin/rule_counts.h"
@@ -90,6 +91,23 @@ static struct table *metrics_routes(const struct table *all, bool classes)
     return t;
 }
 
+/* Users name the objects, so only a few of them become labels. */
+static struct table *metrics_read_objects(const struct table *reasons)
+{
+    enum { OBJECTS_MAX = 20 };
+    struct table *all = table_sorted(reasons, "recent_reads", "total_reads");
+    struct table *t = all ? merge_like(all) : NULL;
+    for (int row = 0; t && row < table_n_rows(all) && table_n_rows(t) < OBJECTS_MAX; row++) {
+        if (!table_value(all, row, "object") ||
+            !table_number(all, row, table_find(all, "recent_reads")))
+            continue;
+        for (int col = 0; col < table_n_cols(all); col++)
+            table_copy(t, all, row, col);
+    }
+    table_free(all);
+    return t;
+}
+
 /* pgbouncer has the longest wait in two columns. */
 static struct table *metrics_pools(const struct table *all)
 {
@@ -163,6 +181,10 @@ static void metrics_on_answer(void *arg, struct table *t)
         s->tables[FROM_ROUTES] = metrics_routes(merged, false);
         s->tables[FROM_CLASSES] = metrics_routes(merged, true);
         table_free(merged);
+    } else if (merged && q->to == FROM_READ_OBJECTS) {
+        s->tables[FROM_READ_OBJECTS] = metrics_read_objects(merged);
+        s->tables[FROM_READ_REASONS] = merge_rows(merged, 2);
+        table_free(merged);
     } else if (merged && q->to == FROM_POOLS) {
         s->tables[FROM_POOLS] = metrics_pools(merged);
         table_free(merged);
@@ -210,6 +232,7 @@ void metrics_show(const struct exchange *x)
     metrics_ask(p, s, FROM_POOLS, 2, STATS_POOLS);
     metrics_ask(p, s, FROM_DATABASES, 1, STATS_DATABASES);
     metrics_ask(p, s, FROM_ROUTES, 1, STATS_ROUTES);
+    metrics_ask(p, s, FROM_READ_OBJECTS, 4, STATS_REASONS);
     metrics_ask(p, s, FROM_MEMORY, 1, STATS_MEMORY);
     metrics_ask(p, s, FROM_TIMES, 1, STATS_TIMES);
     s->waiting++;

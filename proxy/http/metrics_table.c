@@ -208,6 +208,15 @@ const struct metric metrics[] = {
           .help = "Shared reads that ran again on a connection of their own."),
 
     /* Routing */
+    COUNT("tanist_reads_total", DATABASES, "database", .column = "total_reads",
+          .help = "Reads, counted by statement as in SHOW READS."),
+    COUNT("tanist_replica_reads_total", DATABASES, "database", .column = "total_replica_reads",
+          .help = "Reads that a replica answered."),
+    COUNT("tanist_primary_reads_total", READ_REASONS, "cluster,reason", .column = "total_reads",
+          .help = "Reads that the primary answered, by the reason of SHOW PRIMARY_READS."),
+    GAUGE("tanist_primary_reads_recent", READ_OBJECTS, "cluster,reason,database,object",
+          .column = "recent_reads",
+          .help = "Those of the last minute, for the 20 tables, functions or pins with the most."),
     COUNT("tanist_routes_total", ROUTES, "reason", .column = "count",
           .help = "Requests by the reason that decided where they went, as in SHOW ROUTES."),
     COUNT("tanist_classes_total", CLASSES, "class", .column = "count",

@@ -22,6 +22,8 @@ enum metric_source {
     FROM_DATABASES,
     FROM_ROUTES,
     FROM_CLASSES,
+    FROM_READ_REASONS,
+    FROM_READ_OBJECTS,
     FROM_RULES,
     FROM_MEMORY,
     FROM_TIMES,

@@ -35,11 +35,11 @@ my %columns = (
     DATABASES => [ qw(name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode
             load_balance_hosts max_connections current_connections max_client_connections current_client_connections paused
             disabled cluster) ],
-    STATS          => [ 'database', (map { "total_$_" } @stats), (map { "avg_$_" } @averages), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
-    STATS_TOTALS   => [ 'database', (map { s/^(?=received|sent)/bytes_/r } @stats), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
+    STATS          => [ 'database', (map { "total_$_" } @stats), (map { "avg_$_" } @averages), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats reads replica_reads) ],
+    STATS_TOTALS   => [ 'database', (map { s/^(?=received|sent)/bytes_/r } @stats), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats reads replica_reads) ],
     STATS_AVERAGES => [ 'database', (map { s/^(?=received|sent)/bytes_/r =~ s/^(?=client_|server_parse|bind)/avg_/r } @stats),
         map { "avg_$_" } grep { !/^(?:client_|server_parse|bind)/ } @averages ],
-    STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats) ],
+    STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats reads replica_reads) ],
     STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id primary_reason primary_cause primary_token primary_advice) ],
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
@@ -65,6 +65,8 @@ my %columns = (
     FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms) ],
     PINS     => [ qw(id user database addr port node pin application_name) ],
     RULES    => [ qw(rule matches actions requests primary refused waited rejected timeouts in_flight waiting shadowed_by) ],
+    READS    => [ qw(cluster total_reads total_replica_reads recent_reads recent_replica_reads total_replica_percent recent_replica_percent) ],
+    PRIMARY_READS => [ qw(cluster reason database object advice total_reads recent_reads) ],
     ROUTES   => [ qw(reason count meaning) ]);
 $columns{TOPOLOGY} = $columns{CLUSTERS};
 for my $what (sort keys %columns) {

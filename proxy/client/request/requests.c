@@ -34,6 +34,7 @@
 #include "proxy/client/state/server_lease.h"
 #include "shared_reads.h"
 #include "tanist_settings.h"
+#include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -75,6 +76,7 @@ static void on_left(struct server *s, const struct err *refused)
     struct client *c = client_of(s->lease);
     (void)refused;
     const bool errored = c->batch->error != BATCH_FINE;
+    cost_count_reads(c, worker_now());
     session_batch_cut(&c->session);
     input_inspect_anew(&c->input);
     c->requests.continues_pipeline &= c->batch->completed > 0;

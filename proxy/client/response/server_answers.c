@@ -171,6 +171,7 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
     struct batch *b = k->c->batch;
     struct session *ss = &k->c->session;
     b->rows += cost_rows((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
+    b->selects += cost_is_select((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
     b->completed++;
     if (UNLIKELY(ss->undo != UNDO_NOT))
         session_on_tag(ss, (const char *)msg + FRAME_HEADER, have - FRAME_HEADER);

@@ -105,18 +105,85 @@ static enum primary_context context_of(const struct client *c)
         txn_is_kept(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) && !ss->tx_wrote &&
         !(c->batch->facts & (FACT_TELLS_TIME | BATCH_PORTALS | BATCH_FETCHES)))
         return PRIMARY_UNWRITTEN;
+    if (in_transaction && txn_read_only(&c->txn))
+        return PRIMARY_READ_ONLY;
     return in_transaction ? PRIMARY_TRANSACTION : PRIMARY_BATCH;
+}
+
+static struct primary_call call_of(const struct client *c)
+{
+    return (struct primary_call){.route = c->route_reason,
+                                 .context = (uint8_t)context_of(c),
+                                 .pin = (uint8_t)c->session.pin};
+}
+
+/* Some of these end with the tag SELECT: CREATE TABLE AS, SELECT INTO, a WITH query that writes. */
+static bool is_command(enum classify_reason cls)
+{
+    return cls == REASON_DML || cls == REASON_INTO || cls == REASON_UTILITY || cls == REASON_COPY ||
+           cls == REASON_TRANSACTION || cls == REASON_SESSION;
+}
+
+/* An Execute that reaches its row limit has no tag. Its query counts in the batch that binds it, and
+ * not in those that fetch more rows. */
+static uint32_t answered_reads(const struct batch *b)
+{
+    const bool suspended = b->error == BATCH_FINE && b->asked > b->completed;
+    const uint32_t n = b->selects + (suspended ? b->asked - b->completed : 0);
+    if (b->n_statements == 1 && is_command(b->reason))
+        return 0;
+    return n < b->n_statements ? n : b->n_statements;
+}
+
+static const char *table_of(const struct client *c)
+{
+    (void)c;
+    return "";
+}
+
+/* All reads of a batch get one reason. */
+static void count_on_primary(struct client *c, uint32_t n, usec_t now)
+{
+    const struct batch *b = c->batch;
+    const bool plain = b->read || (b->n_statements > 1 && (b->each & CLASS_READ));
+    const struct statement *row = plain ? NULL : statements_get(&c->w->costs, b->cost);
+    struct primary_reads reads = {
+        .database = c->group->database, .object = "", .why = call_of(c), .n = n};
+    if (row && row->learned) {
+        reads.why.context = PRIMARY_LEARNED;
+    } else if (row && row->cls != REASON_NONE && !is_command(row->cls)) {
+        reads.why.cls = row->cls;
+        reads.why.required = row->required;
+        reads.object = row->token;
+    } else if (!primary_context_decides(&reads.why)) {
+        reads.object = table_of(c);
+    } else if (reads.why.context == PRIMARY_PINNED) {
+        reads.object = pin_name(c->session.pin);
+    }
+    read_counts_add_primary(&c->w->read_counts[c->group->cluster], &reads, now);
+}
+
+void cost_count_reads(struct client *c, usec_t now)
+{
+    const uint32_t n = answered_reads(c->batch);
+    BUG_ON(!c->session.server);
+    if (n == 0)
+        return;
+    c->group->stats.reads += n;
+    if (c->on_replica) {
+        c->group->stats.replica_reads += n;
+        read_count_add(&c->w->read_counts[c->group->cluster].on_replicas, n, now);
+    } else {
+        count_on_primary(c, n, now);
+    }
 }
 
 void cost_end(struct client *c, usec_t now)
 {
     const struct batch *b = c->batch;
     const usec_t took = now - b->started, most = c->group->conf.log_slower_than;
-    struct primary_call why = {0};
-    if (!c->on_replica)
-        why = (struct primary_call){.route = c->route_reason,
-                                    .context = (uint8_t)context_of(c),
-                                    .pin = (uint8_t)c->session.pin};
+    const struct primary_call why = c->on_replica ? (struct primary_call){0} : call_of(c);
+    cost_count_reads(c, now);
     statements_count(&c->w->costs, b->cost,
                      &(struct statement_run){.calls = b->calls,
                                              .rows = b->rows,

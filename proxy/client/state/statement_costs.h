@@ -4,8 +4,10 @@
 #ifndef TANIST_CLIENT_STATEMENT_COSTS_H
 #define TANIST_CLIENT_STATEMENT_COSTS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
@@ -19,6 +21,15 @@ void cost_begin(struct client *c, const struct classification *k, struct slice s
 void cost_parameters(struct client *c, const uint8_t *rest, size_t n);
 /* All of the batch was answered by its server, which is still linked. */
 void cost_end(struct client *c, usec_t now);
+/* Counts the reads of the batch that the linked server has answered, for SHOW READS. cost_end
+ * includes this, so only a batch that continues on another node needs the call. */
+void cost_count_reads(struct client *c, usec_t now);
+
+/* Returns true if the command tag of n bytes is that of a query. */
+static inline bool cost_is_select(const char *tag, size_t n)
+{
+    return n > strlen("SELECT") && memcmp(tag, "SELECT", strlen("SELECT")) == 0;
+}
 
 /* The number of rows at the end of a command's tag, such as "INSERT 0 5"; n is with its NUL. */
 static inline uint64_t cost_rows(const char *tag, size_t n)

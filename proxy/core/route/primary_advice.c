@@ -59,6 +59,9 @@ static const struct {
     [PRIMARY_UNWRITTEN] = {"in-transaction",
                            "If the transaction never writes, begin it READ ONLY. transaction_reads "
                            "= replica would also move this read, but can change answers."},
+    [PRIMARY_READ_ONLY] = {"in-transaction",
+                           "Look in SHOW STATEMENTS for the statement that took this READ ONLY "
+                           "transaction to the primary. It stays there to its end."},
     [PRIMARY_SERIALIZABLE] =
         {"serializable", "Replicas refuse SERIALIZABLE. If the transaction tolerates serialization "
                          "anomalies, use REPEATABLE READ" OR_WRONG},
@@ -108,7 +111,7 @@ bool primary_is_required(const struct classification *k)
     return (k->facts & (FACT_LOCKS | FACT_NODAL)) || (k->touches & TOUCH_SEQUENCE);
 }
 
-static bool context_decides(const struct primary_call *call)
+bool primary_context_decides(const struct primary_call *call)
 {
     return call->route == RR_WRITE || call->route == RR_GOES_ON ||
            call->context == PRIMARY_SESSION_MODE;
@@ -128,7 +131,7 @@ struct primary_advice primary_advice(const struct primary_call *call, const char
         a.advice = by_class[call->cls].advice ? by_class[call->cls].advice : USE_HINT;
         if (call->required && strstr(a.advice, ONLY_READS))
             a.advice = NOTHING;
-    } else if (context_decides(call)) {
+    } else if (primary_context_decides(call)) {
         a.cause = by_context[call->context].cause;
         a.token = call->context == PRIMARY_PINNED ? pin_name((enum pin)call->pin) : NULL;
         a.advice = by_context[call->context].advice;

@@ -20,6 +20,8 @@ enum primary_context {
     PRIMARY_LEARNED,
     /* A READ COMMITTED transaction that may write has only read so far. */
     PRIMARY_UNWRITTEN,
+    /* A READ ONLY transaction has begun on the primary, or has moved there. */
+    PRIMARY_READ_ONLY,
     PRIMARY_CONTEXT_NR
 };
 
@@ -51,6 +53,9 @@ bool primary_token_is_name(const struct classification *k);
 /* Returns true if the statement is known to lock, or to use the state of its server. No advice
  * then suggests declaring it a read. */
 bool primary_is_required(const struct classification *k);
+
+/* Returns true if the context, and not the route, explains why a read ran on the primary. */
+bool primary_context_decides(const struct primary_call *call);
 
 /* token: the last one that primary_token_is_name accepted, or "". The result borrows it. */
 struct primary_advice primary_advice(const struct primary_call *call, const char *token);

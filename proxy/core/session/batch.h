@@ -116,6 +116,8 @@ struct batch {
     /* statement_costs.h */
     uint64_t cost;  /* the row of the statement that came last; 0: none */
     uint32_t calls; /* of that */
+    /* This many statements have ended with the tag SELECT. */
+    uint32_t selects;
     uint64_t rows;
     usec_t waited;
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
