@@ -8,7 +8,7 @@
 # ---- Test programs ---------------------------------------------------------------------------------------------
 
 # Each of these folders of tests/ is one program.
-PROGRAMS := sim consistency diff soak chaos store terms
+PROGRAMS := sim consistency diff soak chaos store terms wal
 UNIT_SRC := $(wildcard tests/unit/test_*.c)
 UNIT_HELP_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/unit/*.c))
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
