@@ -120,12 +120,17 @@ static inline bool worker_has_write_lease(const struct worker *w, int cluster, u
 {
     return LIKELY(now < publish_write_lease_until(w->proxy->publish, cluster));
 }
-/* The opposite, for who then waits (write_lease.h). */
+/* Has the janitor resume the server connections of a cluster, as soon as there is a write lease. */
+static inline void worker_resume_later(struct worker *w, int cluster)
+{
+    w->barred |= 1U << cluster;
+}
+/* The opposite of worker_has_write_lease, for who then waits (write_lease.h). */
 static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
 {
     if (worker_has_write_lease(w, cluster, now))
         return false;
-    w->barred |= 1U << cluster;
+    worker_resume_later(w, cluster);
     return true;
 }
 /* Returns true if the write lease is back. The caller must then wake those that wait for it. */

@@ -40,6 +40,7 @@
 #include "proxy/context/worker.h"
 #include "tls_renewal.h"
 #include "worker.h"
+#include "write_lease.h"
 
 enum { TICK_MS = 1000 };
 
@@ -174,6 +175,7 @@ static const struct daemon_ops daemon_ops = {.reload = reload_by_command,
 static const struct metadata_ops metadata_ops = {.on_catalog = group_catalog_adopt,
                                                  .on_roles = roles_adopt,
                                                  .on_rules = lookups_wake,
+                                                 .on_joined = write_lease_on_joined,
                                                  .list_pools = roles_list_pools,
                                                  .check_password = password_queue_add};
 

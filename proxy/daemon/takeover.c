@@ -11,6 +11,7 @@
 #include "replication/publish/publish.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/takeover/carried.h"
+#include "proxy/metadata/peers.h"
 #include "proxy/metadata/server_hba.h"
 #include "proxy/client/request/members.h"
 #include "proxy/net/inherited.h"
@@ -223,6 +224,17 @@ static bool has_primaries(const struct proxy *p)
     return true;
 }
 
+/* The old process serves until it knows of this one, so that no client waits for that. */
+static bool is_joining(const struct proxy *p)
+{
+    for (int i = 0; i < p->conf->repl.n_clusters; i++) {
+        const struct topology *topo = publish_current(p->publish, i);
+        if (peers_primary(topo) && peers_hold_answers(p, i, topo, topo->writer))
+            return true;
+    }
+    return false;
+}
+
 static void on_ready_check(uv_timer_t *h)
 {
     struct takeover *t = h->data;
@@ -234,6 +246,8 @@ static void on_ready_check(uv_timer_t *h)
     const bool without_etcd = !ready && members_unheard(p->members);
     const usec_t wait = without_etcd ? FAILSAFE_WAIT : PRIMARY_WAIT;
     if ((!ready && waited < wait) || (no_rules && !lasting && waited < RULES_WAIT))
+        return;
+    if (takeover_elder(t) && is_joining(p))
         return;
     uv_timer_stop(h);
     if (without_etcd) { /* only the other one knows a primary */

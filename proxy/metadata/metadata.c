@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "proxy/core/hba/hba.h"
 #include "lookup_sources.h"
+#include "peer_census.h"
 
 struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
 {
@@ -16,6 +17,8 @@ struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
         return NULL;
     }
     m->ops = ops;
+    m->peer_sessions = peer_census_new(p);
+    BUG_ON(!m->peer_sessions);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_start(&m->watches[i], p, &watch_table[i]);
     watch_set_restart(&m->watches[WATCH_HBA], 0);
@@ -33,6 +36,7 @@ void metadata_close(struct proxy *p)
     BUG_ON(!p->stopping);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_close(&p->metadata->watches[i]);
+    peer_census_close(p->metadata->peer_sessions);
     login_cache_close(&p->metadata->logins);
     host_threads_abandon(p->metadata->host_threads);
 }
@@ -40,6 +44,7 @@ void metadata_close(struct proxy *p)
 void metadata_free(struct metadata *m)
 {
     catalogs_fini(&m->catalogs);
+    free(m->peer_sessions);
     login_cache_fini(&m->logins);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
         roles_fini(&m->roles[i]);

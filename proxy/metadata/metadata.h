@@ -5,6 +5,7 @@
 
 #include "proxy/context/proxy.h"
 #include "catalogs.h"
+#include "peers.h"
 #include "roles.h"
 #include "server_hba.h"
 #include "verifiers.h"
@@ -22,6 +23,8 @@ struct metadata_ops {
     void (*list_pools)(struct worker *w, struct table *t);
     /* The note has a struct password_job, and this ends it by login_cache_post(). */
     note_fn *check_password;
+    /* The note has the index of a cluster for which peers_hold_answers() has become false. */
+    note_fn *on_joined;
 };
 
 struct metadata {
@@ -32,6 +35,8 @@ struct metadata {
     struct roles roles[REPL_CLUSTERS_MAX];
     struct server_hba hba[REPL_CLUSTERS_MAX];
     struct verifiers verifiers[REPL_CLUSTERS_MAX];
+    struct peers peers[REPL_CLUSTERS_MAX];
+    struct peer_sessions *peer_sessions;
     struct login_cache logins;
     struct host_threads *host_threads;
     /* Each worker reads and writes its own copies. */

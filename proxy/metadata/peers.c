@@ -1,19 +1,38 @@
 #include "peers.h"
 
+#include "metadata.h"
+
 bool peers_alone(const struct proxy *p, int cluster, usec_t now)
 {
-    (void)now;
-    return peers_count(p, cluster) == 0;
+    return now < atomic_load(&p->metadata->peers[cluster].alone_until);
 }
 
 usec_t peers_committed_by(const struct proxy *p, int cluster, usec_t arrived)
 {
-    return peers_alone(p, cluster, arrived) ? 0 : arrived;
+    if (!peers_alone(p, cluster, arrived))
+        return arrived;
+    const usec_t since = atomic_load(&p->metadata->peers[cluster].alone_since);
+    return since < arrived ? since : arrived;
 }
 
 int peers_count(const struct proxy *p, int cluster)
 {
-    (void)p;
-    (void)cluster;
-    return 0;
+    return atomic_load(&p->metadata->peers[cluster].count);
+}
+
+int64_t peers_primary(const struct topology *t)
+{
+    if (!t || t->writer < 0 || t->nodes[t->writer].unreadable == READ_DOWN)
+        return 0;
+    return t->nodes[t->writer].incarnation;
+}
+
+bool peers_hold_answers(const struct proxy *p, int cluster, const struct topology *t, int node)
+{
+    const struct peers *peers = &p->metadata->peers[cluster];
+    const int64_t incarnation = t && node < t->n_nodes ? t->nodes[node].incarnation : 0;
+    if (incarnation == 0 || incarnation == atomic_load(&peers->joined))
+        return false;
+    /* A worker can have a new primary before the join begins, and lose it before the join ends. */
+    return incarnation == peers_primary(t) || incarnation == atomic_load(&peers->joining);
 }

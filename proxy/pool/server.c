@@ -26,6 +26,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
+#include "proxy/metadata/peers.h"
 #include "spread.h"
 
 static const char *const state_names[SERVER_NR] = {
@@ -97,12 +98,24 @@ static void wait_for_write_lease(struct server *s)
     stream_pause(&s->st);
 }
 
+/* Only a client's answers wait for the peers, so the pools log in meanwhile. */
+static bool waits_for_peers(const struct server *s)
+{
+    const int cluster = s->pool->group->cluster;
+    if (s->state != SERVER_LINKED ||
+        LIKELY(
+            !peers_hold_answers(s->w->proxy, cluster, worker_topo(s->w, cluster), s->pool->node)))
+        return false;
+    worker_resume_later(s->w, cluster);
+    return true;
+}
+
 size_t server_receive(struct server *s)
 {
     struct err e;
     uint8_t *buf = s->w->buf;
     const size_t have = s->in.n;
-    if (UNLIKELY(!server_has_write_lease(s))) {
+    if (UNLIKELY(!server_has_write_lease(s) || waits_for_peers(s))) {
         wait_for_write_lease(s);
         return 0;
     }

@@ -7,6 +7,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
 #include "replication/manager.h"
+#include "proxy/metadata/metadata.h"
+#include "proxy/metadata/peer_census.h"
 #include "replication/service/channels.h"
 #include "replication/service/login_check.h"
 #include "replication/service/query.h"
@@ -29,6 +31,7 @@ struct pending {
 
 static struct {
     /* NULL while no daemon runs. */
+    struct proxy *proxy;
     struct publish *publish;
     const struct channels_ops *channels;
     void *channels_arg;
@@ -205,9 +208,24 @@ int __wrap_manager_new(struct loop *loop, struct publish *publish, const struct 
     return 0;
 }
 
+/* The daemon is alone, and has joined the primary of the snapshots above. */
+WRAP(peer_census_new);
+struct peer_sessions *__wrap_peer_census_new(struct proxy *p)
+{
+    manager.proxy = p;
+    return malloc(1);
+}
+
+WRAP(peer_census_close);
+void __wrap_peer_census_close(struct peer_sessions *all)
+{
+}
+
 WRAP(manager_start);
 void __wrap_manager_start(struct manager *m)
 {
+    manager.proxy->metadata->peers[0].alone_until = USEC_NEVER;
+    manager.proxy->metadata->peers[0].joined = 1;
     fake_manager_sample();
 }
 

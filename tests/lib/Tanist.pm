@@ -223,6 +223,8 @@ sub _not_ready
     my $writer = $cluster->{writer} // return 'no writer';
     return "the writer is $writer" if $o{writer} && $writer ne $o{writer};
     return 'a failover runs' if $cluster->{verdict} eq 'failover';
+    my $log = $self->log_text(0);
+    return 'it is still joining its peers' if rindex($log, 'event=peers.joining') > rindex($log, 'event=peers.joined');
 
     my %wanted = map { $_ => 1 } @{ $o{replicas} // [ grep { $c->running($_) } $c->names ] };
     my @replicas = grep { $wanted{ $_->{node} } && $_->{node} ne $writer } @nodes;

@@ -1,0 +1,90 @@
+#include "peer_lease.h"
+
+#include "replication/base/bug.h"
+
+enum {
+    /* The clocks of two hosts may differ by 2 % in their rates. */
+    JOIN_WAIT = PEER_LEASE + PEER_LEASE / 50,
+    INTERVAL_WAITING = 20 * USEC_PER_MS
+};
+_Static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost census");
+
+static void restart_grace(struct peer_lease *l)
+{
+    if (l->presence == PEERS_MISSING)
+        l->presence = PEERS_SEEN;
+}
+
+void peer_lease_join(struct peer_lease *l, usec_t now)
+{
+    l->join = PEER_JOIN_ANNOUNCING;
+    l->join_until = now + PEER_TIMEOUT;
+    restart_grace(l);
+}
+
+void peer_lease_tick(struct peer_lease *l, usec_t now)
+{
+    if (now >= l->join_until)
+        l->join = PEER_JOIN_OVER;
+}
+
+void peer_lease_lost(struct peer_lease *l)
+{
+    if (l->join == PEER_JOIN_ANNOUNCING)
+        l->join = PEER_JOIN_OVER;
+    restart_grace(l);
+}
+
+bool peer_lease_is_due(const struct peer_lease *l, usec_t now)
+{
+    static const usec_t intervals[] = {[PEER_JOIN_OVER] = PEER_INTERVAL,
+                                       [PEER_JOIN_ANNOUNCING] = 0,
+                                       [PEER_JOIN_WAITING] = INTERVAL_WAITING};
+    return l->claims != (l->presence == PEERS_NONE) || now - l->sent_at >= intervals[l->join];
+}
+
+bool peer_lease_send(struct peer_lease *l, usec_t now)
+{
+    l->sent_at = now;
+    l->claims = l->presence == PEERS_NONE;
+    BUG_ON(!l->claims && l->alone_until != 0);
+    return l->claims;
+}
+
+static void saw_nobody(struct peer_lease *l, usec_t now)
+{
+    switch (l->presence) {
+    case PEERS_NONE:
+        BUG_ON(!l->claims);
+        /* Between two leases a peer may have come, committed and gone. */
+        if (now >= l->alone_until)
+            l->alone_since = now;
+        l->alone_until = l->sent_at + PEER_LEASE;
+        break;
+    case PEERS_SEEN:
+        l->presence = PEERS_MISSING;
+        l->missing_since = now;
+        break;
+    case PEERS_MISSING:
+        if (l->sent_at - l->missing_since >= PEER_GRACE)
+            l->presence = PEERS_NONE;
+        break;
+    }
+}
+
+void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now)
+{
+    BUG_ON(now < l->sent_at);
+    if (c.peers > 0) {
+        l->presence = PEERS_SEEN;
+        l->alone_until = 0;
+    } else {
+        saw_nobody(l, now);
+    }
+    if (!c.claimed) {
+        l->join = PEER_JOIN_OVER;
+    } else if (l->join == PEER_JOIN_ANNOUNCING) {
+        l->join = PEER_JOIN_WAITING;
+        l->join_until = now + JOIN_WAIT;
+    }
+}

@@ -1,0 +1,84 @@
+/* How a tanist process knows that it is alone, so that its reads need not ask for the commits of
+ * other processes, the peers. Pure.
+ *
+ * Each process keeps a session on the primary. A census is a query there that first announces the
+ * process, with or without a claim to be alone, and then reads the announcements of all others.
+ *
+ * 1. A census that claims and sees nobody gives a lease until PEER_LEASE after it was sent.
+ * 2. A census that sees a peer ends the lease, and the following ones do not claim. They claim again
+ *    when one session has seen nobody for PEER_GRACE.
+ * 3. A process joins each new primary, and acknowledges no commit meanwhile. It has joined when a
+ *    census sees no claim, or when more than PEER_LEASE has passed since its first answer.
+ *
+ * Proof that B acknowledges no commit while A has a lease. The census that gave the lease missed B,
+ * so it was sent, and its claim was visible, before B was announced. That claim stays until A has
+ * ended the lease. So either B saw it go, or B has waited for longer than the lease lasts. A frozen
+ * process keeps its announcement, and its lease runs out. Only the rates of the clocks must agree.
+ *
+ * The proof needs both sessions. If B loses its session, rule 2 keeps every process that has seen B
+ * from a lease for PEER_GRACE, in which B connects again. The same rule lets all join a new primary
+ * with one census, since none of them claims.
+ *
+ * Exception: a process without a session goes on writing, and keeps its lease. So does one whose
+ * join gets no answer. It is unknown to a peer that has not seen it yet, and to all after PEER_GRACE. */
+#ifndef TANIST_CORE_PEER_LEASE_H
+#define TANIST_CORE_PEER_LEASE_H
+
+#include <stdbool.h>
+
+#include "replication/base/clock.h"
+
+enum {
+    /* Processes of all versions must agree on this time. */
+    PEER_LEASE = 5 * USEC_PER_SEC,
+    PEER_GRACE = 5 * USEC_PER_SEC,
+    /* A process that joins waits at most so long for its first answer. */
+    PEER_TIMEOUT = 3 * USEC_PER_SEC,
+    PEER_INTERVAL = 500 * USEC_PER_MS
+};
+
+enum peer_join {
+    PEER_JOIN_OVER = 0,
+    PEER_JOIN_ANNOUNCING, /* No census has been answered yet. */
+    PEER_JOIN_WAITING     /* A peer may have a lease. */
+};
+
+enum peer_presence {
+    PEERS_NONE = 0,
+    PEERS_SEEN,
+    PEERS_MISSING /* This session has seen nobody since missing_since. */
+};
+
+/* The answer to a census: how many peers there are, and whether one of them claims to be alone. */
+struct peer_census {
+    int peers;
+    bool claimed;
+};
+
+/* The state of one process for one cluster. It begins zeroed. */
+struct peer_lease {
+    enum peer_join join;
+    usec_t join_until;
+    enum peer_presence presence;
+    usec_t missing_since;
+    /* When the last census was sent, and whether it claimed. */
+    usec_t sent_at;
+    bool claims;
+    /* No peer acknowledges a commit between these moments. Reads must still see the earlier ones. */
+    usec_t alone_since, alone_until;
+};
+
+/* Begins to join a primary. No commit may be acknowledged until `join` is PEER_JOIN_OVER. */
+void peer_lease_join(struct peer_lease *l, usec_t now);
+/* Ends a join whose time is over. */
+void peer_lease_tick(struct peer_lease *l, usec_t now);
+/* Records that a session has ended, or could not be opened or used. */
+void peer_lease_lost(struct peer_lease *l);
+/* Returns true if an idle session should send the next census. */
+bool peer_lease_is_due(const struct peer_lease *l, usec_t now);
+/* Records that a census is about to be sent, and returns whether it claims. */
+bool peer_lease_send(struct peer_lease *l, usec_t now);
+/* Takes the answer to the last census. Readers must get the new lease before the next is sent. */
+void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now);
+
+#endif

@@ -1,0 +1,255 @@
+#include "peer_census.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "replication/base/embed_sql.h"
+#include "replication/base/log.h"
+#include "replication/base/str.h"
+#include "replication/manager.h"
+#include "replication/pg/pgcontrol.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/peer_lease.h"
+#include "metadata.h"
+
+enum { TICK_MS = 100, ID_MAX = 24 };
+
+EMBED_SQL(peer_census_sql, SQL_FILE("peers"));
+enum { COL_PEERS = 0, COL_CLAIMS };
+
+enum logged { LOGGED_NOTHING = 0, LOGGED_ALONE, LOGGED_FOUND, LOGGED_FAILED };
+
+struct peer_session {
+    struct proxy *proxy;
+    int cluster;
+    /* The id tells a peer from an earlier session of this process that the server has not ended. */
+    char id[ID_MAX];
+    const char *params[2];
+    struct pgcontrol control;
+    struct peer_lease lease;
+    /* The incarnation that was joined last, or is being joined; 0: the next primary must be joined. */
+    int64_t primary;
+    /* When the first of the present failures happened; 0: the last census succeeded. */
+    usec_t failing_since;
+    enum logged logged;
+};
+
+struct peer_sessions {
+    uv_timer_t timer;
+    uv_prepare_t before_poll;
+    struct proxy *proxy;
+    struct peer_session of[REPL_CLUSTERS_MAX];
+};
+
+static const struct cluster_conf *conf_of(const struct peer_session *s)
+{
+    return &s->proxy->conf->repl.clusters[s->cluster];
+}
+
+static void publish_lease(const struct peer_session *s)
+{
+    struct proxy *p = s->proxy;
+    struct peers *out = &p->metadata->peers[s->cluster];
+    const bool joining = s->lease.join != PEER_JOIN_OVER;
+    const bool stays_alone = !s->primary && s->lease.presence == PEERS_NONE;
+    atomic_store(&out->alone_since, s->lease.alone_since);
+    atomic_store(&out->alone_until, stays_alone ? USEC_NEVER : s->lease.alone_until);
+    atomic_store(&out->joined, joining ? 0 : s->primary);
+    if (!atomic_exchange(&out->joining, joining ? s->primary : 0) || joining)
+        return;
+    /* A worker whose note is dropped notices the change at its janitor's next run. */
+    for (int i = 0; i < p->n_workers; i++)
+        (void)note_send(&p->workers[i]->loop, p->metadata->ops->on_joined, &s->cluster,
+                        sizeof(s->cluster));
+    LOG_AT(LOG_DEBUG, "peers.joined", LOG_KV({"cluster", conf_of(s)->name}),
+           "clients get the answers of the primary");
+}
+
+static void log_failure(struct peer_session *s, const char *why)
+{
+    if (s->logged == LOGGED_FAILED)
+        return;
+    s->logged = LOGGED_FAILED;
+    LOG_AT(LOG_WARNING, "peers.failed", LOG_KV({"cluster", conf_of(s)->name}),
+           "this tanist cannot announce itself on the primary, so reads through another one may "
+           "miss its commits; check that the monitoring role can open one more session: %s",
+           why);
+}
+
+static void log_presence(struct peer_session *s)
+{
+    const enum logged was = s->logged;
+    s->logged = s->lease.alone_until ? LOGGED_ALONE : LOGGED_FOUND;
+    if (s->logged == was)
+        return;
+    if (s->logged == LOGGED_ALONE)
+        LOG_AT(LOG_INFO, "peers.alone", LOG_KV({"cluster", conf_of(s)->name}),
+               "no other tanist serves this cluster");
+    else
+        LOG_AT(LOG_INFO, "peers.found", LOG_KV({"cluster", conf_of(s)->name}),
+               "other tanists serve this cluster");
+}
+
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    struct peer_session *s = arg;
+    const usec_t now = worker_now();
+    (void)fail;
+    if (!s->failing_since)
+        s->failing_since = now;
+    if (s->lease.join != PEER_JOIN_OVER || now - s->failing_since >= PEER_TIMEOUT)
+        log_failure(s, e->text);
+    peer_lease_lost(&s->lease);
+    publish_lease(s);
+}
+
+static void on_lost(void *arg, const struct err *e)
+{
+    on_failed(arg, e, PGCONN_CLOSED);
+}
+
+/* Reads must see what was committed before the lease began, which takes a later sample. */
+static void sample_after_lease(const struct peer_session *s)
+{
+    const struct topology *t = publish_current(s->proxy->publish, s->cluster);
+    if (peers_primary(t) && t->sample.sent_at <= s->lease.alone_since)
+        manager_want_sample(s->proxy->manager, s->cluster, SAMPLE_REBALANCE);
+}
+
+/* Returns 1 for an answer that is no count, because a peer too many only costs time. */
+static int count_of(const struct pgresult *r, int col)
+{
+    const char *text = pgresult_rows(r) == 1 ? pgresult_text(r, 0, col) : NULL;
+    uint64_t n = 0;
+    return text && str_to_u64(text, &n) && n <= INT32_MAX ? (int)n : 1;
+}
+
+static void send_census(void *arg);
+
+static void on_census(void *arg, const struct pgresult *r, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct peer_session *s = arg;
+    if (!r) {
+        if (s->control.state == PGCONTROL_CLOSED)
+            pgcontrol_fail(&s->control);
+        on_failed(s, e, fail);
+        return;
+    }
+    const struct peer_census c = {.peers = count_of(r, COL_PEERS),
+                                  .claimed = count_of(r, COL_CLAIMS) > 0};
+    const usec_t now = worker_now();
+    s->failing_since = 0;
+    peer_lease_answer(&s->lease, c, now);
+    atomic_store(&s->proxy->metadata->peers[s->cluster].count, c.peers);
+    sample_after_lease(s);
+    publish_lease(s);
+    log_presence(s);
+    if (peer_lease_is_due(&s->lease, now))
+        send_census(s);
+}
+
+static void send_census(void *arg)
+{
+    struct peer_session *s = arg;
+    s->params[0] = s->id;
+    s->params[1] = peer_lease_send(&s->lease, worker_now()) ? "alone" : "shared";
+    const struct pgconn_query q = {.sql = peer_census_sql,
+                                   .params = s->params,
+                                   .n_params = (int)ARRAY_LEN(s->params),
+                                   .timeout = PEER_TIMEOUT,
+                                   .repeated = true};
+    pgcontrol_query(&s->control, &q, on_census);
+}
+
+static void follow_primary(struct peer_session *s, const struct topology *t, usec_t now)
+{
+    const struct pgconn_target to = pgcontrol_target(&t->nodes[t->writer], conf_of(s)->monitor);
+    if (s->primary != peers_primary(t)) {
+        s->primary = peers_primary(t);
+        s->failing_since = 0;
+        pgcontrol_close(&s->control);
+        peer_lease_join(&s->lease, now);
+        LOG_AT(LOG_DEBUG, "peers.joining", LOG_KV({"cluster", conf_of(s)->name}),
+               "answers of the primary wait until other tanists know of this one");
+    }
+    (void)pgcontrol_ensure(&s->control, &to);
+}
+
+/* An open session stays while there is no primary: transactions may still commit on the last one,
+ * and a switchover may return to it. */
+static void step_session(struct peer_session *s)
+{
+    const struct topology *t = publish_current(s->proxy->publish, s->cluster);
+    const usec_t now = worker_now();
+    if (peers_primary(t)) {
+        follow_primary(s, t, now);
+    } else if (s->control.state <= PGCONTROL_CONNECTING && s->lease.join == PEER_JOIN_OVER) {
+        pgcontrol_close(&s->control);
+        s->primary = 0;
+    }
+    if (s->lease.join == PEER_JOIN_ANNOUNCING && now >= s->lease.join_until)
+        log_failure(s, "no answer in time");
+    peer_lease_tick(&s->lease, now);
+    publish_lease(s);
+    sample_after_lease(s);
+    if (s->control.state == PGCONTROL_IDLE && peer_lease_is_due(&s->lease, now))
+        send_census(s);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct peer_sessions *all = timer->data;
+    for (int i = 0; i < all->proxy->conf->repl.n_clusters; i++)
+        step_session(&all->of[i]);
+}
+
+/* A new primary is joined in the loop turn that publishes it, while the pools log in there. */
+static void on_before_poll(uv_prepare_t *handle)
+{
+    struct peer_sessions *all = handle->data;
+    for (int i = 0; i < all->proxy->conf->repl.n_clusters; i++) {
+        const int64_t primary = peers_primary(publish_current(all->proxy->publish, i));
+        if (primary && primary != all->of[i].primary)
+            step_session(&all->of[i]);
+    }
+}
+
+struct peer_sessions *peer_census_new(struct proxy *p)
+{
+    static const struct pgcontrol_kind kind = {.connect_timeout = PEER_TIMEOUT,
+                                               .pause_min = TICK_MS * USEC_PER_MS,
+                                               .pause_max = USEC_PER_SEC,
+                                               .on_connected = send_census,
+                                               .on_failed = on_failed,
+                                               .on_lost = on_lost};
+    uint64_t ids[REPL_CLUSTERS_MAX];
+    if (crypto_random(ids, sizeof(ids)) < 0)
+        return NULL;
+    struct peer_sessions *all = calloc(1, sizeof(*all));
+    if (!all)
+        return NULL;
+    all->proxy = p;
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        struct peer_session *s = &all->of[i];
+        s->proxy = p;
+        s->cluster = i;
+        s->control =
+            (struct pgcontrol){.kind = &kind, .loop = &p->loop.uv, .clock = clock_real(), .arg = s};
+        snprintf(s->id, sizeof(s->id), "%016llx", (unsigned long long)ids[i]);
+    }
+    uv_timer_init(&p->loop.uv, &all->timer);
+    uv_prepare_init(&p->loop.uv, &all->before_poll);
+    all->timer.data = all->before_poll.data = all;
+    uv_timer_start(&all->timer, on_tick, 0, TICK_MS);
+    uv_prepare_start(&all->before_poll, on_before_poll);
+    return all;
+}
+
+void peer_census_close(struct peer_sessions *all)
+{
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        pgcontrol_close(&all->of[i].control);
+    uv_close((uv_handle_t *)&all->timer, NULL);
+    uv_close((uv_handle_t *)&all->before_poll, NULL);
+}

@@ -1,0 +1,19 @@
+/* The service that announces this process on each primary, looks for its peers there, and publishes
+ * the result (peers.h). Manager's thread.
+ *
+ * It has a control connection of its own. An announcement ends with its session, and a lease must
+ * neither queue behind other queries nor depend on check_interval. */
+#ifndef TANIST_METADATA_PEER_CENSUS_H
+#define TANIST_METADATA_PEER_CENSUS_H
+
+#include "replication/base/attrs.h"
+
+struct peer_sessions;
+struct proxy;
+
+/* Returns the owned service, or NULL without memory. It begins when p->loop runs. */
+struct peer_sessions *peer_census_new(struct proxy *p) MUST_CHECK;
+/* Ends the sessions. The owner calls free() when the loop has ended. */
+void peer_census_close(struct peer_sessions *all);
+
+#endif
