@@ -6,8 +6,9 @@
  * Expects table reg (k int, v bigint) with an index on (k, v), functions bump(int, bigint), here() and procedure
  * bump_proc(int, bigint). It ends when TOTAL reads are done, with --held 1 not before SIGUSR1. A client whose connection ends connects again as a new session. Prints key=value lines.
  *
- * With --registers FILE there is a client for each line of the file, which reads only the registers of the others. A line has,
- * between tabs: how many of a thousand statements write; the write, with @ or $1 for the value; and the read. */
+ * With --registers FILE there is a client for each line of the file (registers.h).
+ * With --replica-reads N it ends only when nodes other than --primary PORT have served N reads since SIGUSR1.
+ * With --until-stale 1 it ends at the first stale read. --list-stale 1 prints a line for each. */
 #include <errno.h>
 #include <libpq-fe.h>
 #include <pthread.h>
@@ -21,17 +22,19 @@
 
 #include "replication/base/prng.h"
 #include "history.h"
+#include "registers.h"
 
 enum { CLIENTS_MAX = 256, PORTS_MAX = 16, SQL_MAX = 512 };
 
 struct options {
     const char *conninfo, *session;
     unsigned clients, writes; /* writes: percent */
-    unsigned long long reads;
+    unsigned long long reads, replica_reads;
+    unsigned primary;
     int64_t allow;
     unsigned seconds;
     unsigned pause_us; /* between two statements, at most */
-    bool show_stale;
+    bool show_stale, list_stale, until_stale;
 };
 
 struct client {
@@ -41,20 +44,19 @@ struct client {
     PGconn *conn;
     struct prng prng;
     uint64_t value;
+    _Atomic uint64_t confirmed;
+    unsigned next_write;
+    bool prepared[CLIENTS_MAX][REGISTER_FORMS_MAX];
+    uint64_t aborted; /* These reads got 40001 inside of a transaction. */
     struct history history;
     uint64_t errors, unknown, connects, waited; /* waited: nanoseconds of all reads */
 };
 
 static struct options opt = {.clients = 16, .writes = 5, .reads = 100000, .seconds = 600};
-struct own_register {
-    unsigned writes_permille;
-    char write[SQL_MAX], read[SQL_MAX];
-};
-
 static struct own_register registers[CLIENTS_MAX];
 static unsigned n_registers;
 static struct client clients[CLIENTS_MAX];
-static _Atomic unsigned long long n_reads; /* relaxed: all clients together */
+static _Atomic unsigned long long n_reads, n_replica_reads; /* relaxed: all clients together */
 static _Atomic bool stop;
 static volatile sig_atomic_t held;
 static int64_t deadline;
@@ -92,7 +94,8 @@ static bool connect_client(struct client *c)
                     PQerrorMessage(c->conn));
             PQfinish(c->conn);
         }
-        c->conn = PQconnectdb(opt.conninfo);
+        c->conn = PQconnectdb(registers[c->id].conninfo ? registers[c->id].conninfo : opt.conninfo);
+        memset(c->prepared, 0, sizeof(c->prepared));
         c->sessions++;
         c->connects++;
         if (PQstatus(c->conn) == CONNECTION_OK && (!opt.session || run(c, opt.session)) &&
@@ -127,18 +130,41 @@ static PGresult *read_shared_table(struct client *c, struct op *op)
                : PQexecParams(c->conn, SHARED_READ, 1, (const Oid[]){23}, values, NULL, NULL, 0);
 }
 
-static PGresult *read_other_register(struct client *c, struct op *op)
+static PGresult *read_prepared(struct client *c, unsigned reg, unsigned form)
 {
-    op->reg = (c->id + 1 + prng_below(&c->prng, n_registers - 1)) % n_registers;
-    const char *sql = registers[op->reg].read;
+    char name[32];
+    snprintf(name, sizeof(name), "r%u_%u", reg, form);
+    if (!c->prepared[reg][form]) {
+        PGresult *r = PQprepare(c->conn, name, registers[reg].reads.sql[form], 0, NULL);
+        if (PQresultStatus(r) != PGRES_COMMAND_OK)
+            return r;
+        PQclear(r);
+        c->prepared[reg][form] = true;
+    }
+    return PQexecPrepared(c->conn, name, 0, NULL, NULL, NULL, 0);
+}
+
+static PGresult *read_register(struct client *c, unsigned reg)
+{
+    const unsigned form = prng_below(&c->prng, registers[reg].reads.n);
+    const char *sql = registers[reg].reads.sql[form];
+    if (registers[c->id].varied && prng_below(&c->prng, 4))
+        return read_prepared(c, reg, form);
     return prng_below(&c->prng, 2) ? PQexec(c->conn, sql)
                                    : PQexecParams(c->conn, sql, 0, NULL, NULL, NULL, NULL, 0);
 }
 
-static void read_one(struct client *c)
+/* Returns whether a transaction may go on after this read. */
+static bool read_one(struct client *c)
 {
-    struct op op = {.kind = OP_READ, .session = c->sessions, .from = now_ns()};
-    PGresult *r = n_registers ? read_other_register(c, &op) : read_shared_table(c, &op);
+    struct op op = {.kind = OP_READ, .session = c->sessions};
+    if (n_registers)
+        op.reg = (c->id + 1 + prng_below(&c->prng, n_registers - !registers[c->id].varied)) %
+                 n_registers;
+    const uint64_t confirmed = n_registers ? atomic_load(&clients[op.reg].confirmed) : 0;
+    op.from = now_ns();
+    PGresult *r = n_registers ? read_register(c, op.reg) : read_shared_table(c, &op);
+    const char *state = PQresultErrorField(r, PG_DIAG_SQLSTATE);
     op.to = now_ns();
     if (PQresultStatus(r) == PGRES_TUPLES_OK && PQntuples(r) == 1) {
         op.outcome = OP_OK;
@@ -146,13 +172,31 @@ static void read_one(struct client *c)
         op.port = (uint16_t)strtoul(PQgetvalue(r, 0, 1), NULL, 10);
         note(c, &op);
         c->waited += (uint64_t)(op.to - op.from);
+        if (!held && op.port != opt.primary)
+            atomic_fetch_add(&n_replica_reads, 1);
+        if (opt.until_stale && op.value < confirmed)
+            atomic_store(&stop, true);
+    } else if (PQtransactionStatus(c->conn) == PQTRANS_INERROR && state &&
+               !strcmp(state, "40001")) {
+        c->aborted++;
     } else {
         if (c->errors++ == 0)
             fprintf(stderr, "read: %s", PQresultErrorMessage(r));
     }
     PQclear(r);
-    if (atomic_fetch_add_explicit(&n_reads, 1, memory_order_relaxed) >= opt.reads && !held)
+    if (atomic_fetch_add_explicit(&n_reads, 1, memory_order_relaxed) >= opt.reads && !held &&
+        atomic_load(&n_replica_reads) >= opt.replica_reads)
         atomic_store(&stop, true);
+    return op.outcome == OP_OK && !registers[op.reg].ddl;
+}
+
+/* At READ COMMITTED each statement must be as fresh as one outside of a transaction. */
+static void read_in_transaction(struct client *c)
+{
+    bool goes_on = run(c, prng_below(&c->prng, 2) ? "BEGIN READ ONLY" : "BEGIN");
+    for (int i = 0; i < 3 && goes_on; i++)
+        goes_on = read_one(c);
+    (void)run(c, "COMMIT");
 }
 
 enum { WAYS = 7 };
@@ -177,7 +221,8 @@ static void write_sql(struct client *c, unsigned way, char *sql)
 
 static void write_own_register(const struct client *c, char *sql)
 {
-    const char *form = registers[c->id].write, *at = strchr(form, '@');
+    const struct register_forms *writes = &registers[c->id].writes;
+    const char *form = writes->sql[c->next_write % writes->n], *at = strchr(form, '@');
     if (at)
         snprintf(sql, SQL_MAX, "%.*s%llu%s", (int)(at - form), form, (unsigned long long)c->value,
                  at + 1);
@@ -239,6 +284,9 @@ static void write_one(struct client *c)
     op.to = now_ns();
     if (op.outcome == OP_UNKNOWN)
         c->unknown++;
+    if (op.outcome == OP_OK)
+        atomic_store(&c->confirmed, op.value);
+    c->next_write = op.outcome == OP_OK ? c->next_write + 1 : 0;
     note(c, &op);
     if (!lost(c) && PQtransactionStatus(c->conn) != PQTRANS_IDLE)
         (void)run(c, "ROLLBACK");
@@ -253,8 +301,12 @@ static void *client_main(void *arg)
         if (prng_below(&c->prng, 1000) <
             (n_registers ? registers[c->id].writes_permille : 10 * opt.writes))
             write_one(c);
+        else if (registers[c->id].direct)
+            usleep(1000);
+        else if (registers[c->id].varied && prng_below(&c->prng, 32) == 0)
+            read_in_transaction(c);
         else
-            read_one(c);
+            (void)read_one(c);
         if (lost(c) && !connect_client(c))
             break;
         if (opt.pause_us)
@@ -310,15 +362,22 @@ static void print_latency(void)
     free(all);
 }
 
+static void print_stale(size_t client, const struct op *op)
+{
+    printf("stale %zu %u %u %lld %lld\n", client, op->reg, op->port, (long long)(op->from / 1000),
+           (long long)(op->to / 1000));
+}
+
 static void report(int64_t started)
 {
     struct history all[CLIENTS_MAX];
-    uint64_t errors = 0, unknown = 0, connects = 0, waited = 0;
+    uint64_t errors = 0, unknown = 0, connects = 0, waited = 0, aborted = 0;
     for (unsigned i = 0; i < opt.clients; i++) {
         all[i] = clients[i].history;
         errors += clients[i].errors;
         unknown += clients[i].unknown;
         connects += clients[i].connects;
+        aborted += clients[i].aborted;
         waited += clients[i].waited;
     }
     const struct verdict v = history_check(
@@ -333,6 +392,10 @@ static void report(int64_t started)
         (unsigned long long)errors, (unsigned long long)unknown, (unsigned long long)connects,
         v.reads ? (double)waited / (double)v.reads / 1000 : 0.0,
         (double)(now_ns() - started) / 1e9);
+    printf("across=%llu\nreads_aborted=%llu\nreplica_reads=%llu\n", (unsigned long long)v.across,
+           (unsigned long long)aborted, atomic_load(&n_replica_reads));
+    if (opt.list_stale)
+        history_list_stale(all, opt.clients, print_stale);
     print_ports();
     print_latency();
     for (int i = 0; i < v.n_examples; i++)
@@ -343,17 +406,8 @@ static void report(int64_t started)
 
 static bool load_registers(const char *path)
 {
-    char permille[8];
-    FILE *in = fopen(path, "r");
-    if (!in)
-        return false;
-    for (struct own_register *r = registers;
-         n_registers < CLIENTS_MAX &&
-         fscanf(in, " %7[0-9]\t%511[^\t]\t%511[^\n]", permille, r->write, r->read) == 3;
-         r++, n_registers++)
-        r->writes_permille = (unsigned)strtoul(permille, NULL, 10);
-    opt.clients = n_registers;
-    return fclose(in) == 0 && n_registers >= 2;
+    opt.clients = n_registers = registers_load(path, registers, CLIENTS_MAX);
+    return n_registers >= 2;
 }
 
 static bool set_option(const char *name, const char *value)
@@ -377,6 +431,14 @@ static bool set_option(const char *name, const char *value)
         opt.seconds = (unsigned)n;
     else if (!strcmp(name, "--show-stale"))
         opt.show_stale = n != 0;
+    else if (!strcmp(name, "--list-stale"))
+        opt.list_stale = n != 0;
+    else if (!strcmp(name, "--until-stale"))
+        opt.until_stale = n != 0;
+    else if (!strcmp(name, "--primary"))
+        opt.primary = (unsigned)n;
+    else if (!strcmp(name, "--replica-reads"))
+        opt.replica_reads = n;
     else if (!strcmp(name, "--held"))
         held = n != 0;
     else if (!strcmp(name, "--pause-us"))

@@ -23,8 +23,11 @@ struct reg_writes {
     size_t n, room;
 };
 
-static void collect(const struct history *h, size_t n, struct reg_writes *regs)
+static struct reg_writes *collect(const struct history *h, size_t n)
 {
+    struct reg_writes *regs = calloc(HISTORY_REGISTERS_MAX, sizeof(*regs));
+    if (!regs)
+        abort();
     for (size_t c = 0; c < n; c++)
         for (size_t i = 0; i < h[c].n; i++) {
             const struct op *op = &h[c].ops[i];
@@ -39,6 +42,14 @@ static void collect(const struct history *h, size_t n, struct reg_writes *regs)
             }
             r->ops[r->n++] = op;
         }
+    return regs;
+}
+
+static void free_writes(struct reg_writes *regs)
+{
+    for (size_t i = 0; i < HISTORY_REGISTERS_MAX; i++)
+        free(regs[i].ops);
+    free(regs);
 }
 
 /* The newest write that was confirmed at or before `when`, or NULL. A later write's confirmation is never earlier, but
@@ -58,12 +69,10 @@ static const struct op *confirmed(const struct reg_writes *r, int64_t when)
     return low > 0 ? r->ops[low - 1] : NULL;
 }
 
-/* Had somebody begun to write this value when the read ended? */
-static bool known_value(const struct reg_writes *r, const struct op *read)
+/* Returns the write of the value that was read, or NULL if none had begun when the read ended. */
+static const struct op *source_of(const struct reg_writes *r, const struct op *read)
 {
     size_t low = 0, high = r->n;
-    if (read->value == 0)
-        return true;
     while (low < high) {
         const size_t mid = (low + high) / 2;
         if (r->ops[mid]->value < read->value)
@@ -71,8 +80,9 @@ static bool known_value(const struct reg_writes *r, const struct op *read)
         else
             high = mid;
     }
-    return low < r->n && r->ops[low]->value == read->value && r->ops[low]->from <= read->to &&
-           r->ops[low]->outcome != OP_FAILED;
+    const struct op *w = low < r->n ? r->ops[low] : NULL;
+    return w && w->value == read->value && w->from <= read->to && w->outcome != OP_FAILED ? w
+                                                                                          : NULL;
 }
 
 static void example(struct verdict *v, const struct op *op)
@@ -83,6 +93,7 @@ static void example(struct verdict *v, const struct op *op)
 
 struct memory { /* of one session */
     uint64_t written[HISTORY_REGISTERS_MAX], read[HISTORY_REGISTERS_MAX];
+    int64_t newest; /* The newest write that it has read began then. */
 };
 
 struct history_rules {
@@ -111,8 +122,16 @@ static void check_read(struct verdict *v, const struct op *op, struct memory *m,
     w = confirmed(r, op->from);
     if (w && op->value < w->value && op->from - w->to > v->stalest)
         v->stalest = op->from - w->to;
-    if (!known_value(r, op))
+    w = confirmed(r, m->newest);
+    if (w && op->value < w->value) {
+        v->across++;
+        bad |= CHECK_BACK;
+    }
+    w = source_of(r, op);
+    if (!w && op->value != 0)
         v->alien++;
+    if (w && w->from > m->newest)
+        m->newest = w->from;
     if (bad & rules->which)
         example(v, op);
     if (op->value > m->read[op->reg])
@@ -141,14 +160,22 @@ struct verdict history_check(const struct history *h, size_t n, int64_t allow, u
 {
     struct verdict v = {0};
     const struct history_rules rules = {.allow = allow, .which = which};
-    struct reg_writes *regs = calloc(HISTORY_REGISTERS_MAX, sizeof(*regs));
-    if (!regs)
-        abort();
-    collect(h, n, regs);
+    struct reg_writes *regs = collect(h, n);
     for (size_t c = 0; c < n; c++)
         check_client(&v, &h[c], regs, &rules);
-    for (size_t i = 0; i < HISTORY_REGISTERS_MAX; i++)
-        free(regs[i].ops);
-    free(regs);
+    free_writes(regs);
     return v;
+}
+
+void history_list_stale(const struct history *h, size_t n,
+                        void (*found)(size_t client, const struct op *read))
+{
+    struct reg_writes *regs = collect(h, n);
+    for (size_t c = 0; c < n; c++)
+        for (size_t i = 0; i < h[c].n; i++) {
+            const struct op *op = &h[c].ops[i], *w = confirmed(&regs[op->reg], op->from);
+            if (op->kind == OP_READ && op->outcome == OP_OK && w && op->value < w->value)
+                found(c, op);
+        }
+    free_writes(regs);
 }

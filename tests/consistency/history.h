@@ -39,6 +39,8 @@ struct verdict {
     uint64_t alien; /* reads of a value that nobody ever began to write before the read ended */
     int64_t
         stalest; /* nanoseconds between the confirmation of the newest missed write and a read's beginning */
+    /* These reads miss a write that was confirmed before another began, which the session has read. */
+    uint64_t across;
     struct op examples[HISTORY_EXAMPLES];
     int n_examples;
 };
@@ -47,5 +49,8 @@ enum { CHECK_OWN = 1, CHECK_BACK = 2, CHECK_STALE = 4 };
 
 /* Of all clients' histories together. allow: how old a read may be, for `stale`. `which` chooses what becomes an example. */
 struct verdict history_check(const struct history *h, size_t n, int64_t allow, unsigned which);
+/* Calls `found` for each read that misses a write which was confirmed before the read began. */
+void history_list_stale(const struct history *h, size_t n,
+                        void (*found)(size_t client, const struct op *read));
 
 #endif

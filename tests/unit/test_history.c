@@ -119,12 +119,56 @@ static void aliens(void **state)
     assert_int_equal(check(h, 2, 0).alien, 3);
 }
 
+static void back_across_registers(void **state)
+{
+    (void)state;
+    /* The two writes have a known order only if the first one ends before the second begins. */
+    for (int64_t began = 9; began <= 11; began += 2) {
+        struct history h[3] = {{0}};
+        struct op later = wrote(2, 1, began, 20), seen = saw(3, 1, 21, 22);
+        later.reg = seen.reg = 8;
+        add(&h[0], wrote(1, 1, 0, 10));
+        add(&h[1], later);
+        add(&h[2], saw(3, 0, 15, 16));
+        add(&h[2], seen);
+        add(&h[2], saw(3, 0, 23, 24));
+        add(&h[2], saw(4, 0, 25, 26));
+        const struct verdict v = check(h, 3, 1000);
+        assert_int_equal(v.across, began > 10);
+        assert_int_equal(v.own + v.back + v.stale + v.alien, 0);
+    }
+}
+
+static void on_stale(size_t client, const struct op *read)
+{
+    function_called();
+    assert_int_equal(client, 1);
+    assert_int_equal(read->from, 11);
+}
+
+static void stale_reads_are_listed(void **state)
+{
+    (void)state;
+    struct history h[2] = {{0}};
+    add(&h[0], wrote(1, 1, 0, 10));
+    add(&h[1], saw(2, 0, 9, 10));
+    add(&h[1], saw(2, 0, 11, 12));
+    add(&h[1], saw(2, 1, 13, 14));
+    expect_function_call(on_stale);
+    history_list_stale(h, 2, on_stale);
+    assert_int_equal(check(h, 2, 0).stale, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(good_histories), cmocka_unit_test(own_writes),
-        cmocka_unit_test(going_back),     cmocka_unit_test(real_time),
+        cmocka_unit_test(good_histories),
+        cmocka_unit_test(own_writes),
+        cmocka_unit_test(going_back),
+        cmocka_unit_test(real_time),
         cmocka_unit_test(aliens),
+        cmocka_unit_test(back_across_registers),
+        cmocka_unit_test(stale_reads_are_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

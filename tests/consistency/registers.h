@@ -1,0 +1,39 @@
+/* The file that gives each client of the checker a register of its own. A line has these fields,
+ * between tabs; the last two may be missing:
+ *
+ *   permille   How many of a thousand statements of the client write.
+ *   writes     Statements between "|", with @ or $1 for the value. They are used in turn, and the
+ *              first one follows a failure.
+ *   reads      Queries between "|" that return the value and the server's port. Any may be used.
+ *   traits     Words of struct own_register: "ddl", "direct", "varied".
+ *   conninfo   Where the client connects, instead of --conninfo. */
+#ifndef TANIST_TESTS_REGISTERS_H
+#define TANIST_TESTS_REGISTERS_H
+
+#include <stdbool.h>
+
+enum { REGISTER_FORMS_MAX = 8, REGISTER_LINE_MAX = 2048 };
+
+struct register_forms {
+    unsigned n;
+    const char *sql[REGISTER_FORMS_MAX];
+};
+
+struct own_register {
+    unsigned writes_permille;
+    struct register_forms writes, reads;
+    /* Its writes lock it exclusively. A transaction ends after reading it, or replay would wait. */
+    bool ddl;
+    /* Its client bypasses tanist, and pauses for a millisecond in place of each read. */
+    bool direct;
+    /* Its client also reads its own register, prepares statements and opens transactions. */
+    bool varied;
+    const char *conninfo;
+    /* The strings above point into this. */
+    char line[REGISTER_LINE_MAX];
+};
+
+/* Reads at most `max` registers and returns their number, or 0 if the file is not valid. */
+unsigned registers_load(const char *path, struct own_register *out, unsigned max);
+
+#endif
