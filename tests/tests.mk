@@ -39,6 +39,9 @@ $(B)/unit/%.t: $(B)/tests/unit/%.o $(call obj,$(UNIT_HELP_SRC)) $(LIB)
 $(B)/unit/bench_%: $(B)/tests/bench/bench_%.o $(LIB)
 	$(link-test)
 
+$(B)/bench_network: $(B)/tests/bench/bench_network.o $(LIB)
+	$(link-test)
+
 $(B)/fuzz/%: $(B)/tests/fuzz/%.o $(LIB)
 	$(link-test)
 
@@ -140,8 +143,9 @@ diff-wrapped: all $(B)/tanist-test $(B)/diff ## the same with statements inside 
 diff-shared: all $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
 	DIFF_SHARED=$(or $(DIFF_SHARED),300000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/243_differential_shared.t
 
-check-consistency: all $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads for each level (READS=...)
-	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/330_consistency.t tests/t/331_acknowledged_history.t
+check-consistency: all $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads through two tanists, and for each level (READS=... ONLY=332)
+	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v \
+	  $(filter tests/t/$(ONLY)%,$(wildcard tests/t/332_history_*.t) tests/t/330_consistency.t tests/t/331_acknowledged_history.t)
 
 soak: all $(B)/soak ## many clients on twenty servers (SOAK_SECONDS=600 SOAK_CLIENTS=1000)
 	prove -I tests/lib --timer -v tests/soak/run :: $(or $(SOAK_SECONDS),600) $(or $(SOAK_CLIENTS),1000) $(SOAK_SEED)
@@ -256,10 +260,14 @@ bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=r
 bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="writes|reads|lag")
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/routing.pl
 
-bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="wrong|reads|transactions|pgbench|memory" LEVEL=session)
+bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="wrong|reads|transactions|pgbench|memory" LEVEL=session TANISTS=2)
 	@tests/drivers/install $(B)/drivers py-django py-sqlalchemy py-psycopg3 jdbc graphile-worker
-	BENCH_ONLY='$(ONLY)' BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
+	BENCH_ONLY='$(ONLY)' BENCH_TANISTS=$(TANISTS) BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
+
+bench-pages: all $(B)/bench_network ## web pages through one and two tanists beside pgbouncer, and the WAL stream's cost (ONLY="network|selects|stream|nodes" ROUNDS=3 SECONDS=3)
+	BENCH_ONLY='$(ONLY)' BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEGABYTES=$(MEGABYTES) BENCH_PGBOUNCER='$(PGBOUNCER)' \
+	  TANIST_TEST_MAX=7200 tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
 
 bench-cpu: ONLY = ^select, 16|extended|prepared|TPC-B
 bench-cpu: TARGETS = defaults
@@ -336,5 +344,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

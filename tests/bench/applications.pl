@@ -1,15 +1,17 @@
 #!/usr/bin/perl
-# Real programs at tanist's defaults, with replicas 0, 50 and 300 ms behind: are their answers right, and do replicas do the reading?
+# Real programs through two tanists at their defaults, with replicas 0, 50 and 300 ms behind: are their answers right, and do replicas do the reading?
 #
-#   make bench-applications ONLY='wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8
+#   make bench-applications ONLY='wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8 TANISTS=2
 #
-# wrong         COUNT times, a program writes on one connection and needs the result on another.
-# reads         A program reads for SECONDS, while pgbench writes 200 rows a second into the table `busy`. Nobody writes `quiet`.
+# wrong         COUNT times, a program writes on one connection and needs the result on another, through the other tanist.
+# reads         A program reads for SECONDS, while pgbench writes 200 rows a second into the table `busy` through the other tanist.
+#               Nobody writes `quiet`.
 # transactions  The same in the transactions that each driver begins by default, with transaction_reads = replica.
-# pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. No added lag.
+# pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. One tanist, no added lag.
 # memory        Growth of tanist's heap for each database in use, with its pool and catalog.
 #
-# The servers count the reads (pg_stat_statements). The programs are in applications/; they get PG*, BENCH_COUNT and BENCH_SECONDS.
+# The servers count the reads (pg_stat_statements). The programs are in applications/; they get PG*, BENCH_COUNT, BENCH_SECONDS,
+# and the port of the other tanist in BENCH_OTHER_PORT.
 use strict;
 use warnings;
 use FindBin;
@@ -28,6 +30,7 @@ alarm 0;
 my $only = $ENV{BENCH_ONLY} || '.';
 my $level = $ENV{BENCH_LEVEL} || undef;
 my @lags = split ' ', length($ENV{BENCH_LAGS} // '') ? $ENV{BENCH_LAGS} : '0 50 300';
+my $n_tanists = $ENV{BENCH_TANISTS} || 2;
 my $count = $ENV{BENCH_COUNT} || 30;
 my $seconds = $ENV{BENCH_SECONDS} || 3;
 my $rounds = max(2, $ENV{BENCH_ROUNDS} || 8);
@@ -41,6 +44,7 @@ my @java = (qw(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp /usr/s
 
 my $c = TanistCluster->new(replicas => 2, conf => "shared_buffers = 128MB\nshared_preload_libraries = pg_stat_statements");
 my @replicas = qw(pg2 pg3);
+my @tanists;
 
 sub chosen { my ($part) = @_; return $part =~ /$only/ }
 
@@ -61,7 +65,7 @@ sub print_table
 {
     my $width = max(map { length $_->[0] } @rows);
     note '';
-    note 'level: ', $level // 'the default';
+    note "tanists: $n_tanists, level: ", $level // 'the default';
     for my $line ([ 'replicas behind by', 'to reach', map { "$_ ms" } @lags ], map { [ @$_, @{ $cells{ $_->[0] } } ] } @rows) {
         my ($row, $goal, @values) = @$line;
         note sprintf "%-${width}s  %-9s%s", $row, $goal, join '', map { sprintf '  %14s', $_ } @values;
@@ -93,6 +97,7 @@ sub environment
 {
     my ($port) = @_;
     return (%ENV, PGHOST => '127.0.0.1', PGPORT => $port, PGUSER => 'app', PGPASSWORD => 'app-secret', PGDATABASE => 'app',
+        BENCH_OTHER_PORT => @tanists ? $tanists[-1]->port : $port,
         PGSSLMODE => 'disable', BENCH_COUNT => $count, BENCH_SECONDS => $seconds, NODE_PATH => "$build/drivers/npm/graphile-worker/node_modules");
 }
 
@@ -106,21 +111,11 @@ sub run_program
     return (split /\n/, $out)[-1];
 }
 
-sub set_lag
-{
-    my ($ms) = @_;
-    for my $name (@replicas) {
-        $c->sql($name, "ALTER SYSTEM SET recovery_min_apply_delay = $ms; SELECT pg_reload_conf()");
-        $c->poll_sql($name, "SELECT setting = '$ms' FROM pg_settings WHERE name = 'recovery_min_apply_delay'");
-    }
-    return;
-}
-
 sub wait_replicas
 {
-    my ($t) = @_;
+    my (@daemons) = @_;
     $c->wait_catchup;
-    poll_until(sub { !grep { $_->{role} eq 'replica' && $_->{readable} ne 't' } $t->console('SHOW NODES') });
+    poll_until(sub { !grep { $_->{role} eq 'replica' && $_->{readable} ne 't' } map { $_->console('SHOW NODES') } @daemons });
     return;
 }
 
@@ -149,7 +144,7 @@ sub measure_wrong
         [ 'missed rows: after a notification',               @drivers, 'notification' ])
     {
         my ($row, @command) = @$_;
-        wait_replicas($t);
+        wait_replicas(@tanists);
         add_cell($row, '0', run_program($t->port, @command));
     }
     return;
@@ -160,7 +155,7 @@ sub measure_reads
     my ($t) = @_;
     add_cell('on replicas: reads of a quiet table', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads'));
     add_cell('  in a session that began with a SET', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads-after-set'));
-    add_cell('  in one that also reads the written table (goal at 0 ms)', '>= 80 %', share_on_replicas($t, 'quiet', @drivers, 'reads-both'));
+    add_cell('  in one that also reads the written table', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads-both'));
     return;
 }
 
@@ -212,15 +207,19 @@ sub mean_ratio
     return sprintf '%.2f x (%.2f to %.2f)', map { exp } $mean, $mean - $error, $mean + $error;
 }
 
+# One daemon serves both levels, because a second one would be its peer.
 sub measure_pgbench
 {
     my ($t) = @_;
-    my %tanist = (default => $t, session => start_tanist('session'));
     for ([ 'pgbench -S', '-S' ], ['pgbench TPC-B']) {
         my ($name, @options) = @$_;
-        my $tps = sub { (pgbench($tanist{ $_[0] }, qw(-n -c 16 -j 2 -T), $_[1], @options) =~ /tps = ([\d.]+)/)[0] };
-        wait_replicas($_) for values %tanist;
-        $tps->($_, 1) for keys %tanist;
+        my $tps = sub {
+            my ($which, $duration) = @_;
+            $t->set(routing => consistency => $which eq 'default' ? $level : $which)->reload;
+            return (pgbench($t, qw(-n -c 16 -j 2 -T), $duration, @options) =~ /tps = ([\d.]+)/)[0];
+        };
+        wait_replicas($t);
+        $tps->($_, 1) for qw(default session);
         my @ratios;
         for my $round (1 .. $rounds) {
             my %got = map { $_ => $tps->($_, int(($seconds + 1) / 2)) } $round % 2 ? qw(default session) : qw(session default);
@@ -228,7 +227,7 @@ sub measure_pgbench
         }
         add_cell("$name beside level session", '>= 0.95 x', mean_ratio(@ratios));
     }
-    $tanist{session}->stop;
+    $t->set(routing => consistency => $level)->reload;
     return;
 }
 
@@ -270,16 +269,17 @@ run_program($primary, @graphile, 'setup') if chosen('wrong');
 run_program($primary, qw(pgbench -i -q -s 10)) if chosen('pgbench');
 $c->wait_catchup;
 
-my $t = start_tanist($level);
+@tanists = map { start_tanist($level) } 1 .. $n_tanists;
+my $t = $tanists[0];
 my @insert = script($t, 'insert', "INSERT INTO busy (title) VALUES ('x');\n");
 for my $lag (@lags) {
     note "replicas $lag ms behind";
-    set_lag($lag);
+    $c->delay_replay($lag, @replicas);
     measure_wrong($t) if chosen('wrong');
     next unless chosen('reads') || chosen('transactions');
-    wait_replicas($t);
+    wait_replicas(@tanists);
     while_writing(
-        $t, \@insert,
+        $tanists[-1], \@insert,
         sub {
             measure_reads($t) if chosen('reads');
             return unless chosen('transactions');
@@ -291,7 +291,8 @@ for my $lag (@lags) {
             $t->reload;
         });
 }
-set_lag(0);
+$c->delay_replay(0, @replicas);
+$_->stop for splice @tanists, 1;
 measure_pgbench($t) if chosen('pgbench');
 measure_memory($t) if chosen('memory');
 $t->stop;

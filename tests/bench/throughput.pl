@@ -12,7 +12,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(pgbench cpu server_pids script median);
+use Bench qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
 use Routes qw(wait_catalog);
 use TestEnv qw($top poll_until);
 use Digest::SHA qw(hmac_sha256 sha256);
@@ -140,36 +140,8 @@ my $manual = "[failover]\nmode = manual\n";
 $target{unshared} = new_tanist('unshared', $ENV{BENCH_OLD} ? ($manual, program => $ENV{BENCH_OLD}) : "[pool *]\nshare_reads = off\n$manual");
 my $second = $ENV{BENCH_OLD} ? 'old' : 'sharing off';
 
-sub find_pgbouncer
-{
-    my $cache = ($ENV{XDG_CACHE_HOME} // '/var/tmp') . '/tanist-servers-' . getpwuid $<;
-    IPC::Run::run([ "$top/tests/tools/real-pgbouncer", $cache, 'testing' ], '>', \my $command) or die "pgbouncer cannot be had; name one with PGBOUNCER\n";
-    return $command;
-}
-
-my @pgbouncer = split ' ', $ENV{BENCH_PGBOUNCER} || find_pgbouncer();
+my @pgbouncer = pgbouncer_command();
 my $pgbouncer_run;
-
-# With a plain password here, pgbouncer would derive the SCRAM keys at every login.
-append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'")) for qw(app other);
-append_to_file("$dir/ini", sprintf <<"INI", $target{direct}->port, $target{pgbouncer}->port);
-[databases]
-app = host=127.0.0.1 port=%d
-[pgbouncer]
-listen_addr = 127.0.0.1
-listen_port = %d
-unix_socket_dir =
-pidfile = $dir/pid
-auth_type = scram-sha-256
-auth_file = $dir/users
-pool_mode = transaction
-default_pool_size = 20
-max_prepared_statements = 200
-max_client_conn = 4000
-log_connections = 0
-log_disconnections = 0
-log_stats = 0
-INI
 
 # The process of each proxy that runs.
 my %pid;
@@ -179,9 +151,7 @@ sub start_proxy
     my ($name) = @_;
     my $t = $target{$name};
     if ($name eq 'pgbouncer') {
-        unlink "$dir/pid";
-        $pgbouncer_run = IPC::Run::start([ qw(setpriv --pdeathsig KILL), @pgbouncer, "$dir/ini" ], '<', \undef, '>&', $t->log_file);
-        poll_until(sub { ($t->psql('app', 'SELECT 1'))[0] == 0 });
+        $pgbouncer_run = start_pgbouncer($c, $t, $target{direct}->port);
         $pid{$name} = 0 + slurp_file("$dir/pid");
         return;
     }

@@ -5,9 +5,10 @@ use strict;
 use warnings;
 use Exporter 'import';
 use List::Util qw(sum0);
+use TestEnv qw($top poll_until);
 use PostgreSQL::Test::Utils;
 
-our @EXPORT_OK = qw(pgbench cpu server_pids script median);
+our @EXPORT_OK = qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
 
 # Its output.
 sub pgbench
@@ -42,6 +43,47 @@ sub script
     PostgreSQL::Test::Utils::append_to_file($file, $sql);
     chmod 0644, $file;
     return ('-f', $file);
+}
+
+sub _find_pgbouncer
+{
+    my $cache = ($ENV{XDG_CACHE_HOME} // '/var/tmp') . '/tanist-servers-' . getpwuid $<;
+    IPC::Run::run([ "$top/tests/tools/real-pgbouncer", $cache, 'testing' ], '>', \my $command) or die "pgbouncer cannot be had; name one with PGBOUNCER\n";
+    return $command;
+}
+
+sub pgbouncer_command { return split ' ', $ENV{BENCH_PGBOUNCER} ||= _find_pgbouncer() }
+
+# Starts pgbouncer in front of a port of the primary, and returns its harness. $t, a Tanist that does not run, lends its address and
+# its folder, where the file `pid` appears.
+sub start_pgbouncer
+{
+    my ($c, $t, $server_port) = @_;
+    my $dir = $t->dir;
+    unlink map { "$dir/$_" } qw(pid users ini);
+    # With a plain password here, pgbouncer would derive the SCRAM keys at every login.
+    append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'")) for qw(app other);
+    append_to_file("$dir/ini", sprintf <<"INI", $server_port, $t->port);
+[databases]
+app = host=127.0.0.1 port=%d
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %d
+unix_socket_dir =
+pidfile = $dir/pid
+auth_type = scram-sha-256
+auth_file = $dir/users
+pool_mode = transaction
+default_pool_size = 20
+max_prepared_statements = 200
+max_client_conn = 4000
+log_connections = 0
+log_disconnections = 0
+log_stats = 0
+INI
+    my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL), pgbouncer_command(), "$dir/ini" ], '<', \undef, '>&', $t->log_file);
+    poll_until(sub { ($t->psql('app', 'SELECT 1'))[0] == 0 });
+    return $run;
 }
 
 sub median { my @s = sort { $a <=> $b } @_; return $s[ $#s / 2 ] }

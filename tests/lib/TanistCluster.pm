@@ -288,6 +288,16 @@ sub pause_replay
         : "SELECT wait_event IN ('RecoveryPause', 'RecoveryWalStream') FROM pg_stat_activity WHERE backend_type = 'startup'");
 }
 
+# Makes these replicas replay each commit that many milliseconds late.
+sub delay_replay
+{
+    my ($self, $ms, @names) = @_;
+    for my $name (@names) {
+        $self->sql($name, $_) for "ALTER SYSTEM SET recovery_min_apply_delay = $ms", 'SELECT pg_reload_conf()';
+        $self->poll_sql($name, "SELECT setting = '$ms' FROM pg_settings WHERE name = 'recovery_min_apply_delay'");
+    }
+}
+
 sub resume_replay { my ($self, $name) = @_; $self->sql($name, 'SELECT pg_wal_replay_resume()') }
 
 # The postmaster and every process below it, found in /proc.

@@ -53,7 +53,7 @@ sub stage
     system('install', '-D', "$top/$_", "$dir/$_") == 0 or die "install: $?\n" for grep { -e "$top/$_" } 'proxy/context/wait.h';
     if (-e "$build/tanist") {
         mkdir "$dir/build" or die "$dir/build: $!\n";
-        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(tanist tanist-test consistency soak chaos store terms wal drivers diff classify_oracle page)), "$dir/build/") == 0 or die "cp: $?\n";
+        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(tanist tanist-test consistency soak chaos store terms wal drivers diff classify_oracle bench_network page)), "$dir/build/") == 0 or die "cp: $?\n";
     }
     system('chown', '-R', "$uid:$gid", $dir) == 0 or die "chown: $?\n";
     return $dir;

@@ -1,9 +1,11 @@
 """Django's admin for applications.pl, driven by Django's own test client. Each request has a new connection, as by default.
+Requests take the two tanists in turn.
 
 setup   makes the tables, a user and a session
 pages   logs in and adds an object, BENCH_COUNT times; prints how many of the pages that follow were wrong
 browse  only looks at pages, with ATOMIC_REQUESTS, for BENCH_SECONDS
 """
+import itertools
 import os
 import sys
 import time
@@ -12,6 +14,7 @@ import django
 from django.conf import settings
 
 MODE = sys.argv[1]
+PORTS = itertools.cycle([os.environ["PGPORT"], os.environ["BENCH_OTHER_PORT"]])
 SESSION_KEY = "b" * 32
 settings.configure(
     DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"], "ATOMIC_REQUESTS": MODE == "browse"}},
@@ -51,6 +54,7 @@ urlpatterns = [path("admin/", admin.site.urls)]
 class Browser(Client):
     def request(self, **request):
         """The test client keeps the connection that a server closes after each request."""
+        connection.settings_dict["PORT"] = next(PORTS)
         try:
             return super().request(**request)
         finally:

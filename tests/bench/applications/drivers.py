@@ -8,6 +8,7 @@ import time
 import psycopg2
 
 COUNT = int(os.environ["BENCH_COUNT"])
+OTHER_TANIST = "port=" + os.environ["BENCH_OTHER_PORT"]
 READ_QUIET = "SELECT title FROM quiet WHERE id = %s"
 
 
@@ -21,8 +22,8 @@ def ids():
         time.sleep(0.005)
 
 
-def autocommit():
-    connection = psycopg2.connect("")
+def autocommit(conninfo=""):
+    connection = psycopg2.connect(conninfo)
     connection.autocommit = True
     return connection.cursor()
 
@@ -33,7 +34,7 @@ def misses(cursor, note):
 
 
 def second_connection():
-    writer, reader = autocommit(), autocommit()
+    writer, reader = autocommit(OTHER_TANIST), autocommit()
     missed = 0
     for _ in range(COUNT):
         writer.execute("INSERT INTO note (title) VALUES ('new') RETURNING id")
@@ -42,7 +43,7 @@ def second_connection():
 
 
 def notification():
-    writer, listener = autocommit(), autocommit()
+    writer, listener = autocommit(OTHER_TANIST), autocommit()
     connection = listener.connection
     listener.execute("LISTEN notes")
     missed = 0

@@ -14,7 +14,7 @@ async function jobs() {
     const count = Number(process.env.BENCH_COUNT);
     const results = new EventEmitter();
     // A task reads through the pool of its own data layer, not through that of the queue.
-    const tasks = new Pool();
+    const tasks = new Pool({ port: Number(process.env.BENCH_OTHER_PORT) });
     /** @type {import("graphile-worker").Task} */
     const readNote = async (payload) => {
         const { rowCount } = await tasks.query("SELECT 1 FROM note WHERE id = $1", [payload.id]);
