@@ -63,6 +63,9 @@ struct worker_stats {
         classes[REASON_NR];    /* of requests that were routed, by what their text was taken for */
     uint64_t hints, hints_odd; /* in comments; and those of which something was not understood */
     uint64_t learned;          /* reads that a replica refused */
+    /* These reads were sent unconfirmed, and had to run again. */
+    uint64_t refuted;
+    uint64_t position_queries;
     struct time_counts statements, transactions, waits;
 };
 

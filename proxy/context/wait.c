@@ -46,6 +46,11 @@ void wait_check_at(struct wait *w, usec_t at)
     arm_timer(w->all, at);
 }
 
+void wait_check_soon(struct wait *w)
+{
+    loop_schedule(w->all->loop, &w->check);
+}
+
 void wait_check_queue(struct list *queue, size_t most)
 {
     for (struct list_node *n = list_first(queue); n && most > 0; n = list_next(queue, n), most--) {

@@ -35,6 +35,7 @@ enum wait_reason {
     WAIT_OWN_REPLICA,     /* The transaction's replica lacks what the batch must see. */
     WAIT_RULE_CAP_LINKED, /* The statement's rule is at its max_in_flight. */
     WAIT_STANDINS,        /* DDL needs the locks of readers on replicas taken on the primary. */
+    WAIT_UNCONFIRMED,     /* The read was sent, but its node is not known to have been fresh. */
     WAIT_NR
 };
 
@@ -45,6 +46,7 @@ enum wait_queue {
     QUEUE_NODE_CAP,
     /* Clients in the following queues do not count as waiting in SHOW POOLS. */
     QUEUE_OWN_REPLICA,
+    QUEUE_UNCONFIRMED,
     QUEUE_OTHER,
     QUEUE_NR
 };
@@ -113,6 +115,8 @@ void wait_retry(struct wait *w, void (*attempt)(struct wait *w));
 
 /* Has the client checked no later than `at`, which may be USEC_NEVER. It need not be waiting. */
 void wait_check_at(struct wait *w, usec_t at);
+/* Has the client checked when the present event is over. */
+void wait_check_soon(struct wait *w);
 /* Has the first `most` waits of a queue checked in their order, when the present event is over. */
 void wait_check_queue(struct list *queue, size_t most);
 

@@ -7,6 +7,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/position_query.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
@@ -111,8 +112,7 @@ static void check_waits(struct worker *w, int cluster)
     struct list *queues = w->waits.queues[cluster];
     client_async_check(w, cluster);
     wait_check_queue(&queues[QUEUE_HELD], SIZE_MAX);
-    wait_check_queue(&queues[QUEUE_OWN_REPLICA], SIZE_MAX);
-    wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);
+    position_query_wake(w, cluster);
 }
 
 /* Who waits in a pool of a node that changed chooses again. */
@@ -177,6 +177,7 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
         changes[old->topo.writer] |= TOPO_CHANGED_ROLE;
     const bool writer_came = s->topo.writer >= 0 && (!old || old->topo.writer != s->topo.writer);
     w->topo[cluster] = s;
+    position_query_adopt(w, cluster, old ? &old->topo : NULL);
     const bool moved = old && !same_places(&old->topo, &s->topo);
     if (changed > 0 || writer_moved || moved)
         shared_reroute(w);

@@ -26,6 +26,7 @@
 #include "proxy/pool/group_role.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/password_queue.h"
+#include "proxy/pool/position_query.h"
 #include "proxy/pool/shares.h"
 #include "proxy/pool/standins.h"
 #include "listener.h"
@@ -175,6 +176,7 @@ static const struct daemon_ops daemon_ops = {.reload = reload_by_command,
 static const struct metadata_ops metadata_ops = {.on_catalog = group_catalog_adopt,
                                                  .on_roles = roles_adopt,
                                                  .on_rules = lookups_wake,
+                                                 .on_seen = position_query_wake,
                                                  .on_joined = write_lease_on_joined,
                                                  .list_pools = roles_list_pools,
                                                  .check_password = password_queue_add};

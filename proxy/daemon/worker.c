@@ -24,6 +24,7 @@
 #include "drain.h"
 #include "write_lease.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/position_query.h"
 #include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/password_queue.h"
@@ -119,6 +120,7 @@ static void on_janitor(uv_timer_t *t)
 {
     struct worker *w = t->data;
     const usec_t now = worker_now();
+    position_query_tick(w, now);
     pool_groups_tick(w, now);
     password_queue_tick(w, now);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
@@ -354,6 +356,7 @@ static void on_stop(void *owner, const void *copy)
     }
     cancel_end_all(w);
     password_queue_stop(w);
+    position_query_stop(w);
     idle_closing_fini(w);
     pool_groups_fini(w);
     uv_close((uv_handle_t *)&w->life.janitor, NULL);
@@ -395,5 +398,6 @@ void worker_free(struct worker *w)
     tls_ctx_unref(w->server_tls);
     config_unref(w->conf);
     loop_fini(&w->loop);
+    position_query_fini(w);
     free(w);
 }

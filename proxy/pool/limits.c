@@ -229,7 +229,7 @@ int limits_servers(struct limits *l, const char *database)
     int n = 0;
     uv_mutex_lock(&l->mutex);
     HASH_ITER(hh, l->all, e, tmp)
-    if (database ? e->kind == 'd' && strcmp(e->key + e->name_at, database) == 0 : e->kind == 'n')
+    if (e->kind == 'd' && (!database || strcmp(e->key + e->name_at, database) == 0))
         n += limit_servers(&e->limit);
     uv_mutex_unlock(&l->mutex);
     return n;
@@ -301,6 +301,26 @@ void limit_give(struct limit *l)
         give_one(l->shared[i]);
     give_one(l);
     limit_unref(l);
+}
+
+bool limit_take_control(struct limit *node, int budget)
+{
+    BUG_ON(node->node != node);
+    const int max = limit_within_share(node, budget);
+    const int others = atomic_fetch_add_explicit(&node->controls, 1, memory_order_relaxed);
+    if (others < max / 4 && take_one(node, max, 1)) {
+        limit_ref(node);
+        return true;
+    }
+    atomic_fetch_sub_explicit(&node->controls, 1, memory_order_relaxed);
+    return false;
+}
+
+void limit_give_control(struct limit *node)
+{
+    BUG_ON(atomic_fetch_sub_explicit(&node->controls, 1, memory_order_relaxed) <= 0);
+    give_one(node);
+    limit_unref(node);
 }
 
 /* -- claims ------------------------------------------------------------------------------------------------------- */

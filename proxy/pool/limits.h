@@ -35,6 +35,8 @@ struct limit {
     _Atomic int share;
     /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */
     _Atomic int demand;
+    /* Relaxed; of a node. This many of `servers` are control connections of workers. */
+    _Atomic int controls;
     /* Of a node. It rises from 0 only under the mutex; limit_unref() releases, the sweep acquires. */
     _Atomic int refs;
     /* The entry of the node, which may be this one; NULL for rules and for counts of clients. */
@@ -100,6 +102,11 @@ static inline int limit_max(const struct limit *l)
  * limit that stands in the way (l itself: the pool's own). */
 struct limit *limit_take(struct limit *l, int capacity, usec_t since) MUST_CHECK;
 void limit_give(struct limit *l);
+
+/* Counts a worker's control connection against the entry of a node that allows `budget` connections,
+ * and takes a reference. Returns false if that would leave none free, or give them over a quarter. */
+bool limit_take_control(struct limit *node, int budget) MUST_CHECK;
+void limit_give_control(struct limit *node);
 
 /* Are there any claims at all? One relaxed load, for the hot path. */
 bool limits_claimed(const struct limit *l);

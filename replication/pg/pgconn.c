@@ -438,7 +438,7 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
     char name[REPEATED_NAME_MAX], text[REPEATED_BYTES_MAX];
     struct strbuf b;
     repeating_name(c, name);
-    if (q->n_params == 0) {
+    if (q->n_params == 0 && (first || !q->extended)) {
         strbuf_init(&b, text, sizeof(text));
         if (first)
             strbuf_addf(&b, "PREPARE %s AS %s;", name, q->sql);

@@ -80,6 +80,8 @@ struct pgconn_query {
     /* The query is prepared once for each connection. sql must outlive the connection, and params
      * are lent until the callback or the close. */
     bool repeated;
+    /* A repeated query without parameters runs by Bind, which costs the server less than EXECUTE. */
+    bool extended;
 };
 
 /* One query at a time, on a usable connection. The callback comes once, never from within the call. */

@@ -1,5 +1,5 @@
 /* A control connection is a session of the monitoring role on a node. This module alone opens such
- * sessions, spaces the attempts, and notices a reload or another server. Manager's loop only.
+ * sessions, spaces the attempts, and notices a reload or another server. The owner's loop only.
  *
  * The owner embeds the struct and names the present target whenever it has work, or at its own tick.
  * There is no timer here, so the owner may free the struct right after pgcontrol_close, also within a

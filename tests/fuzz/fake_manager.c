@@ -6,6 +6,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
+#include "proxy/pool/limits.h"
 #include "replication/manager.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/metadata/peer_census.h"
@@ -303,6 +304,7 @@ struct table *__wrap_status_members(struct manager *m)
 /* clang-format off */
 WRAP(manager_want_sample); void __wrap_manager_want_sample(struct manager *m, int cluster, enum sample_need need) { manager.sample_wanted = true; }
 
+WRAP(limit_take_control); bool __wrap_limit_take_control(struct limit *node, int budget) { return false; }
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}
 WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int cluster, int node) {}

@@ -1,0 +1,47 @@
+/* The recent WAL positions of one node, in one life and on one timeline. Pure.
+ *
+ * A position bounds what happened before it was asked for. The first one that was asked for after
+ * a moment is therefore the lowest known bound for that moment. Older positions are kept at wider
+ * intervals, so the bound of a moment may rise with its age, but it always remains a bound. */
+#ifndef TANIST_CORE_POSITIONS_H
+#define TANIST_CORE_POSITIONS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "replication/core/topology.h"
+
+enum { POSITIONS_MAX = 128 };
+
+struct position {
+    /* The query was sent after this moment. */
+    usec_t asked_at;
+    /* This is the flush position of the primary, or the replay position of a replica. */
+    lsn_t lsn;
+    /* The last record that the primary had inserted ends here. On a replica it equals lsn. */
+    lsn_t inserted;
+};
+
+/* A zeroed history is empty. */
+struct positions {
+    int64_t incarnation;
+    uint32_t timeline;
+    uint32_t n;
+    /* They are ordered by their moments. */
+    struct position all[POSITIONS_MAX];
+};
+
+/* Adds a position, which may have been asked for before others that were added earlier. */
+void positions_add(struct positions *h, struct position p);
+
+/* Returns the first position that was asked for after the moment, or NULL. The result is borrowed
+ * until the history changes. */
+const struct position *positions_after(const struct positions *h, usec_t moment);
+
+/* Returns the position that was asked for last, or NULL. */
+static inline const struct position *positions_newest(const struct positions *h)
+{
+    return h->n > 0 ? &h->all[h->n - 1] : NULL;
+}
+
+#endif

@@ -1,0 +1,393 @@
+#include "position_query.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "replication/pg/pgcontrol.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/poolpolicy.h"
+#include "limits.h"
+
+enum {
+    TIMEOUT = 3 * USEC_PER_SEC,
+    IDLE_MAX = 10 * USEC_PER_SEC,
+    /* A query that takes longer than this gets a sample beside it. */
+    SLOW = 50 * USEC_PER_MS,
+    /* Polling adds at most a quarter to a wait, within these limits of the pause. */
+    WAIT_PER_PAUSE = 4,
+    PAUSE_MIN = 200,
+    PAUSE_MAX = 20 * USEC_PER_MS
+};
+
+/* Every role may call these functions. Neither query gives a row on a node with the other role. */
+static const char SQL_PRIMARY[] =
+    "SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn()";
+static const char SQL_REPLICA[] =
+    "SELECT pg_catalog.pg_last_wal_replay_lsn() WHERE pg_catalog.pg_is_in_recovery()";
+
+struct node_query {
+    struct position_queries *of;
+    int node;
+    struct pgcontrol control;
+    /* The connection counts against this limit. It is NULL while there is none. */
+    struct limit *limit;
+    usec_t connected_at, asked_at;
+    /* A read has last needed the connection at this time. */
+    usec_t used_at;
+    /* The next query is to be sent at this time, or USEC_NEVER. */
+    usec_t due_at;
+};
+
+struct position_queries {
+    struct worker *w;
+    int cluster, n_nodes;
+    /* The task sends the queries that are due, after all reads of the loop's turn have arrived. */
+    struct loop_task send;
+    uv_timer_t timer;
+    struct node_query nodes[TOPO_NODES_MAX];
+    struct positions known[TOPO_NODES_MAX];
+};
+
+static struct position_queries *queries_of(const struct worker *w, int cluster)
+{
+    BUG_ON(!w->pools.positions[cluster]);
+    return w->pools.positions[cluster];
+}
+
+static const struct topology *topo_of(const struct node_query *q)
+{
+    return worker_topo(q->of->w, q->of->cluster);
+}
+
+static void want_sample(const struct node_query *q)
+{
+    manager_want_sample(q->of->w->proxy->manager, q->of->cluster, SAMPLE_AWAITED);
+}
+
+/* Without the write lease, another primary may have acknowledged commits that this one lacks. */
+static bool counts(const struct node_query *q, usec_t now)
+{
+    const struct topology *t = topo_of(q);
+    return q->node == t->writer ? !worker_bars(q->of->w, q->of->cluster, now)
+                                : t->nodes[q->node].role == ROLE_REPLICA;
+}
+
+/* -- the connection ---------------------------------------------------------------------------- */
+
+static int budget_of(const struct node_query *q)
+{
+    return poolpolicy_node_budget(topo_of(q)->nodes[q->node].connections_max,
+                                  (int)q->of->w->conf->tanist.node_headroom);
+}
+
+static void uncount(struct node_query *q)
+{
+    BUG_ON(q->control.state != PGCONTROL_CLOSED);
+    if (q->limit)
+        limit_give_control(q->limit);
+    q->limit = NULL;
+}
+
+static void disconnect(struct node_query *q)
+{
+    pgcontrol_close(&q->control);
+    uncount(q);
+}
+
+static void on_connected(void *arg)
+{
+    struct node_query *q = arg;
+    q->connected_at = worker_now();
+    want_sample(q);
+}
+
+static void on_lost(void *arg, const struct err *e)
+{
+    struct node_query *q = arg;
+    log_debug("position.failed", "samples replace the position query on %s: %s", q->control.node,
+              e->text);
+    uncount(q);
+}
+
+static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
+{
+    (void)fail;
+    on_lost(arg, e);
+}
+
+static const struct pgcontrol_kind kind = {.connect_timeout = TIMEOUT,
+                                           .pause_min = USEC_PER_SEC,
+                                           .pause_max = 30 * USEC_PER_SEC,
+                                           .on_connected = on_connected,
+                                           .on_failed = on_failed,
+                                           .on_lost = on_lost};
+
+/* Returns true if a query can be sent now, and otherwise connects if the node has room. */
+static bool ensure_connection(struct node_query *q)
+{
+    const struct worker *w = q->of->w;
+    const struct topo_node *n = &topo_of(q)->nodes[q->node];
+    struct limit *limit = w->spread[q->of->cluster].limits[q->node];
+    if (!q->limit) {
+        if (n->unreadable == READ_DOWN || !limit || !limit_take_control(limit, budget_of(q)))
+            return false;
+        q->limit = limit;
+    }
+    const struct pgconn_target to =
+        pgcontrol_target(n, w->conf->repl.clusters[q->of->cluster].monitor);
+    /* Only a later sample proves that the connection reaches the life that the snapshot names. */
+    if (pgcontrol_ensure(&q->control, &to))
+        return freshness_knows(n, q->connected_at);
+    if (q->control.state == PGCONTROL_CLOSED)
+        uncount(q);
+    return false;
+}
+
+/* -- queries ----------------------------------------------------------------------------------- */
+
+static bool read_lsn(const struct pgresult *r, int column, lsn_t *out)
+{
+    const char *text = pgresult_text(r, 0, column);
+    return text && lsn_parse(text, out);
+}
+
+static bool read_position(const struct pgresult *r, struct position *p)
+{
+    if (!r || pgresult_rows(r) != 1 || !read_lsn(r, 0, &p->lsn))
+        return false;
+    p->inserted = p->lsn;
+    if (pgresult_cols(r) == 1)
+        return true;
+    if (!read_lsn(r, 1, &p->inserted))
+        return false;
+    p->inserted = lsn_of_insert(p->inserted);
+    return true;
+}
+
+static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
+                      enum pgconn_fail fail)
+{
+    struct node_query *q = arg;
+    struct position_queries *all = q->of;
+    struct position p = {.asked_at = q->asked_at};
+    (void)fail;
+    if (!read_position(r, &p)) {
+        pgcontrol_fail(&q->control);
+        on_lost(q, r ? &(struct err){.text = "the node has changed its role"} : e);
+        want_sample(q);
+    } else if (counts(q, worker_now())) {
+        positions_add(&all->known[q->node], p);
+    }
+    if (q->due_at != USEC_NEVER)
+        loop_schedule(&all->w->loop, &all->send);
+    position_query_wake(all->w, all->cluster);
+}
+
+static void send_query(struct node_query *q, usec_t now)
+{
+    q->due_at = USEC_NEVER;
+    q->used_at = now;
+    if (!counts(q, now))
+        return;
+    if (!ensure_connection(q)) {
+        want_sample(q);
+        return;
+    }
+    const struct pgconn_query query = {.sql = q->node == topo_of(q)->writer ? SQL_PRIMARY
+                                                                            : SQL_REPLICA,
+                                       .timeout = TIMEOUT,
+                                       .repeated = true,
+                                       .extended = true};
+    q->asked_at = worker_now();
+    q->of->w->stats.position_queries++;
+    pgcontrol_query(&q->control, &query, on_answer);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct position_queries *all = CONTAINER_OF(timer, struct position_queries, timer);
+    loop_schedule(&all->w->loop, &all->send);
+}
+
+static void on_send(struct loop_task *task)
+{
+    struct position_queries *all = CONTAINER_OF(task, struct position_queries, send);
+    const usec_t now = worker_now();
+    usec_t next = USEC_NEVER;
+    for (int i = 0; i < all->n_nodes; i++) {
+        struct node_query *q = &all->nodes[i];
+        if (q->control.state == PGCONTROL_BUSY) {
+            if (q->due_at <= now && now - q->asked_at > SLOW)
+                want_sample(q);
+        } else if (q->due_at <= now) {
+            send_query(q, now);
+        } else if (q->due_at < next) {
+            next = q->due_at;
+        }
+    }
+    if (next != USEC_NEVER)
+        uv_timer_start(&all->timer, on_timer,
+                       (uint64_t)((next - now + USEC_PER_MS - 1) / USEC_PER_MS), 0);
+}
+
+/* Returns when the newest position was asked for that is known or under way. */
+static usec_t last_asked(const struct node_query *q)
+{
+    const struct position *newest = positions_newest(&q->of->known[q->node]);
+    const usec_t known = newest ? newest->asked_at : 0;
+    return q->control.state == PGCONTROL_BUSY && q->asked_at > known ? q->asked_at : known;
+}
+
+static void request_at(struct node_query *q, usec_t at)
+{
+    if (at < q->due_at)
+        q->due_at = at;
+    if (!q->of->w->life.stopping)
+        loop_schedule(&q->of->w->loop, &q->of->send);
+}
+
+void position_query_after(struct worker *w, int cluster, int node, usec_t moment)
+{
+    struct position_queries *all = queries_of(w, cluster);
+    BUG_ON(node < 0 || node >= all->n_nodes);
+    if (last_asked(&all->nodes[node]) <= moment)
+        request_at(&all->nodes[node], 0);
+}
+
+void position_query_poll(struct worker *w, int cluster, uint64_t nodes, usec_t waits_since)
+{
+    struct position_queries *all = queries_of(w, cluster);
+    for (int i = 0; i < all->n_nodes; i++) {
+        struct node_query *q = &all->nodes[i];
+        if (!(nodes >> i & 1) || q->control.state == PGCONTROL_BUSY)
+            continue;
+        const usec_t last = last_asked(q);
+        const usec_t pause =
+            PAUSE_MIN + (last > waits_since ? last - waits_since : 0) / WAIT_PER_PAUSE;
+        request_at(q, last + (pause < PAUSE_MAX ? pause : PAUSE_MAX));
+    }
+}
+
+const struct positions *position_query_known(const struct worker *w, int cluster)
+{
+    return queries_of(w, cluster)->known;
+}
+
+void position_query_wake(struct worker *w, int cluster)
+{
+    struct list *queues = w->waits.queues[cluster];
+    wait_check_queue(&queues[QUEUE_UNCONFIRMED], SIZE_MAX);
+    wait_check_queue(&queues[QUEUE_OWN_REPLICA], SIZE_MAX);
+    wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);
+}
+
+/* -- snapshots and lifetime -------------------------------------------------------------------- */
+
+static struct position_queries *queries_new(struct worker *w, int cluster)
+{
+    struct position_queries *all = calloc(1, sizeof(*all));
+    BUG_ON(!all);
+    all->w = w;
+    all->cluster = cluster;
+    all->send.run = on_send;
+    if (!w->life.stopping)
+        uv_timer_init(&w->loop.uv, &all->timer);
+    return all;
+}
+
+static bool is_same_life(const struct topo_node *a, const struct topo_node *b)
+{
+    return a->incarnation == b->incarnation && a->server == b->server &&
+           a->timeline == b->timeline && a->role_since == b->role_since &&
+           strcmp(a->name, b->name) == 0;
+}
+
+static void begin_life(struct position_queries *all, int node, const struct topo_node *n)
+{
+    struct node_query *q = &all->nodes[node];
+    disconnect(q);
+    *q = (struct node_query){
+        .of = all,
+        .node = node,
+        .control = {.kind = &kind, .loop = &all->w->loop.uv, .clock = clock_real(), .arg = q},
+        .due_at = USEC_NEVER};
+    all->known[node] = (struct positions){.incarnation = n->incarnation, .timeline = n->timeline};
+}
+
+static struct position sample_of(const struct topology *t, int node)
+{
+    const struct topo_node *n = &t->nodes[node];
+    if (node == t->writer)
+        return (struct position){t->sample.sent_at, t->sample.flush_lsn,
+                                 lsn_of_insert(t->sample.insert_lsn)};
+    return (struct position){n->replay_at, n->replay_lsn, n->replay_lsn};
+}
+
+void position_query_adopt(struct worker *w, int cluster, const struct topology *old)
+{
+    const struct topology *t = worker_topo(w, cluster);
+    const usec_t now = worker_now();
+    BUG_ON(!t);
+    if (!old)
+        w->pools.positions[cluster] = queries_new(w, cluster);
+    struct position_queries *all = queries_of(w, cluster);
+    for (int i = t->n_nodes; i < all->n_nodes; i++)
+        disconnect(&all->nodes[i]);
+    all->n_nodes = t->n_nodes;
+    for (int i = 0; i < t->n_nodes; i++) {
+        const struct position sample = sample_of(t, i);
+        if (!old || i >= old->n_nodes || !is_same_life(&old->nodes[i], &t->nodes[i]))
+            begin_life(all, i, &t->nodes[i]);
+        if (sample.asked_at && counts(&all->nodes[i], now))
+            positions_add(&all->known[i], sample);
+    }
+}
+
+/* Clients come first on a node that has no connection left. */
+static void tick_node(struct node_query *q, usec_t now)
+{
+    const bool busy = q->control.state == PGCONTROL_BUSY;
+    if (!q->limit)
+        return;
+    const bool full = limit_servers(q->limit) >= limit_within_share(q->limit, budget_of(q));
+    if (busy && (full || now - q->asked_at > SLOW))
+        want_sample(q);
+    if (full) {
+        pgcontrol_fail(&q->control);
+        uncount(q);
+    } else if (!busy && now - q->used_at > IDLE_MAX) {
+        disconnect(q);
+    }
+}
+
+void position_query_tick(struct worker *w, usec_t now)
+{
+    for (int cluster = 0; cluster < REPL_CLUSTERS_MAX; cluster++) {
+        struct position_queries *all = w->pools.positions[cluster];
+        for (int i = 0; all && i < all->n_nodes; i++)
+            tick_node(&all->nodes[i], now);
+    }
+}
+
+void position_query_stop(struct worker *w)
+{
+    BUG_ON(!w->life.stopping);
+    for (int cluster = 0; cluster < REPL_CLUSTERS_MAX; cluster++) {
+        struct position_queries *all = w->pools.positions[cluster];
+        if (!all)
+            continue;
+        for (int i = 0; i < all->n_nodes; i++)
+            disconnect(&all->nodes[i]);
+        loop_unschedule(&w->loop, &all->send);
+        uv_close((uv_handle_t *)&all->timer, NULL);
+    }
+}
+
+void position_query_fini(struct worker *w)
+{
+    for (int cluster = 0; cluster < REPL_CLUSTERS_MAX; cluster++)
+        free(w->pools.positions[cluster]);
+}

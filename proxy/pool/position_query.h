@@ -1,0 +1,37 @@
+/* The position query asks a node for its WAL position, on the worker's own loop. Each worker has at
+ * most one under way for a node, and that one serves all reads that arrived before it was sent.
+ *
+ * The control connection is opened on demand and closed when idle. While there is none, the
+ * manager's samples take the query's place. Worker's thread. */
+#ifndef TANIST_POOL_POSITION_QUERY_H
+#define TANIST_POOL_POSITION_QUERY_H
+
+#include "proxy/core/route/positions.h"
+
+struct worker;
+
+/* Returns the histories of the cluster's nodes, by their indexes in the worker's snapshot, which
+ * must exist. They include the snapshot's own positions. The result is borrowed for this event. */
+const struct positions *position_query_known(const struct worker *w, int cluster);
+
+/* Requests a position of the node that is asked for after the moment, unless one is known or under
+ * way. The answer has the waits for positions checked. The moment must not lie in the future. */
+void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
+
+/* Requests one more position of each replica in a set, for a read that waits for their replay.
+ * The pause between such queries grows with the time for which the read has waited. */
+void position_query_poll(struct worker *w, int cluster, uint64_t nodes, usec_t waits_since);
+
+/* Has all waits for positions of the cluster checked, when the present event is over. */
+void position_query_wake(struct worker *w, int cluster);
+
+/* Follows a new snapshot. `old` is the one that it replaces, or NULL. */
+void position_query_adopt(struct worker *w, int cluster, const struct topology *old);
+/* Closes the connections that are idle, or whose node is full. The janitor calls it. */
+void position_query_tick(struct worker *w, usec_t now);
+/* Closes all connections, when the worker stops. */
+void position_query_stop(struct worker *w);
+/* Frees the histories, after the worker's loop has ended. */
+void position_query_fini(struct worker *w);
+
+#endif
