@@ -110,11 +110,46 @@ static bool waits_for_peers(const struct server *s)
     return true;
 }
 
+void server_hold(struct server *s, const uint8_t *p, size_t n)
+{
+    struct err e;
+    BUG_ON(s->state != SERVER_LINKED || s->held.n > 0 || n > WORKER_BUF);
+    /* A cut message is the beginning of these bytes. */
+    inbuf_free(&s->in);
+    stream_pause(&s->st);
+    if (inbuf_keep(&s->held, p, n))
+        return;
+    err_set(&e, ERR_NOMEM, "no memory to hold an answer");
+    server_broken(s, &e, false);
+}
+
+void server_release_held(struct server *s)
+{
+    BUG_ON(s->state != SERVER_LINKED);
+    if (s->held.n == 0)
+        return;
+    stream_resume(&s->st);
+    s->lease->ops->readable(s->lease, s);
+}
+
+/* A small buffer stays for the next answer that is held. */
+static size_t receive_held(struct server *s)
+{
+    const size_t n = s->held.n;
+    memcpy(s->w->buf, s->held.p, n);
+    s->held.n = 0;
+    if (s->held.cap > WORKER_SPARE_SIZE)
+        inbuf_free(&s->held);
+    return n;
+}
+
 size_t server_receive(struct server *s)
 {
     struct err e;
     uint8_t *buf = s->w->buf;
     const size_t have = s->in.n;
+    if (UNLIKELY(s->held.n > 0))
+        return receive_held(s);
     if (UNLIKELY(!server_has_write_lease(s) || waits_for_peers(s))) {
         wait_for_write_lease(s);
         return 0;
@@ -284,6 +319,7 @@ static void release_all(struct server *s)
     free(s->news);
     s->news = NULL;
     inbuf_free(&s->in);
+    inbuf_free(&s->held);
     free(s->look);
     free(s->strays);
     s->look = NULL;
@@ -393,7 +429,7 @@ void server_give_back(struct server *s, const struct server_left *left, usec_t n
     if (unsent)
         gather_drop(&s->w->gather);
     if (unsent || left->unusable || s->close_after || stream_kept(&s->st) > 0 ||
-        (s->in.n > 0 && !clean)) {
+        (s->in.n > 0 && !clean) || (s->held.n > 0 && pipeline_empty(&s->pl))) {
         server_give_up(s, "it was left in use");
         return;
     }

@@ -135,6 +135,7 @@ struct server {
     struct pipeline pl;
     struct pl_entry pl_inline[PL_INLINE];
     struct inbuf in;        /* the beginning of a message that was cut */
+    struct inbuf held;      /* see server_hold */
     uint32_t forward_left;  /* bytes of a message whose head went to the client already */
     enum server_rest rest;  /* they */
     struct look_seen *look; /* what it answered so far about its session */
@@ -173,6 +174,11 @@ void server_without_write_lease(struct server *s);
 /* What has come from it, behind the cut message that it began with: so many bytes in the worker's buffer. 0: nothing, or nothing that
  * may be heard now (server_has_write_lease), or it is broken, and whoever has it has heard so. */
 size_t server_receive(struct server *s) MUST_CHECK;
+/* Puts back the last n bytes that server_receive has returned, and stops reading the linked
+ * connection. Without memory the connection is broken. */
+void server_hold(struct server *s, const uint8_t *p, size_t n);
+/* Reads again, and passes the held bytes, if any, to the lease. The worker's buffer must be free. */
+void server_release_held(struct server *s);
 
 void server_link(struct server *s, struct lease *l);
 /* Passes a linked connection to a lease that does not wait in a queue, past the pool. Calls its `linked`; the old lease hears

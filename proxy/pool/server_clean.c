@@ -117,5 +117,12 @@ void server_clean(struct server *s, const struct server_left *left)
         return;
     if (running && !left->worth && s->cancels == 0)
         cancel_server(s);
-    server_clean_step(s);
+    if (s->held.n == 0) {
+        server_clean_step(s);
+        return;
+    }
+    /* The socket does not announce these bytes again. */
+    struct inbuf held = inbuf_take(&s->held);
+    server_unlinked_consume(s, held.p, held.n);
+    inbuf_free(&held);
 }

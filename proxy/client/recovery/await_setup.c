@@ -203,6 +203,13 @@ bool await_setup_on_error(struct client *c, const struct err *e)
         report_error(c, &error);
         return false;
     }
+    /* The node may lack a role or another object that the settings name. */
+    if (c->batch->confirmation == BATCH_REFUTED) {
+        close_server(c);
+        if (c->state != CLIENT_CLOSED)
+            client_run_again(c, false);
+        return true;
+    }
     const bool repeatable = !batch_opened(c->batch) || client_request(c)->retained.n > 0;
     if (repeatable && !c->batch->cancel_sent &&
         setup_may_retry(&c->session, slice_of(e->sqlstate), c->session.server->setups > 0)) {

@@ -4,6 +4,7 @@
 #include "replication/base/log.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/errresp.h"
+#include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
@@ -16,8 +17,12 @@ void client_run_again(struct client *c, bool on_primary)
     const size_t n = c->batch->used < kept->n ? c->batch->used : kept->n;
     const bool ok = inbuf_prepend(&c->in, kept->p, n);
     session_undo_batch(&c->session);
-    client_batch_reset(c, on_primary);
-    c->group->stats.retries++;
+    const bool refuted = c->batch->confirmation == BATCH_REFUTED;
+    client_batch_reset(c, on_primary && !refuted);
+    if (refuted)
+        client_route_refuted(c);
+    else
+        c->group->stats.retries++;
     if (ok)
         client_wake(c);
     else
@@ -30,7 +35,7 @@ void client_retry(struct client *c)
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
     txn_on_server_gone(c);
     client_let_go(c);
-    log_debug("client.retried", "a statement of %s runs again on the primary", c->id.peer);
+    log_debug("client.retried", "a statement of %s runs again", c->id.peer);
     if (c->state != CLIENT_CLOSED)
         client_run_again(c, true);
 }

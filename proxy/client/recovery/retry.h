@@ -6,7 +6,8 @@
 
 struct client;
 
-/* Puts the batch back in front of the client's input, and wakes the client. It has no server connection. */
+/* Puts the batch back in front of the client's input, and wakes the client. It has no server connection.
+ * A refuted read (unconfirmed.h) is routed anew, whatever on_primary says. */
 void client_run_again(struct client *c, bool on_primary);
 
 /* Gives back the replica that has refused the batch, and runs the batch again on the primary. */

@@ -8,6 +8,7 @@
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
@@ -83,6 +84,13 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         client_let_go(c);
         return STEP_RESTART;
     }
+    /* A batch that has waited for the connection was classified again, perhaps by another catalog. */
+    if (c->reads.unconfirmed && !unconfirmed_allows(c, scanned)) {
+        client_route_refuted(c);
+        client_let_go(c);
+        return STEP_RESTART;
+    }
+    c->batch->confirmation = c->reads.unconfirmed ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
     if (!session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
@@ -105,6 +113,8 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
+    else if (UNLIKELY(c->reads.unconfirmed))
+        return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
     wait_reset(&c->session.lease.wait);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
@@ -143,7 +153,7 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
         return c->phase == PHASE_QUEUED ? STEP_QUEUED : STEP_RESTART;
 
     c->batch->read = client_batch_reads(c);
-    const struct route_out r = client_route(c);
+    const struct route_out r = client_route(c, !unconfirmed_allows(c, scanned));
     if (r.kind == ROUTE_WAIT)
         return STEP_QUEUED;
     client_route_note(c, &r);

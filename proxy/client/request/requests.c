@@ -13,6 +13,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "batch_begin.h"
+#include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
@@ -456,6 +457,8 @@ static void run(struct client *c, const uint8_t *p, size_t n)
         stream_resume(&c->st);
     if (UNLIKELY(c->rules != NULL))
         client_rules_settle(c);
+    if (c->batch->confirmation == BATCH_UNCONFIRMED && c->session.server)
+        unconfirmed_await(c);
     client_request_rest(c);
     client_check(c);
     if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))

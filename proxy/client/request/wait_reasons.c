@@ -8,6 +8,7 @@
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/recovery/server_lost.h"
 #include "proxy/client/recovery/termination.h"
+#include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/route/transaction_node.h"
@@ -245,6 +246,8 @@ static const struct reason reasons[WAIT_NR] = {
         .cancel = client_rules_cancel},
     [WAIT_STANDINS] = {
         .deadline = table_lock_wait, .expire = replica_locks_expire, .cancel = replica_locks_cancel},
+    [WAIT_UNCONFIRMED] = {
+        .deadline = unconfirmed_deadline, .go_on = unconfirmed_check, .cancel = unconfirmed_cancel},
 };
 /* clang-format on */
 
@@ -287,6 +290,8 @@ const char *wait_reasons_name(const struct client *c)
         return pool_waits_for(p);
     if (client_is_waiting(c))
         return route_reason_token(name_of(c));
+    if (c->session.lease.wait.reason == WAIT_UNCONFIRMED)
+        return "confirmation";
     return client_waits_for_write_lease(c) ? route_reason_token(RR_NO_WRITE_LEASE) : "";
 }
 

@@ -18,6 +18,7 @@
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
+#include "proxy/client/recovery/unconfirmed.h"
 #include "server_answers_private.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
@@ -396,6 +397,8 @@ static void after_scan(struct chunk *k)
 /* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
+    if (c->batch->confirmation == BATCH_UNCONFIRMED && unconfirmed_holds(c, p, n))
+        return 0;
     struct chunk k = {.s = c->session.server, .c = c, .g = &c->w->gather, .p = p, .n = n};
     k.continues = k.s->forward_left > 0;
     gather_begin(k.g, &c->st);

@@ -203,7 +203,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     const struct answer_ops *ops = answer_next(s);
     if (UNLIKELY(ops->error == ANSWER_ERROR_FAILS_BATCH)) {
         reply_pass(k, msg, have);
-        k->c->batch->error = BATCH_MUTED;
+        if (k->c->batch->confirmation != BATCH_REFUTED)
+            k->c->batch->error = BATCH_MUTED;
         return;
     }
     if (k->c->batch->form == BATCH_CONVERTED)

@@ -316,9 +316,21 @@ enum route_fit client_route_fit(struct client *c, usec_t asked_at)
     return fit;
 }
 
-struct route_out client_route(struct client *c)
+enum confirmation client_route_confirm(struct client *c, usec_t now)
+{
+    (void)now;
+    return c->reads.unconfirmed ? CONFIRM_NO : CONFIRM_YES;
+}
+
+void client_route_refuted(struct client *c)
+{
+    c->reads.refuted = true;
+}
+
+struct route_out client_route(struct client *c, bool asks_first)
 {
     BUG_ON(c->session.server != NULL);
+    c->reads.asks_first = asks_first;
     const usec_t now = worker_now();
     if (!c->session.lease.wait.until)
         begin_routing(c, now);

@@ -14,8 +14,15 @@ struct server;
 struct worker;
 
 /* Routes the inspected batch of a client that has no server connection. After ROUTE_WAIT and
- * ROUTE_HOLD the client waits. */
-struct route_out client_route(struct client *c);
+ * ROUTE_HOLD the client waits. With asks_first, the result is never an unconfirmed read. */
+struct route_out client_route(struct client *c, bool asks_first);
+
+enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
+/* Judges a read that was routed as unconfirmed. With CONFIRM_PENDING it requests what is missing. */
+enum confirmation client_route_confirm(struct client *c, usec_t now);
+/* Records that such a read is about to be routed again. */
+void client_route_refuted(struct client *c);
+
 /* Takes the place of client_route for a client that has kept its server connection. */
 void client_route_stays(struct client *c);
 /* Counts the decision and, with log_routes, logs it without any SQL text. */

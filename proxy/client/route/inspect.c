@@ -553,6 +553,7 @@ enum step_stop client_scan(struct client *c, struct scanned *out)
         }
         at += f.total;
         input_add_inspected(&c->input, f.total);
+        out->closes |= f.type == 'C';
         if (f.type == 'Q' || f.type == 'F' || f.type == 'S' || f.type == 'H') {
             out->end = at;
             out->flush = f.type == 'H';

@@ -25,6 +25,8 @@ struct scanned {
     size_t end;
     /* It ends with a Flush, or with a pause of the client. */
     bool flush;
+    /* It has a Close message. */
+    bool closes;
 };
 
 /* Inspects the view up to a Sync, a Flush or a Query, or to its end if nothing more has come for a while. Returns STEP_GOES_ON if

@@ -156,6 +156,13 @@ struct reads {
     int16_t last_node;
     /* A statement since client_route_settle may have shown or made a commit. */
     bool saw_data;
+    /* The batch could not run again, so it must not be routed as unconfirmed. */
+    bool asks_first;
+    /* The batch was routed as unconfirmed (recovery/unconfirmed.h), and is refuted at confirm_by. */
+    bool unconfirmed;
+    /* The batch is routed again because it was refuted. */
+    bool refuted;
+    usec_t confirm_by;
 };
 
 struct client_requests {

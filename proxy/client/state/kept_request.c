@@ -6,8 +6,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 
-enum { RETAINED_MAX = 64 * 1024 };
-
 static const struct kept_request empty;
 
 static void point_at(struct client *c, struct kept_request *r)

@@ -7,6 +7,8 @@
 #include "proxy/core/commit/doubt.h"
 #include "client.h"
 
+enum { RETAINED_MAX = 64 * 1024 };
+
 struct kept_request {
     struct inbuf retained; /* the batch as it came, while it may run again */
     struct batch_names sql;

@@ -70,6 +70,9 @@ enum batch_commit {
     BATCH_UNSYNCED /* it is done, but nobody waited for replicas, which may not have it */
 };
 
+/* See client/recovery/unconfirmed.h. */
+enum batch_confirmation { BATCH_CONFIRMED = 0, BATCH_UNCONFIRMED, BATCH_REFUTED };
+
 struct batch {
     /* What it asks. */
     unsigned bits;        /* enum class_bits of all statements; CLASS_READ alone: a read */
@@ -102,6 +105,7 @@ struct batch {
     bool retry; /* it does; not once more */
     /* It ends with a Flush. It is retained, and later messages wait, only until its setup has succeeded. */
     bool retained_for_setup;
+    uint8_t confirmation; /* enum batch_confirmation */
 
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */

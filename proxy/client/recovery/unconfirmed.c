@@ -1,0 +1,138 @@
+#include "unconfirmed.h"
+
+#include "replication/base/bug.h"
+#include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/choose_node.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/rules.h"
+#include "proxy/client/state/server_lease.h"
+#include "proxy/context/worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/server.h"
+#include "proxy/wire/errresp.h"
+#include "retry.h"
+
+/* A refuted read gets this time to end. That spares its connection a cancel request and a reset. */
+static const usec_t FINISH_WAIT = 50 * USEC_PER_MS;
+
+bool unconfirmed_allows(const struct client *c, struct scanned scanned)
+{
+    const struct batch *b = c->batch;
+    const struct session *ss = &c->session;
+    if (!b->read || b->retry || (b->bits & ~(unsigned)CLASS_READ))
+        return false;
+    /* A Close may be answered without the server, and so could not be held. */
+    if (scanned.end == 0 || scanned.end > RETAINED_MAX || scanned.flush || scanned.closes)
+        return false;
+    /* A rule's cap may stop a batch between its statements, and a client has only one wait. */
+    if (b->n_statements > 1 && client_rules_matched(c))
+        return false;
+    return ss->tx == TX_IDLE && !ss->deferred && !ss->touches && !c->tx.replay &&
+           !c->requests.continues_pipeline && c->group->conf.pool_mode != POOL_SESSION;
+}
+
+void unconfirmed_await(struct client *c)
+{
+    BUG_ON(!c->session.server || c->batch->confirmation != BATCH_UNCONFIRMED);
+    if (c->session.lease.wait.reason != WAIT_NONE)
+        return;
+    client_wait(c, WAIT_UNCONFIRMED, QUEUE_UNCONFIRMED);
+    wait_check_soon(&c->session.lease.wait);
+}
+
+static void confirm(struct client *c)
+{
+    c->batch->confirmation = BATCH_CONFIRMED;
+    wait_end_if(&c->session.lease.wait, WAIT_UNCONFIRMED);
+}
+
+bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n)
+{
+    const enum confirmation verdict = client_route_confirm(c, worker_now());
+    if (verdict == CONFIRM_YES) {
+        confirm(c);
+        return false;
+    }
+    unconfirmed_await(c);
+    if (verdict == CONFIRM_NO)
+        wait_check_soon(&c->session.lease.wait);
+    server_hold(c->session.server, p, n);
+    return true;
+}
+
+usec_t unconfirmed_deadline(const struct client *c)
+{
+    return c->batch->confirmation == BATCH_REFUTED ? c->session.lease.wait.since + FINISH_WAIT
+                                                   : c->reads.confirm_by;
+}
+
+/* The pool cancels what still runs, and discards the answers. Returns false if the client is closed. */
+static bool leave_server(struct client *c)
+{
+    client_let_go(c);
+    session_forget(&c->session);
+    return c->state != CLIENT_CLOSED;
+}
+
+static void run_elsewhere(struct client *c)
+{
+    if (!leave_server(c))
+        return;
+    if (batch_opened(c->batch)) {
+        client_run_again(c, false);
+        return;
+    }
+    client_route_refuted(c);
+    client_batch_reset(c, false);
+    client_wake(c);
+}
+
+/* The answer is read to its end like one that a replica has refused, and client_retry follows. */
+static void refute(struct client *c)
+{
+    c->w->stats.refuted++;
+    c->batch->confirmation = BATCH_REFUTED;
+    if (c->batch->sent != BATCH_WHOLE) {
+        run_elsewhere(c);
+        return;
+    }
+    c->batch->error = BATCH_MOVES;
+    wait_end(&c->session.lease.wait);
+    client_wait(c, WAIT_UNCONFIRMED, QUEUE_OTHER);
+    server_release_held(c->session.server);
+}
+
+void unconfirmed_check(struct client *c)
+{
+    const usec_t now = worker_now();
+    BUG_ON(!c->session.server || c->batch->delivered);
+    if (c->batch->confirmation == BATCH_REFUTED) {
+        if (now >= unconfirmed_deadline(c))
+            run_elsewhere(c);
+        return;
+    }
+    const enum confirmation verdict = client_route_confirm(c, now);
+    if (verdict == CONFIRM_YES) {
+        confirm(c);
+        server_release_held(c->session.server);
+    } else if (c->batch->cancel_sent) {
+        /* A shared read can be cancelled before its wait begins. */
+        (void)unconfirmed_cancel(c);
+    } else if (verdict == CONFIRM_NO || now >= unconfirmed_deadline(c)) {
+        refute(c);
+    }
+}
+
+bool unconfirmed_cancel(struct client *c)
+{
+    BUG_ON(!c->session.server);
+    if (!leave_server(c))
+        return true;
+    if (batch_opened(c->batch))
+        session_undo_batch(&c->session);
+    else
+        client_batch_reset(c, false);
+    client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
+    return true;
+}

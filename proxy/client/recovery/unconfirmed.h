@@ -1,0 +1,29 @@
+/* An unconfirmed read is sent before it is known that its node has all that it must see, so that it
+ * overlaps with the position query. Worker's thread.
+ *
+ *     BATCH_UNCONFIRMED -> BATCH_CONFIRMED    The answer, which was held, goes to the client.
+ *     BATCH_UNCONFIRMED -> BATCH_REFUTED      The answer is discarded, and the read runs again.
+ *
+ * The client is in WAIT_UNCONFIRMED from the send on, so a slow read is judged long before it ends.
+ * At most one buffer of the answer is held. The rest stays in the socket. */
+#ifndef TANIST_CLIENT_UNCONFIRMED_H
+#define TANIST_CLIENT_UNCONFIRMED_H
+
+#include "replication/base/clock.h"
+#include "proxy/client/route/inspect.h"
+
+/* Returns true if the inspected batch could run again without a trace. Others must ask first. */
+bool unconfirmed_allows(const struct client *c, struct scanned scanned);
+
+/* Begins the wait of a linked client whose batch is BATCH_UNCONFIRMED, unless it waits already. */
+void unconfirmed_await(struct client *c);
+/* Takes the n bytes that the server has sent for such a batch, and returns true; the client may then
+ * have lost its server. Returns false if the read is confirmed by now. */
+bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n) MUST_CHECK;
+
+/* These three are the row of WAIT_UNCONFIRMED (request/wait_reasons.c). */
+usec_t unconfirmed_deadline(const struct client *c);
+void unconfirmed_check(struct client *c);
+bool unconfirmed_cancel(struct client *c);
+
+#endif
