@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proxy/core/route/positions.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/graph/graph.h"
 
@@ -50,5 +51,13 @@ void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slot
     __real_last_writes_finish(w, &before, before_at, unflushed);
     before = *slots;
     before_at = now;
+}
+
+/* "old-position": the newest position counts, although it was asked for before the read arrived. */
+__typeof__(positions_after) __real_positions_after, __wrap_positions_after;
+const struct position *__wrap_positions_after(const struct positions *h, usec_t moment)
+{
+    const struct position *p = __real_positions_after(h, moment);
+    return !p && is_planted("old-position") ? positions_newest(h) : p;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
