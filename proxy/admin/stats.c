@@ -471,6 +471,10 @@ static void stats_rows_routes(struct worker *w, struct table *t)
         {"hint odd", "hints of which something was not understood", w->stats.hints_odd},
         {"learned", "statements that a replica refused; they go to the primary for a while",
          w->stats.learned},
+        {"local fallback",
+         "reads that may have missed commits through other tanists, because the primary was out of "
+         "reach",
+         w->stats.local_fallbacks},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         table_cell(t, rows[i].name);

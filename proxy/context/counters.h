@@ -66,6 +66,8 @@ struct worker_stats {
     /* These reads were sent unconfirmed, and had to run again. */
     uint64_t refuted;
     uint64_t position_queries;
+    /* Reads on replicas that may have missed commits through other tanists. */
+    uint64_t local_fallbacks;
     struct time_counts statements, transactions, waits;
 };
 

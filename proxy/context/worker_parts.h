@@ -14,6 +14,7 @@
 #include "proxy/core/route/rebalance.h"
 #include "proxy/core/route/balance.h"
 #include "proxy/core/route/freshness.h"
+#include "proxy/core/route/replay_delay.h"
 #include "proxy/core/route/txkinds.h"
 #include "proxy/core/sql/classify_memo.h"
 #include "proxy/net/inbuf.h"
@@ -104,6 +105,14 @@ struct worker_routing {
     struct balance_state balance[REPL_CLUSTERS_MAX];
     struct rebalance_pace rebalance[REPL_CLUSTERS_MAX];
     struct classify_memo memo;
+    /* The state of client/route/fresh_reads.h for each cluster. */
+    struct worker_fresh {
+        struct replay_delay delays[TOPO_NODES_MAX];
+        /* No read falls back before switches_until, and none is reported before reports_at. */
+        usec_t switches_until, reports_at;
+        /* The index + 1 of the epoch's primary, or 0. */
+        int primary;
+    } fresh[REPL_CLUSTERS_MAX];
 };
 
 struct worker_pools {

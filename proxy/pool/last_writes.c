@@ -155,6 +155,21 @@ usec_t last_writes_defined_at(const struct last_writes *w)
     return atomic_load(&w->defined_at);
 }
 
+unsigned last_writes_newest_slot(const struct last_writes *w, const struct slotset *reads)
+{
+    struct slotset all = *reads;
+    unsigned newest = SLOT_ANY_TABLE;
+    slotset_add(&all, SLOT_ANY_TABLE);
+    slotset_add(&all, SLOT_SHARED);
+    SLOTSET_FOR_EACH (i, &all) {
+        if (atomic_load(&SLOT(w, i)->committing))
+            return i;
+        if (atomic_load(&SLOT(w, i)->written_at) > atomic_load(&SLOT(w, newest)->written_at))
+            newest = i;
+    }
+    return newest;
+}
+
 struct route_need last_writes_need(const struct last_writes *w, const struct slotset *reads,
                                    usec_t began)
 {

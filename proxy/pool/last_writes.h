@@ -41,5 +41,7 @@ usec_t last_writes_defined_at(const struct last_writes *w);
 /* Returns what a replica must have for a read of these slots that began at `began`. */
 struct route_need last_writes_need(const struct last_writes *w, const struct slotset *reads,
                                    usec_t began);
+/* Returns the slot that was written last among those on which such a read depends. */
+unsigned last_writes_newest_slot(const struct last_writes *w, const struct slotset *reads);
 
 #endif

@@ -43,16 +43,16 @@ static void test_what_a_replica_lacks(void **state)
     } rows[] = {
         {.session.lsn = 50},
         {.session.lsn = 51, .lacks = RR_FLOOR},
-        {.session.dirty = true, .lacks = RR_DIRTY},
+        {.session = {.dirty = true, .dirty_since = 950}, .lacks = RR_DIRTY},
         {.session.open = true, .lacks = RR_OPEN},
         {.session = {.dirty = true, .lsn = 51}, .in.level = CONSISTENCY_EVENTUAL},
         {.in.max_lag = 100},
         {.in.hinted_max_lag = 99, .lacks = RR_BOUND},
         {.in = {.max_lag = 99, .hinted_max_lag = 100}, .lacks = RR_BOUND},
         {.in = {.max_lag = 100, .hinted_max_lag = 99}, .lacks = RR_BOUND},
-        {.in.tables = {899, 0}},
-        {.in.tables = {899, 899}, .lacks = RR_RECENT},
-        {.in.tables = {900, 0}, .session.dirty = true, .lacks = RR_RECENT},
+        {.in.cutoffs.tables = {899, 0}},
+        {.in.cutoffs.tables = {899, 899}, .lacks = RR_RECENT},
+        {.in.cutoffs.tables = {900, 0}, .session.dirty = true, .lacks = RR_RECENT},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct freshness session = rows[i].session;
@@ -61,8 +61,9 @@ static void test_what_a_replica_lacks(void **state)
         in.began = 1000;
         in.level = in.level ? in.level : CONSISTENCY_SESSION;
         const struct demand d = demand_of(&in);
+        const struct progress at = demand_progress(&t, NULL, 1);
         const enum route_reason lacks =
-            demand_met(&d, &t, 1) ? RR_NONE : demand_lacking(&d, &t, route_bit(1));
+            demand_of_replica(&d, &t, 1, &at, &(struct wal_facts){0}).reason;
         if (lacks != rows[i].lacks)
             fail_msg("row %zu: %s", i, route_reason_token(lacks));
     }

@@ -536,9 +536,9 @@ static void test_stays(void **state)
     in.nodes.scope.only = 1 << 2;
     assert_false(route_stays(&in, 1));
     in.nodes.scope.only = 0;
-    in.batch.tables.flushed_at = 70;
+    in.batch.cutoffs.tables.flushed_at = 70;
     assert_false(route_stays(&in, 1));
-    in.batch.tables.flushed_at = 0;
+    in.batch.cutoffs.tables.flushed_at = 0;
     t.nodes[1].unreadable = READ_LAG_TIME;
     assert_false(route_stays(&in, 1));
     t.nodes[1].unreadable = READ_OK;
@@ -620,7 +620,7 @@ static void test_waits(void **state)
         struct balance_state st = {0};
         struct prng prng;
         struct freshness f = {.dirty = rows[i].dirty,
-                              .dirty_since = 50,
+                              .dirty_since = 950,
                               .open = rows[i].open,
                               .node = 0, /* not one of the replicas any more */
                               .read_at = 50,
@@ -643,7 +643,7 @@ static void test_waits(void **state)
                                        .nodes.now = 1010,
                                        .batch.began = 1000,
                                        .batch.max_lag = rows[i].max_lag,
-                                       .batch.tables = rows[i].need,
+                                       .batch.cutoffs.tables = rows[i].need,
                                        .nodes.time.for_replica = rows[i].may_wait,
                                        .nodes.time.wait = 50,
                                        .nodes.scope.when_no_replica = 1,

@@ -64,6 +64,8 @@ void client_arrives(struct client *c, const uint8_t *session, size_t n)
     }
     if (c->session.floor.async_commit)
         client_async_begin(c);
+    /* The carried state does not say on how many replicas the session has read. */
+    c->session.floor.seen_on_several = true;
     /* The old process has acknowledged its commits, until a moment ago. */
     last_writes_touch_all(c->group->last_writes, worker_now(), c->session.floor.async_commit);
     setting_values_arrive(c, &k);

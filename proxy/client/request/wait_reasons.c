@@ -217,13 +217,13 @@ static const struct reason reasons[WAIT_NR] = {
         .deadline = query_wait_timeout_held, .expire = fail_held, .error = ERRRESP_CANNOT_CONNECT_NOW,
         .go_on = route_again, .cancel = cancel_unsent, .notifies = true},
     [WAIT_FRESH] = {
-        .deadline = sample_wait, .sample = SAMPLE_AWAITED, .blocked = client_route_waits,
+        .deadline = sample_wait, .blocked = client_route_waits,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true},
     [WAIT_REBALANCE] = {
         .deadline = sample_wait, .sample = SAMPLE_REBALANCE, .blocked = client_route_waits,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true},
     [WAIT_VISIBLE] = {
-        .deadline = sample_wait, .sample = SAMPLE_VISIBLE, .blocked = client_route_waits,
+        .deadline = sample_wait, .blocked = client_route_waits,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true},
     [WAIT_POSITION] = {
         .deadline = sample_wait, .sample = SAMPLE_AWAITED, .blocked = lacks_position,
@@ -239,7 +239,7 @@ static const struct reason reasons[WAIT_NR] = {
         .go_on = server_lost_end_read, .period = 100 * USEC_PER_MS},
     /* The request loop decides whether the transaction stays, moves or fails. */
     [WAIT_OWN_REPLICA] = {
-        .deadline = read_only_wait, .sample = SAMPLE_AWAITED, .go_on = client_wake,
+        .deadline = read_only_wait, .go_on = client_wake,
         .period = 100 * USEC_PER_MS, .cancel = txn_cancel_wait, .name = RR_RECENT},
     [WAIT_RULE_CAP_LINKED] = {
         .deadline = max_in_flight_wait, .expire = client_rules_fail, .error = ERRRESP_CONFIGURATION_LIMIT,

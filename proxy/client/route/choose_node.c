@@ -19,7 +19,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/state/track_writes.h"
+#include "fresh_reads.h"
 
 /* A session that used the primary within this time is likely to use it again. */
 static const usec_t PRIMARY_USED_LATELY = 10 * USEC_PER_SEC;
@@ -35,8 +35,9 @@ enum { ROUTE_WAITERS_MAX = 10000 };
 
 /* -- the inputs of the three steps ----------------------------------------------------------- */
 
-static struct demand_in demand_input(struct client *c, const struct topology *t)
+static struct demand_in demand_input(struct client *c, const struct eligible_in *nodes)
 {
+    const struct topology *t = nodes->topo;
     const struct batch *b = c->batch;
     const enum consistency level = client_route_level(c);
     const int mode = client_route_mode(c);
@@ -52,7 +53,7 @@ static struct demand_in demand_input(struct client *c, const struct topology *t)
                               .retry = b->retry,
                               .level = level,
                               .session = &c->session.floor,
-                              .tables = c->reads.need,
+                              .cutoffs = fresh_reads_cutoffs(c, nodes),
                               .began = c->reads.began,
                               .max_lag = bounded ? client_route_max_lag(c) : 0,
                               .hinted_max_lag = b->max_lag};
@@ -83,26 +84,34 @@ static struct route_time time_left(const struct client *c, usec_t now)
     const bool has_room = c->w->waits.queues[cluster][QUEUE_SAMPLE].count < ROUTE_WAITERS_MAX;
     const usec_t until = c->session.lease.wait.until;
     const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
+    const bool may_wait = until ? !awaits_primary : has_room && c->reads.wait > 0;
+    const usec_t replica_by =
+        c->route_reason == RR_POSITION ? c->reads.began + c->reads.wait : until;
     return (struct route_time){
-        .for_replica = until ? in_time && !awaits_primary : has_room && c->reads.wait > 0,
-        .wait = c->reads.wait,
-        .monotonic = monotonic_wait > 0,
+        .for_replica = may_wait && (!until || now < replica_by),
+        .for_position = may_wait && now < c->reads.confirm_by,
+        .for_confirmation =
+            !until && !c->reads.asks_first &&
+            now<c->reads.confirm_by, .wait = c->reads.wait, .monotonic = monotonic_wait> 0,
         .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
 
-static struct eligible_in eligible_input(struct client *c, usec_t now)
+static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_read)
 {
     struct worker *w = c->w;
     const int cluster = c->group->cluster;
-    return (struct eligible_in){
-        .topo = worker_topo(w, cluster),
-        .now = now,
-        .scope = scope_of(c),
-        .time = time_left(c, now),
-        .avoid = pool_avoid(c->group),
-        .full = UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
-        .barred = worker_bars(w, cluster, now)};
+    struct eligible_in in = {.topo = worker_topo(w, cluster),
+                             .now = now,
+                             .scope = scope_of(c),
+                             .time = time_left(c, now),
+                             .avoid = pool_avoid(c->group),
+                             .full =
+                                 UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
+                             .barred = worker_bars(w, cluster, now)};
+    if (in.topo)
+        fresh_reads_facts(c, &in, is_read);
+    return in;
 }
 
 /* Clients that wait in a node's pool are load of that node. Without them, one queue could grow
@@ -172,7 +181,7 @@ static void record_sticky_node(struct client *c, const struct route_out *out)
     }
 }
 
-/* A batch that waits again keeps its deadline, unless it now begins to wait for the primary. */
+/* A batch that waits again keeps its deadline, unless it now waits for something else. */
 static void wait_for_sample(struct client *c, const struct route_out *out)
 {
     struct wait *w = &c->session.lease.wait;
@@ -181,12 +190,16 @@ static void wait_for_sample(struct client *c, const struct route_out *out)
     if (out->reason == RR_SHOWN) {
         reason = WAIT_VISIBLE;
         most = c->w->conf->routing.monotonic_wait;
+    } else if (out->reason == RR_POSITION) {
+        most = c->reads.confirm_by - c->reads.began;
     } else if (out->rebalances) {
         reason = WAIT_REBALANCE;
         most = most < REBALANCE_WAIT ? most : REBALANCE_WAIT;
     }
-    if (!w->until || reason == WAIT_VISIBLE)
+    if (!w->until || reason == WAIT_VISIBLE || out->reason == RR_POSITION ||
+        c->route_reason == RR_POSITION)
         wait_set_until(w, c->reads.began + most);
+    c->route_reason = (uint8_t)out->reason;
     client_wait(c, reason, QUEUE_SAMPLE);
 }
 
@@ -204,11 +217,11 @@ static void hold(struct client *c)
 /* Begins the wait that a decision asks for, if any, and returns the decision. */
 static struct route_out conclude(struct client *c, struct route_out out)
 {
-    c->route_reason = (uint8_t)out.reason;
     if (out.kind == ROUTE_WAIT) {
         wait_for_sample(c, &out);
         return out;
     }
+    c->route_reason = (uint8_t)out.reason;
     wait_set_until(&c->session.lease.wait, 0);
     if (out.want_sample)
         manager_want_sample(c->w->proxy->manager, c->group->cluster,
@@ -260,66 +273,90 @@ static void record_wait_in_vain(struct client *c)
 
 /* -- routing --------------------------------------------------------------------------------- */
 
-/* Returns what a replica must have for a read that arrived at `began`. */
-static struct route_need need_of(const struct client *c, usec_t began)
-{
-    return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED ? track_writes_need(c, began)
-                                                             : (struct route_need){0};
-}
-
 /* Fixes what the batch must see, and how long it may wait for that. */
 static void begin_routing(struct client *c, usec_t now)
 {
-    const enum consistency level = client_route_level(c);
     const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
                                       .catch_up = c->w->conf->routing.catch_up_wait};
     /* A read that is held until a replica has a write must not chase later writes. */
-    const usec_t asked_at =
-        c->route_reason == RR_RECENT ? wait_request_since(&c->session.lease.wait) : 0;
+    const usec_t held_at = c->session.lease.wait.held_at;
     c->reads.began = now;
-    c->reads.need = c->batch->read ? need_of(c, asked_at ? asked_at : now) : (struct route_need){0};
     c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);
-    if (c->batch->read && level == CONSISTENCY_GLOBAL)
-        freshness_primary(&c->session.floor, client_async_anywhere(c), now);
+    if (!c->reads.refuted)
+        c->reads.confirm_by = fresh_reads_deadline(c, now);
+    c->reads.asks_first |= c->reads.refuted;
+    c->reads.refuted = false;
+    if (c->batch->read)
+        fresh_reads_begin(c, held_at ? held_at : now);
+    else
+        c->reads.cutoffs = (struct read_cutoffs){0};
 }
 
 bool client_route_waits(struct client *c, usec_t now)
 {
-    const struct eligible_in nodes = eligible_input(c, now);
+    const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return false;
-    const struct demand_in batch = demand_input(c, nodes.topo);
+    const struct demand_in batch = demand_input(c, &nodes);
     const struct demand demand = demand_of(&batch);
     const struct eligible eligible = eligible_nodes(&demand, &nodes);
-    if (eligible_waits(&demand, &nodes, &eligible))
-        return true;
+    if (eligible_waits(&demand, &nodes, &eligible)) {
+        fresh_reads_await(c, &nodes, &eligible);
+        /* The wait for a position has another deadline than that for a replica. */
+        return (c->route_reason == RR_POSITION) == (eligible.reason == RR_POSITION);
+    }
     uint32_t load[TOPO_NODES_MAX];
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
     return loads.rebalance == REBALANCE_WAITING && choice_rebalances(&demand, &eligible, &loads);
 }
 
+/* Records a read that a replica serves. Returns true if the replica has the session's whole floor. */
+static bool record_replica(struct client *c, const struct demand *d, const struct topology *t,
+                           int node)
+{
+    if (UNLIKELY(c->reads.cutoffs.peers_at != d->cutoffs.peers_at) &&
+        t->nodes[node].fresh_at <= c->reads.cutoffs.peers_at)
+        fresh_reads_fall_back(c);
+    return d->follows_session && freshness_has(d->session, t, node);
+}
+
 enum route_fit client_route_fit(struct client *c, usec_t asked_at)
 {
     BUG_ON(!c->on_replica || !c->session.server);
-    if (client_route_level(c) == CONSISTENCY_GLOBAL && c->session.floor.dirty_since < asked_at)
-        freshness_primary(&c->session.floor, client_async_anywhere(c), asked_at);
-    const struct eligible_in nodes = eligible_input(c, worker_now());
+    const int node = c->session.server->pool->node;
+    fresh_reads_begin(c, asked_at);
+    /* A READ ONLY transaction that moves may fail, which only a promise is worth. */
+    if (txn_read_only(&c->txn))
+        c->reads.cutoffs.streamed = 0;
+    struct eligible_in nodes = eligible_input(c, worker_now(), true);
     if (!nodes.topo)
         return FIT_UNWANTED;
-    struct demand_in batch = demand_input(c, nodes.topo);
+    nodes.time.for_confirmation = false;
+    nodes.time.for_position = nodes.now < fresh_reads_deadline(c, asked_at);
+    struct demand_in batch = demand_input(c, &nodes);
     batch.read = true;
     batch.began = asked_at;
-    batch.tables = need_of(c, asked_at);
     const struct demand demand = demand_of(&batch);
-    const enum route_fit fit = eligible_fit(&demand, &nodes, c->session.server->pool->node);
-    c->session.floor.met |= fit == FIT_SERVES && demand.follows_session;
+    const enum route_fit fit = eligible_fit(&demand, &nodes, node);
+    if (fit == FIT_SERVES) {
+        c->session.floor.met |= record_replica(c, &demand, nodes.topo, node);
+    } else if (fit == FIT_PENDING) {
+        const struct shortfall lacks = eligible_shortfall(&demand, &nodes, node);
+        fresh_reads_request(c, &lacks);
+    } else if (fit == FIT_BEHIND || fit == FIT_LAGS) {
+        manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
+    }
     return fit;
 }
 
 enum confirmation client_route_confirm(struct client *c, usec_t now)
 {
-    (void)now;
-    return c->reads.unconfirmed ? CONFIRM_NO : CONFIRM_YES;
+    if (!c->reads.unconfirmed)
+        return CONFIRM_YES;
+    const enum cutoff_state state = fresh_reads_confirm(c, now);
+    if (state == CUTOFF_MET)
+        return CONFIRM_YES;
+    return cutoff_is_pending(state) ? CONFIRM_PENDING : CONFIRM_NO;
 }
 
 void client_route_refuted(struct client *c)
@@ -327,35 +364,55 @@ void client_route_refuted(struct client *c)
     c->reads.refuted = true;
 }
 
+/* Records what the decision means for the session's past. */
+static void record_session(struct client *c, const struct demand *d,
+                           const struct eligible_in *nodes, const struct eligible *e,
+                           const struct route_out *out)
+{
+    struct freshness *f = &c->session.floor;
+    f->met = out->reason == RR_READ && record_replica(c, d, nodes->topo, out->node);
+    if (UNLIKELY((f->lost | f->lost_xid) != 0))
+        warn_of_loss(c);
+    if (UNLIKELY(out->reason == RR_BACK))
+        record_wait_in_vain(c);
+    else if (out->kind == ROUTE_TO_NODE && out->node == nodes->topo->writer && d->follows_session &&
+             nodes->time.monotonic && e->primary_lacks.reason == RR_NONE)
+        f->seen_at = 0;
+    /* At level global each read has a new position, so catching up once gains nothing. */
+    if (client_route_level(c) == CONSISTENCY_GLOBAL)
+        c->reads.behind_since = 0;
+    else
+        route_note_behind(out, &c->reads.behind_since, nodes->now);
+}
+
 struct route_out client_route(struct client *c, bool asks_first)
 {
     BUG_ON(c->session.server != NULL);
-    c->reads.asks_first = asks_first;
     const usec_t now = worker_now();
+    c->reads.asks_first = asks_first;
     if (!c->session.lease.wait.until)
         begin_routing(c, now);
-    const struct eligible_in nodes = eligible_input(c, now);
+    const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return conclude(c,
                         (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1});
-    struct demand_in batch = demand_input(c, nodes.topo);
+    struct demand_in batch = demand_input(c, &nodes);
     batch.locked = batch.read && replica_locks_divert(c);
     uint32_t load[TOPO_NODES_MAX];
 
     const struct demand demand = demand_of(&batch);
     const struct eligible eligible = eligible_nodes(&demand, &nodes);
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
-    const struct route_out out = choice_make(&demand, &eligible, &loads);
+    struct route_out out = choice_make(&demand, &eligible, &loads);
 
-    c->session.floor.met = out.reason == RR_READ && demand.follows_session;
-    if (UNLIKELY((c->session.floor.lost | c->session.floor.lost_xid) != 0))
-        warn_of_loss(c);
-    if (UNLIKELY(out.reason == RR_BACK))
-        record_wait_in_vain(c);
+    if (out.reason == RR_DIRTY && !c->reads.has_written)
+        out.reason = RR_FLOOR;
+    record_session(c, &demand, &nodes, &eligible, &out);
     record_rebalance(c, &out, now);
     record_sticky_node(c, &out);
-    route_note_behind(&out, &c->reads.behind_since, now);
-    return conclude(c, out);
+    out = conclude(c, out);
+    fresh_reads_routed(c, &nodes, &eligible, &out);
+    return out;
 }
 
 void client_route_note(const struct client *c, const struct route_out *r)
@@ -389,8 +446,8 @@ bool client_route_enter(struct client *c, const struct server *s)
     if (known || !c->on_replica)
         return true;
     const enum consistency level = client_route_level(c);
-    return level < CONSISTENCY_SESSION ||
-           (level == CONSISTENCY_SESSION && !c->session.floor.lsn && !c->session.floor.open);
+    return level < CONSISTENCY_SESSION || (level == CONSISTENCY_SESSION && !c->session.floor.lsn &&
+                                           freshness_settled(&c->session.floor));
 }
 
 enum step_stop client_route_linked(struct client *c)
@@ -440,6 +497,7 @@ void client_route_answered(struct client *c, const struct server *s)
         client_route_note(c, &(struct route_out){.kind = ROUTE_TO_NODE,
                                                  .reason = RR_GOES_ON,
                                                  .node = s->pool->node});
+    c->reads.has_written |= (c->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN)) != 0;
     /* A batch that only prepares has seen the catalog. */
     c->reads.saw_data |= (c->batch->n_statements == 0 && c->batch->parsed_bits) ||
                          (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
@@ -451,10 +509,12 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     /* The index lies beyond the last node if a reload has removed the node. */
     const int node = s->pool->node;
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
-    if (same && c->on_replica && node != t->writer)
+    if (same && c->on_replica && node != t->writer) {
+        fresh_reads_saw(c);
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
-    else if (c->reads.saw_data)
+    } else if (c->reads.saw_data) {
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
+    }
     c->reads.saw_data = false;
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
@@ -466,4 +526,5 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
 void client_route_new_epoch(struct worker *w, int cluster)
 {
     w->routing.balance[cluster] = (struct balance_state){0};
+    fresh_reads_new_epoch(w, cluster);
 }

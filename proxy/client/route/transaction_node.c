@@ -1,6 +1,7 @@
 #include "transaction_node.h"
 
 #include "replication/base/log.h"
+#include "replication/manager.h"
 #include "proxy/core/route/txnode.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
@@ -223,6 +224,8 @@ static enum txnode decide_batch(struct client *c, struct txnode_in *in)
             in->fit = FIT_UNWANTED;
         if (in->fit != FIT_SERVES) {
             in->waited = replica_wait_judge(c, now);
+            if (in->fit == FIT_PENDING && in->waited == TXNODE_WAITED_LONG)
+                in->fit = FIT_BEHIND;
             verdict = txnode_decide(in);
         }
     }
@@ -335,6 +338,7 @@ enum txnode txn_check_amid(struct client *c, unsigned before)
         /* The error must follow the answers to the messages before it. */
         client_aim(c);
         forward_flush(c);
+        manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
         client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
         return TXNODE_WAIT;
     }

@@ -10,8 +10,7 @@
 #include "replication/base/list.h"
 #include "replication/base/loop.h"
 #include "proxy/core/commit/terminated.h"
-#include "proxy/core/route/freshness.h"
-#include "proxy/core/route/route.h"
+#include "proxy/core/route/demand.h"
 #include "proxy/net/inbuf.h"
 
 struct hangup {
@@ -148,14 +147,24 @@ struct reads {
     uint32_t generation; /* `sticky` is valid for this spread.generation. */
     int16_t sticky;      /* balance_by = session keeps reads on node sticky - 1. */
     /* What a replica must have for the batch, and how long the batch waits for one. */
-    struct route_need need;
+    struct read_cutoffs cutoffs;
     usec_t wait;
+    /* The batch's tables, and those that were read on replicas since freshness.seen_at was 0. */
+    struct table_reads tables, seen_tables;
+    /* The node of an unconfirmed read, how far it was then, and the epoch of that snapshot. */
+    struct progress progress;
+    uint64_t epoch;
+    int16_t node;
+    /* The slot that has kept the read off the replicas, or SLOTS_NR. */
+    uint16_t slot;
     /* See route_note_behind. */
     usec_t behind_since;
     /* The index + 1 of the node that served the last statement, or 0. */
     int16_t last_node;
     /* A statement since client_route_settle may have shown or made a commit. */
     bool saw_data;
+    /* The session has run a statement that may write. */
+    bool has_written;
     /* The batch could not run again, so it must not be routed as unconfirmed. */
     bool asks_first;
     /* The batch was routed as unconfirmed (recovery/unconfirmed.h), and is refuted at confirm_by. */

@@ -125,9 +125,3 @@ struct table_reads track_writes_tables(const struct client *c)
         slotset_add(&reads, SLOT_ANY_WRITE);
     return (struct table_reads){reads, c->group->catalog ? c->group->catalog->tables->id : 0};
 }
-
-struct route_need track_writes_need(const struct client *c, usec_t began)
-{
-    const struct table_reads reads = track_writes_tables(c);
-    return last_writes_need(c->group->last_writes, &reads.slots, began);
-}

@@ -39,7 +39,5 @@ struct slotset track_writes_reads(const struct client *c);
 /* Returns the tables whose commits the present batch must see. The result stays valid for
  * last_commits_of() when the catalog is replaced. */
 struct table_reads track_writes_tables(const struct client *c);
-/* Returns what a replica must have for the present batch, which arrived at `began`. */
-struct route_need track_writes_need(const struct client *c, usec_t began);
 
 #endif

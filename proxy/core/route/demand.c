@@ -27,47 +27,128 @@ struct demand demand_of(const struct demand_in *in)
                            .replica_only = in->force_replica,
                            .follows_session = in->level >= CONSISTENCY_SESSION,
                            .session = in->session,
-                           .tables = in->tables,
+                           .cutoffs = in->cutoffs,
                            .bounded = max_lag > 0,
                            .oldest = in->began - max_lag};
 }
 
-static bool has_tables(const struct topo_node *n, struct route_need need)
+struct progress demand_progress(const struct topology *t, const struct positions *known, int node)
 {
-    return (!need.flushed_at || n->fresh_at > need.flushed_at) &&
-           (!need.inserted_at || n->complete_at > need.inserted_at);
-}
-
-bool demand_met(const struct demand *d, const struct topology *t, int node)
-{
+    BUG_ON(node < 0 || node >= t->n_nodes);
     const struct topo_node *n = &t->nodes[node];
-    if (d->bounded && (n->fresh_at == 0 || n->fresh_at < d->oldest))
-        return false;
-    return has_tables(n, d->tables) && (!d->follows_session || freshness_has(d->session, t, node));
+    const struct position *newest = known ? positions_newest(&known[node]) : NULL;
+    const lsn_t lsn = newest && newest->lsn > n->replay_lsn ? newest->lsn : n->replay_lsn;
+    return (struct progress){.lsn = n->timeline == t->timeline ? lsn : 0,
+                             .flushed_at = n->fresh_at,
+                             .inserted_at = n->complete_at};
 }
 
-enum route_reason demand_lacking(const struct demand *d, const struct topology *t, uint64_t nodes)
+/* One replica is checked against the cutoffs of one read. */
+struct check {
+    const struct topology *topo;
+    const struct progress *at;
+    const struct wal_facts *wal;
+    struct shortfall lacks;
+};
+
+/* The first cutoff that the replica is known to miss gives the reason. */
+static void add_result(struct shortfall *s, struct cutoff_result r, enum route_reason reason)
 {
-    BUG_ON(nodes == 0);
-    bool any_has_tables = false;
-    for (int i = 0; i < t->n_nodes; i++) {
-        if (!(nodes & route_bit(i)))
-            continue;
-        if (d->follows_session && freshness_has(d->session, t, i))
-            return has_tables(&t->nodes[i], d->tables) ? RR_BOUND : RR_RECENT;
-        any_has_tables |= has_tables(&t->nodes[i], d->tables);
+    if (r.state != CUTOFF_MET && s->commits.state < CUTOFF_BEHIND)
+        s->reason = cutoff_is_pending(r.state) ? RR_POSITION : reason;
+    cutoff_merge(&s->commits, &r);
+}
+
+static void need_sample(struct shortfall *s, enum route_reason reason)
+{
+    add_result(s, (struct cutoff_result){.state = CUTOFF_BEHIND}, reason);
+    s->needs_sample = true;
+}
+
+static inline void need_position(struct check *k, lsn_t lsn, enum route_reason reason)
+{
+    if (lsn > k->at->lsn)
+        add_result(&k->lacks, cutoff_check((struct cutoff){.lsn = lsn}, k->at, k->wal), reason);
+}
+
+/* The manager's fresh_at allows for flush_covers already. */
+static inline void need_moment(struct check *k, usec_t moment, bool unflushed,
+                               enum route_reason reason)
+{
+    if (!moment || (unflushed ? k->at->inserted_at : k->at->flushed_at) > moment)
+        return;
+    const struct cutoff c = {.moment = moment,
+                             .unflushed = unflushed || !k->topo->sample.flush_covers};
+    add_result(&k->lacks, cutoff_check(c, k->at, k->wal), reason);
+}
+
+static void need_past(struct check *k, const struct freshness *f, usec_t seen_write_at)
+{
+    const usec_t used_primary_at = f->dirty ? f->dirty_since : 0;
+    const bool unflushed = f->dirty_async || f->notified;
+    struct check inferred = *k;
+    need_moment(k, used_primary_at, unflushed || f->async_of_others, RR_DIRTY);
+    need_position(k, f->lsn, RR_FLOOR);
+    if (!seen_write_at || !k->wal->commits.seen)
+        return;
+    /* The flushed part of the past and the inferred writes together are as good as all of it. */
+    need_moment(&inferred, seen_write_at, true, RR_RECENT);
+    need_moment(&inferred, used_primary_at, unflushed, RR_DIRTY);
+    need_position(&inferred, f->lsn - f->others_bytes, RR_FLOOR);
+    if (inferred.lacks.commits.state <= k->lacks.commits.state)
+        *k = inferred;
+}
+
+/* An open read keeps the session on its replica until that replica's position is known. A position
+ * of the primary would bound the read too, but as a floor it could exclude every replica. */
+static void need_session(struct check *k, const struct demand *d, int node)
+{
+    const struct freshness *f = d->session;
+    const bool is_comparable = !f->lsn || f->timeline == k->topo->timeline;
+    if (is_comparable && (f->dirty || f->lsn > k->at->lsn))
+        need_past(k, f, d->cutoffs.seen_write_at);
+    if (!freshness_allows(f, k->topo, node))
+        need_sample(&k->lacks, RR_OPEN);
+    if (!is_comparable && !freshness_has(f, k->topo, node))
+        need_sample(&k->lacks, RR_FLOOR);
+}
+
+struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
+                                   const struct progress *at, const struct wal_facts *wal)
+{
+    BUG_ON(node < 0 || node >= t->n_nodes);
+    struct check k = {.topo = t, .at = at, .wal = wal};
+    need_moment(&k, d->cutoffs.tables.flushed_at, false, RR_RECENT);
+    need_moment(&k, d->cutoffs.tables.inserted_at, true, RR_RECENT);
+    /* A statement that looks like a write to the read's tables mostly is one. */
+    if (k.lacks.commits.state == CUTOFF_LIKELY)
+        k.lacks.commits.state = CUTOFF_UNKNOWN;
+    need_position(&k, d->cutoffs.streamed, RR_RECENT);
+    need_moment(&k, d->cutoffs.peers_at, false, RR_RECENT);
+    if (d->follows_session)
+        need_session(&k, d, node);
+    if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))
+        need_sample(&k.lacks, RR_BOUND);
+    return k.lacks;
+}
+
+struct shortfall demand_of_primary(const struct demand *d, lsn_t visible,
+                                   const struct wal_facts *wal)
+{
+    const struct freshness *f = d->session;
+    struct shortfall s = {0};
+    if (freshness_shown(f) || !d->follows_session)
+        return s;
+    /* The tables that the session of a token has read are not known. */
+    if (f->seen || !wal->commits.seen) {
+        need_sample(&s, RR_SHOWN);
+        return s;
     }
-    if (!any_has_tables)
-        return RR_RECENT;
-    if (!d->follows_session || freshness_settled(d->session))
-        return RR_FLOOR;
-    return d->session->dirty ? RR_DIRTY : RR_OPEN;
-}
-
-bool demand_met_by_primary(const struct demand *d, const struct topology *t, usec_t now)
-{
-    if (LIKELY(freshness_shown(d->session)) || !d->follows_session)
-        return true;
-    freshness_update(d->session, t, now);
-    return freshness_shown(d->session);
+    const struct cutoff seen = {.lsn = f->seen_upto, .moment = f->seen_upto ? 0 : f->seen_at};
+    const struct cutoff_result r = cutoff_check(seen, &(struct progress){.lsn = visible}, wal);
+    if (r.state >= CUTOFF_BEHIND)
+        need_sample(&s, RR_SHOWN);
+    else
+        add_result(&s, r, RR_SHOWN);
+    return s;
 }

@@ -3,7 +3,20 @@
 #ifndef TANIST_CORE_DEMAND_H
 #define TANIST_CORE_DEMAND_H
 
+#include "cutoff.h"
 #include "route.h"
+
+/* The cutoffs of a read besides its session's past, fixed at its arrival. 0 demands nothing. */
+struct read_cutoffs {
+    /* The last writes to its tables through this process, as inferred from their statements. */
+    struct route_need tables;
+    /* The last such write that the session may have seen (freshness_has_inferred_part). */
+    usec_t seen_write_at;
+    /* Other tanists had made by then all commits that they had acknowledged. */
+    usec_t peers_at;
+    /* The last commit to its tables that the stream had brought. This one is not promised. */
+    lsn_t streamed;
+};
 
 struct demand_in {
     /* The batch is safe on a replica, and read_write_split is on. */
@@ -16,7 +29,7 @@ struct demand_in {
     bool locked;
     enum consistency level;
     struct freshness *session;
-    struct route_need tables;
+    struct read_cutoffs cutoffs;
     /* The read's arrival, and the age of data that session and hint allow then. 0 is no limit. */
     usec_t began, max_lag, hinted_max_lag;
 };
@@ -29,8 +42,7 @@ struct demand {
     /* The batch must see what the session has written and read, if follows_session is set. */
     bool follows_session;
     struct freshness *session;
-    /* It must see the last writes to its tables. */
-    struct route_need tables;
+    struct read_cutoffs cutoffs;
     /* It must see every commit before the moment `oldest`, if bounded is set. */
     bool bounded;
     usec_t oldest;
@@ -39,12 +51,22 @@ struct demand {
 /* Returns the demand of a batch. The result borrows in->session, which must not be NULL. */
 struct demand demand_of(const struct demand_in *in);
 
-/* Returns true if a replica has all that is demanded. Call freshness_update first. */
-bool demand_met(const struct demand *d, const struct topology *t, int node);
-/* Returns what a set of replicas lacks. The set must not be empty. Call freshness_update first. */
-enum route_reason demand_lacking(const struct demand *d, const struct topology *t, uint64_t nodes);
-/* Returns true if the primary shows all that the batch must see. It can show a commit later than a
- * replica does. This function calls freshness_update itself, and only in that rare case. */
-bool demand_met_by_primary(const struct demand *d, const struct topology *t, usec_t now);
+/* What a node lacks of a demand. It is all zero if the node meets the demand. */
+struct shortfall {
+    struct cutoff_result commits;
+    enum route_reason reason;
+    /* Only a sample of the manager can end it. */
+    bool needs_sample;
+};
+
+/* Returns how far a replica is. `known` has the position history of each node, or is NULL. */
+struct progress demand_progress(const struct topology *t, const struct positions *known, int node);
+/* Returns what a replica that is as far as `at` lacks. Call freshness_update first. */
+struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
+                                   const struct progress *at, const struct wal_facts *wal);
+/* Returns what the primary lacks, if it shows all commits up to `visible`: it can show a commit
+ * later than a replica does. `wal` is about the tables that the session has read on replicas. */
+struct shortfall demand_of_primary(const struct demand *d, lsn_t visible,
+                                   const struct wal_facts *wal);
 
 #endif

@@ -2,16 +2,85 @@
 
 #include "replication/base/bug.h"
 
+/* PostgreSQL's default wal_writer_delay: WAL that no commit waits for is flushed about this late. */
+static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
+
 struct replicas {
     /* The replicas that are healthy and in scope, and those of them that meet the demand. */
     uint64_t readable, fresh;
     /* A readable replica lags so little that the read has the time to wait for it. */
     bool near;
+    /* The replicas that are worth a wait, and two sets as in struct eligible. */
+    uint64_t awaited, unconfirmed, behind;
+    struct shortfall least;
 };
 
 static bool in_scope(const struct route_scope *s, int node)
 {
     return !(s->forbidden & route_bit(node)) && (!s->only || (s->only & route_bit(node)));
+}
+
+struct shortfall eligible_shortfall(const struct demand *d, const struct eligible_in *in, int node)
+{
+    const struct progress at = demand_progress(in->topo, in->known, node);
+    return demand_of_replica(d, in->topo, node, &at, &in->wal);
+}
+
+static bool is_near(const struct eligible_in *in, const struct topo_node *n)
+{
+    return in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
+}
+
+/* With a stream, a read on the primary does not keep the session there. A long wait then pays only
+ * if the primary has more to do than the replica. */
+static usec_t longest_useful_wait(const struct eligible_in *in, int node)
+{
+    const bool primary_has_room =
+        in->in_flight && in->in_flight[in->topo->writer] <= in->in_flight[node] + 1;
+    return in->wal.commits.seen && primary_has_room ? in->time.wait / 2 : in->time.wait;
+}
+
+/* Returns true if the replica is likely to get what it lacks in time. */
+static bool wait_pays(const struct demand *d, const struct eligible_in *in, int node,
+                      const struct cutoff_result *lacks)
+{
+    if (cutoff_is_pending(lacks->state))
+        return in->time.for_position;
+    if (!is_near(in, &in->topo->nodes[node]))
+        return false;
+    if (d->replica_only || eligible_primary_obstacle(in) != RR_NONE || !lacks->node_at)
+        return true;
+    const usec_t replay = in->delays ? in->delays[node].expected : 0;
+    return lacks->state == CUTOFF_UNFLUSHED ? FLUSH_DELAY + replay <= in->time.wait
+                                            : replay <= longest_useful_wait(in, node);
+}
+
+/* The replica of the session's open read tells better than the others why the read cannot stay. */
+static bool is_less(const struct shortfall *a, const struct shortfall *b)
+{
+    if (a->commits.state != b->commits.state)
+        return a->commits.state < b->commits.state;
+    return b->reason == RR_OPEN || a->reason == RR_BOUND;
+}
+
+static void add_replica(struct replicas *r, const struct demand *d, const struct eligible_in *in,
+                        int node)
+{
+    const uint64_t bit = route_bit(node);
+    const struct shortfall s = eligible_shortfall(d, in, node);
+    const enum cutoff_state state = s.commits.state;
+    if (state == CUTOFF_MET || (state == CUTOFF_LIKELY && in->time.for_confirmation)) {
+        r->fresh |= bit;
+        r->unconfirmed |= state == CUTOFF_LIKELY ? bit : 0;
+        return;
+    }
+    const bool pays = !(in->avoid & bit) && wait_pays(d, in, node, &s.commits);
+    const bool needs_sample = r->least.needs_sample || (s.needs_sample && !s.commits.node_at);
+    if (!r->least.reason || (pays == (r->awaited != 0) ? is_less(&s, &r->least) : pays))
+        r->least = s;
+    r->least.needs_sample = needs_sample;
+    r->awaited |= pays ? bit : 0;
+    r->behind |= state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
 }
 
 static struct replicas survey_among(const struct demand *d, const struct eligible_in *in,
@@ -27,19 +96,19 @@ static struct replicas survey_among(const struct demand *d, const struct eligibl
         if (!(nodes & route_bit(i)) || !in_scope(&in->scope, i))
             continue;
         r.readable |= route_bit(i);
-        r.near |= in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
+        r.near |= is_near(in, n);
         weighted |= n->weight > 0 ? route_bit(i) : 0;
-        r.fresh |= demand_met(d, t, i) ? route_bit(i) : 0;
+        add_replica(&r, d, in, i);
     }
     /* A replica of weight 0 is not used just because the others are behind for a moment. */
-    if (r.near && weighted && !(r.fresh & weighted))
+    if ((r.awaited & weighted) && !(r.fresh & weighted))
         r.fresh = 0;
     return r;
 }
 
 static bool worth_waiting(const struct replicas *r, uint64_t avoid)
 {
-    return r->near && !(r->fresh & ~avoid) && (r->readable & ~avoid);
+    return r->awaited && !(r->fresh & ~avoid);
 }
 
 /* Returns the first group that can serve the read now or soon, or else all groups together. */
@@ -61,8 +130,7 @@ static bool primary_forbidden(const struct eligible_in *in)
     return primary != TOPO_NO_WRITER && (in->scope.forbidden & route_bit(primary));
 }
 
-/* Returns the reason why nothing may be sent to the primary, or RR_NONE. */
-static enum route_reason primary_obstacle(const struct eligible_in *in)
+enum route_reason eligible_primary_obstacle(const struct eligible_in *in)
 {
     const int primary = in->topo->writer;
     if (primary != TOPO_NO_WRITER && in->barred)
@@ -73,10 +141,26 @@ static enum route_reason primary_obstacle(const struct eligible_in *in)
     return primary_forbidden(in) ? RR_ZONE : RR_NONE;
 }
 
+struct shortfall eligible_primary_shortfall(const struct demand *d, const struct eligible_in *in,
+                                            lsn_t visible)
+{
+    struct wal_facts wal = in->wal;
+    wal.commits = in->commits_to_seen ? in->commits_to_seen(in->arg) : (struct table_commits){0};
+    return demand_of_primary(d, visible, &wal);
+}
+
+static struct shortfall primary_shortfall(const struct demand *d, const struct eligible_in *in)
+{
+    if (LIKELY(freshness_shown(d->session)) || !d->follows_session)
+        return (struct shortfall){0};
+    freshness_update(d->session, in->topo, in->now);
+    return eligible_primary_shortfall(d, in, in->topo->sample.visible_lsn);
+}
+
 /* A write must also see what its session has read on a replica, or it would miss those rows. */
 static bool primary_is_behind(const struct demand *d, const struct eligible_in *in)
 {
-    return in->time.monotonic && !demand_met_by_primary(d, in->topo, in->now);
+    return in->time.monotonic && primary_shortfall(d, in).reason != RR_NONE;
 }
 
 static bool may_wait_for_primary(const struct demand *d, const struct route_time *time)
@@ -94,29 +178,38 @@ static void use_nodes(struct eligible *e, uint64_t nodes, uint64_t full)
 
 static void use_primary(struct eligible *e, const struct demand *d, const struct eligible_in *in)
 {
-    const enum route_reason obstacle = primary_obstacle(in);
+    const enum route_reason obstacle = eligible_primary_obstacle(in);
     if (obstacle != RR_NONE) {
         e->kind = obstacle == RR_ZONE ? ROUTE_REFUSE : ROUTE_HOLD;
         e->reason = obstacle;
         return;
     }
     use_nodes(e, route_bit(in->topo->writer), in->full);
-    if (e->kind == ROUTE_TO_NODE && primary_is_behind(d, in)) {
-        const bool waits = may_wait_for_primary(d, &in->time);
-        e->kind = waits ? ROUTE_WAIT : ROUTE_TO_NODE;
-        e->reason = waits ? RR_SHOWN : RR_BACK;
-        e->want_sample |= waits;
+    if (e->kind != ROUTE_TO_NODE || !in->time.monotonic)
+        return;
+    e->primary_lacks = primary_shortfall(d, in);
+    if (e->primary_lacks.reason == RR_NONE)
+        return;
+    if (e->primary_lacks.commits.state == CUTOFF_LIKELY && e->basis == ELIGIBLE_FALLBACK &&
+        in->harmless && in->time.for_confirmation) {
+        e->unconfirmed = e->nodes;
+        return;
     }
+    const bool waits = may_wait_for_primary(d, &in->time);
+    e->kind = waits ? ROUTE_WAIT : ROUTE_TO_NODE;
+    e->reason = waits ? RR_SHOWN : RR_BACK;
+    e->want_sample |= waits;
 }
 
 /* Returns the primary if it takes a share of the reads that a replica could serve, or 0. */
 static uint64_t primary_share(const struct demand *d, const struct eligible_in *in)
 {
     const int primary = in->topo->writer;
-    if (in->scope.primary_weight == 0 || d->replica_only || primary_obstacle(in) != RR_NONE ||
-        in->topo->nodes[primary].drained || !in_scope(&in->scope, primary))
+    if (in->scope.primary_weight == 0 || d->replica_only ||
+        eligible_primary_obstacle(in) != RR_NONE || in->topo->nodes[primary].drained ||
+        !in_scope(&in->scope, primary))
         return 0;
-    return demand_met_by_primary(d, in->topo, in->now) ? route_bit(primary) : 0;
+    return primary_shortfall(d, in).reason == RR_NONE ? route_bit(primary) : 0;
 }
 
 /* A replica that refuses logins is a candidate only if no other node could serve the read. */
@@ -126,7 +219,7 @@ static uint64_t candidates(const struct demand *d, const struct eligible_in *in,
     if (r->fresh & ~in->avoid)
         return (r->fresh & ~in->avoid) | primary_share(d, in);
     const bool has_fallback = in->scope.when_no_replica == NO_REPLICA_PRIMARY && !d->replica_only &&
-                              primary_obstacle(in) == RR_NONE;
+                              eligible_primary_obstacle(in) == RR_NONE;
     return has_fallback || (r->readable & ~in->avoid) ? 0 : r->fresh;
 }
 
@@ -137,7 +230,9 @@ static void fall_back(struct eligible *e, const struct demand *d, const struct e
     const bool behind = (r->readable & ~in->avoid) != 0;
     const enum no_replica policy = behind ? NO_REPLICA_PRIMARY : in->scope.when_no_replica;
     e->basis = ELIGIBLE_FALLBACK;
-    e->reason = behind ? demand_lacking(d, in->topo, r->readable) : RR_NO_REPLICA;
+    e->reason = behind ? r->least.reason : RR_NO_REPLICA;
+    e->replica_lacks = r->least;
+    e->behind = r->behind;
     e->want_sample = behind;
     if (worth_waiting(r, in->avoid))
         e->kind = ROUTE_WAIT;
@@ -163,6 +258,7 @@ struct eligible eligible_nodes(const struct demand *d, const struct eligible_in 
     struct eligible e = {.basis = ELIGIBLE_REPLICAS,
                          .reason = RR_READ,
                          .fresh = r.fresh,
+                         .unconfirmed = r.unconfirmed,
                          .soon = r.near ? r.readable & ~in->avoid & ~in->full : 0};
     if (nodes)
         use_nodes(&e, nodes, in->full);
@@ -174,7 +270,7 @@ struct eligible eligible_nodes(const struct demand *d, const struct eligible_in 
 bool eligible_waits(const struct demand *d, const struct eligible_in *in, const struct eligible *e)
 {
     /* A wait for a replica ends when the read falls back. The wait for the primary is a new one. */
-    if (e->basis == ELIGIBLE_FALLBACK && in->time.for_replica)
+    if (e->basis == ELIGIBLE_FALLBACK && (in->time.for_replica || in->time.for_position))
         return e->kind == ROUTE_WAIT && e->reason != RR_SHOWN;
     return e->basis != ELIGIBLE_REPLICAS && primary_is_behind(d, in) &&
            may_wait_for_primary(d, &in->time);
@@ -190,7 +286,7 @@ static struct demand on_open_connection(struct demand d)
 
 enum route_fit eligible_fit(const struct demand *d, const struct eligible_in *in, int node)
 {
-    BUG_ON(node < 0 || node >= TOPO_NODES_MAX);
+    BUG_ON(node < 0 || node >= TOPO_NODES_MAX || in->time.for_confirmation);
     const bool hinted_away = in->scope.only && !(in->scope.only & route_bit(node));
     struct demand open = on_open_connection(*d);
     if (d->primary == RR_NONE && !hinted_away && survey(&open, in, route_bit(node)).fresh)
@@ -202,8 +298,11 @@ enum route_fit eligible_fit(const struct demand *d, const struct eligible_in *in
     /* The survey may have found a failover, after which the connection's past counts for nothing. */
     open = on_open_connection(*d);
     freshness_update(d->session, in->topo, in->now);
-    if (!demand_met(&open, in->topo, node))
-        return FIT_BEHIND;
+    /* No transaction waits or fails for a commit that is not promised. */
+    open.cutoffs.streamed = 0;
+    const enum cutoff_state state = eligible_shortfall(&open, in, node).commits.state;
+    if (state != CUTOFF_MET)
+        return cutoff_is_pending(state) && in->time.for_position ? FIT_PENDING : FIT_BEHIND;
     const struct topo_node *n = &in->topo->nodes[node];
     const bool up = n->unreadable == READ_OK || n->unreadable == READ_LAG_TIME ||
                     n->unreadable == READ_LAG_BYTES;

@@ -1,5 +1,5 @@
 /* The second step of routing: which nodes may serve this demand? If none may, this step also says
- * whether the batch waits or is refused. Load plays no part in it.
+ * whether the batch waits or is refused. Load decides only whether a wait pays.
  *
  * Pure. The functions bring the session's freshness and scope.lag up to date with the snapshot, and
  * change nothing else. So they may be called any number of times for one batch. */
@@ -7,6 +7,7 @@
 #define TANIST_CORE_ELIGIBLE_H
 
 #include "demand.h"
+#include "replay_delay.h"
 #include "rules.h"
 
 /* The nodes that settings, rule and hint allow. */
@@ -32,6 +33,8 @@ struct route_time {
     /* The batch may wait for a replica that lags by no more than `wait`. */
     bool for_replica;
     usec_t wait;
+    /* It may wait for the primary's position and the stream before it is sent, and after that. */
+    bool for_position, for_confirmation;
     /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
     bool monotonic, for_primary;
     /* Another session has waited in vain for the primary to show what replicas showed then. */
@@ -47,6 +50,18 @@ struct eligible_in {
     uint64_t avoid, full;
     /* This tanist has no write lease, so it may not use the primary. */
     bool barred;
+    /* The batch may run twice on the primary, because it certainly has no effect. */
+    bool harmless;
+    /* The facts about the batch's tables. */
+    struct wal_facts wal;
+    /* Returns the commits to the tables that the session has read on replicas. Only a batch for the
+     * primary needs them, so they are not looked up in advance. It may be NULL. */
+    struct table_commits (*commits_to_seen)(const void *arg);
+    const void *arg;
+    /* These arrays are indexed by node. Each may be NULL. */
+    const struct positions *known;
+    const struct replay_delay *delays;
+    const uint32_t *in_flight;
 };
 
 enum eligible_basis {
@@ -68,7 +83,21 @@ struct eligible {
     uint64_t fresh, soon;
     /* Newer WAL positions could change the result. */
     bool want_sample;
+    /* The answer of these nodes must be held until the demand is known to be met. */
+    uint64_t unconfirmed;
+    /* The replicas that lack a flushed commit. */
+    uint64_t behind;
+    /* What the nearest replica lacks, if none is eligible, and what the primary does. */
+    struct shortfall replica_lacks, primary_lacks;
 };
+
+/* Returns the reason why nothing may be sent to the primary, or RR_NONE. */
+enum route_reason eligible_primary_obstacle(const struct eligible_in *in);
+/* Returns what the primary lacks, if it shows all commits up to `visible`. */
+struct shortfall eligible_primary_shortfall(const struct demand *d, const struct eligible_in *in,
+                                            lsn_t visible);
+/* Returns what a replica lacks now. Call freshness_update first. */
+struct shortfall eligible_shortfall(const struct demand *d, const struct eligible_in *in, int node);
 
 /* Returns the nodes for a batch that has no server connection. in->topo must not be NULL. */
 struct eligible eligible_nodes(const struct demand *d, const struct eligible_in *in);

@@ -30,7 +30,8 @@ bool consistency_parse(const char *text, enum consistency *out)
 void freshness_primary(struct freshness *f, bool async, usec_t now)
 {
     f->dirty = true;
-    f->dirty_async |= async || f->async_commit;
+    f->async_of_others |= async;
+    f->dirty_async |= f->async_commit;
     f->dirty_since = now;
     f->met = false;
     f->open = false; /* the primary has all that replicas have */
@@ -72,6 +73,8 @@ void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_
     /* A read at level eventual may follow an open one elsewhere. Only the primary's position bounds both. */
     if (f->open && (f->node != node || f->incarnation != incarnation))
         incarnation = 0;
+    f->seen_on_several = f->seen_at && !f->met &&
+                         (f->seen_on_several || f->node != node || f->incarnation != incarnation);
     f->open = true;
     f->node = (int16_t)node;
     f->incarnation = incarnation;
@@ -104,11 +107,15 @@ static void raise_to(struct freshness *f, const struct topology *t, lsn_t lsn)
     }
     if (f->margin > f->lsn - lsn)
         f->margin = f->lsn - lsn;
+    if (f->others_bytes > f->lsn - lsn)
+        f->others_bytes = f->lsn - lsn;
 }
 
 /* After raise_to: raises the floor to `end` by bytes whose loss is not reported. */
 static void add_margin(struct freshness *f, lsn_t end)
 {
+    if (end > f->lsn - f->others_bytes)
+        f->others_bytes = end < f->lsn ? f->lsn - end : 0;
     if (end <= f->lsn)
         return;
     f->margin += end - f->lsn;
@@ -117,28 +124,46 @@ static void add_margin(struct freshness *f, lsn_t end)
 
 /* The primary's flush position includes heartbeats and commits that still wait for the quorum. A failover drops those although no
  * client has seen them. */
-static void raise_to_flushed(struct freshness *f, const struct topology *t)
+static void raise_to_flushed(struct freshness *f, const struct topology *t,
+                             const struct topo_sample *s)
 {
-    const struct topo_sample *s = &t->sample;
     raise_to(f, t,
              s->has_quorum && s->confirmed_lsn < s->flush_lsn ? s->confirmed_lsn : s->flush_lsn);
     add_margin(f, s->flush_lsn);
 }
 
 /* A write in the margin keeps its id, which shows whether a forced failover has lost it. */
-static void close_dirty(struct freshness *f, const struct topology *t)
+static void close_dirty(struct freshness *f, const struct topology *t, const struct topo_sample *s)
 {
-    const bool flushed = t->sample.flush_covers && !f->dirty_async;
+    const bool flushed = s->flush_covers && !f->dirty_async && !f->async_of_others;
+    const lsn_t before = f->lsn - f->others_bytes;
+    const lsn_t certain = before > s->flush_lsn ? before : s->flush_lsn;
     check_write(f, t);
-    if (!flushed || !t->sample.has_quorum)
+    if (!flushed || !s->has_quorum)
         f->xid = 0;
     if (flushed)
-        raise_to_flushed(f, t);
+        raise_to_flushed(f, t, s);
     else
-        raise_to(f, t, freshness_position(&t->sample, true));
+        raise_to(f, t, freshness_position(s, true));
     if (f->notified)
-        add_margin(f, freshness_position(&t->sample, true));
-    f->dirty = f->dirty_async = f->notified = false;
+        add_margin(f, freshness_position(s, true));
+    else if (f->async_of_others && !f->dirty_async && s->flush_covers && f->lsn > certain)
+        f->others_bytes = f->lsn - certain;
+    f->dirty = f->dirty_async = f->async_of_others = f->notified = false;
+}
+
+void freshness_bound(struct freshness *f, const struct topology *t, const struct positions *primary)
+{
+    BUG_ON(!f->dirty);
+    const struct position *p = positions_after(primary, f->dirty_since);
+    if (!p || (f->lsn && f->timeline != t->timeline) ||
+        (f->system_identifier && f->system_identifier != t->system_identifier))
+        return;
+    struct topo_sample s = t->sample;
+    s.flush_lsn = p->lsn;
+    s.insert_lsn = p->inserted;
+    f->system_identifier = t->system_identifier;
+    close_dirty(f, t, &s);
 }
 
 static const struct topo_fork *fork_of(const struct topology *t, uint32_t timeline)
@@ -155,6 +180,7 @@ static void translate(struct freshness *f, const struct topology *t, usec_t now)
     if (t->timeline == 0 || t->timeline < f->timeline)
         return; /* the snapshot is the older one: nobody has the floor until a newer one comes */
     check_write(f, t);
+    f->others_bytes = 0;
     const struct topo_fork *fork = fork_of(t, f->timeline);
     if (!t->lineage_known || !fork) {
         /* Nobody can tell: whatever the new primary has by now is a floor that is certainly high enough. */
@@ -201,7 +227,7 @@ static void close_read(struct freshness *f, const struct topology *t)
     if (knows_read(f, t))
         raise_to(f, t, t->nodes[f->node].replay_lsn);
     else if (t->sample.sent_at > f->read_at && !awaits_own_sample(f, t))
-        raise_to_flushed(f, t);
+        raise_to_flushed(f, t, &t->sample);
     else
         return;
     f->open = false;
@@ -227,10 +253,10 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
     if (f->lsn != 0 && f->timeline != t->timeline)
         return; /* from the future: what is sampled now says nothing about it */
     if (f->dirty && t->sample.sent_at > f->dirty_since)
-        close_dirty(f, t);
+        close_dirty(f, t, &t->sample);
     if (f->open)
         close_read(f, t);
-    if (f->seen_at && f->seen_upto == 0 && knows_read(f, t))
+    if (f->seen_at && f->seen_upto == 0 && !f->seen_on_several && knows_read(f, t))
         f->seen_upto = t->nodes[f->node].replay_lsn;
     /* A replica that was promoted shows all that it has shown. */
     if (f->seen_at < t->sample.visible_at || (f->read_at && f->node == t->writer) ||
@@ -244,9 +270,7 @@ bool freshness_has(const struct freshness *f, const struct topology *t, int i)
 {
     BUG_ON(i < 0 || i >= t->n_nodes);
     const struct topo_node *n = &t->nodes[i];
-    if (f->dirty)
-        return false;
-    if (f->open && (i != f->node || f->incarnation == 0 || n->incarnation != f->incarnation))
+    if (f->dirty || !freshness_allows(f, t, i))
         return false;
     return f->lsn == 0 || (n->timeline == f->timeline && n->replay_lsn >= f->lsn);
 }
@@ -277,6 +301,7 @@ int freshness_take_token(struct freshness *f, const char *text)
         return ERR_INVALID;
     /* Even if the token is no higher: lsn may be the primary's position, which the replica lacks. */
     f->met = false;
+    f->others_bytes = 0;
     /* Of two timelines the newer one wins: a position of the older one above the fork is lost anyway, one below is lower. */
     if (f->lsn == 0 || tli > f->timeline || (tli == f->timeline && lsn > f->lsn)) {
         f->timeline = (uint32_t)tli;

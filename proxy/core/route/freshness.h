@@ -24,6 +24,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
 #include "replication/core/topology.h"
+#include "positions.h"
 
 /* Each level promises what those before it do, but for ACKNOWLEDGED, which only adds to SESSION. A takeover passes these numbers. */
 enum consistency {
@@ -52,8 +53,12 @@ struct freshness {
     bool dirty_async; /* dirty: the flush position does not bound it */
     /* dirty: by a notification, whose sender may have committed without a flush. */
     bool notified;
+    /* dirty: other sessions of this process may have committed without a flush. */
+    bool async_of_others;
+    /* seen_at stands for several replicas, and the last of them may be behind the others. */
+    bool seen_on_several;
     bool open;
-    /* The replica that was chosen last had the floor, and only reads there have raised it since. */
+    /* The replica that was chosen last had the whole floor, and only reads there have raised it since. */
     bool met;
     int16_t node;        /* open: of the read */
     int64_t incarnation; /* open: of the server that it ran on; 0: not known */
@@ -70,6 +75,8 @@ struct freshness {
     /* The bytes of lsn that are there only in case a notification's commit was not flushed, or that the
      * quorum was not known to have. A failover that drops no more than these is not reported as a loss. */
     lsn_t margin;
+    /* The bytes of lsn that are there only for async_of_others. */
+    lsn_t others_bytes;
     uint64_t system_identifier; /* all of it is of that cluster; 0: not known yet */
 };
 
@@ -86,8 +93,19 @@ void freshness_give_up(struct freshness *f);
 /* The session read on a replica. incarnation is 0 if the connection is newer than what is known of the server. */
 void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_t now);
 
+/* Bounds a dirty session by the first position in the primary's history that can. That is lower
+ * than the snapshot's, so call this before freshness_update. */
+void freshness_bound(struct freshness *f, const struct topology *t,
+                     const struct positions *primary);
 /* Takes over what the snapshot says. */
 void freshness_update(struct freshness *f, const struct topology *t, usec_t now);
+
+/* Returns true unless an open read has run on another server than that of node i. */
+static inline bool freshness_allows(const struct freshness *f, const struct topology *t, int i)
+{
+    return !f->open ||
+           (i == f->node && f->incarnation && t->nodes[i].incarnation == f->incarnation);
+}
 
 /* After freshness_update: is everything below the floor on node i, and everything that is not known as a floor yet? */
 bool freshness_has(const struct freshness *f, const struct topology *t, int i);
@@ -96,6 +114,13 @@ bool freshness_has(const struct freshness *f, const struct topology *t, int i);
 static inline bool freshness_shown(const struct freshness *f)
 {
     return (f->seen | (lsn_t)f->seen_at) == 0;
+}
+
+/* Returns true if a part of the session's past stands only for unflushed commits of this process's
+ * other sessions. The stream cannot tell their tables yet, but their statements have. */
+static inline bool freshness_has_inferred_part(const struct freshness *f)
+{
+    return f->others_bytes || f->async_of_others;
 }
 
 /* Nothing is open: the floor alone says what reads must have reached. */

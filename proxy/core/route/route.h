@@ -41,7 +41,8 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_GOES_ON, "goes-on", "where its transaction began, or its session is bound")               \
     X(RR_RECENT, "recent-write",                                                                   \
       "no replica has replayed the last write to a table that it reads")                           \
-    X(RR_LOCKED, "table-lock", "DDL holds or waits for a table that it may read")
+    X(RR_LOCKED, "table-lock", "DDL holds or waits for a table that it may read")                  \
+    X(RR_POSITION, "position", "the primary's WAL position or the WAL stream has not arrived yet")
 
 enum route_reason {
     RR_NONE = 0,
@@ -101,11 +102,14 @@ enum route_fit {
     /* The replica is drained or in doubt, or a hint or rule prefers another one. */
     FIT_UNWANTED,
     /* The read asks for the primary. */
-    FIT_NOT_PRIMARY
+    FIT_NOT_PRIMARY,
+    /* The primary's position or the WAL stream will tell in a moment whether the replica is behind. */
+    FIT_PENDING
 };
 
 /* Each read on the primary raises the session's floor. While others write, a busy session would never find a lagging replica that
- * has it. So a session that has been on the primary for this reason alone, for some time, waits longer once.
+ * has it, unless the WAL stream tells the tables of those commits.
+ * So a session that has been on the primary for this reason alone, for some time, waits longer once.
  *
  * route_note_behind keeps *behind_since, the beginning of that time or 0, up to date with a decision. route_wait_for returns how
  * long the next read may wait. */

@@ -138,6 +138,8 @@ static enum txnode decide_by_fit(const struct txnode_in *in, enum txnode stay)
     const bool loses_time = must_keep_time(in) && in->progress != TXN_TIME_LOST;
     if (in->fit == FIT_SERVES)
         return stay;
+    if (in->fit == FIT_PENDING)
+        return TXNODE_WAIT;
     if (in->confined || !can_begin_again(in)) {
         if (in->fit == FIT_BEHIND)
             return in->waited == TXNODE_WAITED_LONG ? TXNODE_REFUSE : TXNODE_WAIT;

@@ -1,0 +1,312 @@
+#include "fresh_reads.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/log.h"
+#include "replication/manager.h"
+#include "proxy/metadata/catalog_ref.h"
+#include "proxy/metadata/last_commits.h"
+#include "proxy/metadata/peers.h"
+#include "proxy/pool/last_writes.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/position_query.h"
+#include "proxy/context/worker.h"
+#include "proxy/client/state/async_commits.h"
+#include "proxy/client/state/client.h"
+#include "proxy/client/state/route_options.h"
+#include "proxy/client/state/track_writes.h"
+
+/* A primary that is slow to tell its position would be no faster with the read. So a read waits at
+ * least this long for the position, and an overloaded primary does not attract all reads. */
+static const usec_t POSITION_WAIT = 250 * USEC_PER_MS;
+
+/* A worker reports reads that fall back at most once in this time. */
+static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
+
+/* -- cutoffs --------------------------------------------------------------------------------- */
+
+/* Returns nothing if the stream is of another life of the primary than the snapshot. */
+static struct table_commits commits_to(const struct client *c, const struct table_reads *tables)
+{
+    const struct pool_group *g = c->group;
+    const struct topology *t = worker_topo(c->w, g->cluster);
+    const struct table_commits k = last_commits_of(c->w->proxy, g->cluster, g->catalog, tables);
+    const bool is_current = t && t->writer != TOPO_NO_WRITER && k.timeline == t->timeline &&
+                            k.incarnation == t->nodes[t->writer].incarnation;
+    return is_current ? k : (struct table_commits){0};
+}
+
+static struct table_commits commits_to_seen(const void *client)
+{
+    const struct client *c = client;
+    /* The tables of a session that came from another process are not known. */
+    return c->reads.seen_tables.map_id ? commits_to(c, &c->reads.seen_tables)
+                                       : (struct table_commits){0};
+}
+
+/* Returns true if statements may follow on the batch's connection that are not checked in their
+ * turn, or that have never had to wait at this level. */
+static bool has_unknown_sequel(const struct client *c, enum consistency level)
+{
+    const struct batch *b = c->batch;
+    const bool in_block = c->session.deferred || c->session.tx != TX_IDLE;
+    if (client_route_mode(c) == ROUTE_REPLICA &&
+        (b->bits != CLASS_READ || in_block || c->group->conf.pool_mode == POOL_SESSION))
+        return true;
+    if ((b->facts & BATCH_FLUSH) && !in_block)
+        return true;
+    return level == CONSISTENCY_SESSION && (in_block || (b->each & CLASS_TX_BEGIN)) &&
+           txn_read_only(&c->txn);
+}
+
+/* The read's first look at the stream fixes the cutoff, so that it chases no later commits. */
+static void pin_streamed(struct read_cutoffs *cutoffs, struct table_commits k)
+{
+    const lsn_t brought = k.last < k.seen ? k.last : k.seen;
+    if (cutoffs->streamed > brought)
+        cutoffs->streamed = brought;
+}
+
+void fresh_reads_begin(struct client *c, usec_t arrived)
+{
+    const enum consistency level = client_route_level(c);
+    const struct last_writes *writes = c->group->last_writes;
+    struct freshness *f = &c->session.floor;
+    struct reads *r = &c->reads;
+    r->tables = track_writes_tables(c);
+    r->cutoffs = (struct read_cutoffs){0};
+    if (level == CONSISTENCY_ACKNOWLEDGED) {
+        r->cutoffs.tables = last_writes_need(writes, &r->tables.slots, arrived);
+        /* pin_streamed lowers this before it is used. */
+        r->cutoffs.streamed = UINT64_MAX;
+        if (c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_CLUSTER)
+            r->cutoffs.peers_at = peers_committed_by(c->w->proxy, c->group->cluster, arrived);
+    } else if (level == CONSISTENCY_GLOBAL && f->dirty_since < arrived) {
+        freshness_primary(f, client_async_anywhere(c), arrived);
+    }
+    if (UNLIKELY(has_unknown_sequel(c, level))) {
+        pin_streamed(&r->cutoffs, commits_to(c, &r->tables));
+        slotset_add(&r->tables.slots, SLOT_ANY_WRITE);
+    }
+    if (UNLIKELY(freshness_has_inferred_part(f)))
+        r->cutoffs.seen_write_at =
+            last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
+}
+
+usec_t fresh_reads_deadline(const struct client *c, usec_t began)
+{
+    const usec_t wait = c->group->rules.freshness_wait;
+    return began + (wait > POSITION_WAIT ? wait : POSITION_WAIT);
+}
+
+static bool is_out_of_reach(enum route_reason obstacle)
+{
+    return obstacle == RR_NO_WRITER || obstacle == RR_NO_WRITE_LEASE;
+}
+
+void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
+{
+    BUG_ON(!in->topo);
+    const int cluster = c->group->cluster;
+    struct freshness *f = &c->session.floor;
+    if (!is_read && freshness_shown(f))
+        return;
+    in->known = position_query_known(c->w, cluster);
+    in->delays = c->w->routing.fresh[cluster].delays;
+    in->in_flight = c->w->pools.in_flight[cluster];
+    in->wal.now = in->now;
+    /* Without the write lease, another node may have been promoted before the position was read. */
+    if (!is_out_of_reach(eligible_primary_obstacle(in)))
+        in->wal.primary = &in->known[in->topo->writer];
+    if (f->dirty && in->wal.primary)
+        freshness_bound(f, in->topo, in->wal.primary);
+    in->commits_to_seen = commits_to_seen;
+    in->arg = c;
+    if (!is_read)
+        return;
+    in->wal.commits = commits_to(c, &c->reads.tables);
+    pin_streamed(&c->reads.cutoffs, in->wal.commits);
+    /* Without a stream, the session's own writes would mostly refute an unconfirmed read. */
+    if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
+        in->time.for_confirmation = false;
+    in->harmless = !(c->batch->footprint.facts & FOOTPRINT_OPAQUE_CODE) && c->group->catalog &&
+                   !atomic_load_explicit(&c->group->catalog->outdated, memory_order_relaxed) &&
+                   !slotset_has(&c->reads.tables.slots, SLOT_ANY_WRITE);
+}
+
+struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in)
+{
+    struct read_cutoffs k = c->reads.cutoffs;
+    const enum route_reason obstacle = eligible_primary_obstacle(in);
+    if (obstacle != RR_NONE || ((in->full | in->avoid) & route_bit(in->topo->writer)) ||
+        client_route_mode(c) == ROUTE_REPLICA)
+        k.streamed = 0;
+    if (is_out_of_reach(obstacle) &&
+        in->now >= c->w->routing.fresh[c->group->cluster].switches_until)
+        k.peers_at = 0;
+    return k;
+}
+
+/* -- requests -------------------------------------------------------------------------------- */
+
+static void request_sample(const struct client *c, enum sample_need need)
+{
+    manager_want_sample(c->w->proxy->manager, c->group->cluster, need);
+}
+
+void fresh_reads_request(struct client *c, const struct shortfall *s)
+{
+    const int cluster = c->group->cluster;
+    const int primary = worker_topo(c->w, cluster)->writer;
+    const usec_t after = s->commits.position_after;
+    /* A session that only reads on replicas needs no position but those of this process's writes.
+     * One sample of the manager gives these to all workers. */
+    const bool is_shared = !c->session.floor.dirty && after != c->reads.cutoffs.peers_at &&
+                           after != c->session.floor.seen_at;
+    if (after && (is_shared || primary == TOPO_NO_WRITER))
+        request_sample(c, SAMPLE_AWAITED);
+    else if (after)
+        position_query_after(c->w, cluster, primary, after);
+    if (s->commits.stream_at && !last_commits_await(c->w, cluster, s->commits.stream_at))
+        position_query_wake(c->w, cluster);
+}
+
+void fresh_reads_await(struct client *c, const struct eligible_in *in, const struct eligible *e)
+{
+    const bool for_primary = c->route_reason == RR_SHOWN;
+    const struct shortfall *s = for_primary ? &e->primary_lacks : &e->replica_lacks;
+    if (cutoff_is_pending(s->commits.state)) {
+        fresh_reads_request(c, s);
+        /* The sample has the wait checked even if the stream stands still. */
+        request_sample(c, SAMPLE_OF_USE);
+    } else if (for_primary) {
+        request_sample(c, SAMPLE_VISIBLE);
+    } else if (s->needs_sample || !e->behind || !in->wal.commits.seen) {
+        request_sample(c, SAMPLE_AWAITED);
+    } else {
+        fresh_reads_request(c, s);
+        position_query_poll(c->w, c->group->cluster, e->behind, c->reads.began);
+    }
+}
+
+static void time_replicas(struct client *c, const struct eligible_in *in, const struct eligible *e)
+{
+    const struct cutoff_result *lacks = &e->replica_lacks.commits;
+    if (lacks->state != CUTOFF_BEHIND || !lacks->node_at || !in->wal.primary)
+        return;
+    /* A token may name a position that no replica will ever reach. */
+    const struct position *newest = positions_newest(in->wal.primary);
+    if (lacks->node_at > in->wal.commits.seen && (!newest || lacks->node_at > newest->lsn))
+        return;
+    for (int i = 0; i < in->topo->n_nodes; i++) {
+        struct replay_delay *d = &c->w->routing.fresh[c->group->cluster].delays[i];
+        if (!(e->behind & route_bit(i)))
+            continue;
+        replay_delay_miss(d, &in->known[i], lacks->node_at, in->now);
+        if (in->wal.commits.seen)
+            position_query_poll(c->w, c->group->cluster, route_bit(i), d->since - d->expected);
+    }
+}
+
+/* Returns the slot whose commit keeps the read off the replicas, or SLOTS_NR if none is known. */
+static uint16_t missing_slot(const struct client *c, const struct eligible_in *in)
+{
+    const struct pool_group *g = c->group;
+    const struct table_reads *tables = &c->reads.tables;
+    for (int i = 0; in->wal.commits.seen && i < in->topo->n_nodes; i++)
+        if (i != in->topo->writer && in->topo->nodes[i].unreadable == READ_OK &&
+            demand_progress(in->topo, in->known, i).lsn < in->wal.commits.last)
+            return SLOT_ANY_WRITE;
+    return c->route_reason == RR_RECENT && c->reads.cutoffs.peers_at < c->reads.began
+               ? (uint16_t)last_writes_newest_slot(g->last_writes, &tables->slots)
+               : SLOTS_NR;
+}
+
+void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
+                        const struct route_out *out)
+{
+    const struct topology *t = in->topo;
+    struct reads *r = &c->reads;
+    r->slot = SLOTS_NR;
+    r->unconfirmed = out->kind == ROUTE_TO_NODE && (e->unconfirmed & route_bit(out->node));
+    if (r->unconfirmed) {
+        r->node = (int16_t)out->node;
+        r->epoch = t->epoch;
+        r->progress = out->node == t->writer ? (struct progress){.lsn = t->sample.visible_lsn}
+                                             : demand_progress(t, in->known, out->node);
+    }
+    if (e->replica_lacks.commits.state >= CUTOFF_BEHIND) {
+        r->slot = missing_slot(c, in);
+        time_replicas(c, in, e);
+    }
+    if (out->kind == ROUTE_WAIT && !out->rebalances)
+        fresh_reads_await(c, in, e);
+}
+
+enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
+{
+    struct reads *r = &c->reads;
+    BUG_ON(!r->unconfirmed);
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    if (t->epoch != r->epoch)
+        return CUTOFF_BEHIND;
+    struct eligible_in in = {
+        .topo = t, .now = now, .barred = worker_bars(c->w, c->group->cluster, now)};
+    r->cutoffs.streamed = 0;
+    fresh_reads_facts(c, &in, true);
+    const struct demand d = {
+        .follows_session = true, .session = &c->session.floor, .cutoffs = r->cutoffs};
+    const struct shortfall lacks = r->node == t->writer
+                                       ? eligible_primary_shortfall(&d, &in, r->progress.lsn)
+                                       : demand_of_replica(&d, t, r->node, &r->progress, &in.wal);
+    r->unconfirmed = lacks.commits.state != CUTOFF_MET;
+    if (cutoff_is_pending(lacks.commits.state))
+        fresh_reads_request(c, &lacks);
+    else if (!r->unconfirmed && r->node == t->writer)
+        c->session.floor.seen_at = 0;
+    return lacks.commits.state;
+}
+
+/* -- records --------------------------------------------------------------------------------- */
+
+void fresh_reads_fall_back(struct client *c)
+{
+    struct worker_fresh *s = &c->w->routing.fresh[c->group->cluster];
+    const usec_t now = worker_now();
+    c->w->stats.local_fallbacks++;
+    if (now < s->reports_at)
+        return;
+    s->reports_at = now + FALLBACK_REPORT_GAP;
+    LOG_AT(LOG_WARNING, "consistency.fallback",
+           LOG_KV({"cluster", worker_topo(c->w, c->group->cluster)->cluster}),
+           "the primary is out of reach: reads on replicas may miss the last commits through "
+           "other tanists; set consistency = global to have them wait instead");
+}
+
+void fresh_reads_saw(struct client *c)
+{
+    struct table_reads *seen = &c->reads.seen_tables;
+    const struct batch *b = c->batch;
+    if (!c->session.floor.seen_at)
+        *seen = (struct table_reads){.map_id = c->reads.tables.map_id};
+    slotset_merge(&seen->slots, &c->reads.tables.slots);
+    slotset_merge(&seen->slots, &b->footprint.reads);
+    if (seen->map_id != c->reads.tables.map_id || (b->each & ~(unsigned)(CLASS_READ | CLASS_TX)))
+        slotset_add(&seen->slots, SLOT_ANY_WRITE);
+}
+
+/* A primary that is withdrawn while it answers is being switched over. Reads then wait for the new
+ * one rather than fall back, but not for so long that they would fail. */
+void fresh_reads_new_epoch(struct worker *w, int cluster)
+{
+    const struct topology *t = worker_topo(w, cluster);
+    struct worker_fresh *s = &w->routing.fresh[cluster];
+    const int was = s->primary - 1;
+    memset(s->delays, 0, (size_t)t->n_nodes * sizeof(s->delays[0]));
+    if (t->writer == TOPO_NO_WRITER && was >= 0 && was < t->n_nodes && t->nodes[was].well)
+        s->switches_until = worker_now() + w->conf->repl.failover.client_hold / 2;
+    else if (t->writer != TOPO_NO_WRITER && t->nodes[t->writer].unreadable == READ_DOWN)
+        s->switches_until = 0;
+    s->primary = t->writer + 1;
+}

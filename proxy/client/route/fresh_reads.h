@@ -1,0 +1,40 @@
+/* The shell of the rule for fresh reads (core/route/cutoff.h). It fixes a read's cutoffs, gathers
+ * what is known of the WAL, and requests what is missing. Worker's thread. */
+#ifndef TANIST_CLIENT_FRESH_READS_H
+#define TANIST_CLIENT_FRESH_READS_H
+
+#include "proxy/core/route/eligible.h"
+
+struct client;
+struct worker;
+
+/* Fixes in c->reads the tables and cutoffs of the inspected read, which had arrived by `arrived`. */
+void fresh_reads_begin(struct client *c, usec_t arrived);
+/* Returns the moment until which a read waits for the primary's position and the stream. */
+usec_t fresh_reads_deadline(const struct client *c, usec_t began);
+/* Adds to *in what is known of the WAL, and bounds the session's last use of the primary by it.
+ * in->topo must not be NULL. is_read says that fresh_reads_begin was called for the batch. */
+void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read);
+/* Returns the read's cutoffs, without those that are given up while the primary cannot serve it. */
+struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in);
+
+/* Requests the position of the primary and the progress of the stream that *s lacks, if any. */
+void fresh_reads_request(struct client *c, const struct shortfall *s);
+/* Requests all that can end the wait of a batch. */
+void fresh_reads_await(struct client *c, const struct eligible_in *in, const struct eligible *e);
+
+/* Records a decision in c->reads, and requests what its wait needs. c->route_reason must be set. */
+void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
+                        const struct route_out *out);
+/* Checks an unconfirmed read again, by how far its node was at its routing, and requests what is
+ * pending. After CUTOFF_MET the read is no longer unconfirmed. */
+enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now);
+
+/* Counts and reports a read that runs on a replica although it may miss other tanists' commits. */
+void fresh_reads_fall_back(struct client *c);
+/* Records the tables that the answered batch has read on a replica. It precedes freshness_replica. */
+void fresh_reads_saw(struct client *c);
+/* Follows a snapshot that begins a new epoch. */
+void fresh_reads_new_epoch(struct worker *w, int cluster);
+
+#endif

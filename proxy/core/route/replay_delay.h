@@ -1,0 +1,24 @@
+/* How long a read would have to wait for a replica that lacks a commit. Pure.
+ *
+ * The lag does not tell that: just after a commit, a replica that needs a second for it lags as
+ * little as one that needs a millisecond. So one missing position at a time is timed until the
+ * replica has it, whether the read that missed it waits or not. */
+#ifndef TANIST_CORE_REPLAY_DELAY_H
+#define TANIST_CORE_REPLAY_DELAY_H
+
+#include "positions.h"
+
+/* A zeroed one expects no delay. */
+struct replay_delay {
+    usec_t expected;
+    /* The position that is being timed, or 0, and the moment at which a read missed it. */
+    lsn_t target;
+    usec_t since;
+};
+
+/* Records that a read misses a flushed position on the replica at `now`. If the replica's history
+ * shows the position that was being timed, this updates d->expected and begins to time `lsn`. */
+void replay_delay_miss(struct replay_delay *d, const struct positions *replica, lsn_t lsn,
+                       usec_t now);
+
+#endif

@@ -1,0 +1,148 @@
+/* The rule for fresh reads, the decisions that follow from it, and the estimate of a wait. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include "proxy/core/route/eligible.h"
+
+/* The primary was asked at the moments 10 and 20. It has not flushed the WAL from 200 to 250. */
+static const struct positions asked = {.n = 2, .all = {{10, 100, 100}, {20, 200, 250}}};
+
+static void test_rule(void **state)
+{
+    (void)state;
+    static const struct {
+        struct cutoff cutoff;
+        lsn_t reached, seen, last;
+        struct cutoff_result want;
+    } rows[] = {
+        {{0}, 0, 0, 0, {.state = CUTOFF_MET}},
+        {{.lsn = 100}, 100, 0, 0, {.state = CUTOFF_MET}},
+        {{.lsn = 100}, 99, 0, 0, {CUTOFF_BEHIND, .node_at = 100}},
+        {{.lsn = 100}, 50, 100, 50, {.state = CUTOFF_MET}},
+        {{.lsn = 100}, 49, 100, 50, {CUTOFF_BEHIND, .node_at = 50}},
+        {{.lsn = 100}, 50, 99, 50, {CUTOFF_LIKELY, .stream_at = 100}},
+        {{.lsn = 100}, 100, 200, 150, {.state = CUTOFF_MET}},
+        {{.lsn = 100}, 99, 200, 150, {CUTOFF_BEHIND, .node_at = 100}},
+        {{.moment = 9}, 100, 0, 0, {.state = CUTOFF_MET}},
+        {{.moment = 10}, 100, 0, 0, {CUTOFF_BEHIND, .node_at = 200}},
+        {{.moment = 10}, 50, 200, 50, {.state = CUTOFF_MET}},
+        {{.moment = 10, .unflushed = true}, 200, 200, 50, {CUTOFF_UNFLUSHED, .node_at = 250}},
+        {{.moment = 10, .unflushed = true}, 50, 250, 50, {.state = CUTOFF_MET}},
+        {{.moment = 20}, 50, 200, 50, {CUTOFF_LIKELY, .position_after = 20}},
+        {{.moment = 20}, 200, 0, 0, {CUTOFF_LIKELY, .position_after = 20}},
+        {{.moment = 20}, 49, 200, 50, {CUTOFF_BEHIND, .position_after = 20, .node_at = 50}},
+        {{.moment = 20, .unflushed = true}, 50, 200, 50, {CUTOFF_UNKNOWN, .position_after = 20}},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct wal_facts wal = {&asked, {.seen = rows[i].seen, .last = rows[i].last}, 30};
+        const struct cutoff_result *want = &rows[i].want;
+        const struct cutoff_result r =
+            cutoff_check(rows[i].cutoff, &(struct progress){.lsn = rows[i].reached}, &wal);
+        if (r.state != want->state || r.position_after != want->position_after ||
+            r.stream_at != want->stream_at || r.node_at != want->node_at)
+            fail_msg("row %zu: state %d", i, (int)r.state);
+    }
+}
+
+static void test_late_stream_is_not_awaited(void **state)
+{
+    (void)state;
+    const struct wal_facts wal = {&asked, {.seen = 150, .last = 50}, USEC_PER_SEC};
+    const struct progress at = {.lsn = 50};
+    assert_int_equal(cutoff_check((struct cutoff){.moment = 20}, &at, &wal).state, CUTOFF_BEHIND);
+    assert_int_equal(cutoff_check((struct cutoff){.lsn = 150}, &at, &wal).state, CUTOFF_MET);
+}
+
+/* The replica has replayed 50, the stream has reached 200, and the read may wait for 20 ms. */
+static void test_decisions(void **state)
+{
+    (void)state;
+    enum { WAITS = 0, PRIMARY = 1, REPLICA = 2 };
+    static const struct topology t = {
+        .n_nodes = 2,
+        .sample.flush_covers = true,
+        .nodes = {{.role = ROLE_PRIMARY}, {.role = ROLE_REPLICA, .weight = 1, .replay_lsn = 50}}};
+    static const struct {
+        uint64_t nodes;
+        enum route_reason reason;
+        enum route_fit fit;
+        struct read_cutoffs cutoffs;
+        lsn_t last;
+        usec_t delay_ms;
+        uint32_t on_primary;
+        bool asks_first, unconfirmed;
+    } rows[] = {
+        {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
+        {REPLICA, RR_READ, FIT_PENDING, .cutoffs.peers_at = 25, .unconfirmed = true},
+        {WAITS, RR_POSITION, FIT_PENDING, .cutoffs.peers_at = 25, .asks_first = true},
+        {WAITS, RR_POSITION, FIT_PENDING, .cutoffs.tables.flushed_at = 25},
+        {REPLICA, RR_READ, FIT_SERVES, .cutoffs.tables.flushed_at = 15},
+        {PRIMARY, RR_RECENT, FIT_BEHIND, .cutoffs.tables = {15, 15}},
+        {WAITS, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60},
+        {REPLICA, RR_READ, FIT_SERVES, .cutoffs.streamed = 50, .last = 60},
+        {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 1},
+        {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15},
+        {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15,
+         .on_primary = 5},
+        {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 21,
+         .on_primary = 5},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct freshness session = {0};
+        const struct demand d = {.session = &session, .cutoffs = rows[i].cutoffs};
+        const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
+        const uint32_t in_flight[2] = {rows[i].on_primary};
+        struct eligible_in in = {.topo = &t,
+                                 .time = {.for_replica = true,
+                                          .wait = 20 * USEC_PER_MS,
+                                          .for_position = true,
+                                          .for_confirmation = !rows[i].asks_first},
+                                 .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
+                                 .delays = delays,
+                                 .in_flight = in_flight};
+        const struct eligible e = eligible_nodes(&d, &in);
+        in.time.for_confirmation = false;
+        if (e.kind != (rows[i].nodes ? ROUTE_TO_NODE : ROUTE_WAIT) || e.nodes != rows[i].nodes ||
+            e.reason != rows[i].reason || (e.unconfirmed != 0) != rows[i].unconfirmed ||
+            eligible_fit(&d, &in, 1) != rows[i].fit)
+            fail_msg("row %zu: %s, nodes %x", i, route_reason_token(e.reason), (unsigned)e.nodes);
+    }
+}
+
+/* The replica replays the position that is being timed after `took`, and a read misses the next. */
+static void replay_after(struct replay_delay *d, usec_t took)
+{
+    const usec_t end = d->since + took;
+    const struct positions h = {.n = 2, .all = {{end - 1, d->target - 1, 0}, {end, d->target, 0}}};
+    replay_delay_miss(d, &h, d->target + 10, end);
+}
+
+static void test_delay_follows_the_replica(void **state)
+{
+    (void)state;
+    struct replay_delay d = {.target = 10};
+    replay_after(&d, 60 * USEC_PER_SEC);
+    assert_true(d.expected < 10 * USEC_PER_MS);
+    for (int i = 0; i < 2; i++)
+        replay_after(&d, 50 * USEC_PER_MS);
+    assert_in_range(d.expected, 49 * USEC_PER_MS, 50 * USEC_PER_MS);
+    replay_after(&d, USEC_PER_MS);
+    assert_true(d.expected > 20 * USEC_PER_MS);
+    for (int i = 0; i < 5; i++)
+        replay_after(&d, USEC_PER_MS);
+    assert_int_equal(d.expected, USEC_PER_MS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_rule),
+        cmocka_unit_test(test_late_stream_is_not_awaited),
+        cmocka_unit_test(test_decisions),
+        cmocka_unit_test(test_delay_follows_the_replica),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
