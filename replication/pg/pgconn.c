@@ -23,6 +23,7 @@ enum pgconn_state {
     PGCONN_STATE_CONNECTING,
     PGCONN_STATE_IDLE,
     PGCONN_STATE_QUERY,
+    PGCONN_STATE_COPY,
     PGCONN_STATE_DEAD,
     PGCONN_STATE_CLOSING,
 };
@@ -41,7 +42,7 @@ struct pgconn {
     int poll_fd;
     int handles; /* open uv handles, those of dropped polls included */
     uv_timer_t timer;
-    bool unix_socket;
+    bool unix_socket, walsender;
     struct pgconn_peer peer;
     int64_t expected_server;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
@@ -63,6 +64,7 @@ struct pgconn {
     void *lost_arg;
     pgconn_connect_cb on_connect;
     pgconn_query_cb on_query;
+    struct pgconn_copy copy;
     void *connect_arg, *op_arg;
 };
 
@@ -223,7 +225,7 @@ static void pgconn_fail_now(struct pgconn *c, const struct err *e, enum pgconn_f
     pq_drop(c);
     if (was == PGCONN_STATE_CONNECTING)
         c->on_connect(c->connect_arg, e, fail);
-    else if (was == PGCONN_STATE_QUERY)
+    else if (was == PGCONN_STATE_QUERY || was == PGCONN_STATE_COPY)
         c->on_query(c->op_arg, NULL, e, fail);
     else if (was == PGCONN_STATE_IDLE)
         c->on_lost(c->lost_arg, e);
@@ -288,7 +290,10 @@ static void step_connect(struct pgconn *c)
     const struct pgconn_query q = {.sql = PGCONN_IDENTITY_SQL, .timeout = left > 0 ? left : 0};
     c->peer.version = PQserverVersion(c->pq);
     str_copy(c->peer.role, sizeof(c->peer.role), PQuser(c->pq));
-    pgconn_query(c, &q, on_identified, c);
+    if (c->walsender)
+        c->on_connect(c->connect_arg, &e, PGCONN_OK);
+    else
+        pgconn_query(c, &q, on_identified, c);
 }
 
 void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t timeout,
@@ -296,6 +301,7 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
 {
     BUG_ON(c->state != PGCONN_STATE_NEW);
     c->unix_socket = t->host[0] == '/';
+    c->walsender = t->walsender_options != NULL;
     c->on_connect = cb;
     c->connect_arg = arg;
     c->expected_server = t->server;
@@ -389,6 +395,27 @@ static void results_done(struct pgconn *c)
     execute_prepared(c, c->unsent.params, n_params);
 }
 
+static void step_copy(struct pgconn *c)
+{
+    struct err e = {0};
+    if (pgconn_copy_read(c->pq, &c->copy, &e) && poll_want(c, UV_READABLE) == 0)
+        return;
+    if (e.code) {
+        pgconn_fail_now(c, &e, PGCONN_OTHER);
+        return;
+    }
+    if (!c->result && PQstatus(c->pq) == CONNECTION_OK && !PQisBusy(c->pq))
+        c->result = PQgetResult(c->pq);
+    fail_closed(c);
+}
+
+void pgconn_copy_send(struct pgconn *c, const void *data, size_t n)
+{
+    if (c->state == PGCONN_STATE_COPY && PQflush(c->pq) == 0 &&
+        PQputCopyData(c->pq, data, (int)n) == 1)
+        (void)PQflush(c->pq);
+}
+
 static void step_query(struct pgconn *c)
 {
     const int flush = PQflush(c->pq);
@@ -404,6 +431,13 @@ static void step_query(struct pgconn *c)
                 fail_closed(c);
             else
                 results_done(c);
+            return;
+        }
+        if (c->copy.on_data && PQresultStatus(res) == PGRES_COPY_BOTH) {
+            PQclear(res);
+            uv_timer_stop(&c->timer);
+            c->state = PGCONN_STATE_COPY;
+            step_copy(c);
             return;
         }
         /* One statement gives one result; should there be more, an error wins, else the last. */
@@ -461,6 +495,7 @@ void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_c
     c->repeating = q->repeated ? find_repeated(c, q->sql) : NULL;
     c->state = PGCONN_STATE_QUERY;
     c->on_query = cb;
+    c->copy = q->copy;
     c->op_arg = arg;
     timer_set(c, q->timeout);
     if (c->repeating)
@@ -492,6 +527,9 @@ static void pgconn_step(struct pgconn *c)
         return;
     case PGCONN_STATE_QUERY:
         step_query(c);
+        return;
+    case PGCONN_STATE_COPY:
+        step_copy(c);
         return;
     case PGCONN_STATE_IDLE:
         step_idle(c);

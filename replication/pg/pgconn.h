@@ -37,6 +37,10 @@ struct pgconn_target {
     const char *dbname; /* NULL: what conninfo says */
     /* The connection fails unless it reaches this server (TOPO_SERVER_SQL). 0: any server. */
     int64_t server;
+    const char *application_name; /* NULL: tanist */
+    /* Unless this is NULL, the connection is one for physical replication, with these options behind
+     * those of conninfo. It takes no SQL, so its owner must verify the server. */
+    const char *walsender_options;
 };
 
 /* Where a connection leads. Every connect asks the server. */
@@ -72,6 +76,13 @@ void pgconn_set_arg(struct pgconn *c, void *arg);
 void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t timeout,
                     pgconn_connect_cb cb, void *arg);
 
+/* The receiver of a command's COPY BOTH stream. The stream has no deadline, and its end fails the
+ * query and the connection. on_data must not close the connection; it returns an error instead. */
+struct pgconn_copy {
+    int (*on_data)(void *arg, const void *data, size_t n, struct err *e);
+    void *arg;
+};
+
 struct pgconn_query {
     const char *sql;
     const char *const *params; /* text or NULL for SQL NULL */
@@ -80,12 +91,17 @@ struct pgconn_query {
     /* The query is prepared once for each connection. sql must outlive the connection, and params
      * are lent until the callback or the close. */
     bool repeated;
+    struct pgconn_copy copy;
     /* A repeated query without parameters runs by Bind, which costs the server less than EXECUTE. */
     bool extended;
 };
 
 /* One query at a time, on a usable connection. The callback comes once, never from within the call. */
 void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb, void *arg);
+
+/* Sends a message within a COPY BOTH stream. It is dropped before the stream has begun, and while
+ * the socket is full. */
+void pgconn_copy_send(struct pgconn *c, const void *data, size_t n);
 
 bool pgconn_usable(const struct pgconn *c); /* connected, no query in flight */
 /* Returns borrowed, valid until the close. */

@@ -1,19 +1,47 @@
 #include <libpq-fe.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "replication/base/str.h"
 #include "pgconn_private.h"
+
+enum { OPTIONS_MAX = 2048 };
+
+static int copy_options(void *arg, const char *keyword, const char *value, struct err *e)
+{
+    (void)e;
+    if (strcmp(keyword, "options") == 0)
+        strbuf_addf(arg, "%s ", value);
+    return 0;
+}
+
+/* A conninfo that cannot be parsed has no options, and libpq reports it when it connects. */
+static void join_options(const struct pgconn_target *t, char out[OPTIONS_MAX])
+{
+    struct err ignored = {0};
+    struct strbuf b;
+    strbuf_init(&b, out, OPTIONS_MAX);
+    if (t->conninfo && pgconn_conninfo_each(t->conninfo, copy_options, &b, &ignored) < 0)
+        strbuf_reset(&b);
+    strbuf_adds(&b, t->walsender_options);
+}
 
 /* "dbname" with expansion carries the whole conninfo string; keywords behind it override it. */
 PGconn *pgconn_start(const struct pgconn_target *t)
 {
-    char port[8];
+    char port[8], options[OPTIONS_MAX] = "";
+    const char *name = t->application_name ? t->application_name : "tanist";
+    const char *replication = t->walsender_options ? "true" : NULL;
     const bool has_conninfo = t->conninfo && *t->conninfo;
     snprintf(port, sizeof(port), "%u", (unsigned)t->port);
+    if (replication)
+        join_options(t, options);
     /* libpq skips a keyword whose value is NULL or empty. */
-    const char *const keys[] = {"dbname",          "host",   "hostaddr", "port", "application_name",
-                                "client_encoding", "dbname", NULL};
-    const char *const values[] = {t->conninfo, t->host, t->addr,   port,
-                                  "tanist",    "UTF8",  t->dbname, NULL};
+    const char *const keys[] = {
+        "dbname",          "host",   "hostaddr",    "port",    "application_name",
+        "client_encoding", "dbname", "replication", "options", NULL};
+    const char *const values[] = {t->conninfo, t->host,   t->addr,     port,    name,
+                                  "UTF8",      t->dbname, replication, options, NULL};
     return PQconnectStartParams(keys, values, has_conninfo);
 }
 

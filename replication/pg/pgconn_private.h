@@ -24,6 +24,10 @@ int pgconn_code_of(enum pgconn_fail fail);
 /* Why connecting failed; pq NULL: for want of memory. */
 enum pgconn_fail pgconn_why(const PGconn *pq, bool unix_socket, struct err *e);
 
+/* Reads from the socket, and delivers the whole messages. Returns false at the end of the stream,
+ * with e set only if the receiver has caused it. */
+bool pgconn_copy_read(PGconn *pq, const struct pgconn_copy *copy, struct err *e);
+
 /* The last step of a connect. */
 extern const char PGCONN_IDENTITY_SQL[];
 /* Takes the outcome of that query (r, fail, e) into peer. Returns the outcome of the connect, and sets or clears e. */

@@ -87,6 +87,12 @@ void pgcontrol_query(struct pgcontrol *c, const struct pgconn_query *q, pgconn_q
     pgconn_query(c->conn, q, on_query_done, c);
 }
 
+void pgcontrol_copy_send(struct pgcontrol *c, const void *data, size_t n)
+{
+    BUG_ON(c->state != PGCONTROL_BUSY);
+    pgconn_copy_send(c->conn, data, n);
+}
+
 void pgcontrol_move(struct pgcontrol *c, struct pgcontrol *from)
 {
     BUG_ON(from->state != PGCONTROL_IDLE);

@@ -68,6 +68,8 @@ void pgcontrol_connect(struct pgcontrol *c, const struct pgconn_target *to, usec
 
 /* Sends a query. The state must be IDLE. In the callback it is IDLE or CLOSED. */
 void pgcontrol_query(struct pgcontrol *c, const struct pgconn_query *q, pgconn_query_cb cb);
+/* Does pgconn_copy_send. The state must be BUSY. */
+void pgcontrol_copy_send(struct pgcontrol *c, const void *data, size_t n);
 
 /* Replaces the session of c by that of `from`, which must be IDLE and becomes CLOSED. */
 void pgcontrol_move(struct pgcontrol *c, struct pgcontrol *from);
