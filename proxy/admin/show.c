@@ -7,6 +7,7 @@
 #include "proxy/context/proxy.h"
 #include "bouncer.h"
 #include "console_call.h"
+#include "promise.h"
 
 static const char tag[] = "SHOW";
 
@@ -21,7 +22,10 @@ struct table *show_cluster_rows(const struct proxy *p)
             failing |= UINT64_C(1) << k->cluster;
     }
     status_note_failed_checks(p->manager, failing);
-    return status_clusters(p->manager, p->leaves_until != 0);
+    struct table *clusters = status_clusters(p->manager, p->leaves_until != 0);
+    struct table *t = clusters ? promise_add_columns(p, clusters) : NULL;
+    table_free(clusters);
+    return t;
 }
 
 void show_clusters(struct console_call *call)

@@ -195,18 +195,31 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
     return rc == ERR_IO && !*e->sqlstate ? cli_conn_missing(dir, port, e) : rc;
 }
 
-int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
-                       struct cli_conn **out, struct err *e)
+static PGconn *start_node_login(const struct repl_conf *repl, const struct node_conf *node,
+                                const char *replication)
 {
     char port_text[16];
     snprintf(port_text, sizeof port_text, "%d", (int)node->port);
     const int cluster = repl_conf_cluster_index(repl, node->cluster);
     const char *conninfo = cluster < 0 ? "" : repl->clusters[cluster].monitor;
     /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
-    const char *const keys[] = {"dbname", "host", "hostaddr", "port", "application_name", NULL};
-    const char *const values[] = {conninfo,  node->host,     node->found_at,
-                                  port_text, "tanist check", NULL};
-    return cli_conn_open(PQconnectStartParams(keys, values, 1), timeout_s, out, e);
+    const char *const keys[] = {"dbname",           "host",        "hostaddr", "port",
+                                "application_name", "replication", NULL};
+    const char *const values[] = {
+        conninfo, node->host, node->found_at, port_text, "tanist check", replication, NULL};
+    return PQconnectStartParams(keys, values, 1);
+}
+
+int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
+                       struct cli_conn **out, struct err *e)
+{
+    return cli_conn_open(start_node_login(repl, node, NULL), timeout_s, out, e);
+}
+
+int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
+                            int timeout_s, struct cli_conn **out, struct err *e)
+{
+    return cli_conn_open(start_node_login(repl, node, "true"), timeout_s, out, e);
 }
 
 void cli_conn_close(struct cli_conn *c)

@@ -19,6 +19,9 @@ struct repl_conf;
 /* A node by the monitor's connection string; host and port are added. */
 int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e) MUST_CHECK;
+/* Does the same as a physical replication client. */
+int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
+                            int timeout_s, struct cli_conn **out, struct err *e) MUST_CHECK;
 void cli_conn_close(struct cli_conn *c); /* NULL is fine */
 
 /* Runs one statement. *out is the rows (owned), or NULL if the statement has none. ERR_SERVER carries the SQLSTATE, and

@@ -21,6 +21,7 @@
 #include "cli_conn.h"
 #include "cli_hba_check.h"
 #include "cli_slots.h"
+#include "cli_stream_check.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/core_dumps.h"
 #include "proxy/daemon/proxy.h"
@@ -383,6 +384,7 @@ static int check_live(const struct cli *cli, const struct config *c)
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);
     bad += cli_hba_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
+    cli_stream_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     bad += node_check(&c->repl, t, stderr);
     table_free(t);
     return bad;

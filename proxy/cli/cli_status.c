@@ -67,7 +67,7 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
     const int n = (int)ARRAY_LEN(columns) - 1;
     struct table *shown = table_new(columns, n + 1);
     for (int row = 0; shown && row < table_n_rows(t); row++) {
-        char text[TABLE_CELL_MAX];
+        char text[2 * TABLE_CELL_MAX];
         struct strbuf b;
         strbuf_init(&b, text, sizeof text);
         for (int i = 0; i < n; i++) {
@@ -87,6 +87,10 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
         add_note(&b, "zones that may be lost",
                  is(t, row, "losable_zones", "") ? "none" : table_value(t, row, "losable_zones"));
         add_note(&b, "commits would wait without zone", table_value(t, row, "blocking_zones"));
+        add_note(&b, "", table_value(t, row, "promise_because"));
+        if (!is(t, row, "wal_stream", "unused") && !is(t, row, "wal_stream", "no-primary"))
+            add_note(&b, "no WAL stream", table_value(t, row, "wal_stream_because"));
+        add_note(&b, "for more reads on replicas", table_value(t, row, "wal_stream_advice"));
         table_cell(shown, text);
     }
     if (shown)

@@ -28,6 +28,7 @@ struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
 void metadata_configure(struct proxy *p)
 {
     verifiers_configure(p);
+    wal_streams_configure(p);
     watch_set_restart(metadata_watches(p, WATCH_HBA), 0);
 }
 
@@ -37,6 +38,7 @@ void metadata_close(struct proxy *p)
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_close(&p->metadata->watches[i]);
     peer_census_close(p->metadata->peer_sessions);
+    wal_streams_close(p);
     login_cache_close(&p->metadata->logins);
     host_threads_abandon(p->metadata->host_threads);
 }

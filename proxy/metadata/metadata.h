@@ -9,6 +9,7 @@
 #include "roles.h"
 #include "server_hba.h"
 #include "verifiers.h"
+#include "wal_stream.h"
 
 /* The folders above provide these functions. Each runs on the thread of a worker. */
 struct metadata_ops {
@@ -38,6 +39,7 @@ struct metadata {
     struct peers peers[REPL_CLUSTERS_MAX];
     struct peer_sessions *peer_sessions;
     struct login_cache logins;
+    struct wal_streams wal_streams;
     struct host_threads *host_threads;
     /* Each worker reads and writes its own copies. */
     struct {

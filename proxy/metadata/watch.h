@@ -22,6 +22,7 @@ enum watch_kind {
     WATCH_DATABASES,
     WATCH_CATALOG,
     WATCH_LOCKS,
+    WATCH_WAL_SENDERS,
     WATCH_NR
 };
 

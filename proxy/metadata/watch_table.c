@@ -88,5 +88,16 @@ const struct watch_row watch_table[WATCH_NR] = {
         .done = lock_waits_done,
         .check = {.name = "locks",
                   .effect = "a pool whose connections all wait for locks does not use its reserve"}},
+    /* The stream's plan sets the pauses. A missing stream is no failed check. */
+    [WATCH_WAL_SENDERS] = {
+        .sql = wal_senders_sql,
+        .per_cluster = true,
+        .period = 100 * USEC_PER_MS,
+        .timeout = 5 * USEC_PER_SEC,
+        .pause = {.after_failure = USEC_PER_SEC},
+        .tick = wal_streams_tick,
+        .wanted = wal_stream_wanted,
+        .prepare = wal_stream_prepare,
+        .parse = wal_stream_parse},
 };
 /* clang-format on */

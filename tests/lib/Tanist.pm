@@ -230,6 +230,7 @@ sub _not_ready
     my @replicas = grep { $wanted{ $_->{node} } && $_->{node} ne $writer } @nodes;
     @replicas = grep { $_->{drained} eq 'f' && $ours{$writer} && $c->replays($_->{node}, $writer) } @replicas if $o{at_start};
     return "$_->{node} $_->{reason}" for grep { !$_->{readable} } @replicas;
+    return 'the WAL stream is starting' if ($cluster->{wal_stream} // '') eq 'starting';
 
     my $quorum = (($self->{sets}{failover} // {})->{synchronous} // '') eq 'quorum' && @replicas >= 2 && !($o{at_start} && $self->{sets}{coordination});
     return $cluster->{safe_because} if $quorum && !$cluster->{failover_safe};

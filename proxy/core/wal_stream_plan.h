@@ -1,0 +1,58 @@
+/* When a tanist connects to its primary's WAL stream, and why it has no stream. Pure.
+ *
+ * The primary's walsenders are checked once a second. Each check may start or stop the receiver,
+ * which reports what became of it. */
+#ifndef TANIST_CORE_WAL_STREAM_PLAN_H
+#define TANIST_CORE_WAL_STREAM_PLAN_H
+
+#include "replication/core/topology.h"
+
+/* A stream is wanted from WAL_STREAM_STARTING on. A further attempt changes the state only by its
+ * outcome. */
+enum wal_stream_state {
+    WAL_STREAM_OFF = 0,
+    WAL_STREAM_UNUSED,
+    WAL_STREAM_NO_PRIMARY,
+    WAL_STREAM_STARTING,
+    WAL_STREAM_STREAMING,
+    WAL_STREAM_NO_PRIVILEGE,
+    WAL_STREAM_REFUSED,
+    WAL_STREAM_NO_PLACE,
+    WAL_STREAM_FAILED,
+    WAL_STREAM_NR
+};
+
+/* The result of a check. */
+struct wal_senders {
+    /* So many more streams fit into max_wal_senders. It is negative if there are too many. */
+    int64_t spare;
+    bool may_replicate;
+    /* This changes when the primary reloads its configuration. */
+    uint64_t configuration;
+};
+
+/* The plan for one primary and one connection string. A new plan has nothing but a state. */
+struct wal_stream_plan {
+    enum wal_stream_state state;
+    /* The receiver connects or streams. It must stop when a check clears this. */
+    bool active;
+    usec_t check_at, retry_at, pause, streams_since;
+    uint64_t configuration;
+};
+
+/* Returns WAL_STREAM_STARTING if the cluster has use for a stream, or else why not. t may be NULL. */
+enum wal_stream_state wal_stream_need(const struct topology *t);
+
+/* Takes the result of a check, while a stream is wanted. Returns true if the receiver must start. */
+bool wal_stream_checked(struct wal_stream_plan *p, const struct wal_senders *senders, usec_t now);
+/* Takes the report of an active receiver: STREAMING, or REFUSED, NO_PLACE or FAILED for its end.
+ * `chance` is a random number, which keeps several tanists from trying again at the same moment. */
+void wal_stream_reported(struct wal_stream_plan *p, enum wal_stream_state outcome, usec_t now,
+                         uint32_t chance);
+
+/* Returns a token such as "no-place". */
+const char *wal_stream_state_name(enum wal_stream_state state);
+/* Returns the reason why there is no stream, or NULL if there is one. */
+const char *wal_stream_state_text(enum wal_stream_state state);
+
+#endif

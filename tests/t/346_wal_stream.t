@@ -1,0 +1,94 @@
+# The WAL stream shows in the status, is no replica, and begins anew after a fault.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Tanist;
+use TanistCluster;
+use TestEnv qw(eventually_ok poll_until);
+use PostgreSQL::Test::Utils;
+use Test::More;
+use Http;
+use WalStream qw(cluster_row cut_streams follows_ok reaches_state_ok streams);
+
+my $c = TanistCluster->new(replicas => 1);
+my $http = Http->new(port => PostgreSQL::Test::Cluster::get_free_port());
+my $t = Tanist->new(cluster => $c, settings => { http => { port => $http->{port} } });
+$t->start;
+
+sub set_routing
+{
+    my %values = @_;
+    my ($rc, undef, $err) = $t->set(routing => %values)->reload;
+    return $rc == 0 || die "reload: $err\n";
+}
+
+sub stop_sender
+{
+    return poll_until(sub { my ($pid) = streams($c, 'pg1', 'pid, write_lsn IS NOT NULL') =~ /\A(\d+)\|t\z/; $pid && kill('STOP', $pid) && $pid });
+}
+
+subtest 'at default settings' => sub {
+    follows_ok($c, 'pg1', 'the stream follows the primary');
+    my $row = reaches_state_ok($t, 'streaming', 'the console says so');
+    is_deeply([ @$row{qw(promise peers wal_stream_because wal_stream_advice)} ], [ 'any-tanist', 0, undef, undef ], 'and has no advice');
+    my $promise = qr/through any tanist, and others once the WAL stream/;
+    eventually_ok(sub { ($t->cli('status'))[1] =~ $promise }, 'the status has the promise');
+    like(($t->cli('check', '--live'))[2], $promise, 'so has check --live');
+    eventually_ok(sub { $http->get('/metrics')->{content} =~ /^tanist_cluster_wal_stream_up\{cluster="prod"\} 1$/m }, 'the metric is 1');
+    is($c->sql('pg1', 'SELECT count(*) FROM pg_replication_slots WHERE active'), 1, 'only the replica uses a slot');
+};
+
+subtest 'settings' => sub {
+    for my $case ([ wal_stream => 'off', 'any-tanist' ], [ read_write_split => 'unused', 'every-commit' ]) {
+        my ($setting, @expected) = @$case;
+        set_routing($setting => 'off');
+        is_deeply([ @{ cluster_row($t) }{qw(wal_stream promise)} ], \@expected, "$setting = off");
+        eventually_ok(sub { !streams($c, 'pg1', 'count(*)') }, 'ends the walsender');
+        set_routing($setting => undef);
+        reaches_state_ok($t, 'streaming', 'until it is on again');
+    }
+    set_routing(consistency_scope => 'local');
+    is(cluster_row($t)->{promise}, 'this-tanist', 'consistency_scope = local');
+    set_routing(consistency => 'global');
+    is(cluster_row($t)->{promise}, 'every-commit', 'does not weaken level global');
+};
+
+subtest 'faults' => sub {
+    my $mark = $t->log_offset;
+    poll_until(sub { cut_streams($c, 'pg1') });
+    ok($t->wait_for_event('wal_stream.started', $mark), 'a terminated walsender is replaced');
+
+    $mark = $t->log_offset;
+    my $pid = stop_sender();
+    ok($t->wait_for_event('wal_stream.started', $mark), 'so is a silent one');
+    kill 'CONT', $pid;
+
+    $mark = $t->log_offset;
+    $pid  = stop_sender();
+    $c->sql('pg1', q(SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal() FROM generate_series(1, 6)));
+    kill 'CONT', $pid;
+    ok($t->wait_for_event('wal_stream.started', $mark), 'and one that is 80 MB behind');
+    follows_ok($c, 'pg1', 'the new stream follows');
+};
+
+subtest q(synchronous_standby_names = '*') => sub {
+    $c->sql('pg1', q(ALTER SYSTEM SET synchronous_standby_names = 'ANY 2 (*)'; SELECT pg_reload_conf()));
+    my $w       = Wire->connect(host => $c->node('pg1')->host, port => $c->node('pg1')->port, user => 'postgres', database => 'postgres');
+    my $waiting = "FROM pg_stat_activity WHERE pid = $w->{backend_pid} AND wait_event = 'SyncRep'";
+    # Commits wait only when the checkpointer has read the setting.
+    my $commit = sub { $w->send_message('Q', Wire::cstr(q(SELECT pg_logical_emit_message(true, 'test', '')))) };
+    $commit->();
+    poll_until(sub { $w->result && $commit->() unless $w->silent_for(0); $c->sql('pg1', "SELECT count(*) $waiting") });
+    my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+    $c->poll_sql('pg1', "SELECT flush_lsn >= '$lsn' FROM $TestEnv::senders");
+    eventually_ok(sub { streams($c, 'pg1', "write_lsn >= '$lsn', flush_lsn, sync_state") eq 't||async' }, 'the stream has a commit, and is no standby');
+    is($c->sql('pg1', "SELECT count(*) $waiting"), 1, 'the commit still waits for a second standby');
+};
+
+subtest 'without a replica' => sub {
+    $t->drop_section('node pg2')->reload;
+    reaches_state_ok($t, 'unused', 'there is no stream');
+};
+
+done_testing();
