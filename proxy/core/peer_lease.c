@@ -5,6 +5,8 @@
 enum {
     /* The clocks of two hosts may differ by 2 % in their rates. */
     JOIN_WAIT = PEER_LEASE + PEER_LEASE / 50,
+    /* The time that is left for a login and a census when commits do not wait for them. */
+    RETURN_TIME = USEC_PER_SEC,
     INTERVAL_WAITING = 20 * USEC_PER_MS
 };
 _Static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost census");
@@ -15,9 +17,15 @@ static void restart_grace(struct peer_lease *l)
         l->presence = PEERS_SEEN;
 }
 
+bool peer_lease_holds(const struct peer_lease *l)
+{
+    return l->join == PEER_JOIN_ANNOUNCING || l->join == PEER_JOIN_WAITING;
+}
+
 void peer_lease_join(struct peer_lease *l, usec_t now)
 {
-    l->join = PEER_JOIN_ANNOUNCING;
+    const bool known = !peer_lease_holds(l) && now + RETURN_TIME < l->known_until;
+    l->join = known ? PEER_JOIN_RETURNING : PEER_JOIN_ANNOUNCING;
     l->join_until = now + PEER_TIMEOUT;
     restart_grace(l);
 }
@@ -30,7 +38,7 @@ void peer_lease_tick(struct peer_lease *l, usec_t now)
 
 void peer_lease_lost(struct peer_lease *l)
 {
-    if (l->join == PEER_JOIN_ANNOUNCING)
+    if (l->join != PEER_JOIN_WAITING)
         l->join = PEER_JOIN_OVER;
     restart_grace(l);
 }
@@ -38,6 +46,7 @@ void peer_lease_lost(struct peer_lease *l)
 bool peer_lease_is_due(const struct peer_lease *l, usec_t now)
 {
     static const usec_t intervals[] = {[PEER_JOIN_OVER] = PEER_INTERVAL,
+                                       [PEER_JOIN_RETURNING] = 0,
                                        [PEER_JOIN_ANNOUNCING] = 0,
                                        [PEER_JOIN_WAITING] = INTERVAL_WAITING};
     return l->claims != (l->presence == PEERS_NONE) || now - l->sent_at >= intervals[l->join];
@@ -75,6 +84,7 @@ static void saw_nobody(struct peer_lease *l, usec_t now)
 void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now)
 {
     BUG_ON(now < l->sent_at);
+    l->known_until = l->sent_at + PEER_GRACE;
     if (c.peers > 0) {
         l->presence = PEERS_SEEN;
         l->alone_until = 0;
@@ -83,7 +93,7 @@ void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now)
     }
     if (!c.claimed) {
         l->join = PEER_JOIN_OVER;
-    } else if (l->join == PEER_JOIN_ANNOUNCING) {
+    } else if (l->join == PEER_JOIN_RETURNING || l->join == PEER_JOIN_ANNOUNCING) {
         l->join = PEER_JOIN_WAITING;
         l->join_until = now + JOIN_WAIT;
     }

@@ -16,8 +16,9 @@
  * process keeps its announcement, and its lease runs out. Only the rates of the clocks must agree.
  *
  * The proof needs both sessions. If B loses its session, rule 2 keeps every process that has seen B
- * from a lease for PEER_GRACE, in which B connects again. The same rule lets all join a new primary
- * with one census, since none of them claims.
+ * from a lease for PEER_GRACE, in which B connects again. A short change of the primary is such
+ * a loss, so B then waits only if it sees a claim. After a long one it waits for one census, since
+ * processes that know of each other do not claim.
  *
  * Exception: a process without a session goes on writing, and keeps its lease. So does one whose
  * join gets no answer. It is unknown to a peer that has not seen it yet, and to all after PEER_GRACE. */
@@ -39,6 +40,7 @@ enum {
 
 enum peer_join {
     PEER_JOIN_OVER = 0,
+    PEER_JOIN_RETURNING,  /* As the next, but the peers still count on this process. */
     PEER_JOIN_ANNOUNCING, /* No census has been answered yet. */
     PEER_JOIN_WAITING     /* A peer may have a lease. */
 };
@@ -59,6 +61,8 @@ struct peer_census {
 struct peer_lease {
     enum peer_join join;
     usec_t join_until;
+    /* No peer that has seen this process can get a lease before this moment. */
+    usec_t known_until;
     enum peer_presence presence;
     usec_t missing_since;
     /* When the last census was sent, and whether it claimed. */
@@ -68,8 +72,10 @@ struct peer_lease {
     usec_t alone_since, alone_until;
 };
 
-/* Begins to join a primary. No commit may be acknowledged until `join` is PEER_JOIN_OVER. */
+/* Begins to join a primary. */
 void peer_lease_join(struct peer_lease *l, usec_t now);
+/* Returns true while no commit may be acknowledged. */
+bool peer_lease_holds(const struct peer_lease *l);
 /* Ends a join whose time is over. */
 void peer_lease_tick(struct peer_lease *l, usec_t now);
 /* Records that a session has ended, or could not be opened or used. */

@@ -46,23 +46,32 @@ static const struct cluster_conf *conf_of(const struct peer_session *s)
     return &s->proxy->conf->repl.clusters[s->cluster];
 }
 
-static void publish_lease(const struct peer_session *s)
+static void publish_join(const struct peer_session *s, struct peers *out)
 {
     struct proxy *p = s->proxy;
-    struct peers *out = &p->metadata->peers[s->cluster];
-    const bool joining = s->lease.join != PEER_JOIN_OVER;
+    const bool holds = peer_lease_holds(&s->lease);
+    const int64_t joined = holds ? 0 : s->primary;
+    const bool held = atomic_exchange(&out->joining, holds ? s->primary : 0) != 0;
+    const bool changed = atomic_exchange(&out->joined, joined) != joined;
+    /* A worker whose note is dropped notices the change at its janitor's next run. */
+    for (int i = 0; changed && joined && i < p->n_workers; i++)
+        (void)note_send(&p->workers[i]->loop, p->metadata->ops->on_joined, &s->cluster,
+                        sizeof(s->cluster));
+    if (holds && !held)
+        LOG_AT(LOG_DEBUG, "peers.joining", LOG_KV({"cluster", conf_of(s)->name}),
+               "answers of the primary wait until other tanists know of this one");
+    else if (held && !holds)
+        LOG_AT(LOG_DEBUG, "peers.joined", LOG_KV({"cluster", conf_of(s)->name}),
+               "clients get the answers of the primary");
+}
+
+static void publish_lease(const struct peer_session *s)
+{
+    struct peers *out = &s->proxy->metadata->peers[s->cluster];
     const bool stays_alone = !s->primary && s->lease.presence == PEERS_NONE;
     atomic_store(&out->alone_since, s->lease.alone_since);
     atomic_store(&out->alone_until, stays_alone ? USEC_NEVER : s->lease.alone_until);
-    atomic_store(&out->joined, joining ? 0 : s->primary);
-    if (!atomic_exchange(&out->joining, joining ? s->primary : 0) || joining)
-        return;
-    /* A worker whose note is dropped notices the change at its janitor's next run. */
-    for (int i = 0; i < p->n_workers; i++)
-        (void)note_send(&p->workers[i]->loop, p->metadata->ops->on_joined, &s->cluster,
-                        sizeof(s->cluster));
-    LOG_AT(LOG_DEBUG, "peers.joined", LOG_KV({"cluster", conf_of(s)->name}),
-           "clients get the answers of the primary");
+    publish_join(s, out);
 }
 
 static void log_failure(struct peer_session *s, const char *why)
@@ -97,7 +106,7 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     (void)fail;
     if (!s->failing_since)
         s->failing_since = now;
-    if (s->lease.join != PEER_JOIN_OVER || now - s->failing_since >= PEER_TIMEOUT)
+    if (peer_lease_holds(&s->lease) || now - s->failing_since >= PEER_TIMEOUT)
         log_failure(s, e->text);
     peer_lease_lost(&s->lease);
     publish_lease(s);
@@ -170,8 +179,7 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->failing_since = 0;
         pgcontrol_close(&s->control);
         peer_lease_join(&s->lease, now);
-        LOG_AT(LOG_DEBUG, "peers.joining", LOG_KV({"cluster", conf_of(s)->name}),
-               "answers of the primary wait until other tanists know of this one");
+        publish_lease(s);
     }
     (void)pgcontrol_ensure(&s->control, &to);
 }

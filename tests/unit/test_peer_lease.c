@@ -8,7 +8,7 @@
 #include "proxy/core/peer_lease.h"
 #include "replication/base/prng.h"
 
-enum { PROCESSES = 4, SEEDS = 60, STEPS = 20000, STEP = 20 * USEC_PER_MS, START = USEC_PER_SEC };
+enum { PROCESSES = 4, SEEDS = 300, STEPS = 20000, STEP = 20 * USEC_PER_MS, START = USEC_PER_SEC };
 
 static const struct peer_census NOBODY = {0}, CLAIMANT = {.peers = 1, .claimed = true};
 
@@ -29,6 +29,7 @@ static void test_first_census_makes_alone(void **state)
 
     peer_lease_lost(&l);
     peer_lease_join(&l, START + PEER_TIMEOUT);
+    assert_false(peer_lease_holds(&l));
     census(&l, NOBODY, START + PEER_TIMEOUT);
     assert_int_equal(l.join, PEER_JOIN_OVER);
     assert_int_equal(l.alone_since, START + 1);
@@ -85,7 +86,7 @@ struct model {
     usec_t foreign_commit[PROCESSES];
     /* A session was lost, and not all processes are announced again. */
     bool disturbed;
-    /* All notice the new primary at about the same time, so none may have to wait. */
+    /* All notice the new primary soon after their last census, so none may have to wait. */
     bool prompt;
     int stale, leases, waits, losses, primaries;
 };
@@ -118,7 +119,6 @@ static void take_answer(struct model *m, struct process *p, usec_t now)
     if (m->planted == PLANTED_NO_GRACE && p->lease.presence == PEERS_MISSING)
         p->lease.presence = PEERS_NONE;
     m->waits += p->lease.join == PEER_JOIN_WAITING;
-    assert_false(m->prompt && !m->planted && p->lease.join == PEER_JOIN_WAITING);
 }
 
 /* The server goes on with the query of a frozen process. */
@@ -131,6 +131,7 @@ static void advance(struct model *m, struct process *p)
     if (p->phase == STOPPED || m->now < p->next_at)
         return;
     p->next_at = within(m, 200);
+    assert_false(m->prompt && !m->planted && peer_lease_holds(&p->lease));
     if (p->phase == SENT) {
         p->shown = p->lease.claims ? SHOWN_CLAIM : SHOWN_SHARED;
         p->phase = ANNOUNCED;
@@ -151,15 +152,16 @@ static void advance(struct model *m, struct process *p)
 
 static bool has_joined(const struct process *p)
 {
-    return p->phase > NO_PRIMARY && p->lease.join == PEER_JOIN_OVER;
+    return p->phase > NO_PRIMARY && !peer_lease_holds(&p->lease);
 }
 
 /* Sessions are lost only in this state. Other losses are the exception of peer_lease.h. */
 static bool all_know_each_other(const struct model *m)
 {
     for (const struct process *p = m->all; p < m->all + PROCESSES; p++)
-        if (p->phase != STOPPED && (!has_joined(p) || !p->shown || m->now < p->frozen_until ||
-                                    (others(m, p).peers && p->lease.presence != PEERS_SEEN)))
+        if (p->phase != STOPPED &&
+            (p->lease.join != PEER_JOIN_OVER || !p->shown || m->now < p->frozen_until ||
+             (others(m, p).peers && p->lease.presence != PEERS_SEEN)))
             return false;
     return true;
 }
@@ -179,9 +181,12 @@ static void lose_session(struct model *m, struct process *p, enum phase next, ui
 static void change_primary(struct model *m)
 {
     m->prompt = prng_below(&m->random, 2);
+    for (const struct process *p = m->all; p < m->all + PROCESSES; p++)
+        m->prompt &= p->phase == STOPPED ||
+                     clock_of(p, m->now + PEER_TIMEOUT + PEER_INTERVAL) < p->lease.known_until;
     m->primaries++;
     for (int i = 0; i < PROCESSES; i++)
-        lose_session(m, &m->all[i], NO_PRIMARY, m->prompt ? 3000 : 20000);
+        lose_session(m, &m->all[i], NO_PRIMARY, m->prompt ? 2000 : 20000);
 }
 
 static void start_some(struct model *m)
