@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proxy/core/route/positions.h"
+#include "proxy/core/route/cutoff.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/graph/graph.h"
 
@@ -59,5 +60,16 @@ const struct position *__wrap_positions_after(const struct positions *h, usec_t 
 {
     const struct position *p = __real_positions_after(h, moment);
     return !p && is_planted("old-position") ? positions_newest(h) : p;
+}
+
+/* "stream-behind": the last commits of tables count before the stream has reached the cutoff. */
+__typeof__(cutoff_check) __real_cutoff_check, __wrap_cutoff_check;
+struct cutoff_result __wrap_cutoff_check(struct cutoff c, const struct progress *node,
+                                         const struct wal_facts *wal)
+{
+    struct wal_facts facts = *wal;
+    if (facts.commits.seen && is_planted("stream-behind"))
+        facts.commits.seen = UINT64_MAX;
+    return __real_cutoff_check(c, node, &facts);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -14,7 +14,7 @@ my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE kv (v int); INSERT INTO kv VALUES (1); GRANT ALL ON kv TO app', 'app');
 $c->wait_catchup;
 my $one = Tanist->new(cluster => $c, settings => { routing => { max_lag => '5min' } });
-my $other = Tanist->new(cluster => $c, settings => { routing => { max_lag => '5min' }, failover => { mode => 'follow' } });
+my $other = Tanist->new(cluster => $c, settings => { routing => { max_lag => '5min', consistency => 'session' }, failover => { mode => 'follow' } });
 $_->start for $one, $other;
 
 sub v { my ($w) = @_; return $w->value('SELECT v FROM kv') }
