@@ -9,4 +9,4 @@ CREATE ROLE replicator LOGIN REPLICATION PASSWORD :'replication';
 END
 # In the data directory, so that the replica copies them: it needs them when it becomes the primary.
 printf '%s\n' 'wal_log_hints = on' 'hot_standby_feedback = on' 'wal_keep_size = 256MB' >>"$PGDATA/postgresql.conf"
-echo "host replication replicator all scram-sha-256" >>"$PGDATA/pg_hba.conf"
+echo "host replication replicator,tanist all scram-sha-256" >>"$PGDATA/pg_hba.conf"
