@@ -17,7 +17,7 @@ static const struct {
                            .text = "there is no replica, or read_write_split is off"},
     [WAL_STREAM_NO_PRIMARY] = {.name = "no-primary", .text = "no primary answers"},
     [WAL_STREAM_STARTING] = {.name = "starting", .text = "the stream is starting"},
-    [WAL_STREAM_STREAMING] = {.name = "streaming"},
+    [WAL_STREAM_STREAMING] = {"streaming", NULL, 50 * USEC_PER_MS, 5 * USEC_PER_SEC},
     [WAL_STREAM_NO_PRIVILEGE] = {.name = "no-privilege",
                                  .text = "the monitoring role lacks REPLICATION"},
     [WAL_STREAM_REFUSED] = {"refused", "the replication login was refused", 3600 * USEC_PER_SEC,
@@ -25,7 +25,7 @@ static const struct {
     [WAL_STREAM_NO_PLACE] = {"no-place", "the free walsenders are kept for replicas and a backup",
                              200 * USEC_PER_MS, 5 * USEC_PER_SEC},
     [WAL_STREAM_FAILED] = {"failed", "the last attempt failed", 50 * USEC_PER_MS,
-                           300 * USEC_PER_SEC},
+                           60 * USEC_PER_SEC},
 };
 
 const char *wal_stream_state_name(enum wal_stream_state state)
@@ -83,12 +83,14 @@ void wal_stream_reported(struct wal_stream_plan *p, enum wal_stream_state outcom
     BUG_ON(!p->active || outcome >= WAL_STREAM_NR);
     const bool was_steady =
         p->state == WAL_STREAM_STREAMING && now - p->streams_since >= STEADY_AFTER;
+    /* A stream that has worked, as before a bulk load, is likely to work again soon. */
+    const enum wal_stream_state ended = p->state == WAL_STREAM_STREAMING ? p->state : outcome;
     p->state = was_steady ? WAL_STREAM_STARTING : outcome;
     if (outcome == WAL_STREAM_STREAMING) {
         p->streams_since = now;
         return;
     }
-    const usec_t least = states[outcome].pause_min, most = states[outcome].pause_max;
+    const usec_t least = states[ended].pause_min, most = states[ended].pause_max;
     BUG_ON(least == 0);
     p->pause = was_steady || 2 * p->pause < least ? least : 2 * p->pause;
     if (p->pause > most)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
@@ -90,6 +91,12 @@ static void send_status(struct wal_receiver *r, bool wants_reply)
     uint8_t status[WAL_STATUS_BYTES];
     wal_message_status(wal_parser_position(&r->parser), wants_reply, clock_wall(), status);
     pgcontrol_copy_send(&r->sender, status, sizeof(status));
+}
+
+/* The first message begins the stream, and an idle primary may have none to send. */
+static void on_copy_started(void *arg)
+{
+    send_status(arg, true);
 }
 
 static void on_wal_commit(const struct wal_commit *commit, void *arg)
@@ -184,7 +191,8 @@ static void on_start_position(void *arg, const struct pgresult *res, const struc
     pgcontrol_close(&r->session);
     snprintf(sql, sizeof(sql), "START_REPLICATION PHYSICAL %s TIMELINE %" PRIu32,
              lsn_text(wal_parser_position(&r->parser), lsn), r->attempt.timeline);
-    const struct pgconn_query q = {.sql = sql, .timeout = TIMEOUT, .copy = {on_wal_message, r}};
+    const struct pgconn_query q = {
+        .sql = sql, .timeout = TIMEOUT, .copy = {on_copy_started, on_wal_message, r}};
     r->phase = RECEIVER_REQUESTED;
     pgcontrol_query(&r->sender, &q, on_stream_ended);
 }
@@ -200,7 +208,12 @@ static void on_login_failed(void *arg, const struct err *e, enum pgconn_fail fai
 {
     struct wal_receiver *r = arg;
     const bool only_replication = fail == PGCONN_AUTH && r->session.state == PGCONTROL_IDLE;
-    end_attempt(r, only_replication ? WAL_STREAM_REFUSED : WAL_STREAM_FAILED, e);
+    /* libpq repeats a refused login without TLS, and appends that refusal. */
+    struct err why = *e;
+    char *second = strstr(why.text, " connection to server at ");
+    if (only_replication && second)
+        *second = '\0';
+    end_attempt(r, only_replication ? WAL_STREAM_REFUSED : WAL_STREAM_FAILED, &why);
 }
 
 static const struct err no_memory = {.code = ERR_NOMEM, .text = "out of memory"};

@@ -2,13 +2,14 @@
 
 #include "advisory_lock.h"
 #include "replication/base/str.h"
+#include "replication/core/wal/wal_message.h"
 
 /* Actions that keep replicas from receiving what the old primary of a switchover writes behind its fence. */
 
-/* Logical walsenders have a database, and a running base backup is no stream. Both stay. */
+/* Logical walsenders have a database, and a running base backup is no stream. Both stay, and so do the streams of tanists. */
 #define SENDERS                                                                             \
     " FROM pg_catalog.pg_stat_replication r JOIN pg_catalog.pg_stat_activity a USING (pid)" \
-    " WHERE a.datid IS NULL AND r.state <> 'backup'"
+    " WHERE a.datid IS NULL AND r.state <> 'backup' AND " WAL_SENDER_IS_OTHER
 #define END_SENDERS "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(pid))" SENDERS
 
 static enum actions_verdict with_slot(struct actions_run *r, const char *head, const char *tail)

@@ -24,6 +24,7 @@ kill 'STOP', $t->pid;
 ok($c->node('pg1')->stop('fast', fail_ok => 1), 'a frozen tanist does not prevent a shutdown, although the server sets no timeout');
 $c->start('pg1');
 kill 'CONT', $t->pid;
+follows_ok($c, 'pg1', 'the stream returns');
 $t->wait_ready(writer => 'pg1');
 
 is($t->ended($t->takeover), 0, 'the old process ends after a takeover');

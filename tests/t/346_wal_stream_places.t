@@ -10,7 +10,7 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 use WalStream qw(cluster_row reaches_state_ok streams);
 
-my $c       = TanistCluster->new(replicas => 1, conf => "max_wal_senders = 4\nlog_connections = on\nlog_disconnections = on\n");
+my $c       = TanistCluster->new(replicas => 1, conf => "max_wal_senders = 4\n");
 my $primary = $c->node('pg1');
 # Several tanists without etcd must not change the cluster.
 my @tanists = map { Tanist->new(cluster => $c, settings => { failover => { mode => 'follow' } }) } 1 .. 4;
@@ -21,9 +21,7 @@ $_->wait_ready(at_start => 1) for @tanists;
 sub states { return join ' ', sort map { cluster_row($_)->{wal_stream} } @tanists }
 
 eventually_ok(sub { states() eq 'no-place no-place no-place streaming' }, 'one of four tanists that start at once gets the spare place');
-my $logins = join '', map { /replication connection authorized: user=tanist/ ? '+' : /disconnection: .*user=tanist database= / ? '-' : () }
-    split /\n/, slurp_file($primary->logfile);
-like($logins, qr/\A(?:\+-)*\+-?\z/, 'there never were two streams');
+is(scalar(map { $_->events('wal_stream.ended', 0, state => 'no-place') } @tanists), 0, 'none had to give a place back');
 eventually_ok(sub { join(' ', @{ cluster_row($tanists[0]) }{qw(promise peers)}) eq 'every-commit 3' }, 'the promise is that beside others');
 
 my $t = shift @tanists;

@@ -39,7 +39,7 @@ sub advises_ok
 
 my $grant = 'ALTER ROLE tanist REPLICATION';
 advises_ok('no-privilege', $grant);
-is(logged(qr/FATAL: .*(?:replication|WAL sender)/), 0, 'no login was tried');
+is(logged(qr/FATAL: .*(?:pg_hba.conf|to start)/), 0, 'no login was tried');
 $c->sql('pg1', $grant);
 
 my $line = 'hostssl replication tanist 127.0.0.1/32 scram-sha-256';

@@ -116,12 +116,12 @@ static void pauses(void **state)
     assert_true(wal_stream_checked(&p, &reloaded, 1801 * SEC));
 
     /* Only a stream that has lasted ends a series of failures. */
-    assert_in_range(attempts_in_half_an_hour(&p, WAL_STREAM_FAILED), 10, 20);
+    assert_in_range(attempts_in_half_an_hour(&p, WAL_STREAM_FAILED), 30, 45);
     assert_true(wal_stream_checked(&p, &one_place, 3000 * SEC));
     wal_stream_reported(&p, WAL_STREAM_STREAMING, 3000 * SEC, 0);
     wal_stream_reported(&p, WAL_STREAM_FAILED, 3000 * SEC, 0);
-    assert_false(wal_stream_checked(&p, &one_place, 3100 * SEC));
-    assert_true(wal_stream_checked(&p, &one_place, 4000 * SEC));
+    assert_false(wal_stream_checked(&p, &one_place, 3004 * SEC));
+    assert_true(wal_stream_checked(&p, &one_place, 3005 * SEC));
     wal_stream_reported(&p, WAL_STREAM_STREAMING, 4000 * SEC, 0);
     wal_stream_reported(&p, WAL_STREAM_FAILED, 4001 * SEC, 0);
     assert_int_equal(p.state, WAL_STREAM_STARTING);

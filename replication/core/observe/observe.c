@@ -4,6 +4,7 @@
 
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
+#include "replication/core/wal/wal_message.h"
 
 EMBED_SQL(OBSERVE_SQL, SQL_FILE("observe"));
 
@@ -20,12 +21,10 @@ const char OBSERVE_BEAT_UNDECODED_SQL[] =
     "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN "
     "pg_catalog.txid_current() END; BEGIN; ROLLBACK";
 
-/* The WAL streams of tanists are left out. A walsender that can confirm commits is never one. */
 const char OBSERVE_PEERS_SQL[] =
     "SELECT application_name, host(client_addr), state, sent_lsn, flush_lsn, replay_lsn,"
     " (extract(epoch FROM replay_lag) * 1000000)::bigint"
-    " FROM pg_catalog.pg_stat_replication"
-    " WHERE flush_lsn IS NOT NULL OR application_name NOT LIKE 'tanist-wal %'"
+    " FROM pg_catalog.pg_stat_replication r WHERE " WAL_SENDER_IS_OTHER
     " ORDER BY application_name, pid";
 
 enum column {

@@ -7,6 +7,10 @@
 
 /* The application_name of a tanist's walsender begins with this. */
 #define WAL_SENDER_PREFIX "tanist-wal "
+/* This holds for a row r of pg_stat_replication that is no tanist's. A walsender that can confirm
+ * commits is never one. */
+#define WAL_SENDER_IS_OTHER \
+    "(r.flush_lsn IS NOT NULL OR r.application_name NOT LIKE '" WAL_SENDER_PREFIX "%')"
 
 enum { WAL_STATUS_BYTES = 34, WAL_BEHIND_MAX_MB = 64 };
 
