@@ -292,7 +292,9 @@ for my $lag (@lags) {
         });
 }
 $c->delay_replay(0, @replicas);
+my $mark = $t->log_offset;
 $_->stop for splice @tanists, 1;
+$t->wait_for_event('peers.alone', $mark) if $n_tanists > 1 && !$level && chosen('pgbench');
 measure_pgbench($t) if chosen('pgbench');
 measure_memory($t) if chosen('memory');
 $t->stop;

@@ -100,6 +100,7 @@ sub start_tanists
     my @tanists = map { Tanist->new(cluster => $c, settings => \%settings) } 1 .. $count;
     $_->start for @tanists;
     wait_catalog($_, 'app') for @tanists;
+    poll_until(sub { $tanists[0]->find_event($count == 1 ? 'peers.alone' : 'peers.found', 0) }) unless $routing{consistency};
     return @tanists;
 }
 
@@ -170,7 +171,7 @@ sub compare
                 $target, $part{ports} // \%direct,
                 sub {
                     my @proxies = @_;
-                    run_load(\%part, 2, @proxies);
+                    run_load(\%part, $part{warm_up} // 2, @proxies);
                     for my $lag (@{ $part{lags} }) {
                         $c->delay_replay($lag, @replicas);
                         push @{ $runs{$lag}{$target} }, run_load(\%part, $seconds, @proxies);
@@ -216,7 +217,7 @@ sub measure_nodes
         syswrite $group, $_ or $!{ESRCH} or die "$groups/$node: $!\n" for server_pids($c->node($node));
         close $group;
     }
-    return compare(name => $name, goal => '>= 2.5', targets => [ @targets[ 0, 1, 2, 4 ] ], lags => [ 0, 50 ], scripts => \@pages, clients => 32);
+    return compare(name => $name, goal => '>= 2.5', targets => [ @targets[ 0, 1, 2, 4 ] ], lags => [ 0, 50 ], scripts => \@pages, clients => 32, warm_up => 4);
 }
 
 # Each row is a WAL record of about 256 bytes. COPY would give the parser fewer records.

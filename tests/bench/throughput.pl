@@ -14,7 +14,6 @@ use TanistCluster;
 use Tanist;
 use Bench qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
 use Routes qw(wait_catalog);
-use TestEnv qw($top poll_until);
 use Digest::SHA qw(hmac_sha256 sha256);
 use IPC::Run ();
 use List::Util qw(any max min sum0);
