@@ -303,12 +303,18 @@ void limit_give(struct limit *l)
     limit_unref(l);
 }
 
-bool limit_take_control(struct limit *node, int budget)
+bool limit_wants_controls(const struct limit *node, int max)
+{
+    return atomic_load_explicit(&node->demand, memory_order_relaxed) >
+           max - atomic_load_explicit(&node->controls, memory_order_relaxed);
+}
+
+bool limit_take_control(struct limit *node, int max)
 {
     BUG_ON(node->node != node);
-    const int max = limit_within_share(node, budget);
     const int others = atomic_fetch_add_explicit(&node->controls, 1, memory_order_relaxed);
-    if (others < max / 4 && take_one(node, max, 1)) {
+    if (others < max / 4 && !limit_wants_controls(node, max - 1)) {
+        atomic_fetch_add_explicit(&node->servers, 1, memory_order_relaxed);
         limit_ref(node);
         return true;
     }

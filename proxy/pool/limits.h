@@ -103,9 +103,12 @@ static inline int limit_max(const struct limit *l)
 struct limit *limit_take(struct limit *l, int capacity, usec_t since) MUST_CHECK;
 void limit_give(struct limit *l);
 
-/* Counts a worker's control connection against the entry of a node that allows `budget` connections,
- * and takes a reference. Returns false if that would leave none free, or give them over a quarter. */
-bool limit_take_control(struct limit *node, int budget) MUST_CHECK;
+/* Counts a worker's control connection against the entry of a node that allows `max` connections, and
+ * takes a reference. The count may then exceed max, until the pools have closed an idle connection.
+ * Returns false if clients need the room, or if such connections have a quarter of it. */
+bool limit_take_control(struct limit *node, int max) MUST_CHECK;
+/* Returns true if clients use or await more connections than those control connections leave. */
+bool limit_wants_controls(const struct limit *node, int max);
 void limit_give_control(struct limit *node);
 
 /* Are there any claims at all? One relaxed load, for the hot path. */

@@ -32,7 +32,7 @@ struct node_query {
     struct position_queries *of;
     int node;
     struct pgcontrol control;
-    /* The connection counts against this limit. It is NULL while there is none. */
+    /* The connection counts against this limit. It is NULL unless there is one, or room is being made for one. */
     struct limit *limit;
     usec_t connected_at, asked_at;
     /* A read has last needed the connection at this time. */
@@ -77,10 +77,12 @@ static bool counts(const struct node_query *q, usec_t now)
 
 /* -- the connection ---------------------------------------------------------------------------- */
 
-static int budget_of(const struct node_query *q)
+/* The limit's own maximum is set only by pools, and the node may have none. */
+static int connections_max(const struct node_query *q, const struct limit *limit)
 {
-    return poolpolicy_node_budget(topo_of(q)->nodes[q->node].connections_max,
-                                  (int)q->of->w->conf->tanist.node_headroom);
+    const int budget = poolpolicy_node_budget(topo_of(q)->nodes[q->node].connections_max,
+                                              (int)q->of->w->conf->tanist.node_headroom);
+    return limit_within_share(limit, budget);
 }
 
 static void uncount(struct node_query *q)
@@ -126,16 +128,20 @@ static const struct pgcontrol_kind kind = {.connect_timeout = TIMEOUT,
                                            .on_lost = on_lost};
 
 /* Returns true if a query can be sent now, and otherwise connects if the node has room. */
-static bool ensure_connection(struct node_query *q)
+static bool ensure_connection(struct node_query *q, usec_t now)
 {
     const struct worker *w = q->of->w;
     const struct topo_node *n = &topo_of(q)->nodes[q->node];
     struct limit *limit = w->spread[q->of->cluster].limits[q->node];
     if (!q->limit) {
-        if (n->unreadable == READ_DOWN || !limit || !limit_take_control(limit, budget_of(q)))
+        if (n->unreadable == READ_DOWN || now < q->control.retry_at || !limit ||
+            !limit_take_control(limit, connections_max(q, limit)))
             return false;
         q->limit = limit;
     }
+    if (q->control.state == PGCONTROL_CLOSED &&
+        limit_servers(q->limit) > connections_max(q, q->limit))
+        return false;
     const struct pgconn_target to =
         pgcontrol_target(n, w->conf->repl.clusters[q->of->cluster].monitor);
     /* Only a later sample proves that the connection reaches the life that the snapshot names. */
@@ -192,7 +198,7 @@ static void send_query(struct node_query *q, usec_t now)
     q->used_at = now;
     if (!counts(q, now))
         return;
-    if (!ensure_connection(q)) {
+    if (!ensure_connection(q, now)) {
         want_sample(q);
         return;
     }
@@ -352,7 +358,7 @@ static void tick_node(struct node_query *q, usec_t now)
     const bool busy = q->control.state == PGCONTROL_BUSY;
     if (!q->limit)
         return;
-    const bool full = limit_servers(q->limit) >= limit_within_share(q->limit, budget_of(q));
+    const bool full = limit_wants_controls(q->limit, connections_max(q, q->limit));
     if (busy && (full || now - q->asked_at > SLOW))
         want_sample(q);
     if (full) {
