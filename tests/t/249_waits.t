@@ -78,9 +78,12 @@ sub leave_replica_behind
 # The backends of the manager stand still, so that no sample of the primary comes.
 sub stop_samples
 {
-    my @pids = map { @$_ } @{ $direct->query(q(SELECT pid FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'postgres'))->{rows} };
-    TestEnv::suspend($_) for grep { kill 'STOP', $_ } @pids;    # A short-lived one may have ended.
-    push @undo, sub { kill 'CONT', @pids };
+    # The second pass finds a worker that has connected meanwhile. Later connections are not used without a sample.
+    for my $pass (1, 2) {
+        my @pids = map { @$_ } @{ $direct->query(q(SELECT pid FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'postgres'))->{rows} };
+        TestEnv::suspend($_) for grep { kill 'STOP', $_ } @pids;    # A short-lived one may have ended.
+        push @undo, sub { kill 'CONT', @pids };
+    }
     return;
 }
 
@@ -195,7 +198,7 @@ my %cases  = (
     FRESH => {
         client => \&on_replica, settings => { routing => { monotonic_wait => 'off' } },
         obstacle => sub { my $writer = $t->wire; stop_samples(); $writer->value('UPDATE t SET a = 0') },
-        enter  => $READ, shown => qr/^waiting recent-write$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
+        enter  => $READ, shown => qr/^waiting (?:position|recent-write)$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
     VISIBLE => {
         client => \&on_replica, obstacle => \&hang_commit,
         enter  => sub { my ($w) = @_; $w->value($READ); start($w, "/* tanist: primary */ $READ") },
@@ -219,6 +222,9 @@ my %cases  = (
         obstacle => sub { push @others, on_replica('BEGIN READ ONLY'); freeze('pg2') },
         enter    => 'TRUNCATE gate', shown => qr/^read$/, limit => [ routing => 'table_lock_wait' ], late => 'ok',
         seconds  => 2, logs => qr/within table_lock_wait/ },
+    UNCONFIRMED => {
+        client => \&on_replica, obstacle => \&stop_samples, settings => { routing => { consistency => 'global', monotonic_wait => 'off' } },
+        enter  => $READ, shown => qr/^sent confirmation$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
 
     # This wait lasts 5 ms, so no cancel request or disconnect can be aimed at it. Its row differs from that of FRESH only in the sample.
     REBALANCE => {
