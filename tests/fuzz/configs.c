@@ -15,7 +15,7 @@ enum { SETS_MAX = 64, TEXT_MAX = 2048 };
     "server_tls.mode=off;auth.method=trust;cluster main.monitor=dbname=postgres;"        \
     "node pg0.host=/nonexistent;node pg0.port=1;node pg1.host=/nonexistent;"             \
     "node pg1.port=2;node pg2.host=/nonexistent;node pg2.port=3;node pg2.group=reports;" \
-    "database *.cluster=main;"
+    "database *.cluster=main;routing.wal_stream=off;"
 
 static const struct {
     const char *name, *sets;
