@@ -77,7 +77,7 @@ my $mark = $t->log_offset;
 $t->start;
 {
     my $old = direct('tanist', 'tanist');
-    $old->query(q(SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary FROM pg_replication_slots s));
+    $old->value($_) for 'PREPARE tanist_2 AS SELECT 1', 'EXECUTE tanist_2';
     ok($t->wait_for_event('peers.found', $mark), 'version 0.2.0 is found by the last query of its probe');
     $old->terminate;
     stop($t);
