@@ -24,6 +24,7 @@
     X(format, "/page/format.js", "format.js", SCRIPT)             \
     X(list, "/page/list.js", "list.js", SCRIPT)                   \
     X(pools, "/page/pools.js", "pools.js", SCRIPT)                \
+    X(reads, "/page/reads.js", "reads.js", SCRIPT)                \
     X(routes, "/page/routes.js", "routes.js", SCRIPT)             \
     X(rules, "/page/rules.js", "rules.js", SCRIPT)                \
     X(state, "/page/state.js", "state.js", SCRIPT)                \

@@ -29,6 +29,7 @@ $t->start;
 # Users choose names; here one that would be a program if it were taken for HTML.
 my $evil = '<img src=x onerror=alert(1)>';
 $c->sql('pg1', qq{CREATE DATABASE "$evil" OWNER app});
+$c->sql('pg1', qq{CREATE UNLOGGED TABLE "$evil" (); GRANT ALL ON "$evil" TO app}, $evil);
 $c->wait_catchup;
 is($t->safe_psql($evil, "SET application_name = '$evil'; SELECT 1"), '1', 'a database with a name like HTML');
 
@@ -81,6 +82,10 @@ shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volati
 unlike($b->run('return await page.locator("#statements").innerText()'), qr/written/, 'writes are hidden');
 $b->run('await page.getByLabel("also writes").check()');
 shows('#statements tr', 'CREATE TABLE written', 'writes are shown on request');
+$t->safe_psql($evil, qq{TABLE "$evil";} x 5);
+shows('#reads tr', "primary-relation \N{U+B7} $evil", 'a table that keeps reads on the primary, with its name as text');
+shows('#reads p', '% on replicas', 'the share of reads');
+shows('#reads p', ($t->console('SHOW CLUSTERS'))[0]{promise_because}, 'the promise to reads');
 shows('#rules tr:has-text("application_name") td.num', '2', 'a rule with its count');
 accessible('light');
 $b->run('await page.emulateMedia({ colorScheme: "dark" })');

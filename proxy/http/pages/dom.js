@@ -25,6 +25,12 @@ export function h(tag, props, ...children) {
   return { tag, key, props: rest, children: flatten(children, []) };
 }
 
+/** @param {Record<string, string>} columns the class of each title @param {Some[]} rows */
+export function table(columns, rows) {
+  const head = Object.entries(columns).map(([title, style]) => h('th', { scope: 'col', class: style }, title));
+  return h('table', { key: 'table' }, h('thead', null, h('tr', null, head)), h('tbody', null, rows));
+}
+
 const SVG = 'http://www.w3.org/2000/svg';
 /** What an element was last made from. @type {WeakMap<Element, Node_>} */
 const made = new WeakMap();

@@ -6,6 +6,7 @@ import { byId, h, render } from './dom.js';
 import { findings } from './findings.js';
 import { clock, plural } from './format.js';
 import * as pools from './pools.js';
+import * as reads from './reads.js';
 import * as routes from './routes.js';
 import { chosen, lookNow, state, watch, watchEvents } from './state.js';
 import * as rules from './rules.js';
@@ -148,6 +149,7 @@ function draw() {
   drawHead();
   topology.draw();
   charts.draw();
+  reads.draw();
   statements.draw();
   rules.draw();
   pools.draw();

@@ -1,7 +1,7 @@
 // Pools, those whose clients wait first; and, for one of them, what its clients wait for.
 
 import { Refused, show } from './api.js';
-import { byId, h, render } from './dom.js';
+import { byId, h, render, table } from './dom.js';
 import { clusterOf } from './findings.js';
 import { count, duration } from './format.js';
 import { List } from './list.js';
@@ -121,25 +121,16 @@ export function draw() {
     .filter((p) => chosen(clusterOf(s, p.database)))
     .sort((a, b) => b.cl_waiting - a.cl_waiting || b.sv_active - a.sv_active || b.cl_active - a.cl_active);
   const pools = list.choose(sorted, (p) => `${p.database} ${p.user}`);
-  const head = ['Database / user', 'Clients', 'Waiting', 'Longest wait', 'Connections in use'];
+  const head = {
+    'Database / user': '',
+    Clients: 'num',
+    Waiting: 'num',
+    'Longest wait': 'num',
+    'Connections in use': 'num wide',
+  };
   render(/** @type {Element} */ (byId('pools').lastElementChild), [
     list.head(),
-    sorted.length
-      ? h(
-          'table',
-          { key: 'table' },
-          h(
-            'thead',
-            null,
-            h(
-              'tr',
-              null,
-              head.map((t, i) => h('th', { scope: 'col', class: i === 4 ? 'num wide' : i ? 'num' : '' }, t)),
-            ),
-          ),
-          h('tbody', null, pools.map(rows)),
-        )
-      : h('p', { key: 'none', class: 'note' }, 'No client has come yet.'),
+    sorted.length ? table(head, pools.map(rows)) : h('p', { key: 'none', class: 'note' }, 'No client has come yet.'),
     list.foot(),
   ]);
 }

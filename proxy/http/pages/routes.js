@@ -1,12 +1,18 @@
 // Why requests went where, and where a statement would go.
 
 import { Refused, run } from './api.js';
-import { byId, h, render } from './dom.js';
+import { byId, h, render, table } from './dom.js';
 import { count, rate } from './format.js';
 import { routeRate, state } from './state.js';
 
 /** Rows of SHOW ROUTES that count something else than a decision. */
-const OTHER = /^(class |hint|learned)/;
+const OTHER = / |^(hint|learned)/;
+
+/** @param {import('./state.js').Route} r @param {import('./dom.js').Some} now */
+function routeRow(r, now) {
+  const name = h('th', { scope: 'row' }, r.reason.replace('class ', ''), h('span', { class: 'sub' }, r.meaning));
+  return h('tr', { key: r.reason }, name, now, h('td', { class: 'num' }, count(r.count)));
+}
 
 export function draw() {
   const s = state.sample;
@@ -19,58 +25,20 @@ export function draw() {
     .filter((r) => r.count > 0 && r.reason.startsWith('class '))
     .sort((a, b) => b.count - a.count);
   const sum = used.reduce((n, r) => n + (r.now ?? 0), 0);
+  const reasonRows = used.map((r) =>
+    routeRow(r, h('td', { class: 'num bar', vars: { '--part': sum ? (r.now ?? 0) / sum : 0 } }, rate(r.now))),
+  );
+  const classRows = classes.map((r) => routeRow(r, null));
   render(/** @type {Element} */ (byId('routes').lastElementChild), [
     used.length
-      ? h(
-          'table',
-          { key: 'table' },
-          h(
-            'thead',
-            null,
-            h(
-              'tr',
-              null,
-              h('th', { scope: 'col' }, 'Reason'),
-              h('th', { scope: 'col', class: 'num' }, 'Now/s'),
-              h('th', { scope: 'col', class: 'num' }, 'Since the start'),
-            ),
-          ),
-          h(
-            'tbody',
-            null,
-            used.map((r) =>
-              h(
-                'tr',
-                { key: r.reason },
-                h('th', { scope: 'row' }, r.reason, h('span', { class: 'sub' }, r.meaning)),
-                h('td', { class: 'num bar', vars: { '--part': sum ? (r.now ?? 0) / sum : 0 } }, rate(r.now)),
-                h('td', { class: 'num' }, count(r.count)),
-              ),
-            ),
-          ),
-        )
+      ? table({ Reason: '', 'Now/s': 'num', 'Since the start': 'num' }, reasonRows)
       : h('p', { key: 'none', class: 'note' }, 'No request has come yet.'),
     classes.length > 0 &&
       h(
         'details',
         { key: 'classes' },
         h('summary', null, 'What the statements were taken for'),
-        h(
-          'table',
-          null,
-          h(
-            'tbody',
-            null,
-            classes.map((r) =>
-              h(
-                'tr',
-                { key: r.reason },
-                h('th', { scope: 'row' }, r.reason.slice(6), h('span', { class: 'sub' }, r.meaning)),
-                h('td', { class: 'num' }, count(r.count)),
-              ),
-            ),
-          ),
-        ),
+        h('table', null, h('tbody', null, classRows)),
       ),
   ]);
   render(
@@ -86,24 +54,17 @@ export function draw() {
 function explained(rows) {
   const value = (/** @type {string} */ item) => rows.find((r) => r.item === item);
   const route = value('route');
+  const items = rows.map((r) =>
+    h(
+      'tr',
+      null,
+      h('th', { scope: 'row' }, r.item),
+      h('td', null, r.value, h('span', { class: 'sub' }, r.explanation)),
+    ),
+  );
   return [
     h('p', { class: 'answer' }, 'It would go to ', h('strong', null, route?.value ?? 'no node'), '.'),
-    h(
-      'table',
-      null,
-      h(
-        'tbody',
-        null,
-        rows.map((r, i) =>
-          h(
-            'tr',
-            { key: String(i) },
-            h('th', { scope: 'row' }, r.item),
-            h('td', null, r.value, h('span', { class: 'sub' }, r.explanation)),
-          ),
-        ),
-      ),
-    ),
+    h('table', null, h('tbody', null, items)),
   ];
 }
 

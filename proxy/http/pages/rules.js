@@ -1,6 +1,6 @@
 // The routing rules in their order, with their counts. The section is hidden while there are none.
 
-import { byId, h, render } from './dom.js';
+import { byId, h, render, table } from './dom.js';
 import { count } from './format.js';
 import { List } from './list.js';
 import { state } from './state.js';
@@ -40,16 +40,11 @@ function row(r) {
 
 export function draw() {
   const shown = list.choose(state.rules, (r) => `${r.rule} ${r.matches} ${r.actions}`);
-  const head = COUNTS.map(([title], i) => h('th', { scope: 'col', class: classOf(i) }, title));
+  const head = Object.fromEntries(COUNTS.map(([title], i) => [title, classOf(i)]));
   byId('rules').hidden = state.rules.length === 0;
   render(/** @type {Element} */ (byId('rules').lastElementChild), [
     list.head(),
-    h(
-      'table',
-      { key: 'table' },
-      h('thead', null, h('tr', null, h('th', { scope: 'col' }, 'Rule'), head)),
-      h('tbody', null, shown.map(row)),
-    ),
+    table({ Rule: '', ...head }, shown.map(row)),
     list.foot(),
   ]);
 }

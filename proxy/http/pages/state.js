@@ -9,7 +9,8 @@ import { clusterOf } from './findings.js';
  *   nodes: number, quorum: string | null, failover_safe: boolean, safe_because: string, verdict: string, advice: string | null,
  *   can_write: boolean, write_reason: string, write_because: string, failover_reason: string, accepts_logins: boolean,
  *   two_primaries: string | null, refused_sessions: string | null, lost_commits: string | null,
- *   last_primary_because: string | null, archive_backlog: string | null}} Cluster
+ *   last_primary_because: string | null, archive_backlog: string | null, promise_because: string,
+ *   wal_stream_because: string | null, wal_stream_advice: string | null}} Cluster
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean, repair: string | null,
@@ -25,6 +26,8 @@ import { clusterOf } from './findings.js';
  *   primary_cause: string | null, primary_token: string | null, primary_advice: string | null}} Statement
  * @typedef {{rule: string, matches: string, actions: string, requests: number, primary: number, refused: number, waited: number,
  *   rejected: number, timeouts: number, in_flight: number, waiting: number, shadowed_by: string | null}} Rule
+ * @typedef {{cluster: string, recent_replica_percent: number | null}} Reads
+ * @typedef {{cluster: string, reason: string, database: string | null, object: string | null, advice: string, recent_reads: number}} Reason
  * @typedef {{name: string, cluster: string}} Database
  * @typedef {{time: string, level: string, event: string, cluster: string | null, node: string | null, message: string, id: number}} Event_
  *
@@ -47,7 +50,7 @@ const EVENTS_MAX = 1000;
 const RATE_MS = 6000;
 
 /** @type {{link: 'starting' | 'live' | 'lost' | 'locked', since: number, error: string, sample: Sample | null, events: Event_[],
- *   statements: Statement[], rules: Rule[], cluster: string}} */
+ *   statements: Statement[], rules: Rule[], reads: Reads[], reasons: Reason[], cluster: string}} */
 export const state = {
   link: 'starting',
   since: Date.now(),
@@ -56,6 +59,8 @@ export const state = {
   events: [],
   statements: [],
   rules: [],
+  reads: [],
+  reasons: [],
   cluster: '',
 };
 
@@ -190,6 +195,8 @@ async function look() {
       // A slow answer to these must not make the daemon look lost.
       state.statements = await show('statements').catch(() => state.statements);
       state.rules = await show('rules').catch(() => state.rules);
+      state.reads = await show('reads').catch(() => state.reads);
+      state.reasons = await show('primary_reads').catch(() => state.reasons);
     }
     state.sample = now;
     recent.push(now);

@@ -1,6 +1,6 @@
 // Statements that ran on the primary: why, and what would change that.
 
-import { byId, h, render } from './dom.js';
+import { byId, h, render, table } from './dom.js';
 import { clusterOf } from './findings.js';
 import { count } from './format.js';
 import { List } from './list.js';
@@ -54,7 +54,7 @@ export function draw() {
     .filter((s) => chosen(clusterOf(sample, s.database)))
     .sort((a, b) => b.primary - a.primary);
   const shown = list.choose(sorted, (s) => `${s.statement} ${s.id} ${s.database} ${s.user} ${why(s)}`);
-  const head = ['Statement', 'Calls on the primary', 'Why', 'What would change that'];
+  const head = { Statement: '', 'Calls on the primary': 'num', Why: '', 'What would change that': '' };
   render(/** @type {Element} */ (byId('statements').lastElementChild), [
     list.head(),
     h(
@@ -64,20 +64,7 @@ export function draw() {
       ' also writes and commands',
     ),
     sorted.length
-      ? h(
-          'table',
-          { key: 'table' },
-          h(
-            'thead',
-            null,
-            h(
-              'tr',
-              null,
-              head.map((t, i) => h('th', { scope: 'col', class: i === 1 ? 'num' : '' }, t)),
-            ),
-          ),
-          h('tbody', null, shown.map(row)),
-        )
+      ? table(head, shown.map(row))
       : h('p', { key: 'none', class: 'note' }, `No ${withWrites ? 'statement' : 'read'} has run on the primary.`),
     list.foot(),
   ]);
