@@ -86,6 +86,12 @@ $t = Tanist->new(cluster => $c, settings => \%settings, env => { TANIST_SHARE_AT
 $t->start;
 my @w = map { $t->wire } 0 .. 7;
 
+subtest 'SHOW READS counts each shared read once' => sub {
+    my $total = sub { ($t->console('SHOW READS'))[0]{total_reads} };
+    my $scene = sub { my $before = $total->(); send_at_once(\@w, $by_value); outcomes(@w); [ $total->() - $before ] };
+    shared_ok('reads', $scene, [8], 'eight clients');
+};
+
 subtest 'simple, extended and prepared reads' => sub {
     answers_ok(\@w, $by_value, [ 0 .. 7 ], 'Query');
     answers_ok(\@w, sub { extended("SELECT \$1::int + $_[0]", 10) }, [ 10 .. 17 ], 'the unnamed statement');
