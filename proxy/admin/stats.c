@@ -475,6 +475,10 @@ static void stats_rows_routes(struct worker *w, struct table *t)
          "reads that may have missed commits through other tanists, because the primary was out of "
          "reach",
          w->stats.local_fallbacks},
+        {"position query", "queries for a node's WAL position that were sent for reads",
+         w->stats.position_queries},
+        {"unconfirmed read", "reads that ran again because their node was not confirmed as fresh",
+         w->stats.refuted},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         table_cell(t, rows[i].name);

@@ -73,17 +73,30 @@ static struct table *metrics_daemon(const struct proxy *p)
     return t;
 }
 
+static const char *const route_sums[] = {"hint",           "hint odd",       "learned",
+                                         "local fallback", "position query", "unconfirmed read"};
+
+/* Returns one row, with a column for each of these rows of SHOW ROUTES. */
+static struct table *metrics_route_sums(const struct table *all)
+{
+    struct table *t = table_new(route_sums, (int)ARRAY_LEN(route_sums));
+    for (size_t i = 0; t && i < ARRAY_LEN(route_sums); i++) {
+        const int row = table_find_row(all, route_sums[i]);
+        table_cell(t, row >= 0 ? table_get(all, row, 1) : NULL);
+    }
+    return t;
+}
+
 /* SHOW ROUTES has reasons and, with this prefix, classes; and some sums that are neither. */
 static struct table *metrics_routes(const struct table *all, bool classes)
 {
     static const char prefix[] = "class ";
-    static const char *const others[] = {"hint", "hint odd", "learned"};
     const char *const columns[] = {classes ? "class" : "reason", "count"};
     struct table *t = table_new(columns, 2);
     for (int row = 0; t && row < table_n_rows(all); row++) {
         const char *name = table_get(all, row, 0);
         const bool is_class = strncmp(name, prefix, strlen(prefix)) == 0;
-        if (slice_eq_any(slice_of(name), others, ARRAY_LEN(others)) || is_class != classes)
+        if (slice_eq_any(slice_of(name), route_sums, ARRAY_LEN(route_sums)) || is_class != classes)
             continue;
         table_cell(t, classes ? name + strlen(prefix) : name);
         table_copy(t, all, row, 1);
@@ -180,6 +193,7 @@ static void metrics_on_answer(void *arg, struct table *t)
     if (merged && q->to == FROM_ROUTES) {
         s->tables[FROM_ROUTES] = metrics_routes(merged, false);
         s->tables[FROM_CLASSES] = metrics_routes(merged, true);
+        s->tables[FROM_ROUTE_SUMS] = metrics_route_sums(merged);
         table_free(merged);
     } else if (merged && q->to == FROM_READ_OBJECTS) {
         s->tables[FROM_READ_OBJECTS] = metrics_read_objects(merged);

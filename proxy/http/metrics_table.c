@@ -230,6 +230,13 @@ const struct metric metrics[] = {
           .help = "Requests by the reason that decided where they went, as in SHOW ROUTES."),
     COUNT("tanist_classes_total", CLASSES, "class", .column = "count",
           .help = "Requests by what their text was taken for, as in SHOW ROUTES."),
+    COUNT("tanist_position_queries_total", ROUTE_SUMS, "", .column = "position query",
+          .help = "Queries for a node's WAL position that were sent for reads."),
+    COUNT("tanist_unconfirmed_reads_repeated_total", ROUTE_SUMS, "", .column = "unconfirmed read",
+          .help = "Reads that ran again because their node was not confirmed as fresh."),
+    COUNT("tanist_local_fallbacks_total", ROUTE_SUMS, "", .column = "local fallback",
+          .help =
+              "Reads that may have missed other tanists' commits: the primary was out of reach."),
     COUNT("tanist_rule_requests_total", RULES, "rule", .column = "requests",
           .help = "Requests that the rule applied to."),
     COUNT("tanist_rule_primary_requests_total", RULES, "rule", .column = "primary",

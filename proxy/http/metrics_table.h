@@ -22,6 +22,7 @@ enum metric_source {
     FROM_DATABASES,
     FROM_ROUTES,
     FROM_CLASSES,
+    FROM_ROUTE_SUMS,
     FROM_READ_REASONS,
     FROM_READ_OBJECTS,
     FROM_RULES,

@@ -14,7 +14,7 @@ static const char DECLARE_STABLE[] =
     "If the function " ONLY_READS ", declare it STABLE or list it in read_functions" OR_WRONG;
 static const char USE_HINT[] =
     "If the statement " ONLY_READS ", add the hint /* tanist: replica */" OR_WRONG;
-static const char REDUCE_LAG[] = "Reduce the replicas' lag, or raise freshness_wait.";
+static const char REDUCE_LAG[] = "Reduce the replicas' lag, or raise freshness_wait above it.";
 
 /* A class without a row gets USE_HINT. */
 static const struct {
@@ -80,8 +80,7 @@ static const char *const by_route[RR_NR] = {
         "If a replica is fresh enough for the read, remove the listener's route, the rule, the "
         "setting or the hint that asks for the primary" OR_WRONG,
     [RR_SPLIT_OFF] = "Set read_write_split = on.",
-    [RR_DIRTY] = "Raise freshness_wait, or use consistency eventual if the read may miss the "
-                 "session's writes" OR_WRONG,
+    [RR_DIRTY] = REDUCE_LAG,
     [RR_FLOOR] = REDUCE_LAG,
     [RR_OPEN] = REDUCE_LAG,
     [RR_NEW] = "Raise min_pool_size, so that replicas have connections ready.",
@@ -93,9 +92,9 @@ static const char *const by_route[RR_NR] = {
     [RR_RETRY] =
         "Check the replicas' logs. hot_standby_feedback = on prevents most recovery conflicts.",
     [RR_LOCKED] = "Keep transactions with DDL short, and set lock_timeout in them.",
-    [RR_RECENT] =
-        "Reduce the replicas' lag, raise freshness_wait, or use consistency session if the "
-        "read may miss other sessions' commits" OR_WRONG,
+    [RR_RECENT] = "Reduce the replicas' lag, or raise freshness_wait above it. Use consistency "
+                  "session if the read may miss other sessions' commits" OR_WRONG,
+    [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 
 bool primary_token_is_name(const struct classification *k)
