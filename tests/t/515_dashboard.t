@@ -82,8 +82,13 @@ shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volati
 unlike($b->run('return await page.locator("#statements").innerText()'), qr/written/, 'writes are hidden');
 $b->run('await page.getByLabel("also writes").check()');
 shows('#statements tr', 'CREATE TABLE written', 'writes are shown on request');
-$t->safe_psql($evil, qq{TABLE "$evil";} x 5);
-shows('#reads tr', "primary-relation \N{U+B7} $evil", 'a table that keeps reads on the primary, with its name as text');
+eventually_ok(
+    sub {
+        $t->safe_psql($evil, qq{TABLE "$evil";} x 5);
+        grep { $_->{reason} eq 'primary-relation' } $t->console('SHOW PRIMARY_READS');
+    },
+    'an unlogged table is read on the primary');
+shows('#reads tr:has-text("primary-relation")', qq{"$evil"}, 'a table that keeps reads on the primary, with its name as text');
 shows('#reads p', '% on replicas', 'the share of reads');
 shows('#reads p', ($t->console('SHOW CLUSTERS'))[0]{promise_because}, 'the promise to reads');
 shows('#rules tr:has-text("application_name") td.num', '2', 'a rule with its count');
