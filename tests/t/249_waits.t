@@ -152,6 +152,21 @@ sub lose_answered_read
     return $w;
 }
 
+sub read_until_rebalance
+{
+    my ($w, $left) = ($t->wire, TestEnv::deadline($TestEnv::timeout));
+    start($w, $READ);
+    while ($left->() > 0) {
+        if (!$w->silent_for(0.05)) {
+            $w->result;
+            start($w, $READ);
+        } elsif (shown($w) eq 'waiting own-reads') {
+            return $w;
+        }
+    }
+    die "the session never waited for a rebalance\n";
+}
+
 # A case has these keys:
 #   settings   what its daemon needs
 #   client     makes a client, before the obstacle is there
@@ -226,12 +241,21 @@ my %cases  = (
         client => \&on_replica, obstacle => \&stop_samples, settings => { routing => { consistency => 'global', monotonic_wait => 'off' } },
         enter  => $READ, shown => qr/^sent confirmation$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
 
-    # This wait lasts 5 ms, so no cancel request or disconnect can be aimed at it. Its row differs from that of FRESH only in the sample.
+    # This wait lasts 5 ms, so a switch of tanist-test prolongs it for the cancel request and the disconnect.
     REBALANCE => {
         instead => sub {
             $t->console('UNDRAIN pg3');
             my $w = on_replica();
             eventually_ok(sub { grep { $w->value($READ) == $c->node('pg3')->port } 1 .. 100 }, 'a session that reads without a pause changes its replica');
+            $t->stop;
+            $t->{env}{TANIST_ENDLESS_REBALANCE} = 1;
+            $t->start;
+            $console = $t->wire('tanist', user => 'tanist');
+            my ($cancelled, $leaving) = map { read_until_rebalance() } 1 .. 2;
+            $cancelled->cancel;
+            is(outcome($cancelled), '57014', 'a cancel request ends it');
+            $leaving->reset;
+            eventually_ok(sub { shown($leaving) eq 'gone' }, 'a disconnect ends it');
         } },
 );
 
