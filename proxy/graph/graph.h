@@ -9,12 +9,13 @@
  *   f  a call of a function         t  a value of a type        o  an operator
  *   r  a read of a relation         d  the default of a domain  v  CURRENT_DATE and its like
  *   w  a write to a relation        p  a relation's policies    i  a relation's indexes
- *   e  any DDL or TRUNCATE (e1) */
+ *   e  any DDL or TRUNCATE (e1)     D  the database */
 #ifndef TANIST_GRAPH_GRAPH_H
 #define TANIST_GRAPH_GRAPH_H
 
 #include "replication/base/attrs.h"
 #include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/file_map.h"
 #include "proxy/core/sql/table_map.h"
 
 /* The columns of catalog_sql_graph. Lists have blanks between their items. */
@@ -23,15 +24,18 @@ enum graph_column {
     GRAPH_KIND = 0,
     GRAPH_NODE,
     GRAPH_NAME,
-    /* This is the schema of a function, or the root table of a partition or child. */
+    /* This is the schema of a function, or the root table of a partition or child. The database
+     * has a WAL position that was read after the snapshot. */
     GRAPH_PARENT,
     /* The words of this list are those of enum trait in graph_private.h. */
     GRAPH_TRAITS,
     /* A function has its least and most arguments, its extension, and its first argument's type.
-     * The database has the server's version. */
+     * The database has the server's version. A relation has its filenode, its tablespace, and the
+     * filenode of its TOAST table. */
     GRAPH_NUMBERS,
     /* The node uses the nodes of this list. */
     GRAPH_USES,
+    /* The body of the database is the snapshot of the query, on a primary. */
     GRAPH_BODY,
     GRAPH_COLUMNS
 };
@@ -68,5 +72,16 @@ size_t graph_catalog_size(const struct graph *g);
 int graph_write_catalog(struct graph *g, struct catalog *c, void *mem) MUST_CHECK;
 /* Returns the sealed table map, once; owned, and freed by free(). */
 struct table_map *graph_take_table_map(struct graph *g) MUST_CHECK;
+
+/* These positions were known before the rows were asked for. Each may be 0. */
+struct graph_source {
+    /* The primary had inserted the first, and showed every commit up to the second. */
+    lsn_t inserted, visible;
+    /* If a replica has answered, it had replayed this. */
+    lsn_t replayed;
+};
+
+/* Returns the sealed file map, or NULL without memory; owned, and freed by free(). */
+struct file_map *graph_make_file_map(const struct graph *g, struct graph_source source) MUST_CHECK;
 
 #endif

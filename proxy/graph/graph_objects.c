@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "proxy/core/sql/catalog_names.h"
-#include "proxy/core/sql/mentions.h"
 #include "graph_private.h"
 
 /* The first SQL value functions are CURRENT_DATE and its like, up to LOCALTIMESTAMP(n). */
@@ -20,6 +19,15 @@ static bool measures_unlogged(const struct graph *g, const struct row *r)
     return (g->traits & TRAIT_UNLOGGED) && strstr(r->name, "_size");
 }
 
+/* Sizes of files and large objects have no slot. */
+static bool reads_without_slot(const struct row *r)
+{
+    return strstr(r->name, "largeobject") ||
+           ((r->traits & TRAIT_VOLATILE) &&
+            (strstr(r->name, "_size") || strncmp(r->name, "lo_get", 6) == 0 ||
+             strcmp(r->name, "loread") == 0));
+}
+
 /* The scanner knows these functions by their names, so the name gets no edge to the node. */
 static void declare_builtin(struct graph *g, const struct row *r, struct node *n, struct node *name)
 {
@@ -30,6 +38,8 @@ static void declare_builtin(struct graph *g, const struct row *r, struct node *n
         if (strncmp(r->name, "lo", 2) == 0 || strstr(r->name, "_stats"))
             slotset_add(&n->writes, SLOT_ANY_WRITE);
     }
+    if (reads_without_slot(r))
+        slotset_add(&n->reads, SLOT_ANY_WRITE);
     n->effects |= name->effects;
     n->varies = !(r->traits & (TRAIT_IMMUTABLE | TRAIT_AGGREGATE));
     name->varies |= n->varies;
@@ -85,9 +95,13 @@ static void declare_relation(struct graph *g, struct row *r, struct node *read)
         else
             slotset_add(&write->writes, SLOT_ANY_TABLE);
     } else if (!(r->traits & (TRAIT_TEMPORARY | TRAIT_SEQUENCE))) {
-        const unsigned slot = slot_of_key(mentions_key(r->parent[0] ? slice_of(r->parent) : name));
+        const unsigned slot = graph_slot_of(r);
         slotset_add(&read->reads, slot);
         slotset_add(&write->writes, slot);
+        if (r->traits & TRAIT_NOT_HEAP)
+            slotset_add(&read->reads, SLOT_ANY_WRITE);
+        if (r->traits & TRAIT_PACKAGED)
+            slotset_add(&write->writes, SLOT_ANY_TABLE);
     }
 }
 
@@ -98,11 +112,19 @@ static void declare_module(struct graph *g, const char *path)
     (void)graph_name(g, NAME_MODULE, (struct slice){name, strcspn(name, "-.")});
 }
 
+/* EXPLAIN shows statistics, and TOAST tables are not among the rows. Neither has a slot. */
+static void declare_database(struct graph *g, const struct row *r)
+{
+    g->server_version = r->least;
+    slotset_add(&graph_name(g, NAME_USED, slice_of("explain"))->reads, SLOT_ANY_WRITE);
+    slotset_add(&graph_name(g, NAME_USED, slice_of("pg_toast"))->reads, SLOT_ANY_WRITE);
+}
+
 void graph_declare(struct graph *g, struct row *r)
 {
     struct node *n = graph_node(g, r->letter, r->oid);
     if (r->kind == ROW_DATABASE)
-        g->server_version = r->least;
+        declare_database(g, r);
     if (!r->name[0] || r->kind == ROW_CLAUSE)
         return;
     n->row = r;

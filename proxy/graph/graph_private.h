@@ -31,7 +31,8 @@ enum trait {
     TRAIT_PLPGSQL = 1 << 6,
     TRAIT_C = 1 << 7,
     TRAIT_INTERNAL = 1 << 8,
-    /* The function belongs to an extension, or is in the library of one. */
+    /* The function belongs to an extension, or is in the library of one. A table has this trait if
+     * IMMUTABLE C code of its extension may read it unseen, as PostGIS reads spatial_ref_sys. */
     TRAIT_PACKAGED = 1 << 9,
     /* It can be called as a column: t.name. */
     TRAIT_COLUMN = 1 << 10,
@@ -48,6 +49,10 @@ enum trait {
     TRAIT_ISOLATION = 1 << 18,
     TRAIT_RULES = 1 << 19,
     TRAIT_CACHED = 1 << 20,
+    /* No transaction with an id was running on the primary. */
+    TRAIT_IDLE = 1 << 21,
+    /* The table has another access method than heap, so the WAL does not show its changes. */
+    TRAIT_NOT_HEAP = 1 << 22,
 };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */
@@ -70,7 +75,14 @@ struct row {
     unsigned traits;
     char letter;
     uint32_t oid;
-    uint32_t least, most, extension, first_type;
+    union {
+        struct {
+            uint32_t least, most, extension, first_type;
+        };
+        struct {
+            uint32_t filenode, tablespace, toast_filenode;
+        };
+    };
     /* The function counts for the type of its first argument, and not for its name. */
     bool covered;
     const char *name, *parent, *uses, *body;
@@ -159,6 +171,9 @@ bool graph_is_trusted(const struct row *r);
 
 /* graph_code.c: the effects and edges of a row's body. */
 void graph_scan(struct graph *g, struct row *r);
+
+/* graph_files.c. Returns the slot of a relation's rows, which for a partition is that of its root. */
+unsigned graph_slot_of(const struct row *r);
 
 /* graph_output.c */
 void graph_list_setting(struct graph *g, struct node *n);

@@ -15,7 +15,7 @@ static enum watch_step build_graph(struct catalog_entry *e);
 static enum watch_step end_load(struct catalog_entry *e, const struct err *why)
 {
     struct err no_memory;
-    struct catalog_ref *ref = why ? NULL : catalog_ref_new(e->graph);
+    struct catalog_ref *ref = why ? NULL : catalog_ref_new(e->graph, &e->source, e->current);
     err_set(&no_memory, ERR_NOMEM, "it does not fit into memory");
     graph_free(e->graph);
     e->graph = NULL;
@@ -70,11 +70,12 @@ static enum watch_step parse_graph(struct watch *k, const struct query_result *r
 {
     struct catalog_entry *e = k->data;
     /* What takes too long there takes too long elsewhere, and may not have ended yet. */
-    if (!r && e->on_replica && err->code != ERR_CANCELED && err->code != ERR_TIMEOUT)
+    if (!r && e->source.replayed && err->code != ERR_CANCELED && err->code != ERR_TIMEOUT)
         return catalog_load(e, 0);
     e->graph = r ? graph_new() : NULL;
     if (!e->graph)
         return end_load(e, err);
+    e->watch.n_rows = query_n_rows(r);
     for (int i = 0; i < query_n_rows(r); i++) {
         const char *cells[GRAPH_COLUMNS];
         for (int column = 0; column < GRAPH_COLUMNS; column++)
@@ -90,6 +91,8 @@ enum watch_step catalog_load(struct catalog_entry *e, lsn_t replica_at)
     const struct query_spec spec = {.sql = catalog_sql_graph,
                                     .replica_at = replica_at,
                                     .timeout = replica_at ? REPLICA_TIMEOUT : 0};
-    e->on_replica = replica_at != 0;
+    const struct topology *t = publish_current(e->proxy->publish, e->cluster);
+    e->source.visible = t ? t->sample.visible_lsn : 0;
+    e->source.replayed = replica_at;
     return watch_follow(e->load, spec, parse_graph);
 }

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "replication/base/bug.h"
 #include "proxy/graph/graph.h"
+#include "last_commits.h"
 
 struct catalog_names {
     _Atomic uint32_t refs;
@@ -27,6 +29,8 @@ void catalog_unref(struct catalog_ref *r)
     if (r && atomic_fetch_sub_explicit(&r->refs, 1, memory_order_acq_rel) == 1) {
         names_unref(r->names);
         free(r->tables);
+        free(r->files);
+        last_commits_unref(r->commits);
         free(r);
     }
 }
@@ -42,11 +46,23 @@ bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other)
     return true;
 }
 
-struct catalog_ref *catalog_ref_new(struct graph *g)
+const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot)
+{
+    BUG_ON(slot >= SLOTS_NR);
+    return r ? r->files->names + r->files->slot_names[slot] : "";
+}
+
+struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,
+                                    const struct catalog_ref *before)
 {
     struct catalog_ref *ref = calloc(1, sizeof(*ref));
     struct catalog_names *names = malloc(sizeof(*names) + graph_catalog_size(g));
-    if (!ref || !names || graph_write_catalog(g, &ref->cat, names->data) < 0) {
+    struct file_map *files = graph_make_file_map(g, *source);
+    struct database_commits *commits = last_commits_ref(before ? before->commits : NULL);
+    if (!ref || !names || !files || !commits ||
+        graph_write_catalog(g, &ref->cat, names->data) < 0) {
+        last_commits_unref(commits);
+        free(files);
         free(names);
         free(ref);
         return NULL;
@@ -55,5 +71,7 @@ struct catalog_ref *catalog_ref_new(struct graph *g)
     atomic_init(&ref->refs, 1);
     ref->names = names;
     ref->tables = graph_take_table_map(g);
+    ref->files = files;
+    ref->commits = commits;
     return ref;
 }

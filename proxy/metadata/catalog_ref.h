@@ -12,7 +12,10 @@
 #include "proxy/core/sql/table_map.h"
 
 struct catalog_names;
+struct database_commits;
+struct file_map;
 struct graph;
+struct graph_source;
 
 struct catalog_ref {
     _Atomic uint32_t refs;
@@ -33,6 +36,9 @@ struct catalog_ref {
     struct catalog_names *names; /* what cat points into */
     /* Owned. */
     struct table_map *tables;
+    struct file_map *files;
+    /* All catalogs of a database refer to the same slots (last_commits.h). */
+    struct database_commits *commits;
     /* It shows all DDL that was committed before this moment. */
     usec_t as_of;
 };
@@ -46,11 +52,15 @@ static inline bool catalog_is_verified(const struct catalog_ref *r, usec_t since
            !atomic_load_explicit(&r->outdated, memory_order_relaxed);
 }
 
-/* Returns the catalog of a graph that is done; owned. NULL: it does not fit into memory. */
-struct catalog_ref *catalog_ref_new(struct graph *g) MUST_CHECK;
+/* Returns the catalog of a graph that is done; owned. NULL: it does not fit into memory.
+ * `before` is the catalog that it replaces, or NULL. */
+struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,
+                                    const struct catalog_ref *before) MUST_CHECK;
 struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */
 /* r uses the names of `other` from now on, if they are the same. Before anybody else has r. */
 bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other);
+/* Returns the first tables of a slot as "a, b", or "" if it has none; borrowed. r may be NULL. */
+const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot);
 
 #endif

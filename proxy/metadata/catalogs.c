@@ -5,10 +5,15 @@
 #include <string.h>
 
 #include "replication/base/log.h"
+#include "replication/manager.h"
 #include "catalogs_private.h"
+#include "last_commits.h"
 #include "proxy/context/worker.h"
 
 enum { DATABASES_MAX = 10000 };
+
+/* A timer counts whole milliseconds, and must not fire before a pause is over. */
+static const usec_t TIMER_SLACK = 2 * USEC_PER_MS;
 
 /* -- Delivery ---------------------------------------------------------------------------------- */
 
@@ -53,6 +58,8 @@ static void entry_free(struct catalogs *c, struct catalog_entry *e)
     HASH_DEL(c->all, e);
     watch_free(e->load);
     watch_free(e->code_check);
+    if (e->current)
+        last_commits_forget(e->proxy, e->cluster, e->current);
     catalog_unref(e->current);
     free(e);
 }
@@ -99,6 +106,32 @@ static void forget(struct catalog_entry *e)
 
 /* -- WATCH_CATALOG ----------------------------------------------------------------------------- */
 
+/* Reads use the primary while a catalog is outdated, so its load does not wait for the next period. */
+static void schedule_load(const struct catalog_entry *e)
+{
+    struct watch_set *s = e->load->set;
+    const usec_t delay = catalog_watch_load_at(&e->watch) - worker_now() + TIMER_SLACK;
+    if ((e->watch.changed || e->watch.behind_stream) && delay > TIMER_SLACK &&
+        delay < (usec_t)uv_timer_get_due_in(&s->timer) * USEC_PER_MS)
+        watch_set_restart(s, delay);
+}
+
+static void follow_stream(struct catalog_entry *e)
+{
+    const enum map_state state = last_commits_map_state(e->current);
+    e->watch.behind_stream = state != MAP_CURRENT;
+    if (e->current && state == MAP_LACKS_CODE)
+        atomic_store_explicit(&e->current->outdated, true, memory_order_relaxed);
+    schedule_load(e);
+}
+
+void catalogs_follow_stream(struct proxy *p)
+{
+    for (struct catalog_entry *e = p->metadata->catalogs.all; e; e = e->hh.next)
+        follow_stream(e);
+    watch_set_poll(metadata_watches(p, WATCH_CATALOG));
+}
+
 void catalogs_done(struct watch *k, const struct err *why, enum check_verdict verdict)
 {
     struct catalog_entry *e = k->data;
@@ -141,6 +174,10 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     atomic_init(&ref->verified_since, e->load->sent_at);
     atomic_init(&ref->verified_until,
                 e->loading_code[0] ? e->load->sent_at + CATALOG_WATCH_BOUND : 0);
+    const lsn_t lacks = last_commits_adopt(e->proxy, e->cluster, ref, e->load->sent_at).lacks;
+    e->watch.too_early = lacks && lacks <= e->source.inserted ? e->watch.too_early + 1 : 0;
+    if (e->watch.too_early)
+        manager_want_sample(e->proxy->manager, e->cluster, SAMPLE_VISIBLE);
     catalog_unref(e->current);
     e->current = ref;
     str_copy(e->code, sizeof(e->code), e->loading_code);
@@ -148,6 +185,7 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     e->watch.loaded_at = worker_now();
     e->watch.vain = 0;
     e->watch.awaited = true;
+    follow_stream(e);
     log_info("catalog.loaded",
              "catalog of database %s: %u function names, %u names for the primary", e->dbname,
              ref->cat.n_functions, ref->cat.n_relations);
@@ -171,7 +209,8 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
     const bool same_code = code_checks_verify(e, code, e->load->sent_at);
     str_copy(e->moved, sizeof(e->moved), moved ? moved : "");
     /* Sessions tell the server's counters up to seconds late, so behind a command it is loaded whatever the version says. */
-    if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed) {
+    if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed &&
+        !w->behind_stream) {
         w->vain += w->missed;
     } else if (!catalog_watch_may_load(w, worker_now())) {
         w->changed = true; /* a later period comes back to it */
@@ -179,8 +218,10 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
         lsn_t lsn = 0;
         /* A snapshot on the primary keeps VACUUM from cleaning meanwhile. But logins wait for the
          * first catalog, and reads for one with new code. */
-        const bool urgent = !e->current || (e->changed & DEFINES_CODE);
-        const bool replica = at && !urgent && w->failures == 0 && lsn_parse(at, &lsn);
+        const bool urgent = !e->current || (e->changed & DEFINES_CODE) ||
+                            last_commits_map_state(e->current) == MAP_LACKS_CODE;
+        e->source.inserted = at && lsn_parse(at, &lsn) ? lsn_of_insert(lsn) : 0;
+        const bool replica = e->source.inserted && !urgent && catalog_watch_prefers_replica(w);
         /* A replica that has the position of this answer may lack DDL that came since the request. */
         w->changed = (replica || !at) && e->changed_at >= e->load->sent_at;
         e->changed = w->changed ? e->changed : 0;
@@ -188,7 +229,7 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
         e->loading_as_of = replica || !at ? e->load->sent_at : e->asked_at;
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         str_copy(e->loading_code, sizeof(e->loading_code), code ? code : "");
-        return catalog_load(e, replica ? lsn_of_insert(lsn) : 0);
+        return catalog_load(e, replica ? e->source.inserted : 0);
     }
     return WATCH_ENDS;
 }
@@ -218,6 +259,7 @@ void catalogs_tick(struct proxy *p, usec_t now)
     HASH_ITER(hh, p->metadata->catalogs.all, e, tmp)
     {
         e->watch.used_at = used_at(e);
+        follow_stream(e);
         if (e->load->state == WATCH_IDLE && catalog_watch_is_over(&e->watch, now))
             forget(e);
     }
@@ -276,6 +318,7 @@ static void on_want(void *owner, const void *copy)
         deliver_to(n->from, e->cluster, e->dbname, e->current))
         return;
     w->awaited |= has_none;
+    schedule_load(e);
     watch_set_poll(e->load->set);
 }
 

@@ -8,6 +8,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/graph/catalog_sql.h"
+#include "proxy/graph/graph.h"
 #include "metadata.h"
 
 enum { KEY_MAX = 80, MOVED_MAX = 48 };
@@ -26,7 +27,6 @@ struct catalog_entry {
     char moved[MOVED_MAX]; /* what catalog_sql_moved said when it was asked last */
     /* What catalog_sql_code said before `current` was loaded; empty: not known, or it has said something else since. */
     char code[CATALOG_CODE_MAX], loading_code[CATALOG_CODE_MAX];
-    bool on_replica;  /* a replica is asked for the names */
     bool gone;        /* it is forgotten as soon as its load has ended */
     unsigned changed; /* what commands have defined since: enum classify_defines */
     usec_t asked_at;
@@ -34,6 +34,7 @@ struct catalog_entry {
     usec_t changed_at;
     /* The catalog that is being loaded shows all DDL before this moment. */
     usec_t loading_as_of;
+    struct graph_source source;
     struct catalog_ref *current;
     /* The graph of the next catalog is owned while it is built. */
     struct graph *graph;

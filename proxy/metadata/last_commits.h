@@ -1,14 +1,40 @@
 /* The end of the last commit that changed each table slot, as the primary's WAL stream tells it.
- * The stream's thread writes it, and workers read it without a lock. */
+ * The stream's thread writes it, and workers read it without a lock.
+ *
+ * A database has slots while it has a catalog. They count only for a read whose table map equals the
+ * newest one, and only while that has all DDL that the stream has brought. Any other read depends on
+ * the whole WAL. */
 #ifndef TANIST_METADATA_LAST_COMMITS_H
 #define TANIST_METADATA_LAST_COMMITS_H
 
+#include "proxy/core/route/recent_ddl.h"
 #include "proxy/core/route/table_commits.h"
 
 struct catalog_ref;
+struct database_commits;
+struct last_commits;
 struct proxy;
-struct wal_commit;
 struct worker;
+
+/* -- The manager ------------------------------------------------------------------------------- */
+
+/* Returns an owned store, or NULL. on_outdated runs on the manager's thread after
+ * last_commits_map_state() of any database has risen. */
+struct last_commits *last_commits_new(void (*on_outdated)(struct proxy *p)) MUST_CHECK;
+/* All streams must have ended, and all catalogs be forgotten. NULL is fine. */
+void last_commits_free(struct last_commits *all);
+/* Returns a reference to the slots d, or with NULL to new ones. Returns NULL without memory. */
+struct database_commits *last_commits_ref(struct database_commits *d) MUST_CHECK;
+/* Gives a reference back, on any thread. NULL is fine. */
+void last_commits_unref(struct database_commits *d);
+/* Makes the stream use a new catalog, whose load began at `began_at`. The catalog is lent until the
+ * next one of its database is adopted, or until it is forgotten. */
+struct map_verdict last_commits_adopt(struct proxy *p, int cluster,
+                                      const struct catalog_ref *catalog, usec_t began_at);
+/* Stops recording the commits of a database. The catalog must be the one adopted last. */
+void last_commits_forget(struct proxy *p, int cluster, const struct catalog_ref *catalog);
+/* Returns the state of the catalog that was adopted last, or MAP_CURRENT for NULL. */
+enum map_state last_commits_map_state(const struct catalog_ref *catalog);
 
 /* -- The thread of the cluster's stream -------------------------------------------------------- */
 
@@ -30,6 +56,14 @@ void last_commits_end(struct proxy *p, int cluster);
 struct table_commits last_commits_of(const struct proxy *p, int cluster,
                                      const struct catalog_ref *catalog,
                                      const struct table_reads *reads);
+/* Returns the slot that gives table_commits.committed. It means nothing without a stream. */
+unsigned last_commits_newest_slot(const struct proxy *p, int cluster,
+                                  const struct catalog_ref *catalog,
+                                  const struct table_reads *reads);
+/* Returns the name of the table that raised a slot last, borrowed from the catalog, or NULL. */
+const char *last_commits_table(const struct catalog_ref *catalog, unsigned slot);
+/* Returns the as_of up to which catalogs of this database lack DDL that was streamed, or 0. */
+usec_t last_commits_outdated_upto(const struct catalog_ref *catalog);
 /* Asks for one call of metadata_ops.on_seen when the stream reaches `lsn` or ends. Returns false if
  * that has happened already. Only the lowest position that a worker asks for is kept, so on_seen
  * must ask again for the others. A call may come without a cause. */

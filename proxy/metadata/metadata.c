@@ -4,15 +4,20 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/hba/hba.h"
+#include "last_commits.h"
 #include "lookup_sources.h"
 #include "peer_census.h"
 
 struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
 {
     struct metadata *m = calloc(1, sizeof(*m));
-    if (m)
+    if (!m)
+        return NULL;
+    m->last_commits = last_commits_new(catalogs_follow_stream);
+    if (m->last_commits)
         m->host_threads = host_threads_new();
-    if (!m || !m->host_threads || !login_cache_start(&m->logins, p, login_sources, roles_terms)) {
+    if (!m->host_threads || !login_cache_start(&m->logins, p, login_sources, roles_terms)) {
+        last_commits_free(m->last_commits);
         free(m);
         return NULL;
     }
@@ -46,6 +51,7 @@ void metadata_close(struct proxy *p)
 void metadata_free(struct metadata *m)
 {
     catalogs_fini(&m->catalogs);
+    last_commits_free(m->last_commits);
     free(m->peer_sessions);
     login_cache_fini(&m->logins);
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {

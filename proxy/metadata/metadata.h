@@ -33,6 +33,7 @@ struct metadata {
     struct watch_set watches[WATCH_NR];
     struct failed_checks failed_checks;
     struct catalogs catalogs;
+    struct last_commits *last_commits;
     struct roles roles[REPL_CLUSTERS_MAX];
     struct server_hba hba[REPL_CLUSTERS_MAX];
     struct verifiers verifiers[REPL_CLUSTERS_MAX];

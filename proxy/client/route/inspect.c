@@ -337,7 +337,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
         return ERR_NOMEM;
     classify_stmt(c, st);
     c->batch->parsed_bits |= st->cls.bits;
-    slotset_merge(&c->batch->footprint.reads, &st->cls.footprint.reads);
+    footprint_merge_reads(&c->batch->footprint, &st->cls.footprint);
     if (((st->cls.touches | st->cls.releases) & TOUCH_LISTEN) ||
         (c->session.subs.count > 0 && (st->cls.bits & CLASS_TX_SAVEPOINT)))
         c->batch->facts |= BATCH_PARSES_LISTEN;

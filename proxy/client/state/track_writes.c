@@ -1,5 +1,6 @@
 #include "track_writes.h"
 
+#include "proxy/metadata/last_commits.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
@@ -15,12 +16,13 @@ static usec_t map_as_of(const struct client *c)
 
 static bool is_outdated(const struct client *c, usec_t as_of)
 {
-    return as_of <= last_writes_defined_at(c->group->last_writes);
+    return as_of <= last_writes_defined_at(c->group->last_writes) ||
+           as_of <= last_commits_outdated_upto(c->group->catalog);
 }
 
 bool track_writes_saw_ddl(const struct client *c)
 {
-    return is_outdated(c, map_as_of(c));
+    return map_as_of(c) <= last_writes_defined_at(c->group->last_writes);
 }
 
 static bool may_commit(const struct client *c)
@@ -70,7 +72,7 @@ void track_writes_send(struct client *c)
         /* A function that writes nothing today may have been replaced. */
         if (!slotset_empty(&slots) ||
             ((b->footprint.facts & FOOTPRINT_SEES_DATA) &&
-             !(b->footprint.facts & FOOTPRINT_MAINTENANCE) && track_writes_saw_ddl(c)))
+             !(b->footprint.facts & FOOTPRINT_MAINTENANCE) && is_outdated(c, map_as_of(c))))
             add_slots(c, slots);
         t->ran_opaque_code |= (b->footprint.facts & FOOTPRINT_OPAQUE_CODE) != 0;
     }
@@ -123,5 +125,13 @@ struct table_reads track_writes_tables(const struct client *c)
     /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
     if (in_block && txn_lasts(&c->txn))
         slotset_add(&reads, SLOT_ANY_WRITE);
-    return (struct table_reads){reads, c->group->catalog ? c->group->catalog->tables->id : 0};
+    const struct batch *b = c->batch;
+    const uint64_t map_id = c->group->catalog ? c->group->catalog->tables->id : 0;
+    /* The catalog may have been replaced since the batch was inspected. */
+    if (is_outdated(c, map_as_of(c)) || (b->footprint.map_id && b->footprint.map_id != map_id))
+        slotset_add(&reads, SLOT_ANY_WRITE);
+    /* A hint, a route or READ ONLY can take to a replica what the classifier does not call a read. */
+    const bool incomplete = (b->each & (CLASS_UNKNOWN | CLASS_WRITE)) || (b->facts & FACT_NODAL) ||
+                            (b->footprint.facts & FOOTPRINT_ODD_NAME);
+    return (struct table_reads){reads, map_id, incomplete};
 }

@@ -11,6 +11,8 @@
 struct table_reads {
     struct slotset slots;
     uint64_t map_id;
+    /* The read may use more than rows of these tables: a sequence, for example. */
+    bool incomplete;
 };
 
 /* No commit that ends above `last` and at or below `seen` has changed what the read uses. `last`
@@ -20,6 +22,9 @@ struct table_commits {
     uint32_t timeline;
     int64_t incarnation;
     lsn_t seen, last;
+    /* The newest commit that is known to concern the read ends here. That is below `last` if the
+     * stream does not show all that the read uses. */
+    lsn_t committed;
 };
 
 #endif

@@ -11,6 +11,9 @@ enum {
     /* The part of node_headroom that is left to the control connections and an administrator. */
     HEADROOM_LEFT = 3,
     KEPT_MAX = 16,
+    /* An empty database has about 3,500 rows. */
+    SMALL_ROWS = 10000,
+    TOO_EARLY_SEC_MAX = 4,
     /* An asynchronous commit is flushed within three times wal_writer_delay. */
     FLUSH_SEC = 1
 };
@@ -35,11 +38,23 @@ static usec_t pause_of(const struct catalog_watch *w)
     return pause > costs ? pause : costs;
 }
 
-bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
+usec_t catalog_watch_load_at(const struct catalog_watch *w)
 {
     const usec_t costs = PAUSE_FACTOR * w->took, most = CHANGED_SEC * USEC_PER_SEC;
     const usec_t pause = costs + (costs < most ? costs : most);
-    return w->loaded_at == 0 || now - w->loaded_at >= pause;
+    const usec_t longer = doubled(pause, w->too_early, TOO_EARLY_SEC_MAX * USEC_PER_SEC);
+    return w->loaded_at ? w->loaded_at + (longer > pause ? longer : pause) : 0;
+}
+
+bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
+{
+    return now >= catalog_watch_load_at(w);
+}
+
+/* A replica shows what it has replayed, also a commit that still waits for its quorum. */
+bool catalog_watch_prefers_replica(const struct catalog_watch *w)
+{
+    return w->failures == 0 && (w->n_rows > SMALL_ROWS || w->too_early > 0);
 }
 
 bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now)
@@ -56,7 +71,7 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
         return false;
     if (w->awaited)
         return true;
-    if (w->changed)
+    if (w->changed || w->behind_stream)
         return catalog_watch_may_load(w, now);
     if (w->code_differs &&
         now - w->loaded_at >= CHANGED_SEC * USEC_PER_SEC + CODE_PAUSE_FACTOR * w->took)

@@ -30,12 +30,23 @@ struct catalog_watch {
     bool missed;       /* a session names a function that it has not got */
     bool moved;        /* rows of the database have changed, in whatever table */
     bool code_differs; /* a check has found other code than the catalog describes */
+    /* The catalog is not known to have all DDL that the WAL stream has brought. */
+    bool behind_stream;
+    /* This counts the loads in a row that may lack a commit which was in the WAL before them. */
+    unsigned too_early;
+    /* The last load had this many rows. */
+    int n_rows;
 };
 
 /* Is it to be asked whether its catalog has changed? */
 bool catalog_watch_due(const struct catalog_watch *w, usec_t now);
 /* Not for each of many commands, nor so often that a node does little else: a big catalog takes seconds. */
 bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now);
+/* Returns the moment from which catalog_watch_may_load() holds. */
+usec_t catalog_watch_load_at(const struct catalog_watch *w);
+/* Returns whether the next load is worth waiting for a replica. A small one holds its snapshot too
+ * briefly to hinder VACUUM on the primary. */
+bool catalog_watch_prefers_replica(const struct catalog_watch *w);
 /* Is it right, as far as anybody can know? */
 bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now);
 /* Has nobody used the database for long? */

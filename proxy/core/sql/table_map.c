@@ -154,13 +154,17 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
 {
     BUG_ON(m && m->id == 0);
     struct lookup lookup = {m, out};
-    *out = (struct footprint){.facts = FOOTPRINT_KNOWN};
+    *out = (struct footprint){.map_id = m ? m->id : 0, .facts = FOOTPRINT_KNOWN};
     const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
                                          (struct mentions_sink){on_mention, &lookup});
     out->facts |= facts & MENTIONS_ODD_NAME ? FOOTPRINT_ODD_NAME : 0U;
     /* A cast to a domain can read tables. */
-    if (!(facts & MENTIONS_SEES_DATA) && slotset_empty(&out->reads))
+    if (!(facts & MENTIONS_SEES_DATA) && slotset_empty(&out->reads)) {
+        /* So can a user's cast between built-in types. */
+        if (m)
+            out->reads = m->hidden_reads;
         return;
+    }
     out->facts |= FOOTPRINT_SEES_DATA | (facts & MENTIONS_MAINTENANCE ? FOOTPRINT_MAINTENANCE : 0U);
     if (facts & MENTIONS_SHARED)
         slotset_add(&out->writes, SLOT_SHARED);
@@ -172,11 +176,20 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
     slotset_merge(&out->writes, &m->hidden_writes);
 }
 
+void footprint_merge_reads(struct footprint *f, const struct footprint *more)
+{
+    if (f->map_id == 0)
+        f->map_id = more->map_id;
+    else if (more->map_id != 0 && more->map_id != f->map_id)
+        slotset_add(&f->reads, SLOT_ANY_WRITE);
+    slotset_merge(&f->reads, &more->reads);
+}
+
 void footprint_merge(struct footprint *f, const struct footprint *more)
 {
     if (!(more->facts & FOOTPRINT_KNOWN))
         footprint_add_all(f);
-    slotset_merge(&f->reads, &more->reads);
+    footprint_merge_reads(f, more);
     slotset_merge(&f->writes, &more->writes);
     f->facts |= more->facts;
 }

@@ -65,6 +65,8 @@ enum footprint_fact {
 /* The tables that a text may read and write. */
 struct footprint {
     struct slotset reads, writes;
+    /* The slots come from the table map with this id. It is 0 if they depend on none. */
+    uint64_t map_id;
     /* enum footprint_fact */
     unsigned facts;
 };
@@ -76,6 +78,8 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
 void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key);
 /* Widens f to every table. */
 void footprint_add_all(struct footprint *f);
+/* Adds only the reads of `more` to f. Slots of two different maps stand for every table. */
+void footprint_merge_reads(struct footprint *f, const struct footprint *more);
 /* Adds `more` to f. */
 void footprint_merge(struct footprint *f, const struct footprint *more);
 

@@ -16,6 +16,18 @@ wanted(oid) AS MATERIALIZED (
         WHERE classid IN ('pg_catalog.pg_cast'::regclass, 'pg_catalog.pg_operator'::regclass,
                           'pg_catalog.pg_opclass'::regclass)
           AND refclassid = 'pg_catalog.pg_type'::regclass
+),
+-- These relations belong to an extension that has IMMUTABLE functions in C (language 13).
+packaged(oid) AS MATERIALIZED (
+    SELECT objid FROM pg_catalog.pg_depend
+    WHERE refclassid = 'pg_catalog.pg_extension'::regclass AND classid = 'pg_catalog.pg_class'::regclass
+      AND refobjid = ANY (ARRAY(
+          SELECT DISTINCT d.refobjid FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_proc p ON p.oid = d.objid
+          WHERE d.refclassid = 'pg_catalog.pg_extension'::regclass AND d.classid = 'pg_catalog.pg_proc'::regclass
+            AND p.prolang = 13 AND p.provolatile = 'i'))
+),
+here AS MATERIALIZED (
+    SELECT oid, dattablespace FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()
 )
 SELECT 'relation' AS kind, pg_catalog.concat('r', c.oid) AS node,
     -- The views of the standard have names such as "columns", which many statements have too.
@@ -24,9 +36,16 @@ SELECT 'relation' AS kind, pg_catalog.concat('r', c.oid) AS node,
     f.root::text AS parent,
     pg_catalog.concat_ws(' ',
         CASE WHEN c.oid < 16384 THEN 'builtin' END,
+        CASE WHEN c.relam NOT IN (0, 2) THEN 'not_heap' END,
+        CASE WHEN c.oid IN (SELECT oid FROM packaged) THEN 'packaged' END,
         CASE c.relkind WHEN 'S' THEN 'sequence' WHEN 'f' THEN 'foreign' END,
         CASE c.relpersistence WHEN 't' THEN 'temporary' WHEN 'u' THEN 'unlogged' END) AS traits,
-    NULL::text AS numbers,
+    -- pg_relation_filenode() ignores the snapshot, so it serves only where pg_class names no file.
+    CASE WHEN c.relkind IN ('r', 'm') THEN pg_catalog.concat_ws(' ',
+        coalesce(nullif(c.relfilenode, 0), pg_catalog.pg_relation_filenode(c.oid), 0),
+        coalesce(nullif(c.reltablespace, 0), (SELECT dattablespace FROM here)),
+        (SELECT coalesce(nullif(t.relfilenode, 0), pg_catalog.pg_relation_filenode(t.oid))
+         FROM pg_catalog.pg_class t WHERE t.oid = c.reltoastrelid AND c.reltoastrelid <> 0)) END AS numbers,
     CASE WHEN w.oid IS NOT NULL THEN pg_catalog.concat('t', w.oid) END AS uses,
     NULL::text AS body
 FROM pg_catalog.pg_class c
@@ -60,8 +79,12 @@ FROM (SELECT amname::text FROM pg_catalog.pg_am WHERE oid >= 16384
           WHERE probin IS NOT NULL AND (oid >= 16384 OR proname = 'plpgsql_call_handler')) m(name)
 
 UNION ALL
-SELECT 'database', NULL, NULL, NULL,
+SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
+    CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
+         ELSE pg_catalog.pg_current_wal_insert_lsn() END::text,
     pg_catalog.concat_ws(' ',
+        CASE WHEN pg_catalog.age(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::xid) <= 0
+            THEN 'idle' END,
         CASE WHEN pg_catalog.current_setting('default_transaction_isolation') <> 'read committed'
             OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) v
                        WHERE v LIKE 'default_transaction_isolation=%'
@@ -69,4 +92,5 @@ SELECT 'database', NULL, NULL, NULL,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
                           AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END),
-    pg_catalog.current_setting('server_version_num'), NULL, NULL
+    pg_catalog.current_setting('server_version_num'), NULL,
+    CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_current_snapshot()::text END
