@@ -5,6 +5,7 @@
 
 #include "proxy/core/route/positions.h"
 #include "proxy/core/route/cutoff.h"
+#include "proxy/core/route/commit_effect.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/graph/graph.h"
 
@@ -71,5 +72,16 @@ struct cutoff_result __wrap_cutoff_check(struct cutoff c, const struct progress 
     if (facts.commits.seen && is_planted("stream-behind"))
         facts.commits.seen = UINT64_MAX;
     return __real_cutoff_check(c, node, &facts);
+}
+
+/* "missed-commit": the stream advances, but raises no slot of a single table. */
+__typeof__(commit_effect_local) __real_commit_effect_local, __wrap_commit_effect_local;
+struct commit_effect __wrap_commit_effect_local(const struct wal_commit *c,
+                                                const struct file_map *m)
+{
+    struct commit_effect e = __real_commit_effect_local(c, m);
+    if (!slotset_has(&e.slots, SLOT_ANY_TABLE) && is_planted("missed-commit"))
+        e.slots = (struct slotset){0};
+    return e;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
