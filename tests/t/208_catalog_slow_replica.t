@@ -13,6 +13,10 @@ my $c = TanistCluster->new(replicas => 1, conf => 'log_connections = on');
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' } });
 $t->start;
 $c->sql('pg1', 'CREATE DATABASE fresh OWNER app');
+# Only a large catalog is asked of a replica.
+$c->sql('pg1',
+    q(DO $$ BEGIN FOR i IN 1..8000 LOOP EXECUTE format('CREATE FUNCTION f%s() RETURNS int LANGUAGE sql AS ''SELECT 1''', i); END LOOP; END $$),
+    'fresh');
 $c->wait_catchup;
 # The first catalog always comes from the primary.
 my $w = $t->wire('fresh');

@@ -24,7 +24,8 @@ CREATE TABLE rented AS SELECT id::text FROM generate_series(1, 9) id; ALTER TABL
 CREATE POLICY p ON rented USING (id = recall('tenant'));
 GRANT ALL ON rented, place, elsewhere.place TO app; GRANT USAGE ON SCHEMA elsewhere TO app;
 SQL
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
+# The WAL stream would tell tanist of the changed functions.
+my $t = Tanist->new(cluster => $c, settings => { routing => { wal_stream => 'off' }, tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
 my $mark = $t->log_offset;
 $t->start;
 $t->wire->query('SELECT greet(), wave()');

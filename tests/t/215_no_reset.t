@@ -68,11 +68,11 @@ for my $node (qw(pg1 pg2)) {
 }
 $c->wait_catchup;
 
-# Level eventual lets a replica that has not replayed new code serve reads.
+# Level eventual lets a replica that has not replayed new code serve reads. The WAL stream would find changed code before the checks do.
 my $t = Tanist->new(cluster => $c, settings => {
         tanist   => { workers          => 1 },
         'pool *' => { pool_size        => 1 },
-        routing  => { read_write_split => 'off', consistency => 'eventual', max_lag => '1h' } });
+        routing  => { read_write_split => 'off', consistency => 'eventual', max_lag => '1h', wal_stream => 'off' } });
 $t->start;
 
 sub now { return clock_gettime(CLOCK_MONOTONIC) }

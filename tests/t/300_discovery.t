@@ -116,7 +116,7 @@ eventually_ok(sub { eval { writes($t) } }, 'a URI of three hosts: a write');
 eventually_ok(sub { $t->find_event('catalog.loaded') }, 'and a catalog');
 is($t->wire->value('SELECT count(*) FROM t'), $c->sql('pg1', 'SELECT count(*) FROM t', 'app'), 'and a read');
 
-# A replica is asked for the catalog, so that no snapshot stands in the way of VACUUM; the primary if none has replayed the change.
+# A replica is asked for a large catalog, so that no snapshot stands in the way of VACUUM; the primary if none has replayed the change.
 $c->sql($_, q(ALTER SYSTEM SET log_statement = 'all')) for $c->names;
 $_->reload for $c->nodes;
 
@@ -128,7 +128,11 @@ sub changed_and_asked
     $t->wait_for_event('catalog.loaded', $seen);
     return join ' ', grep { slurp_file($c->node($_)->logfile, $from{$_}) =~ /tanist: catalog graph/ } $c->names;
 }
-eventually_ok(sub { changed_and_asked() =~ /^pg[23]$/ }, 'a replica is asked for the catalog');
+eventually_ok(sub { changed_and_asked() eq 'pg1' }, 'the primary is asked for a small catalog');
+$c->sql('pg1',
+    q(DO $$ BEGIN FOR i IN 1..8000 LOOP EXECUTE format('CREATE FUNCTION f%s() RETURNS int LANGUAGE sql AS ''SELECT 1''', i); END LOOP; END $$),
+    'app');
+eventually_ok(sub { changed_and_asked() =~ /^pg[23]$/ }, 'a replica is asked for a large one');
 $c->pause_replay($_) for qw(pg2 pg3);
 eventually_ok(sub { changed_and_asked() eq 'pg1' }, 'the primary is asked after a change that no replica has');
 $c->resume_replay($_) for qw(pg2 pg3);

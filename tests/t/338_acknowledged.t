@@ -76,7 +76,9 @@ push @precise,
 $c->sql('pg1', 'SET ROLE app; CREATE TABLE quiet (i int); CREATE TABLE busy (i int);'
     . join('', map { "CREATE TABLE # (i int PRIMARY KEY); $_->[1];\n" =~ s/#/t_$_->[0]/gr } @precise, @opaque), 'app');
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { routing => { consistency => undef, max_lag => 'off', max_lag_bytes => 0, freshness_wait => '1ms' } });
+# The WAL stream would make up for a write that tanist fails to infer from the text.
+my $t = Tanist->new(cluster => $c,
+    settings => { routing => { wal_stream => 'off', consistency => undef, max_lag => 'off', max_lag_bytes => 0, freshness_wait => '1ms' } });
 $t->start;
 
 sub copy_in
