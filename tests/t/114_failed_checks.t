@@ -20,6 +20,8 @@ SQL
 my $t = Tanist->new(cluster => $c, settings => {
         'cluster prod' => { monitor    => q('user=watcher password=watcher-secret dbname=postgres') },
         auth           => { auth_query => q('SELECT * FROM public.passwords WHERE rolname = $1') },
+        # The WAL stream would have a refused load of the catalog tried again after a second.
+        routing        => { wal_stream => 'off' },
         failover       => { mode       => 'follow' },
         tanist         => { workers    => 1 },
         'pool *'       => { server_reset_query_always => 'on', pool_size => 1 },

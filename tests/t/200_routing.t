@@ -364,18 +364,19 @@ is(replica($name{$read_at}), 'a replica', 'a session that wrote nothing still re
 is($new_rows, '0', 'and sees their past');
 my $writer = $t->wire;
 $writer->query(q(INSERT INTO t VALUES (2000, 'x')));
-is(node_of($writer, 'SELECT here()'), 'pg1', 'one that wrote reads from the primary');
+my $written = 'SELECT here() FROM t WHERE a = 2000';
+is(node_of($writer, $written), 'pg1', 'one that wrote reads its table from the primary');
 $t->set('routing', freshness_wait => '10s');
 $t->reload;
 $c->resume_replay($_) for 'pg2', 'pg3';
-eventually_ok(sub { node_of($writer, 'SELECT here()') ne 'pg1' }, 'and from replicas again once they have replayed it');
+eventually_ok(sub { node_of($writer, $written) ne 'pg1' }, 'and from replicas again once they have replayed it');
 is($writer->value('SELECT b FROM t WHERE a = 2000'), 'x', 'which is there');
 # A replica alone behind: the other one serves.
 $c->wait_catchup;
 $c->pause_replay('pg2');
 $writer->query(q(UPDATE t SET b = 'y' WHERE a = 2000));
 my %seen;
-eventually_ok(sub { $seen{ node_of($writer, 'SELECT here()') }++; $seen{pg3} }, 'the replica that has it serves the read');
+eventually_ok(sub { $seen{ node_of($writer, $written) }++; $seen{pg3} }, 'the replica that has it serves the read');
 is($writer->value('SELECT b FROM t WHERE a = 2000'), 'y', 'always the new value') for 1 .. 20;
 ok(!$seen{pg2}, 'never the one that has not');
 $c->resume_replay('pg2');

@@ -32,7 +32,7 @@ static usec_t pause_of(const struct catalog_watch *w)
 {
     const usec_t costs = PAUSE_FACTOR * w->took;
     const usec_t pause =
-        w->loaded_at && !w->awaited
+        w->loaded_at && !w->awaited && !w->behind_stream
             ? doubled(CATALOG_WATCH_FRESH, w->failures - 1, FAILED_SEC_MAX * USEC_PER_SEC)
             : doubled(USEC_PER_SEC, w->failures - 1, CATALOG_WATCH_FRESH);
     return pause > costs ? pause : costs;
