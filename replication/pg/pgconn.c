@@ -28,7 +28,8 @@ enum pgconn_state {
     PGCONN_STATE_CLOSING,
 };
 
-/* A query that the server keeps prepared, as tanist_N. */
+/* A query that the server keeps prepared, as tanist_N. SQL must quote that name, because other
+ * tanists recognise version 0.2.0 by the unquoted one. */
 struct repeated {
     const char *sql; /* borrowed: compared by address */
     bool failed;
@@ -476,8 +477,8 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
     if (q->n_params == 0 && (first || !q->extended)) {
         strbuf_init(&b, text, sizeof(text));
         if (first)
-            strbuf_addf(&b, "PREPARE %s AS %s;", name, q->sql);
-        strbuf_addf(&b, "EXECUTE %s", name);
+            strbuf_addf(&b, "PREPARE \"%s\" AS %s;", name, q->sql);
+        strbuf_addf(&b, "EXECUTE \"%s\"", name);
         BUG_ON(b.truncated);
         await_answer(c, PQsendQuery(c->pq, text));
     } else if (first) {

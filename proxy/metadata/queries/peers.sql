@@ -9,7 +9,7 @@ FROM pg_catalog.set_config('application_name', 'tanist-peer ' || $1 || ' ' || $2
     -- The argument is always NULL. It makes the server announce before it reads.
     pg_catalog.pg_stat_get_activity(CASE WHEN own IS NULL THEN 0 END) a
 WHERE a.application_name LIKE 'tanist-peer %' AND pg_catalog.split_part(a.application_name, ' ', 2) <> $1
-    -- Version 0.2.0 announces nothing, but no later one prepares its probes by SQL. All such
+    -- Version 0.2.0 announces nothing, but only it leaves the names of its probes unquoted. All such
     -- processes count as one.
     OR a.application_name = 'tanist' AND a.query ~ '^(PREPARE|EXECUTE) tanist_[0-9]'
 -- The session of a host that has died then ends within two minutes.
