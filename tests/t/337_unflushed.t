@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
+use Time::HiRes qw(time);
 
 my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nbgwriter_lru_maxpages = 0\nwal_buffers = 4MB\n");
 $c->sql('pg1', <<'SQL', 'app');
@@ -15,7 +16,7 @@ ALTER TABLE t OWNER TO app;
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 SQL
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off' } });
+my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', freshness_wait => '150ms' } });
 $t->start;
 
 my $walwriter = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'));
@@ -67,6 +68,22 @@ stop_flushing();
 $hasty->query('INSERT INTO t VALUES (12)');
 is($hasty->value('SELECT max(a) FROM t'), 12, 'sees its write');
 is($w->value('SELECT max(a) FROM t'), 12, 'as does level global');
+flush_all();
+
+# A read that waits in vain always takes all of freshness_wait, so one faster read on the primary is proof enough.
+sub skips_the_wait
+{
+    my ($write, $reader) = @_;
+    $hasty->query($write);
+    my $began = time;
+    return $reader->value('SELECT here() FROM t LIMIT 1') == $c->node('pg1')->port && time - $began < 0.15;
+}
+
+my $other = $t->wire;
+reads_on_replica($other, 'a session at the default level');
+stop_flushing();
+eventually_ok(sub { skips_the_wait('INSERT INTO t VALUES (13)', $other) }, 'does not wait for the unflushed commit of another');
+eventually_ok(sub { skips_the_wait('NOTIFY bell', $hasty) }, 'nor does a session wait for its own NOTIFY');
 flush_all();
 
 $t->stop;
