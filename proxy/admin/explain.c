@@ -7,8 +7,9 @@
 #include "replication/base/networks.h"
 #include "proxy/conf/routing_rules.h"
 #include "proxy/metadata/catalogs.h"
+#include "proxy/metadata/last_commits.h"
 #include "proxy/core/sql/classify.h"
-#include "proxy/core/route/freshness.h"
+#include "proxy/core/route/demand.h"
 #include "proxy/core/route/hint.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
@@ -33,7 +34,7 @@ static struct freshness explain_floor(const struct explain *x, const struct topo
         bad            ? "the given value is invalid: use the result of SHOW tanist.floor"
         : !x->floor[0] ? "the session has neither written nor read"
         : f.lost       ? "what is left of the one that was given: the rest is lost by a failover"
-                       : "only replicas that have replayed it may serve the session's reads");
+                       : "a replica must have replayed the commits up to it that concern the read");
     return f;
 }
 
@@ -45,6 +46,7 @@ struct plan {
     const struct rule *rule;
     struct read_rules reads;
     struct freshness floor;
+    struct wal_facts wal;
     uint64_t group_nodes[RULE_GROUPS_MAX];
     bool read;
 };
@@ -62,12 +64,25 @@ static enum topo_unreadable unreadable(const struct plan *p, int i)
     return lag.max_lag && n->lag > lag.max_lag ? READ_LAG_TIME : READ_LAG_BYTES;
 }
 
+/* Returns which commits replica i lacks for the statement, or RR_NONE. */
+static enum route_reason replica_lacks(const struct plan *p, int i)
+{
+    const enum consistency level = p->reads.level;
+    const bool sees_others = level == CONSISTENCY_ACKNOWLEDGED || level == CONSISTENCY_GLOBAL;
+    struct freshness session = p->floor;
+    const struct demand d = {.follows_session = level >= CONSISTENCY_SESSION,
+                             .session = &session,
+                             .cutoffs.streamed =
+                                 sees_others && p->read ? p->wal.commits.committed : 0};
+    const struct progress at = demand_progress(p->t, NULL, i);
+    return demand_of_replica(&d, p->t, i, &at, &p->wal).reason;
+}
+
 /* May node i serve reads, of a session with this floor? */
 static bool is_eligible(const struct plan *p, int i)
 {
     return unreadable(p, i) == READ_OK && config_allows_zone(&p->reads, p->t->nodes[i].zone) &&
-           (i == p->t->writer || p->reads.level < CONSISTENCY_SESSION ||
-            freshness_has(&p->floor, p->t, i));
+           (i == p->t->writer || replica_lacks(p, i) == RR_NONE);
 }
 
 static bool primary_shares(const struct plan *p)
@@ -79,18 +94,21 @@ static void explain_replica(const struct plan *p, int i, const char *item, struc
 {
     const struct topo_node *n = &p->t->nodes[i];
     const enum topo_unreadable why = unreadable(p, i);
-    const bool eligible = is_eligible(p, i);
+    const enum route_reason lacks = replica_lacks(p, i);
     char text[200];
     snprintf(text, sizeof(text), "%s",
-             why != READ_OK ? topo_unreadable_text(why)
-             : !eligible    ? "has not replayed the minimum LSN (floor) yet"
-             : p->read      ? "eligible"
-                            : "eligible for reads, which this is not");
+             why != READ_OK       ? topo_unreadable_text(why)
+             : lacks == RR_RECENT ? "has not replayed the last commit to the statement's tables yet"
+             : lacks != RR_NONE   ? "has not replayed the minimum LSN (floor) yet"
+             : p->read            ? "eligible"
+                                  : "eligible for reads, which this is not");
     if (n->lag_known)
         snprintf(text + strlen(text), sizeof(text) - strlen(text),
                  "; %lld ms and %llu bytes behind", (long long)(n->lag / USEC_PER_MS),
                  (unsigned long long)n->lag_bytes);
-    row(out, item, eligible || why != READ_OK ? topo_unreadable_name(why) : "floor", text);
+    row(out, item,
+        lacks == RR_NONE || why != READ_OK ? topo_unreadable_name(why) : route_reason_token(lacks),
+        text);
 }
 
 static void explain_nodes(const struct plan *p, struct table *out)
@@ -246,8 +264,11 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
         return;
     }
     const int cluster = config_database_cluster(p->conf, d);
-    const struct catalog *cat = catalogs_peek(p, cluster, d->dbname[0] ? d->dbname : x->database);
-    const struct classify_opts opts = {.override = config_functions(p->conf)};
+    const struct catalog_ref *ref =
+        catalogs_peek(p, cluster, d->dbname[0] ? d->dbname : x->database);
+    const struct catalog *cat = ref ? &ref->cat : NULL;
+    const struct classify_opts opts = {.override = config_functions(p->conf),
+                                       .tables = ref ? ref->tables : NULL};
     classify_sql(slice_of(x->sql), cat, &opts, &k);
     bool read = k.bits == CLASS_READ || k.empty ||
                 (k.bits == CLASS_TX_BEGIN && k.tx.access == ACCESS_READ_ONLY &&
@@ -277,5 +298,9 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
     else if (hint.replica && (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
         read = true;
     struct plan plan = {.conf = p->conf, .t = publish_current(p->publish, cluster), .read = read};
+    const struct table_reads tables = {.slots = k.footprint.reads,
+                                       .map_id = ref ? ref->tables->id : 0,
+                                       .incomplete = k.bits != CLASS_READ};
+    plan.wal.commits = last_commits_of(p, cluster, ref, &tables);
     explain_plan(&plan, x, (k.each & ~(unsigned)CLASS_TX) == 0, out);
 }

@@ -388,7 +388,7 @@ void catalogs_changed(struct worker *w, int cluster, const char *dbname, unsigne
                   on_want);
 }
 
-const struct catalog *catalogs_peek(struct proxy *p, int cluster, const char *dbname)
+const struct catalog_ref *catalogs_peek(struct proxy *p, int cluster, const char *dbname)
 {
     struct catalog_entry *e = entry_get(p, cluster, dbname);
     if (!e)
@@ -396,5 +396,5 @@ const struct catalog *catalogs_peek(struct proxy *p, int cluster, const char *db
     e->watch.used_at = worker_now();
     e->watch.awaited |= !e->current;
     watch_set_poll(e->load->set);
-    return e->current ? &e->current->cat : NULL;
+    return e->current;
 }

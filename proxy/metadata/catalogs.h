@@ -20,7 +20,7 @@ struct catalogs {
 void catalogs_fini(struct catalogs *c);
 
 /* Manager's thread: the newest catalog of a database, NULL if not loaded (then loading starts). Borrowed. */
-const struct catalog *catalogs_peek(struct proxy *p, int cluster, const char *dbname);
+const struct catalog_ref *catalogs_peek(struct proxy *p, int cluster, const char *dbname);
 /* Manager's thread. Has the catalogs loaded again that the WAL stream has outdated. */
 void catalogs_follow_stream(struct proxy *p);
 /* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
