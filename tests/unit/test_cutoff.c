@@ -72,8 +72,7 @@ static void test_decisions(void **state)
         struct read_cutoffs cutoffs;
         lsn_t last;
         usec_t delay_ms;
-        uint32_t on_primary;
-        bool asks_first, unconfirmed;
+        bool busy, asks_first, unconfirmed;
     } rows[] = {
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
         {REPLICA, RR_READ, FIT_PENDING, .cutoffs.peers_at = 25, .unconfirmed = true},
@@ -86,23 +85,23 @@ static void test_decisions(void **state)
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 1},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15,
-         .on_primary = 5},
+         .busy = true},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 21,
-         .on_primary = 5},
+         .busy = true},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct freshness session = {0};
         const struct demand d = {.session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
-        const uint32_t in_flight[2] = {rows[i].on_primary};
         struct eligible_in in = {.topo = &t,
                                  .time = {.for_replica = true,
                                           .wait = 20 * USEC_PER_MS,
+                                          .primary_is_busy = rows[i].busy,
                                           .for_position = true,
                                           .for_confirmation = !rows[i].asks_first},
                                  .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
                                  .delays = delays,
-                                 .in_flight = in_flight};
+                                 .now = 30};
         const struct eligible e = eligible_nodes(&d, &in);
         in.time.for_confirmation = false;
         if (e.kind != (rows[i].nodes ? ROUTE_TO_NODE : ROUTE_WAIT) || e.nodes != rows[i].nodes ||
@@ -136,12 +135,31 @@ static void test_delay_follows_the_replica(void **state)
     assert_int_equal(d.expected, USEC_PER_MS);
 }
 
+static void test_busy_primary_prolongs_the_wait(void **state)
+{
+    (void)state;
+    static const struct topology t = {.n_nodes = 2};
+    static const struct {
+        uint32_t in_flight[2];
+        usec_t latency[2], usual, wait;
+    } rows[] = {
+        {{1, 0}, {30000, 1000}, 20000, 20000}, {{9, 9}, {30000, 1000}, 20000, 20000},
+        {{9, 0}, {1100, 1000}, 20000, 20000},  {{9, 0}, {30000, 1000}, 20000, 100000},
+        {{9, 0}, {30000, 1000}, 0, 0},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const usec_t delay = route_primary_delay(&t, rows[i].in_flight, rows[i].latency);
+        assert_int_equal(route_wait_beside(rows[i].usual, delay), rows[i].wait);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rule),
         cmocka_unit_test(test_late_stream_is_not_awaited),
         cmocka_unit_test(test_decisions),
+        cmocka_unit_test(test_busy_primary_prolongs_the_wait),
         cmocka_unit_test(test_delay_follows_the_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

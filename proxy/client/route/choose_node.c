@@ -85,14 +85,16 @@ static struct route_time time_left(const struct client *c, usec_t now)
     const usec_t until = c->session.lease.wait.until;
     const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
     const bool may_wait = until ? !awaits_primary : has_room && c->reads.wait > 0;
+    const bool confirms_in_time = now < c->reads.confirm_by;
     const usec_t replica_by =
         c->route_reason == RR_POSITION ? c->reads.began + c->reads.wait : until;
     return (struct route_time){
         .for_replica = may_wait && (!until || now < replica_by),
-        .for_position = may_wait && now < c->reads.confirm_by,
-        .for_confirmation =
-            !until && !c->reads.asks_first &&
-            now<c->reads.confirm_by, .wait = c->reads.wait, .monotonic = monotonic_wait> 0,
+        .wait = c->reads.wait,
+        .primary_is_busy = c->reads.primary_is_busy,
+        .for_position = may_wait && confirms_in_time,
+        .for_confirmation = !until && !c->reads.asks_first && confirms_in_time,
+        .monotonic = monotonic_wait > 0,
         .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
@@ -273,6 +275,15 @@ static void record_wait_in_vain(struct client *c)
 
 /* -- routing --------------------------------------------------------------------------------- */
 
+static usec_t primary_delay(const struct client *c)
+{
+    const int cluster = c->group->cluster;
+    const struct topology *t = worker_topo(c->w, cluster);
+    return t && c->batch->read ? route_primary_delay(t, c->w->pools.in_flight[cluster],
+                                                     c->w->spread[cluster].latency)
+                               : 0;
+}
+
 /* Fixes what the batch must see, and how long it may wait for that. */
 static void begin_routing(struct client *c, usec_t now)
 {
@@ -281,7 +292,9 @@ static void begin_routing(struct client *c, usec_t now)
     /* A read that is held until a replica has a write must not chase later writes. */
     const usec_t held_at = c->session.lease.wait.held_at;
     c->reads.began = now;
-    c->reads.wait = route_wait_for(waits, &c->reads.behind_since, now);
+    const usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
+    c->reads.wait = route_wait_beside(usual, primary_delay(c));
+    c->reads.primary_is_busy = c->reads.wait > usual;
     if (!c->reads.refuted)
         c->reads.confirm_by = fresh_reads_deadline(c, now);
     c->reads.asks_first |= c->reads.refuted;
@@ -378,11 +391,15 @@ static void record_session(struct client *c, const struct demand *d,
     else if (out->kind == ROUTE_TO_NODE && out->node == nodes->topo->writer && d->follows_session &&
              nodes->time.monotonic && e->primary_lacks.reason == RR_NONE)
         f->seen_at = 0;
-    /* At level global each read has a new position, so catching up once gains nothing. */
+    route_note_behind(out, &c->reads.behind_since, nodes->now);
+}
+
+/* A session's position also rises by a read on the primary, and at level global by every read. */
+static enum route_reason reason_of_past(const struct client *c, enum route_reason reason)
+{
     if (client_route_level(c) == CONSISTENCY_GLOBAL)
-        c->reads.behind_since = 0;
-    else
-        route_note_behind(out, &c->reads.behind_since, nodes->now);
+        return RR_RECENT;
+    return c->reads.has_written ? reason : RR_FLOOR;
 }
 
 struct route_out client_route(struct client *c, bool asks_first)
@@ -405,8 +422,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
     struct route_out out = choice_make(&demand, &eligible, &loads);
 
-    if (out.reason == RR_DIRTY && !c->reads.has_written)
-        out.reason = RR_FLOOR;
+    if (out.reason == RR_DIRTY || out.reason == RR_FLOOR)
+        out.reason = reason_of_past(c, out.reason);
     record_session(c, &demand, &nodes, &eligible, &out);
     record_rebalance(c, &out, now);
     record_sticky_node(c, &out);

@@ -63,7 +63,7 @@ static bool has_unknown_sequel(const struct client *c, enum consistency level)
 /* The read's first look at the stream fixes the cutoff, so that it chases no later commits. */
 static void pin_streamed(struct read_cutoffs *cutoffs, struct table_commits k)
 {
-    const lsn_t brought = k.last < k.seen ? k.last : k.seen;
+    const lsn_t brought = k.committed < k.seen ? k.committed : k.seen;
     if (cutoffs->streamed > brought)
         cutoffs->streamed = brought;
 }
@@ -114,7 +114,6 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
         return;
     in->known = position_query_known(c->w, cluster);
     in->delays = c->w->routing.fresh[cluster].delays;
-    in->in_flight = c->w->pools.in_flight[cluster];
     in->wal.now = in->now;
     /* Without the write lease, another node may have been promoted before the position was read. */
     if (!is_out_of_reach(eligible_primary_obstacle(in)))
@@ -203,7 +202,8 @@ static void time_replicas(struct client *c, const struct eligible_in *in, const 
         struct replay_delay *d = &c->w->routing.fresh[c->group->cluster].delays[i];
         if (!(e->behind & route_bit(i)))
             continue;
-        replay_delay_miss(d, &in->known[i], lacks->node_at, in->now);
+        replay_delay_miss(d, &in->known[i], lacks->node_at,
+                          cutoff_flushed_by(&in->wal, lacks->node_at));
         if (in->wal.commits.seen)
             position_query_poll(c->w, c->group->cluster, route_bit(i), d->since - d->expected);
     }
@@ -216,9 +216,10 @@ static uint16_t missing_slot(const struct client *c, const struct eligible_in *i
     const struct table_reads *tables = &c->reads.tables;
     for (int i = 0; in->wal.commits.seen && i < in->topo->n_nodes; i++)
         if (i != in->topo->writer && in->topo->nodes[i].unreadable == READ_OK &&
-            demand_progress(in->topo, in->known, i).lsn < in->wal.commits.last)
-            return SLOT_ANY_WRITE;
-    return c->route_reason == RR_RECENT && c->reads.cutoffs.peers_at < c->reads.began
+            demand_progress(in->topo, in->known, i).lsn < in->wal.commits.committed)
+            return (uint16_t)last_commits_newest_slot(c->w->proxy, g->cluster, g->catalog, tables);
+    return c->route_reason == RR_RECENT && c->reads.cutoffs.tables.flushed_at &&
+                   c->reads.cutoffs.peers_at < c->reads.began
                ? (uint16_t)last_writes_newest_slot(g->last_writes, &tables->slots)
                : SLOTS_NR;
 }
@@ -292,6 +293,7 @@ void fresh_reads_saw(struct client *c)
         *seen = (struct table_reads){.map_id = c->reads.tables.map_id};
     slotset_merge(&seen->slots, &c->reads.tables.slots);
     slotset_merge(&seen->slots, &b->footprint.reads);
+    seen->incomplete |= c->reads.tables.incomplete;
     if (seen->map_id != c->reads.tables.map_id || (b->each & ~(unsigned)(CLASS_READ | CLASS_TX)))
         slotset_add(&seen->slots, SLOT_ANY_WRITE);
 }

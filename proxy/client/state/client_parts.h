@@ -165,6 +165,8 @@ struct reads {
     bool saw_data;
     /* The session has run a statement that may write. */
     bool has_written;
+    /* See struct route_time. */
+    bool primary_is_busy;
     /* The batch could not run again, so it must not be routed as unconfirmed. */
     bool asks_first;
     /* The batch was routed as unconfirmed (recovery/unconfirmed.h), and is refuted at confirm_by. */

@@ -68,6 +68,15 @@ struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
              : predict(c, node->lsn, wal);
 }
 
+usec_t cutoff_flushed_by(const struct wal_facts *wal, lsn_t lsn)
+{
+    const struct positions *h = wal->primary;
+    usec_t at = wal->now;
+    for (uint32_t i = h ? h->n : 0; i > 0 && h->all[i - 1].lsn >= lsn; i--)
+        at = h->all[i - 1].asked_at;
+    return at;
+}
+
 void cutoff_merge(struct cutoff_result *all, const struct cutoff_result *more)
 {
     if (all->state < more->state)

@@ -66,6 +66,9 @@ struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
 /* Makes *all the result for its own cutoffs and that of `more` together. */
 void cutoff_merge(struct cutoff_result *all, const struct cutoff_result *more);
 
+/* Returns the earliest moment, up to wal->now, by which the primary is known to have flushed `lsn`. */
+usec_t cutoff_flushed_by(const struct wal_facts *wal, lsn_t lsn);
+
 /* Returns true if the state waits only for the primary's position or for the stream. */
 static inline bool cutoff_is_pending(enum cutoff_state s)
 {

@@ -31,28 +31,25 @@ static bool is_near(const struct eligible_in *in, const struct topo_node *n)
     return in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
 }
 
-/* With a stream, a read on the primary does not keep the session there. A long wait then pays only
- * if the primary has more to do than the replica. */
-static usec_t longest_useful_wait(const struct eligible_in *in, int node)
-{
-    const bool primary_has_room =
-        in->in_flight && in->in_flight[in->topo->writer] <= in->in_flight[node] + 1;
-    return in->wal.commits.seen && primary_has_room ? in->time.wait / 2 : in->time.wait;
-}
-
-/* Returns true if the replica is likely to get what it lacks in time. */
+/* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */
 static bool wait_pays(const struct demand *d, const struct eligible_in *in, int node,
                       const struct cutoff_result *lacks)
 {
+    const struct topo_node *n = &in->topo->nodes[node];
+    const usec_t wait = in->time.wait, delay = in->delays ? in->delays[node].expected : 0;
     if (cutoff_is_pending(lacks->state))
         return in->time.for_position;
-    if (!is_near(in, &in->topo->nodes[node]))
-        return false;
     if (d->replica_only || eligible_primary_obstacle(in) != RR_NONE || !lacks->node_at)
-        return true;
-    const usec_t replay = in->delays ? in->delays[node].expected : 0;
-    return lacks->state == CUTOFF_UNFLUSHED ? FLUSH_DELAY + replay <= in->time.wait
-                                            : replay <= longest_useful_wait(in, node);
+        return is_near(in, n);
+    if (lacks->state == CUTOFF_UNFLUSHED)
+        return is_near(in, n) && FLUSH_DELAY + delay <= wait;
+    /* Without a stream, one read on the primary may keep the session there. */
+    if (!in->time.primary_is_busy)
+        return is_near(in, n) && delay <= (in->wal.commits.seen ? wait / 2 : wait);
+    /* To relieve the primary, a read also waits for a slow replica if the commit is old enough. */
+    const usec_t age = in->now - cutoff_flushed_by(&in->wal, lacks->node_at);
+    const usec_t takes = n->lag_known && n->lag > delay ? n->lag : delay;
+    return in->time.for_replica && takes - age <= wait - wait / 4 && takes <= delay + wait;
 }
 
 /* The replica of the session's open read tells better than the others why the read cannot stay. */

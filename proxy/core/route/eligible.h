@@ -33,6 +33,8 @@ struct route_time {
     /* The batch may wait for a replica that lags by no more than `wait`. */
     bool for_replica;
     usec_t wait;
+    /* Reads queued on the primary when the batch arrived (route_primary_delay). */
+    bool primary_is_busy;
     /* It may wait for the primary's position and the stream before it is sent, and after that. */
     bool for_position, for_confirmation;
     /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
@@ -61,7 +63,6 @@ struct eligible_in {
     /* These arrays are indexed by node. Each may be NULL. */
     const struct positions *known;
     const struct replay_delay *delays;
-    const uint32_t *in_flight;
 };
 
 enum eligible_basis {

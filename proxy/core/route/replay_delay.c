@@ -26,7 +26,7 @@ static usec_t estimate(const struct replay_delay *d, const struct positions *h)
 }
 
 void replay_delay_miss(struct replay_delay *d, const struct positions *replica, lsn_t lsn,
-                       usec_t now)
+                       usec_t flushed_by)
 {
     BUG_ON(lsn == 0);
     const struct position *newest = positions_newest(replica);
@@ -35,5 +35,5 @@ void replay_delay_miss(struct replay_delay *d, const struct positions *replica, 
     if (d->target)
         d->expected = estimate(d, replica);
     d->target = lsn;
-    d->since = now;
+    d->since = flushed_by;
 }

@@ -53,6 +53,27 @@ void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t
         *behind_since = now;
 }
 
+usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
+                           const usec_t *latency)
+{
+    usec_t most = 0;
+    if (t->writer == TOPO_NO_WRITER || in_flight[t->writer] < 2)
+        return 0;
+    for (int i = 0; i < t->n_nodes; i++)
+        if (t->nodes[i].unreadable == READ_OK && latency[i] > 0 &&
+            in_flight[i] < in_flight[t->writer] && latency[t->writer] - latency[i] > most)
+            most = latency[t->writer] - latency[i];
+    return most;
+}
+
+usec_t route_wait_beside(usec_t usual, usec_t primary_delay)
+{
+    /* A read on a busy primary also delays the statements behind it, so its own delay counts several times. */
+    enum { DELAY_FACTOR = 6, MOST = 100 * USEC_PER_MS };
+    const usec_t worth = DELAY_FACTOR * primary_delay < MOST ? DELAY_FACTOR * primary_delay : MOST;
+    return usual > 0 && worth > usual ? worth : usual;
+}
+
 usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now)
 {
     /* Waits that fail cost the session at most a fifth of its time. */

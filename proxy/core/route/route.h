@@ -120,4 +120,11 @@ struct route_waits {
 void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now);
 usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now);
 
+/* Returns how much longer a read takes on the primary than on the fastest readable replica, or 0
+ * unless the primary also has more in flight. Both arrays are indexed by node. */
+usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
+                           const usec_t *latency);
+/* Returns how long a read may wait for a replica while the primary has that delay. */
+usec_t route_wait_beside(usec_t usual, usec_t primary_delay);
+
 #endif
