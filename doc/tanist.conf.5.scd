@@ -361,13 +361,13 @@ Where statements go, and which replicas may serve reads\.
 	How long ALTER TABLE and the like are held back until the locks of readers on replicas are taken on the primary\. Then the statement is sent anyway\. Its wait for those locks ends by lock\_timeout\. off: DDL does not wait for readers on replicas\.
 
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
-	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It does not wait for replicas that are further behind than this\. off: it goes to the primary at once\.
+	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It waits only if a replica is likely to get there in time, and up to 100 ms while reads queue on the primary\. off: it goes to the primary at once\.
 
 *read_only_wait* (duration, at most 1h, or off; default 2s)
 	How long a later read of a READ ONLY transaction waits until its replica is fresh enough\. Then the transaction moves to another node, where now() fails with 40001\. One that cannot move waits up to client\_hold\. off: it moves at once\.
 
 *catch_up_wait* (duration, at most 1min, or off; default 500ms)
-	A session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
+	Without the WAL stream, a session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
 	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A statement that runs on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.

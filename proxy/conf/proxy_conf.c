@@ -386,8 +386,8 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "
-            "the primary. It does not wait "
-            "for replicas that are further behind than this. off: it goes to the primary at once."},
+            "the primary. It waits only if a replica is likely to get there in time, and up to "
+            "100 ms while reads queue on the primary. off: it goes to the primary at once."},
     {ROW(struct routing_conf, read_only_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a later read of a READ ONLY transaction waits until its replica is fresh "
@@ -396,7 +396,8 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc =
-         "A session that has read on the primary needs a replica that is as far. While others "
+         "Without the WAL stream, a session that has read on the primary needs a replica that "
+         "is as far. While others "
          "write and replicas lag by more than freshness_wait, a busy session finds none. When it "
          "has only read there for five times this long, one read waits up to this long, which "
          "takes the session back to the replicas. off: the session stays on the primary."},
