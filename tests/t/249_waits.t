@@ -251,9 +251,11 @@ my %cases  = (
             $t->{env}{TANIST_ENDLESS_REBALANCE} = 1;
             $t->start;
             $console = $t->wire('tanist', user => 'tanist');
-            my ($cancelled, $leaving) = map { read_until_rebalance() } 1 .. 2;
+            # Only one session waits at a time: the samples that it requests would spare another the wait.
+            my $cancelled = read_until_rebalance();
             $cancelled->cancel;
             is(outcome($cancelled), '57014', 'a cancel request ends it');
+            my $leaving = read_until_rebalance();
             $leaving->reset;
             eventually_ok(sub { shown($leaving) eq 'gone' }, 'a disconnect ends it');
         } },
