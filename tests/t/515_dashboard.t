@@ -90,7 +90,7 @@ eventually_ok(
     'an unlogged table is read on the primary');
 shows('#reads tr:has-text("primary-relation")', qq{"$evil"}, 'a table that keeps reads on the primary, with its name as text');
 shows('#reads p', '% on replicas', 'the share of reads');
-shows('#reads p', ($t->console('SHOW CLUSTERS'))[0]{promise_because}, 'the promise to reads');
+shows('#reads p', 'Reads see every commit', 'the promise to reads');
 shows('#rules tr:has-text("application_name") td.num', '2', 'a rule with its count');
 accessible('light');
 $b->run('await page.emulateMedia({ colorScheme: "dark" })');

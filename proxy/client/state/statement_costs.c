@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "replication/base/log.h"
+#include "proxy/metadata/catalog_ref.h"
+#include "proxy/metadata/last_commits.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/decode.h"
@@ -135,10 +137,19 @@ static uint32_t answered_reads(const struct batch *b)
     return n < b->n_statements ? n : b->n_statements;
 }
 
+/* Returns the table whose commit the replicas lacked, or "". Only the WAL stream tells the tables of
+ * one slot apart. */
 static const char *table_of(const struct client *c)
 {
-    (void)c;
-    return "";
+    const unsigned slot = c->reads.slot;
+    const bool behind =
+        c->route_reason == RR_RECENT || c->route_reason == RR_DIRTY || c->route_reason == RR_FLOOR;
+    if (!behind || slot >= SLOTS_NR)
+        return "";
+    if (slot < SLOT_FIRST_TABLE)
+        return slot == SLOT_ANY_WRITE ? "any table" : "every table";
+    const char *name = last_commits_table(c->group->catalog, slot);
+    return name ? name : catalog_slot_names(c->group->catalog, slot);
 }
 
 /* All reads of a batch get one reason. */

@@ -10,12 +10,16 @@ const list = new List('reasons', 8, draw);
 /** @param {import('./state.js').Cluster} c */
 function summary(c) {
   const share = state.reads.find((r) => r.cluster === c.cluster)?.recent_replica_percent ?? null;
-  const notes = [c.promise_because, c.wal_stream_because, c.wal_stream_advice];
+  const notes = [
+    sentence(c.promise_because),
+    c.wal_stream_because && `No WAL stream: ${c.wal_stream_because}`,
+    c.wal_stream_advice && `For more reads on replicas: ${c.wal_stream_advice}`,
+  ];
   return h(
     'p',
     null,
     h('strong', null, `${c.cluster}: `, share === null ? 'no reads' : `${share} % on replicas`),
-    notes.map((text) => text && h('span', { class: 'sub' }, sentence(text))),
+    notes.map((text) => text && h('span', { class: 'sub' }, text)),
   );
 }
 
