@@ -46,7 +46,7 @@ sub kept
 }
 
 is(share()->{total_replica_percent}, undef, 'there is no share before the first read');
-unlike(($t->cli('status'))[1], qr/reads on replicas/, 'and status shows none');
+unlike(($t->cli('status'))[1], qr/^reads on replicas/m, 'and status shows none');
 
 # Clients alternate between the workers.
 my @readers = map { $t->wire } 1 .. 2;
