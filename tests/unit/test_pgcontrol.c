@@ -48,6 +48,11 @@ void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_c
     c->on_answer = cb;
 }
 
+void pgconn_copy_send(struct pgconn *c, const void *data, size_t n)
+{
+    assert_true(c->open && data && n > 0);
+}
+
 void pgconn_set_arg(struct pgconn *c, void *arg)
 {
     c->arg = arg;
