@@ -72,6 +72,7 @@ static void test_decisions(void **state)
         struct read_cutoffs cutoffs;
         lsn_t last;
         usec_t delay_ms;
+        uint32_t on_replica;
         bool busy, asks_first, unconfirmed;
     } rows[] = {
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
@@ -83,6 +84,7 @@ static void test_decisions(void **state)
         {WAITS, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60},
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.streamed = 50, .last = 60},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 1},
+        {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .on_replica = 5},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15,
          .busy = true},
@@ -93,6 +95,8 @@ static void test_decisions(void **state)
         struct freshness session = {0};
         const struct demand d = {.session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
+        const uint32_t in_flight[2] = {0, rows[i].on_replica};
+        const usec_t latency[2] = {0, 10 * USEC_PER_MS};
         struct eligible_in in = {.topo = &t,
                                  .time = {.for_replica = true,
                                           .wait = 20 * USEC_PER_MS,
@@ -101,6 +105,8 @@ static void test_decisions(void **state)
                                           .for_confirmation = !rows[i].asks_first},
                                  .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
                                  .delays = delays,
+                                 .in_flight = in_flight,
+                                 .latency = latency,
                                  .now = 30};
         const struct eligible e = eligible_nodes(&d, &in);
         in.time.for_confirmation = false;

@@ -114,6 +114,8 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
         return;
     in->known = position_query_known(c->w, cluster);
     in->delays = c->w->routing.fresh[cluster].delays;
+    in->in_flight = c->w->pools.in_flight[cluster];
+    in->latency = c->w->spread[cluster].latency;
     in->wal.now = in->now;
     /* Without the write lease, another node may have been promoted before the position was read. */
     if (!is_out_of_reach(eligible_primary_obstacle(in)))

@@ -31,6 +31,15 @@ static bool is_near(const struct eligible_in *in, const struct topo_node *n)
     return in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
 }
 
+/* Returns true if the read would queue on the replica after its wait, and less so on the primary.
+ * That ends when the primary has as much in flight, so it never takes the whole load. */
+static bool is_busier_than_primary(const struct eligible_in *in, int node)
+{
+    const int primary = in->topo->writer;
+    return in->in_flight && in->latency && in->in_flight[node] > in->in_flight[primary] + 1 &&
+           in->latency[node] - in->latency[primary] > in->time.wait / 4;
+}
+
 /* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */
 static bool wait_pays(const struct demand *d, const struct eligible_in *in, int node,
                       const struct cutoff_result *lacks)
@@ -44,6 +53,9 @@ static bool wait_pays(const struct demand *d, const struct eligible_in *in, int 
     if (lacks->state == CUTOFF_UNFLUSHED)
         return is_near(in, n) && FLUSH_DELAY + delay <= wait;
     /* Without a stream, one read on the primary may keep the session there. */
+    if (in->wal.commits.seen && !in->scope.n_groups && !in->scope.only &&
+        is_busier_than_primary(in, node))
+        return false;
     if (!in->time.primary_is_busy)
         return is_near(in, n) && delay <= (in->wal.commits.seen ? wait / 2 : wait);
     /* To relieve the primary, a read also waits for a slow replica if the commit is old enough. */

@@ -63,6 +63,8 @@ struct eligible_in {
     /* These arrays are indexed by node. Each may be NULL. */
     const struct positions *known;
     const struct replay_delay *delays;
+    const uint32_t *in_flight;
+    const usec_t *latency;
 };
 
 enum eligible_basis {
