@@ -308,8 +308,9 @@ void fresh_reads_new_epoch(struct worker *w, int cluster)
     struct worker_fresh *s = &w->routing.fresh[cluster];
     const int was = s->primary - 1;
     memset(s->delays, 0, (size_t)t->n_nodes * sizeof(s->delays[0]));
-    if (t->writer == TOPO_NO_WRITER && was >= 0 && was < t->n_nodes && t->nodes[was].well)
-        s->switches_until = worker_now() + w->conf->repl.failover.client_hold / 2;
+    if (t->writer == TOPO_NO_WRITER && was >= 0 && was < t->n_nodes)
+        s->switches_until =
+            t->nodes[was].well ? worker_now() + w->conf->repl.failover.client_hold / 2 : 0;
     else if (t->writer != TOPO_NO_WRITER && t->nodes[t->writer].unreadable == READ_DOWN)
         s->switches_until = 0;
     s->primary = t->writer + 1;
