@@ -16,7 +16,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(cpu median script server_pids start_pgbouncer);
+use Bench qw(cheapen_logins cpu median script server_pids start_pgbouncer);
 use Routes qw(wait_catalog);
 use TestEnv qw($build poll_until);
 use IPC::Run ();
@@ -43,6 +43,7 @@ checkpoint_timeout = 1h
 max_wal_size = 16GB
 jit = off
 CONF
+cheapen_logins($c);
 $c->sql('pg1', 'CREATE EXTENSION pg_stat_statements');
 $c->sql('pg1', <<'SQL', 'app');
 SET ROLE app;
@@ -143,9 +144,10 @@ sub run_load
 SELECT coalesce(sum(calls), 0) FROM pg_stat_statements
 WHERE userid = 'app'::regrole AND query ~ '^SELECT .* FROM (visit|customer|department|article|review) '
 SQL
+    my $all = sum0(values %reads) or die "pgbench has read nothing; raise SECONDS:\n@out\n";
     return {
         value => $part->{rate} ? ($total->('latency average =') - $total->('rate limit schedule lag: avg')) / 2 : $total->('tps ='),
-        share => 100 * sum0(@reads{@replicas}) / (sum0(values %reads) || 1) };
+        share => 100 * sum0(@reads{@replicas}) / $all };
 }
 
 sub table_row { my (@cells) = @_; return '| ' . join(' | ', @cells) . ' |' }
