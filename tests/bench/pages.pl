@@ -16,7 +16,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(cheapen_logins cpu median script server_pids start_pgbouncer);
+use Bench qw(cpu median script server_pids start_pgbouncer);
 use Routes qw(wait_catalog);
 use TestEnv qw($build poll_until);
 use IPC::Run ();
@@ -43,7 +43,8 @@ checkpoint_timeout = 1h
 max_wal_size = 16GB
 jit = off
 CONF
-cheapen_logins($c);
+# pgbench's time includes its logins, so this verifier of the usual password has one iteration.
+$c->sql('pg1', q(ALTER ROLE app PASSWORD 'SCRAM-SHA-256$1:c2FsdA==$DRchsLXGbzJfVqCcjAYnheNQI36cFrGCzh5d80th41k=:u7s0l4/akaJE9S8AYOBDfZrc3Si91X5qOeunXGvyOF0='));
 $c->sql('pg1', 'CREATE EXTENSION pg_stat_statements');
 $c->sql('pg1', <<'SQL', 'app');
 SET ROLE app;
