@@ -246,7 +246,7 @@ check-regress: all ## PostgreSQL's own regression and isolation suites through t
 check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
 	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
 
-bench: all ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary)
+bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_SCALE=$(SCALE) BENCH_ONLY='$(value ONLY)' BENCH_TARGETS='$(TARGETS)' \
 	  BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/throughput.pl
 

@@ -5,7 +5,7 @@
 #
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
 # that gets slower meets both. pgbouncer always runs, because every ratio is to it. Without TARGETS, a row leaves out the targets that
-# say little about it, and the whole table takes about ten minutes. OLD is an older binary, which runs at its defaults in place of the target `unshared`.
+# say little about it, and the whole table takes about twenty minutes. OLD is an older binary, which runs at its defaults in place of the target `unshared`.
 use strict;
 use warnings;
 use FindBin;
@@ -14,6 +14,7 @@ use TanistCluster;
 use Tanist;
 use Bench qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
 use Routes qw(wait_catalog);
+use TestEnv qw($build poll_until);
 use Digest::SHA qw(hmac_sha256 sha256);
 use IPC::Run ();
 use List::Util qw(any max min sum0);
@@ -38,7 +39,18 @@ for my $name (@chosen) {
 
 my $pick_account = "\\set aid random(1, 100000 * $scale)\n";
 my $select       = "${pick_account}SELECT abalance FROM pgbench_accounts WHERE aid = :aid;\n";
+my $read         = "SELECT * FROM visit WHERE id = :who;\n";
+my $write        = "UPDATE visit SET seen = now() WHERE id = :who;\n";
+my $tenant       = "SELECT set_config('app.tenant', :who::text, %s);\n";
 my $sleepy       = 'SELECT abalance, pg_sleep(:ms / 1000.0) FROM pgbench_accounts WHERE aid = :aid';
+
+# Returns a row in which 32 clients send these statements, as a driver does. Its database has a sequence, and commits wait for the flush.
+sub application_row
+{
+    my ($name, $sql, @more) = @_;
+    return { name => "$name, 32 clients", clients => 32, options => [qw(-M extended)], scripts => [ [ "\\set who random(1, 50000)\n$sql", 1 ] ],
+        database => 'shop', targets => ['defaults'], @more };
+}
 
 # A row has the options of pgbench, or scripts with their weights. `p99` asks for the latency of the first script. The rows that write come
 # last, so that no read meets a replica that replays or a table that was just written.
@@ -64,13 +76,18 @@ my @workloads = (
         scripts => [ [ "SELECT n, repeat('-', 80) FROM generate_series(1, 100000) n;\n", 1 ] ],
         targets => ['defaults'],
     },
+    application_row('set-read',                       sprintf($tenant, 'false') . $read),
+    application_row('set-local-read',                 "BEGIN;\n" . sprintf($tenant, 'true') . "${read}COMMIT;\n"),
+    application_row('write',                          $write,         writes => 1),
+    application_row('write-read',                     $write . $read, writes => 1),
+    application_row('write-read, round trip of 1 ms', $write . $read, writes => 1, round_trip_us => 1000),
     (map { +{ name => "TPC-B, 16 clients, $_", clients => 16, options => [ '-M', $_ ], writes => 1, targets => ['defaults'] } }
             qw(simple prepared)),
 );
 
 # ---- Servers ----
 
-# The servers take the pools of three proxies, and these clients beside them.
+# The servers take the pools of a proxy, and these clients beside them.
 my $direct_clients_max = 100;
 
 my $c = TanistCluster->new(replicas => 2, conf => <<'CONF');
@@ -106,10 +123,20 @@ $c->sql('pg1', sprintf q{ALTER ROLE app PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'},
 
 pgbench($target{direct}, qw(-i -q -F 90 -s), $scale);
 $c->sql('pg1', $_, 'app') for 'GRANT app TO other', 'CREATE EXTENSION pg_prewarm', 'VACUUM (FREEZE, ANALYZE)';
+$c->sql('pg1', $_) for 'CREATE DATABASE shop OWNER app', 'ALTER DATABASE shop SET synchronous_commit = on';
+$c->sql('pg1', <<'SQL', 'shop');
+SET ROLE app;
+CREATE TABLE visit (id serial PRIMARY KEY, seen timestamptz);
+INSERT INTO visit (seen) SELECT now() FROM generate_series(1, 50000);
+ANALYZE visit;
+SQL
 settle_servers();
 $c->sql($_, q{SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_accounts_pkey')}, 'app') for $c->names;
 
 # ---- Proxies ----
+
+# The proxies reach the nodes at these ports.
+my %node_port = map { $_ => $c->node($_)->port } $c->names;
 
 # The file is written here because the settings of the test library are not the defaults.
 sub new_tanist
@@ -119,7 +146,7 @@ sub new_tanist
     my $port  = PostgreSQL::Test::Cluster::get_free_port();
     append_to_file("$state/pgpass", "*:*:*:tanist:tanist-secret\n");
     chmod 0600, "$state/pgpass";
-    my $nodes = join '', map { "[node $_]\nhost = 127.0.0.1\nport = " . $c->node($_)->port . "\n" } $c->names;
+    my $nodes = join '', map { "[node $_]\nhost = 127.0.0.1\nport = $node_port{$_}\n" } $c->names;
     return Tanist->new(@options, cluster => $c, name => $name, port => $port, conf => <<"CONF" . $nodes . $more);
 [tanist]
 state_dir = $state
@@ -133,10 +160,7 @@ cluster = prod
 CONF
 }
 
-$target{defaults} = new_tanist('defaults', '');
-# Only one daemon may manage the failover of a cluster.
-my $manual = "[failover]\nmode = manual\n";
-$target{unshared} = new_tanist('unshared', $ENV{BENCH_OLD} ? ($manual, program => $ENV{BENCH_OLD}) : "[pool *]\nshare_reads = off\n$manual");
+my %variant = (defaults => [''], unshared => $ENV{BENCH_OLD} ? [ '', program => $ENV{BENCH_OLD} ] : ["[pool *]\nshare_reads = off\n"]);
 my $second = $ENV{BENCH_OLD} ? 'old' : 'sharing off';
 
 my @pgbouncer = pgbouncer_command();
@@ -148,12 +172,13 @@ my %pid;
 sub start_proxy
 {
     my ($name) = @_;
-    my $t = $target{$name};
+    return if $name eq 'direct';
     if ($name eq 'pgbouncer') {
-        $pgbouncer_run = start_pgbouncer($c, $t, $target{direct}->port);
+        $pgbouncer_run = start_pgbouncer($c, $target{$name}, $node_port{pg1});
         $pid{$name} = 0 + slurp_file("$dir/pid");
         return;
     }
+    my $t = $target{$name} = new_tanist($name, @{ $variant{$name} });
     $t->start;
     wait_catalog($t, 'app');
     my (undef, $route) = $t->cli('explain', '-d', 'app', $sleepy =~ s/:\w+/1/gr);
@@ -166,7 +191,7 @@ sub start_proxy
 sub stop_proxy
 {
     my ($name) = @_;
-    delete $pid{$name};
+    delete $pid{$name} or return;
     return $pgbouncer_run->kill_kill if $name eq 'pgbouncer';
     my $status = $target{$name}->stop(check => 0) // 'too early';
     $status eq '0' or die "$name ended badly: $status\n";
@@ -202,7 +227,7 @@ sub run_pgbench
     my @command = ('pgbench', '-n', '-T', $duration, '-c', $w->{clients}, '-j', min(2, $w->{clients}), @{ $w->{options} });
     push @command, '-l', "--log-prefix=$dir/latency" if $w->{p99};
     my ($out, $began) = ('', time);
-    my $run = IPC::Run::start([ @command, $target{$name}->conninfo('app', user => $w->{user}, gssencmode => 'disable') ],
+    my $run = IPC::Run::start([ @command, $target{$name}->conninfo($w->{database} // 'app', user => $w->{user}, gssencmode => 'disable') ],
         '<', \undef, '>&', \$out, IPC::Run::timeout($duration + $TestEnv::timeout));
 
     # CPU is sampled in the middle of the run, which leaves out the logins.
@@ -213,12 +238,10 @@ sub run_pgbench
     return { rate => $rate, p99 => $w->{p99} && p99_of_logs(), map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(proxy servers) };
 }
 
-# KiB of resident memory for a client that has run one statement. The proxy is started anew, because clients would fit into the memory that
-# a load has freed. The first clients pay for what all of them share.
+# KiB of resident memory for a client that has run one statement. The first clients pay for what all of them share.
 sub idle_kib
 {
     my ($name) = @_;
-    stop_proxy($name);
     start_proxy($name);
     my $count = min(2000, POSIX::sysconf(POSIX::_SC_OPEN_MAX()) - 200);
     my (@clients, @kib);
@@ -230,6 +253,7 @@ sub idle_kib
         push @kib, slurp_file("/proc/$pid{$name}/status") =~ /^RssAnon:\s+(\d+)/m;
     }
     $_->terminate for @clients;
+    stop_proxy($name);
     return ($kib[1] - $kib[0]) / $count;
 }
 
@@ -256,6 +280,27 @@ sub cpu_cell
     return $runs ? join '+', map { whole_number(median_of($runs, $_)) } qw(proxy servers) : '';
 }
 
+# Starts a relay that delays the packets of a node, and returns its harness.
+sub start_relay
+{
+    my ($node, $round_trip_us) = @_;
+    my $relay = IPC::Run::start([ qw(setpriv --pdeathsig KILL), "$build/bench_network", $round_trip_us / 2, $node_port{$node}, $c->node($node)->port ]);
+    poll_until(sub { ($target{direct}->psql('app', 'SELECT 1', port => $node_port{$node}))[0] == 0 });
+    return $relay;
+}
+
+# Each proxy runs alone: a tanist works differently when it sees another, and its WAL stream would slow the writes of other targets.
+# The warm-up fills the pools and the caches of the backends.
+sub run_alone
+{
+    my ($w, $name) = @_;
+    start_proxy($name);
+    run_pgbench($w, $name, 2) if $pid{$name};
+    my $run = run_pgbench($w, $name, $seconds);
+    stop_proxy($name);
+    return $run;
+}
+
 sub measure_workload
 {
     my ($w, @names) = @_;
@@ -265,13 +310,16 @@ sub measure_workload
         push @{ $w->{options} }, '-f', "$file\@$script->[1]";
     }
 
-    # The warm-up fills the pools and the caches of the backends.
-    run_pgbench($w, $_, 1) for grep { $_ ne 'direct' } @names;
+    my @distant = $w->{round_trip_us} ? $c->names : ();
+    local @node_port{@distant} = map { PostgreSQL::Test::Cluster::get_free_port() } @distant;
+    local $target{direct}{port} = $node_port{pg1};
+    my @relays = map { start_relay($_, $w->{round_trip_us}) } @distant;
     my %runs;
     for (1 .. $rounds) {
-        push @{ $runs{$_} }, run_pgbench($w, $_, $seconds) for @names;
+        push @{ $runs{$_} }, run_alone($w, $_) for @names;
         push @names, shift @names;
     }
+    $_->kill_kill for @relays;
     my $base = $runs{pgbouncer};
     print_row($w->{name}, whole_number(median_of($base, 'rate')) . '/s',
         (map { ratio_cell($runs{$_}, $base, 'rate') } @compared), map { cpu_cell($runs{$_}) } qw(pgbouncer unshared defaults));
@@ -281,7 +329,7 @@ sub measure_workload
 }
 
 my @wanted = @chosen ? grep { my $name = $_; any { $_ eq $name } @chosen } @compared : @compared;
-start_proxy($_) for 'pgbouncer', grep { $_ ne 'direct' } reverse @wanted;
+my %is_proxy = map { $_ => $_ ne 'direct' } 'pgbouncer', @wanted;
 
 my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
 print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
@@ -292,9 +340,8 @@ for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
     measure_workload($w, 'pgbouncer', grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
 }
 my $idle = 'memory of an idle client';
-print_row($idle, (map { $pid{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } 'pgbouncer', @compared), ('') x 3) if $idle =~ /$only/;
+print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } 'pgbouncer', @compared), ('') x 3) if $idle =~ /$only/;
 print_line('');
 
-stop_proxy($_) for sort keys %pid;
 pass('measured');
 done_testing();

@@ -65,7 +65,7 @@ sub start_pgbouncer
     append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'")) for qw(app other);
     append_to_file("$dir/ini", sprintf <<"INI", $server_port, $t->port);
 [databases]
-app = host=127.0.0.1 port=%d
+* = host=127.0.0.1 port=%d
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = %d
