@@ -107,6 +107,15 @@ void answer_skip(struct server *s)
         answer_end(s, &e);
 }
 
+void answer_await(struct server *s, const struct answer_ops *ops)
+{
+    BUG_ON(s->awaited || !ops->then || s->pl.n != 1);
+    struct pl_entry *e = pipeline_at(&s->pl, 0);
+    BUG_ON(e->kind != PL_HIDDEN_QUERY);
+    e->ops = ops;
+    s->awaited = true;
+}
+
 void answer_continue(struct server *s, const struct answer_ops *ops)
 {
     BUG_ON(!s->awaited || !s->lease);

@@ -79,6 +79,8 @@ static inline void answer_end(struct server *s, const struct pl_entry *e)
     if (e->ops && e->ops->ended)
         e->ops->ended(s, e);
 }
+/* Lets the session wait for the only entry, an internal Query, which gets these callbacks. */
+void answer_await(struct server *s, const struct answer_ops *ops);
 /* Calls ops->then after the scan that has ended its entry. That may close the connection. */
 void answer_continue(struct server *s, const struct answer_ops *ops);
 

@@ -139,8 +139,11 @@ struct pool_group {
     struct pool *welcome_at;     /* who they wait for */
     struct list params;          /* params_ref */
     struct look_names
-        custom;           /* custom settings that somebody set: no view of PostgreSQL lists them */
-    uint64_t commit_hash; /* of the defaults that commit_default was read from */
+        custom; /* custom settings that somebody set: no view of PostgreSQL lists them */
+    /* These belong to session/placeholders.h. */
+    struct look_names placeholders;
+    usec_t placeholders_until;
+    uint64_t commit_hash;   /* of the defaults that commit_default was read from */
     uint8_t commit_default; /* enum classify_commit */
     usec_t missed_at;       /* when a name was looked for that the catalog has not got */
     bool

@@ -67,6 +67,13 @@ uint64_t reports_user(const struct server *s)
     return user ? slice_hash(slice_of(user)) : 0;
 }
 
+bool reports_has_setting_flags(const struct server *s)
+{
+    enum { FIRST_VERSION = 15 };
+    const char *version = params_get(params_said(s->reports), "server_version");
+    return version && strtol(version, NULL, 10) >= FIRST_VERSION;
+}
+
 /* Sets have names in lower case. */
 static const char *spelled(const char *name)
 {

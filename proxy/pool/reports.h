@@ -26,6 +26,8 @@ void reports_settle(struct server *s);
 
 /* A hash of the session_authorization that the server reported last; 0 if it reported none. */
 uint64_t reports_user(const struct server *s);
+/* Returns true if the server has pg_settings_get_flags(). */
+bool reports_has_setting_flags(const struct server *s);
 
 /* All of them as messages, REPORTS_ROOM at most. */
 void reports_write(struct writer *w, const struct params *p);

@@ -7,6 +7,7 @@
 #include "proxy/core/session/settings.h"
 #include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
@@ -310,6 +311,8 @@ void session_forget(struct session *ss)
 
 bool session_must_query(const struct session *ss, uint8_t status)
 {
+    if (UNLIKELY(ss->sets != NULL) && ss->sets->query != EARLY_UNSENT)
+        return true;
     if (UNLIKELY(ss->refill) && session_refills(ss, status))
         return true;
     if (UNLIKELY(ss->batch->facts & FACT_LOCKS) && advisory_locks_changed(ss, status))
@@ -324,6 +327,8 @@ void session_free(struct session *ss)
     session_noticed_nothing(ss);
     listen_sync_end(ss);
     listen_drop(ss);
+    free(ss->sets);
+    ss->sets = NULL;
     named_clear(&ss->named);
     named_clear(&ss->made);
     session_set_unnamed(ss, NULL);
@@ -484,7 +489,7 @@ static bool add_settings(struct session *ss, bool afresh, bool as_query, struct 
         if (as_query && !ask_encoding(ss, &between, sql))
             return false;
     }
-    return params_diff_sql(have, want, sql);
+    return params_diff_sql_for(have, want, reports_has_setting_flags(ss->server), sql);
 }
 
 static NOINLINE enum session_sent send_difference(struct session *ss, struct slice next,

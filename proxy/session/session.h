@@ -77,6 +77,16 @@ void session_executes(const struct session *ss, struct classification *k);
 /* Undoes what the transaction and its unanswered requests did to the session: they are lost with their server. */
 void session_forget(struct session *ss);
 
+/* -- plain SETs (sets.c) ----------------------------------------------------------------------------------------------- */
+
+/* Notes a plain SET of the batch. */
+void session_note_set(struct session *ss, const struct plain_set *set);
+/* Returns true if the values of the settings in ss->sets are all that must be known after the batch. */
+bool session_only_sets(const struct session *ss);
+/* Runs the batch, which is this SET of a placeholder, without a server. Returns false, with nothing
+ * changed, if there is no room. */
+bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK;
+
 /* -- login and settings ------------------------------------------------------------------------------------------------ */
 
 /* Puts a new session into its group. startup: its start-up parameters; NULL if session_take_up follows. False: no memory. */
@@ -101,6 +111,9 @@ bool session_is_bound(const struct session *ss);
 unsigned session_unread_changes(const struct session *ss);
 /* At the end of a batch: must the server be asked before the client is answered? */
 bool session_must_query(const struct session *ss, uint8_t status);
+/* Collects the query behind the last message of a batch with only plain SETs, which saves a round
+ * trip. Where that is not possible, session_query_state asks as usual. */
+void session_query_early(struct session *ss);
 /* Asks, or ends the batch at once if there is nothing to ask. The client's ReadyForQuery has been kept back. */
 void session_query_state(struct session *ss);
 /* All is known that must be: the client may be sent ReadyForQuery. */

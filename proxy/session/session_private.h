@@ -19,6 +19,8 @@ enum {
 void session_noticed_nothing(struct session *ss);
 /* Lets the next session-state query ask for this setting. Returns false if there is no room. */
 bool session_note_setting(struct session *ss, struct slice name);
+/* Returns true if its known settings may be spelled in an encoding that it no longer has. */
+bool session_spells_anew(const struct session *ss);
 /* Records a write on the linked connection, which now has the session's currval() and lastval(). */
 void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after the session-state query at the transaction's end? */

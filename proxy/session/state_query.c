@@ -10,6 +10,7 @@
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/listen/listen.h"
+#include "placeholders.h"
 #include "session_private.h"
 #include "proxy/session/prepared/sql_names.h"
 
@@ -27,12 +28,6 @@ static const struct internal restore_query = {.at_once = true, .answer.then = on
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
 
-/* What is known of it is spelled in an encoding that it has no more, maybe. */
-static bool spells_anew(const struct session *ss)
-{
-    return look_names_have(ss->names, "client_encoding") && !params_plain_ascii(&ss->params->p);
-}
-
 /* A session user that code has set may be irrevocable (set_session_auth), and would not be so on another connection. */
 static bool code_changed_user(const struct session *ss, const struct look_seen *seen)
 {
@@ -43,8 +38,8 @@ static bool code_changed_user(const struct session *ss, const struct look_seen *
 
 static struct look_ask wanted_state(const struct session *ss)
 {
-    const bool all =
-        (ss->touches & TOUCH_SETTINGS) && ((ss->facts & FACT_ALL_SETTINGS) || spells_anew(ss));
+    const bool all = (ss->touches & TOUCH_SETTINGS) &&
+                     ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss));
     return (struct look_ask){
         .objects =
             ((ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS) | (all ? LOOK_ROLE : 0U),
@@ -114,7 +109,15 @@ static bool discarded_all(const struct session *ss)
     return (b->facts & FACT_DISCARDS_ALL) && b->n_statements == 1 && b->completed == 1;
 }
 
-void session_query_state(struct session *ss)
+/* A replica has run the SETs, but would refuse a query at a default isolation of SERIALIZABLE. */
+static bool add_state_sql(const struct session *ss, const struct look_ask *ask, struct strbuf *sql)
+{
+    if (batch_sets_anywhere(ss->batch))
+        strbuf_adds(sql, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
+    return look_sql(ask, sql);
+}
+
+static void query_state(struct session *ss)
 {
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 3];
@@ -145,7 +148,7 @@ void session_query_state(struct session *ss)
     BUG_ON(s->look != NULL);
     ss->reads_state = true;
     const size_t room = CHANNELS_ROOM + ss->subs.count * (NAMED_LEN_MAX + 1);
-    s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look) + room) : NULL;
+    s->look = add_state_sql(ss, &ask, &b) ? malloc(sizeof(*s->look) + room) : NULL;
     if (!s->look || (b.n && !internal_send(s, &state_query, sql))) {
         free(s->look);
         s->look = NULL;
@@ -161,6 +164,87 @@ void session_query_state(struct session *ss)
     s->look->found = sticky;
     if (b.n == 0)
         on_state_read(s, NULL);
+}
+
+/* A batch that fails is undone, except that the names of its custom settings stay behind. */
+static void on_early_row(struct server *s, const uint8_t *body, size_t n)
+{
+    struct session *ss = session_of(s->lease);
+    const bool succeeded = ss->batch->error == BATCH_FINE;
+    struct slice name, value;
+    if (!look_read_row(s->look, body, n, &name, &value))
+        return;
+    if (slice_eq(name, PLACEHOLDER_ROW))
+        ss->sets->is_placeholder = succeeded;
+    else if (succeeded || (value.p && value.n == 0 && look_name_is_custom(name)))
+        look_row(s->look, name, value, ss->group->user);
+}
+
+static void on_early_ended(struct server *s, const struct pl_entry *e)
+{
+    /* The answer to the client's Parse was recorded after this Query had been sent. */
+    server_forget_unnamed(s);
+    if (e->fate != PL_SKIPPED)
+        session_of(s->lease)->sets->query = e->fate == PL_DONE ? EARLY_ANSWERED : EARLY_FAILED;
+}
+
+/* The usual query follows if this one has failed, or a SET was bound but not executed. */
+static void on_early_read(struct server *s, const struct err *refused)
+{
+    struct session *ss = session_of(s->lease);
+    struct batch_sets *sets = ss->sets;
+    const bool valid =
+        !refused && sets->query == EARLY_ANSWERED &&
+        (ss->batch->error != BATCH_FINE || ss->batch->completed == ss->batch->n_sets);
+    sets->query = EARLY_UNSENT;
+    if (!valid) {
+        free(s->look);
+        s->look = NULL;
+        query_state(ss);
+        return;
+    }
+    if (sets->is_placeholder)
+        placeholders_learn(ss->group, sets->names.text, sets->form);
+    s->look->found |= ss->pinned;
+    on_state_read(s, NULL);
+}
+
+void session_query_early(struct session *ss)
+{
+    static const struct internal early = {.answer = {.row = on_early_row, .ended = on_early_ended}};
+    struct server *s = ss->server;
+    char sql[GATHER_SCRATCH / 3];
+    struct strbuf b;
+    BUG_ON(!batch_only_sets(ss->batch) || s->look);
+    if (!session_only_sets(ss))
+        return;
+    const struct look_ask ask = {.names = &ss->sets->names, .base = &ss->base->p};
+    strbuf_init(&b, sql, sizeof(sql));
+    if (add_state_sql(ss, &ask, &b) && ss->sets->may_learn)
+        placeholders_add_check(s, ss->sets->names.text, ss->sets->form, &b);
+    struct look_seen *seen = b.truncated ? NULL : malloc(sizeof(*seen));
+    if (!seen || !internal_send(s, &early, sql)) {
+        free(seen);
+        return;
+    }
+    look_begin(seen, &ask, params_said(s->params));
+    s->look = seen;
+    ss->sets->query = EARLY_SENT;
+}
+
+void session_query_state(struct session *ss)
+{
+    static const struct answer_ops awaited = {
+        .row = on_early_row, .ended = on_early_ended, .then = on_early_read};
+    if (!ss->sets || ss->sets->query == EARLY_UNSENT) {
+        query_state(ss);
+        return;
+    }
+    ss->reads_state = true;
+    if (ss->sets->query == EARLY_SENT)
+        answer_await(ss->server, &awaited);
+    else
+        on_early_read(ss->server, NULL);
 }
 
 static void on_row(struct server *s, const uint8_t *body, size_t n)

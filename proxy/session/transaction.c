@@ -1,6 +1,8 @@
 /* What the beginning and the end of a batch or a transaction do to a session. */
 #include "session.h"
 
+#include <stdlib.h>
+
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 #include "session_private.h"
@@ -24,6 +26,10 @@ void session_use_batch(struct session *ss, const struct batch *b, struct batch_n
 void session_batch_reset(struct session *ss)
 {
     ss->asks = 0;
+    if (UNLIKELY(ss->sets != NULL)) {
+        free(ss->sets);
+        ss->sets = NULL;
+    }
     ss->discards.uses = 0;
     ss->discards.alone = ss->in_long_query = false;
     session_names_reset(ss);
@@ -47,7 +53,10 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     /* Code of the batch may have changed settings before it made a plan. */
     if (ss->discards.uses)
         discards_add_plans(ss);
-    ss->tx_wrote |= (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) != 0;
+    /* A statement whose text is not known counts only in `asked`. */
+    const bool only_sets =
+        b->n_custom_sets > 0 && b->n_custom_sets == b->n_statements && b->n_custom_sets == b->asked;
+    ss->tx_wrote |= (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) && !only_sets;
     /* The statement that would have reset the role has failed, or is undone. */
     if (status == TX_FAILED)
         ss->facts &= ~(unsigned)FACT_RESETS_ROLE;

@@ -34,7 +34,7 @@ my @cases = (
     [ 'a lock that was got', [], 'SELECT pg_try_advisory_lock(2)', '08007 I' ],
     [ 'a lock by the extended protocol', [], \($extended->('SELECT pg_try_advisory_lock(3)') . Wire::sync()), '08007 I' ],
     [ 'a statement that failed', [], 'SELECT pg_try_advisory_lock(1/0)', '22012 I' ],
-    [ 'a setting', [], 'SET enable_sort = off', '40001 I' ],
+    [ 'a setting', [], 'SET enable_sort = off; RESET jit', '40001 I' ],
     [ 'a setting that is committed', [ 'BEGIN', 'SET enable_sort = off' ], 'COMMIT', '08007 I' ],
     [ 'a setting that is rolled back', [ 'BEGIN', 'SET enable_sort = off' ], 'ROLLBACK', 'success I' ],
     [ 'a lock from earlier in the transaction', [ 'BEGIN', 'SELECT pg_advisory_lock(4)' ], 'COMMIT', '08007 closed' ],

@@ -17,6 +17,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/route/rule_limits.h"
+#include "proxy/client/route/set_statements.h"
 #include "proxy/client/state/server_lease.h"
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
@@ -32,13 +33,20 @@ static bool role_is_serializable(const struct client *c)
            (!c->session.deferred || c->session.params->p.n > 0);
 }
 
+static bool is_serializable(const struct client *c)
+{
+    return UNLIKELY(c->session.params->serializable) || role_is_serializable(c);
+}
+
 bool client_batch_reads(const struct client *c)
 {
     const unsigned bits = c->batch->bits;
     /* A session that is pinned to a replica could not write. */
     if (UNLIKELY(c->session.touches & LOOK_SETTING))
         return false;
-    if (UNLIKELY(c->session.params->serializable) || role_is_serializable(c))
+    if (UNLIKELY(batch_sets_anywhere(c->batch)))
+        return true;
+    if (is_serializable(c))
         return false;
     if (c->session.deferred)
         return client_begin_reads(c);
@@ -152,7 +160,8 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))
         return c->phase == PHASE_QUEUED ? STEP_QUEUED : STEP_RESTART;
 
-    c->batch->read = client_batch_reads(c);
+    c->batch->read = client_batch_reads(c) || (UNLIKELY(c->batch->n_sets) && !is_serializable(c) &&
+                                               sets_run_anywhere(c, scanned.end));
     const struct route_out r = client_route(c, !unconfirmed_allows(c, scanned));
     if (r.kind == ROUTE_WAIT)
         return STEP_QUEUED;

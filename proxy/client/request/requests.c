@@ -30,6 +30,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/route/rule_limits.h"
+#include "proxy/client/route/set_statements.h"
 #include "proxy/client/state/rules.h"
 #include "send_message.h"
 #include "proxy/client/state/server_lease.h"
@@ -282,7 +283,8 @@ static struct step step_unlinked(struct client *c, const struct frame *f)
     }
     struct scanned scanned;
     enum step_stop stop = client_batch_scan(c, &scanned);
-    if (!stop && client_begin_answers(c, scanned.end))
+    if (!stop && (UNLIKELY(c->batch->n_sets) ? sets_answer(c, scanned.end)
+                                             : client_begin_answers(c, scanned.end)))
         return step_used(scanned.end);
     if (!stop)
         stop = client_batch_link(c, scanned);

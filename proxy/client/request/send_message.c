@@ -99,6 +99,17 @@ static bool make_sync_commit(struct client *c)
            session_prepare_run(&c->session, SID_TAKEN, "", &bind);
 }
 
+/* Takes the step that has sent the batch's last message. A Query behind extended messages can be
+ * skipped, and may leave their transaction open. */
+static struct step follow_sets(struct client *c, struct step last)
+{
+    const struct batch *b = c->batch;
+    if (UNLIKELY(batch_only_sets(b)) && !last.stop && !c->tx.implicit &&
+        !c->requests.continues_pipeline && (b->form == BATCH_EXTENDED || b->used == 0))
+        session_query_early(&c->session);
+    return last;
+}
+
 struct step client_send_message(struct client *c, const struct frame *f)
 {
     if (client_server_skips(c, f->type) || msg_is_copy(f->type))
@@ -106,7 +117,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
     switch (f->type) {
     case MSG_F_QUERY:
     case MSG_F_FUNCTION_CALL:
-        return send_simple(c, f);
+        return follow_sets(c, send_simple(c, f));
     case MSG_F_BIND:
         if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c))
             return client_rules_fail_instead(c, f);
@@ -120,7 +131,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
         if (!client_xid_before_sync(c) || (UNLIKELY(c->tx.implicit) && !make_sync_commit(c)))
             return forward_no_room(c);
         c->batch->sent = BATCH_WHOLE;
-        return forward_expecting(c, f, PL_SYNC);
+        return follow_sets(c, forward_expecting(c, f, PL_SYNC));
     case MSG_F_FLUSH:
         gather_flush(&c->w->gather);
         client_send_synthesized(c, c->session.server);

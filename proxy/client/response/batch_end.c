@@ -61,7 +61,7 @@ static void settle_batch(struct client *c, uint8_t status)
         time_count(&w->stats.transactions, now - c->activity.request_at);
         client_route_settle(c, s, now);
         shared_reads_note(c, now);
-        if (c->batch->read)
+        if (c->batch->read && !batch_only_sets(c->batch))
             spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
         if (discards(c, status))
             setting_values_discard(c);

@@ -70,8 +70,9 @@ static struct route_scope scope_of(const struct client *c)
                             .primary_weight = (uint32_t)conf->primary_weight};
     if (UNLIKELY(c->rules != NULL))
         client_rules_steer(c, &s);
-    /* A transaction that may write is neither held nor refused for lack of a replica. */
-    if (UNLIKELY(s.when_no_replica != NO_REPLICA_PRIMARY) && s.n_groups == 0 && txn_may_write(c))
+    /* A SET, or a transaction that may write, is neither held nor refused for lack of a replica. */
+    if (UNLIKELY(s.when_no_replica != NO_REPLICA_PRIMARY) && s.n_groups == 0 &&
+        (txn_may_write(c) || batch_sets_anywhere(c->batch)))
         s.when_no_replica = NO_REPLICA_PRIMARY;
     return s;
 }
@@ -425,7 +426,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     if (out.reason == RR_DIRTY || out.reason == RR_FLOOR)
         out.reason = reason_of_past(c, out.reason);
     record_session(c, &demand, &nodes, &eligible, &out);
-    record_rebalance(c, &out, now);
+    if (!batch_sets_anywhere(c->batch))
+        record_rebalance(c, &out, now);
     record_sticky_node(c, &out);
     out = conclude(c, out);
     fresh_reads_routed(c, &nodes, &eligible, &out);
@@ -526,7 +528,7 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     /* The index lies beyond the last node if a reload has removed the node. */
     const int node = s->pool->node;
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
-    if (same && c->on_replica && node != t->writer) {
+    if (same && c->on_replica && node != t->writer && !batch_sets_anywhere(c->batch)) {
         fresh_reads_saw(c);
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
     } else if (c->reads.saw_data) {

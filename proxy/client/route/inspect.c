@@ -23,6 +23,7 @@
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/idle_closing.h"
+#include "set_statements.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
 
@@ -116,8 +117,9 @@ static const struct classification *add_hidden_effects(const struct client *c,
                                                        const struct classification *k,
                                                        struct classification *copy)
 {
-    const bool executes = k->touches & TOUCH_EXECUTE,
-               new_code = runs_new_code(c) && k->bits != CLASS_TX_BEGIN;
+    const bool executes = k->touches & TOUCH_EXECUTE, new_code = runs_new_code(c) &&
+                                                                 k->bits != CLASS_TX_BEGIN &&
+                                                                 !(k->facts & BATCH_PLAIN_SET);
     if (LIKELY(!executes && !new_code))
         return k;
     *copy = *k;
@@ -216,6 +218,8 @@ static void inspect_sql(struct client *c, struct slice sql)
         k = local_note_query(c, sql, k, &fresh);
     if (UNLIKELY(txn_read_only(&c->txn)))
         k = txn_time_reclassify(c, sql, &opts, k, &fresh);
+    if (UNLIKELY(k->touches))
+        k = sets_note_query(c, sql, k, &fresh);
     if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
         table_locks_note(c, sql, opts.backslash);
     if (k->bits != CLASS_READ)
@@ -383,12 +387,15 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
             const struct classify_opts opts = opts_of(c);
             k = txn_time_reclassify(c, (struct slice){st->sql, st->sql_len}, &opts, k, &local);
         }
+        const struct slice rest = {(const char *)body + b.rest_off, have - b.rest_off};
+        if (UNLIKELY(k->touches) && have == f->body_len)
+            k = sets_note_bind(c, st, rest, k, &local);
         if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
             table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
         if (k->bits != CLASS_READ)
             replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
         batch_add(c, k);
-        note_bound_text(c, st, (struct slice){(const char *)body + b.rest_off, have - b.rest_off});
+        note_bound_text(c, st, rest);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
             cost_parameters(c, body + b.rest_off, b.rest_len);

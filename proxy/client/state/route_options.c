@@ -4,11 +4,19 @@
 #include "client.h"
 #include "rules.h"
 
-enum consistency client_route_level(const struct client *c)
+static enum consistency chosen_level(const struct client *c)
 {
     if (c->own.level)
         return c->own.level;
     return UNLIKELY(c->rules != NULL) ? client_rules_reads(c).level : c->group->rules.level;
+}
+
+enum consistency client_route_level(const struct client *c)
+{
+    const enum consistency level = chosen_level(c);
+    return UNLIKELY(batch_sets_anywhere(c->batch)) && level != CONSISTENCY_PRIMARY
+               ? CONSISTENCY_EVENTUAL
+               : level;
 }
 
 /* A listener's fixed route holds whatever the session asks for. */

@@ -76,7 +76,8 @@ enum loss_verdict loss_judge(const struct loss *l)
     if ((in_tx || (b->bits & CLASS_TX_BEGIN)) && !commits)
         return LOSS_TRANSACTION;
 
-    const bool reads = only(b, CLASS_READ), undone = l->aborted && !(b->facts & BATCH_PARTIAL);
+    const bool reads = only(b, CLASS_READ) || batch_only_sets(b);
+    const bool undone = l->aborted && !(b->facts & BATCH_PARTIAL);
     if (!in_tx && unseen && may_repeat && (reads || (undone && only(b, CLASS_READ | CLASS_WRITE))))
         return LOSS_AGAIN;
     return reads || undone || l->on_replica ? LOSS_ABORTED : LOSS_IN_DOUBT;

@@ -32,7 +32,9 @@ enum batch_fact {
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 11,
     /* It wants batch.locks (client/transaction/table_locks.h). */
-    BATCH_LOCKS = FACT_NEXT << 12
+    BATCH_LOCKS = FACT_NEXT << 12,
+    /* A text has only plain SETs (core/sql/plain_set.h). */
+    BATCH_PLAIN_SET = FACT_NEXT << 13
 };
 
 enum batch_form {
@@ -80,6 +82,12 @@ struct batch {
     unsigned each, first; /* as in struct classification: of all statements, and of the first */
     unsigned facts;       /* enum classify_fact, enum batch_fact */
     unsigned n_statements;
+    /* This many of them are plain SETs for the session, outside of a transaction. */
+    unsigned n_sets;
+    /* Only the primary can check one of their values. */
+    bool sets_on_primary;
+    /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */
+    unsigned n_custom_sets;
     uint32_t executes;           /* Execute messages that were inspected */
     uint8_t n_local;             /* statements noted by client/transaction/local_statements.h */
     enum classify_reason reason; /* why it is not a read */
@@ -141,6 +149,17 @@ static inline bool batch_opened(const struct batch *b)
 static inline bool batch_has_statement(const struct batch *b)
 {
     return (b->each & ~(unsigned)CLASS_TX_BEGIN) || b->n_local > 0;
+}
+
+/* Returns true if all of its statements count in n_sets. */
+static inline bool batch_only_sets(const struct batch *b)
+{
+    return b->n_sets > 0 && b->n_sets == b->n_statements && b->bits == CLASS_SESSION;
+}
+/* Returns true if it is routed like a read, but sees no data. */
+static inline bool batch_sets_anywhere(const struct batch *b)
+{
+    return b->read && batch_only_sets(b);
 }
 
 /* Outside of a transaction, the id of its commit was asked for in front of that. */

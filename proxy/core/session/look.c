@@ -159,7 +159,7 @@ static void add_channel(struct look_channels *l, struct slice name)
 
 static void next_part(struct strbuf *out)
 {
-    if (out->n)
+    if (out->n && out->p[out->n - 1] != ';')
         strbuf_adds(out, " UNION ALL ");
 }
 

@@ -7,6 +7,8 @@
 
 /* Above it the SQL is a list of values instead of calls, which is a third as long. */
 enum { CALLS_MAX = 16 };
+/* For more empty custom settings, one statement with a subquery is cheaper than one for each. */
+enum { BY_FLAGS_MAX = 3 };
 
 static int name_cmp(const char *a, const char *b)
 {
@@ -287,9 +289,32 @@ static void add_emptied(struct strbuf *out, const struct params *have, const str
                          "SELECT name FROM pg_catalog.pg_show_all_settings())) END;");
 }
 
-/* What is set by set_config(), or is to be by RESET because it is empty. */
-static void add_changed(struct strbuf *out, const struct params *have, const struct params *want)
+/* Has the effect of RESET and add_emptied, without the time that planning their subquery takes. */
+static void add_emptied_by_flags(struct strbuf *out, const char *name)
 {
+    strbuf_adds(out, "SELECT pg_catalog.set_config(");
+    strbuf_add_sql_literal(out, name);
+    strbuf_adds(
+        out,
+        ",CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) ANY(pg_catalog.pg_settings_get_flags(");
+    strbuf_add_sql_literal(out, name);
+    strbuf_adds(out, ")) THEN '' END,false);");
+}
+
+static unsigned count_left_behind(const struct params *p)
+{
+    uint32_t at = 0;
+    unsigned count = 0;
+    for (const char *n, *v; params_next(p, &at, &n, &v);)
+        count += params_left_behind(n, v);
+    return count;
+}
+
+/* What is set by set_config(), or is to be by RESET because it is empty. */
+static void add_changed(struct strbuf *out, const struct params *have, const struct params *want,
+                        bool has_flags)
+{
+    const bool by_flags = has_flags && count_left_behind(want) <= BY_FLAGS_MAX;
     uint32_t at = 0, before = 0;
     const char *n, *v;
     unsigned changed = 0;
@@ -297,12 +322,15 @@ static void add_changed(struct strbuf *out, const struct params *have, const str
         const char *old = get_next(have, &before, n);
         if (old && strcmp(old, v) == 0)
             continue;
-        if (params_left_behind(n, v))
-            add_reset(out, n);
-        else
+        if (!params_left_behind(n, v))
             changed += !is_identity(n);
+        else if (by_flags && !settings_has_prefix(slice_of(n)))
+            add_emptied_by_flags(out, n);
+        else
+            add_reset(out, n);
     }
-    add_emptied(out, have, want);
+    if (!by_flags)
+        add_emptied(out, have, want);
     bool first = true;
     const bool many = changed > CALLS_MAX;
     if (many)
@@ -322,6 +350,12 @@ static void add_changed(struct strbuf *out, const struct params *have, const str
 
 bool params_diff_sql(const struct params *have, const struct params *want, struct strbuf *out)
 {
+    return params_diff_sql_for(have, want, false, out);
+}
+
+bool params_diff_sql_for(const struct params *have, const struct params *want, bool has_flags,
+                         struct strbuf *out)
+{
     static const char *const identity[] = {"session_authorization", "role"};
     uint32_t at = 0, then = 0;
     const char *n, *v;
@@ -336,7 +370,7 @@ bool params_diff_sql(const struct params *have, const struct params *want, struc
     while (params_next(have, &at, &n, &v))
         if (!is_identity(n) && !get_next(want, &then, n))
             add_reset(out, n);
-    add_changed(out, have, want);
+    add_changed(out, have, want, has_flags);
     if (has && out->n > 0 && out->p[out->n - 1] != ';')
         strbuf_addc(out, ';');
     for (size_t i = 0; has && i < sizeof(identity) / sizeof(*identity); i++) {

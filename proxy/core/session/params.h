@@ -58,6 +58,9 @@ bool params_left_behind(const char *name, const char *value);
  * need the rights of the user who logged in, and taken last. false if it did not fit. */
 bool params_diff_sql(const struct params *have, const struct params *want, struct strbuf *out)
     MUST_CHECK;
+/* Does the same. has_flags: the server has pg_settings_get_flags(), which allows cheaper SQL. */
+bool params_diff_sql_for(const struct params *have, const struct params *want, bool has_flags,
+                         struct strbuf *out) MUST_CHECK;
 
 /* SQL that sets, for the transaction or the session, those of base that are not what the session has set; role: the role, too, if
  * there is none. False if it did not fit. */

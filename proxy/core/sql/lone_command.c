@@ -26,18 +26,17 @@ static bool take(struct messages *m, uint8_t type)
     return true;
 }
 
-static bool take_bind(struct messages *m, struct slice *name)
+static bool take_bind(struct messages *m, struct lone_command *out)
 {
     struct msg_bind bind;
-    struct msg_bind_rest rest;
     if (!take(m, MSG_F_BIND) || decode_bind(m->body, m->body_len, m->body_len, &bind) < 0 ||
-        decode_bind_rest(m->body + bind.rest_off, bind.rest_len, &rest) < 0)
+        decode_bind_rest(m->body + bind.rest_off, bind.rest_len, &out->values) < 0)
         return false;
-    *name = bind.statement;
-    return bind.portal.n == 0 && rest.n_params == 0 && rest.n_formats <= 1;
+    out->name = bind.statement;
+    return bind.portal.n == 0;
 }
 
-bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out)
+bool lone_statement_read(const uint8_t *p, size_t n, struct lone_command *out)
 {
     BUG_ON(!out);
     struct messages m = {.p = p, .n = n};
@@ -48,7 +47,7 @@ bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out)
     const bool parses = take(&m, MSG_F_PARSE);
     if (parses && (decode_parse(m.body, m.body_len, &parse) < 0 || parse.name.n > 0))
         return false;
-    if (!take_bind(&m, &out->name) || parses != (out->name.n == 0))
+    if (!take_bind(&m, out) || parses != (out->name.n == 0))
         return false;
     out->describes = take(&m, MSG_F_DESCRIBE);
     if (out->describes &&
@@ -57,5 +56,12 @@ bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out)
     if (!take(&m, MSG_F_EXECUTE) || decode_execute(m.body, m.body_len, &execute) < 0 ||
         execute.portal.n > 0)
         return false;
+    out->limits_rows = execute.max_rows != 0;
     return take(&m, MSG_F_SYNC) && m.body_len == 0 && m.n == 0;
+}
+
+bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out)
+{
+    return lone_statement_read(p, n, out) && out->values.n_params == 0 &&
+           out->values.n_formats <= 1;
 }

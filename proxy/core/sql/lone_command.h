@@ -8,14 +8,19 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
+#include "proxy/wire/decode.h"
 
 struct lone_command {
     /* The name of the prepared statement, borrowed from the batch. Empty: the batch parses the unnamed statement. */
     struct slice name;
     bool describes;
+    bool limits_rows;
+    struct msg_bind_rest values;
 };
 
 /* True if the n bytes at p are exactly such a batch; *out describes it then. */
 bool lone_command_read(const uint8_t *p, size_t n, struct lone_command *out);
+/* Does the same for a statement that may have parameters. */
+bool lone_statement_read(const uint8_t *p, size_t n, struct lone_command *out);
 
 #endif

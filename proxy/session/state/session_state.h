@@ -9,6 +9,7 @@
 #include "replication/base/list.h"
 #include "proxy/core/route/freshness.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/sql/plain_set.h"
 #include "proxy/core/sql/setting_names.h"
 #include "proxy/pool/lease.h"
 #include "proxy/pool/prepared.h"
@@ -55,6 +56,22 @@ struct session_ops {
     /* A notification on one of its channels; and the time for which some may have been missed (0: during a takeover). */
     void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
     void (*missed)(struct session *ss, unsigned ms);
+};
+
+/* The state of a session-state query that was sent behind its batch. */
+enum early_query { EARLY_UNSENT = 0, EARLY_SENT, EARLY_ANSWERED, EARLY_FAILED };
+
+/* The plain SETs of a batch outside of a transaction. */
+struct batch_sets {
+    unsigned n;
+    /* The last one has this form. */
+    enum plain_set_form form;
+    /* The only one has a known value, and so could do without a server next time. */
+    bool may_learn;
+    /* The query has found that its setting is a placeholder. */
+    bool is_placeholder;
+    enum early_query query;
+    struct look_names names;
 };
 
 struct discards {
@@ -116,6 +133,8 @@ struct session {
     unsigned asks; /* what the batch may read: TOUCH_SEQUENCE, TOUCH_CUSTOM, TOUCH_SETTINGS */
     /* With TOUCH_MODULE among them: the prefixes of the settings (modules.c). May be NULL. */
     struct look_names *modules;
+    /* This is NULL unless the batch has such SETs. */
+    struct batch_sets *sets;
     struct discards discards;
     /* The session has defined code that sets a custom setting whose name was not kept. */
     bool defined_unnamed;

@@ -1,0 +1,145 @@
+# A plain SET needs no search of pg_settings, and mostly no primary. Its answers are those of a direct connection.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use Wire;
+use PostgreSQL::Test::Utils qw(slurp_file);
+use Routes qw(state_queries wait_catalog);
+use TestEnv qw(eventually_ok poll_until);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1);
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE t AS SELECT 1 id;
+CREATE ROLE strict LOGIN PASSWORD 'strict-secret';
+GRANT ALL ON t TO app, strict;
+ALTER ROLE strict SET default_transaction_isolation = serializable;
+ALTER ROLE app SET log_statement = 'all';
+ALTER ROLE app SET session_preload_libraries = auto_explain;
+SQL
+$c->wait_catchup;
+
+# All sessions meet on one server connection of each node.
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
+$t->start;
+wait_catalog($t, 'app');
+
+sub direct { return Wire->connect(port => $c->node('pg1')->port, user => 'app', database => 'app', password => 'app-secret') }
+
+# Returns how many statements the primary has run for the code.
+sub on_primary
+{
+    my ($code) = @_;
+    my $log    = $c->node('pg1')->logfile;
+    my $from   = -s $log;
+    $code->();
+    return scalar(() = slurp_file($log, $from) =~ /LOG: +(?:statement|execute [^:]*): .*(?:search_path|timezone|app[.]|FROM t\b)/g);
+}
+
+# Returns the messages that answer a text, or a reference to extended messages. Versions differ in where they report settings.
+sub answer
+{
+    my ($w, $request) = @_;
+    $w->send_raw(ref $request ? $$request . Wire::sync() : Wire::message('Q', Wire::cstr($request)));
+    return [ map { join '', @$_ } grep { $_->[0] ne 'S' } $w->read_until('Z') ];
+}
+
+sub bound
+{
+    my ($sql, @values) = @_;
+    return \(Wire::parse('', $sql) . Wire::bind('', '', @values) . Wire::describe('P', '') . Wire::execute(''));
+}
+
+subtest 'requests that begin with SET leave the primary alone' => sub {
+    my $w = $t->wire;
+    my @request = ('SET search_path = tenant1, public', q(SET timezone = 'GMT'), ('SELECT id FROM t') x 5);
+    eventually_ok(sub { !on_primary(sub { $w->value($_) for @request }) }, 'two SETs and five reads');
+    is($w->value(q(UPDATE t SET id = 1 RETURNING current_setting('search_path'))), 'tenant1, public', 'a write has the setting');
+};
+
+subtest 'no search' => sub {
+    my $w      = $t->wire;
+    my $before = state_queries($c);
+    $w->value(q(SET client_min_messages = error; SET NAMES 'UTF8'; SET datestyle = 'ISO, YMD'; SET TIME ZONE 'GMT'; SET bytea_output = escape));
+    $w->value('SET enable_seqscan = off');
+    $w->extended('SELECT set_config($1, $2, false)', 'random_page_cost', '1.5');
+    $w->extended('SELECT set_config($1, $2, true), set_config($3, $4, true)', 'role', 'app', 'request.path', '/');
+    is(state_queries($c), $before, 'many names, rare names, and names in parameters');
+};
+
+subtest 'answers and values are those of a direct connection' => sub {
+    my ($w, $other, $direct) = ($t->wire, $t->wire, direct());
+    my $call   = q(SELECT set_config('app.user', $1, false));
+    my $binary = Wire::message('B', "\0\0" . pack('nn nN/a* nn', 1, 1, 1, 'binary', 1, 1));
+    my $state  = 'SELECT ' . join ' || ', map { "current_setting('$_') || '|'" }
+        qw(app.user app.tenant work_mem datestyle search_path enable_sort log_statement role);
+    $_->value(q(SET "app.user" = 'first'; SET app.tenant = 'first')) for $w, $other, $direct;
+    my $untouched = $direct->value($state);
+    my $n         = 0;
+    for my $request (
+        (map { "SELECT set_config('app.user', $_, false)" } q('a'), q('b'), q(''), q('it''s'), '7::text', '007::text', '7', 'NULL', q(E'\\x41')),
+        (map { "SET app.tenant = $_" } q('a'), '12', '012', '-1', '1.50', 'Word', q('a', 'b'), 'DEFAULT'),
+        q(SET app.user = 'reserved'), q(SET "app.user" TO 'c'), q(SET "APP.User" TO 'd';), q(SET LOCAL app.tenant = 'e'),
+        q(SELECT set_config('app.user', 'f', false) AS x), q("select" set_config('app.user', 'g', false)),
+        (map { bound($call, @$_) } ['h'], [''], [undef], ["\xff"], ["a\0b"], [], [ 'i', 'j' ]),
+        bound(q(SET app.tenant = 'k')), \(Wire::parse('', $call) . $binary . Wire::describe('P', '') . Wire::execute('')),
+        \(Wire::parse('', $call) . Wire::bind('', '', 'l') . Wire::execute('', 1)), \(Wire::parse('', $call) . Wire::bind('', '', 'm')),
+        \(Wire::parse('', 'SET log_statement = none') . Wire::bind('', '')),
+        'SET work_mem = 2048', q(SET work_mem = 'much'), 'SET work_mem = 1 2', 'SET datestyle = german', 'SET datestyle = ymd',
+        q(SET search_path = 'user', Public), 'SET enable_sort = false; SET log_statement = none', 'SET enable_sort = 0',
+        q(SET auto_explain.log_level = 'notice'), 'SET ROLE strict', 'SET ROLE app', 'SET ROLE NONE',
+        q(BEGIN; SET app.tenant = 'n'; SAVEPOINT s; SET app.tenant = 'o'; ROLLBACK TO s; COMMIT))
+    {
+        my $name = ref $request ? 'extended messages ' . ++$n : $request;
+        my @seen = map { [ answer($_, $request), answer($_, $request), $other->value($state), $_->value($state) ] } $w, $direct;
+        $seen[1][2] = $untouched;
+        is_deeply($seen[0], $seen[1], $name);
+    }
+    is($w->value('SHOW tanist.pin'), '', 'the session is not pinned');
+    for my $sql ('SET work_mem = 3000', q(SET app.tenant = 'p')) {
+        answer($w, bound($sql));
+        is_deeply(answer($w, \(Wire::bind('', '') . Wire::execute(''))), [ '2', "CSET\0", 'ZI' ], "$sql stays the unnamed statement");
+    }
+};
+
+subtest 'a module checks its settings every time' => sub {
+    my $w = $t->wire;
+    $w->value(q(SET plpgsql.extra_errors = 'none')) for 1, 2;
+    $w->value('DO $$ BEGIN END $$');
+    is($w->query(q(SET plpgsql.extra_errors = 'some'))->{error}{C}, '22023', 'one that is loaded later');
+    $c->sql('pg1', 'ALTER ROLE tanist SET session_preload_libraries = auto_explain');
+    $w = Wire->connect(port => $t->port, user => 'tanist', database => 'app', password => 'tanist-secret');
+    $w->value(q(SET auto_explain.log_level = 'log')) for 1, 2;
+    is($w->query(q(SET auto_explain.log_level = 'loud'))->{error}{C}, '22023', 'one that is preloaded');
+};
+
+subtest 'a role whose default isolation a replica refuses' => sub {
+    my $w = Wire->connect(port => $t->port, user => 'strict', database => 'app', password => 'strict-secret');
+    $w->query($_) for q(SET work_mem = 'much'), 'SET work_mem = 2048', 'SET jit = off';
+    is($w->value(q(UPDATE t SET id = 1 RETURNING current_setting('work_mem'))), '2MB', 'can write after a SET');
+};
+
+subtest 'a replica that lags' => sub {
+    my $w = $t->wire;
+    $c->sql('pg2', 'SELECT pg_wal_replay_pause()');
+    $w->value($_) for 'UPDATE t SET id = 2', 'SET work_mem = 2048';
+    is($w->value('SELECT id FROM t'), 2, 'a SET does not hide the write before it');
+    $c->sql('pg1', 'CREATE ROLE recent ROLE app; CREATE TEXT SEARCH CONFIGURATION recent (COPY = simple)', 'app');
+    is($w->query($_)->{error}, undef, $_) for 'SET default_text_search_config = recent', 'SET ROLE recent', 'SET work_mem = 4096';
+    $c->sql('pg2', 'SELECT pg_wal_replay_resume()');
+};
+
+subtest 'no replica' => sub {
+    $t->set('routing', when_no_replica => 'error');
+    $t->reload;
+    $c->stop('pg2', 'fast');
+    my $w = $t->wire;
+    poll_until(sub { $w->query('SELECT 1')->{error} });
+    is($w->query('SET work_mem = 2048')->{error}, undef, 'a SET is not refused as reads are');
+};
+
+$t->stop;
+done_testing();
