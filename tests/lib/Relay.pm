@@ -11,6 +11,8 @@
 #   $r->set(cut => "$a,$b");      # reset the connections that the target sees coming from these ports
 #   $r->stop;
 #
+# With record => $file, new adds a line to that file before it passes bytes on: the connection's number, c2s or s2c, and the bytes in hex.
+#
 # set returns when the relay has taken the change.
 package Relay;
 
@@ -35,7 +37,7 @@ sub new
         CORE::close $mine;
         $SIG{TERM} = $SIG{INT} = $SIG{ALRM} = 'DEFAULT';
         $SIG{PIPE} = 'IGNORE';
-        eval { _run($listener, $theirs, $o{host} // '127.0.0.1', $o{port}); 1 } or print STDERR "relay: $@";
+        eval { _run($listener, $theirs, $o{host} // '127.0.0.1', $o{port}, $o{record}); 1 } or print STDERR "relay: $@";
         POSIX::_exit(0);
     }
     CORE::close $theirs;
@@ -80,9 +82,20 @@ sub _listen
     return $s;
 }
 
+sub _record
+{
+    my ($file, $pipe, $bytes) = @_;
+    return if !$file;
+    open my $out, '>>', $file or die "$file: $!\n";
+    syswrite $out, "$pipe->{number} $pipe->{way} " . unpack('H*', $bytes) . "\n";
+    CORE::close $out;
+    return;
+}
+
 sub _run
 {
-    my ($listener, $control, $host, $port) = @_;
+    my ($listener, $control, $host, $port, $record) = @_;
+    my $accepted = 0;
     my %rule = map { $_ => { mode => 'pass', delay => 0 } } qw(c2s s2c);
     my @own = ($listener->sockhost, $listener->sockport);
     my @ports = ($port);
@@ -156,6 +169,7 @@ sub _run
                 my $a = { from => $c, to => $t, way => 'c2s', queue => [], queued => 0 };
                 my $b = { from => $t, to => $c, way => 's2c', queue => [], queued => 0 };
                 ($a->{peer}, $b->{peer}) = ($b, $a);
+                $a->{number} = $b->{number} = ++$accepted;
                 $pipes{ fileno $c } = $a;
                 $pipes{ fileno $t } = $b;
             } else {
@@ -171,6 +185,7 @@ sub _run
                 } elsif ($rule{ $p->{way} }{mode} ne 'drop') {
                     push @{ $p->{queue} }, [ time + $rule{ $p->{way} }{delay}, $bytes ];
                     $p->{queued} += $n;
+                    _record($record, $p, $bytes);
                 }
             }
         }
