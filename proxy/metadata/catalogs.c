@@ -158,7 +158,10 @@ void catalogs_done(struct watch *k, const struct err *why, enum check_verdict ve
 void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const struct err *why)
 {
     struct catalog_entry *other, *tmp;
+    usec_t *shared = &e->proxy->metadata->catalogs.stream_load_at[e->cluster];
     e->watch.took = worker_now() - e->asked_at;
+    if (e->watch.behind_stream)
+        *shared = catalog_watch_charge(*shared, e->watch.took, worker_now());
     if (!ref) {
         e->watch.changed = e->current != NULL;
         watch_end(e->load, e->gone ? &(struct err){0} : why);
@@ -236,7 +239,9 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
 
 bool catalogs_wanted(const struct watch *k, usec_t now)
 {
-    return catalog_watch_due(&((const struct catalog_entry *)k->data)->watch, now);
+    struct catalog_watch w = ((const struct catalog_entry *)k->data)->watch;
+    w.stream_load_at = k->proxy->metadata->catalogs.stream_load_at[k->cluster];
+    return catalog_watch_due(&w, now);
 }
 
 /* A database without a catalog comes first, then the one that has waited longest. */

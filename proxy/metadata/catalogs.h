@@ -14,6 +14,8 @@ struct catalogs {
     struct catalog_entry *all;
     /* The checks of code keep this many connections. */
     int n_kept[REPL_CLUSTERS_MAX];
+    /* Each cluster has the last result of catalog_watch_charge(). */
+    usec_t stream_load_at[REPL_CLUSTERS_MAX];
 };
 
 /* Frees all catalogs, after the manager has ended. */

@@ -95,6 +95,38 @@ static void test_code(void **state)
     assert_true(catalog_watch_due(&w, 117 * S));
 }
 
+/* Returns the percentage of 1,000 s in which one backend loads n catalogs that are always outdated. */
+static int percent_loading(int n, bool through_port)
+{
+    const usec_t took = 50 * USEC_PER_MS, span = 1000 * S;
+    usec_t loaded_at[20] = {0}, shared = 0, busy = 0;
+    int next = 0;
+    for (usec_t now = NOW * S; now < NOW * S + span; now += took) {
+        const struct catalog_watch w = {.used_at = now,
+                                        .loaded_at = loaded_at[next],
+                                        .took = took,
+                                        .changed = through_port,
+                                        .behind_stream = true,
+                                        .stream_load_at = shared};
+        if (!catalog_watch_due(&w, now))
+            continue;
+        loaded_at[next] = now + took;
+        shared = catalog_watch_charge(shared, took, now + took);
+        busy += took;
+        next = (next + 1) % n;
+    }
+    return (int)(100 * busy / span);
+}
+
+static void test_steady_ddl(void **state)
+{
+    (void)state;
+    assert_int_equal(percent_loading(1, false), percent_loading(1, true));
+    assert_in_range(percent_loading(20, false), 25, 26);
+    assert_int_equal(percent_loading(20, true), 100);
+    assert_int_equal(catalog_watch_charge(0, 30 * S, NOW * S), (NOW + 10) * S);
+}
+
 static void test_replayed(void **state)
 {
     (void)state;
@@ -106,8 +138,8 @@ static void test_replayed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_due), cmocka_unit_test(test_life),
-                                       cmocka_unit_test(test_code),
-                                       cmocka_unit_test(test_replayed)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_due), cmocka_unit_test(test_life), cmocka_unit_test(test_code),
+        cmocka_unit_test(test_steady_ddl), cmocka_unit_test(test_replayed)};
     return cmocka_run_group_tests_name("catalog_watch", tests, NULL, NULL);
 }

@@ -14,6 +14,9 @@ enum {
     /* An empty database has about 3,500 rows. */
     SMALL_ROWS = 10000,
     TOO_EARLY_SEC_MAX = 4,
+    BURST_SEC = 10,
+    /* One large catalog delays the others by at most this time. */
+    SHARED_PAUSE_SEC_MAX = 10,
     /* An asynchronous commit is flushed within three times wal_writer_delay. */
     FLUSH_SEC = 1
 };
@@ -51,6 +54,15 @@ bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
     return now >= catalog_watch_load_at(w);
 }
 
+usec_t catalog_watch_charge(usec_t stream_load_at, usec_t took, usec_t now)
+{
+    const usec_t earliest = now - BURST_SEC * USEC_PER_SEC * PAUSE_FACTOR;
+    const usec_t latest = now + SHARED_PAUSE_SEC_MAX * USEC_PER_SEC;
+    const usec_t next =
+        (stream_load_at > earliest ? stream_load_at : earliest) + PAUSE_FACTOR * took;
+    return next < latest ? next : latest;
+}
+
 /* A replica shows what it has replayed, also a commit that still waits for its quorum. */
 bool catalog_watch_prefers_replica(const struct catalog_watch *w)
 {
@@ -71,7 +83,7 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
         return false;
     if (w->awaited)
         return true;
-    if (w->changed || w->behind_stream)
+    if (w->changed || (w->behind_stream && now >= w->stream_load_at))
         return catalog_watch_may_load(w, now);
     if (w->code_differs &&
         now - w->loaded_at >= CHANGED_SEC * USEC_PER_SEC + CODE_PAUSE_FACTOR * w->took)

@@ -32,6 +32,8 @@ struct catalog_watch {
     bool code_differs; /* a check has found other code than the catalog describes */
     /* The catalog is not known to have all DDL that the WAL stream has brought. */
     bool behind_stream;
+    /* That alone causes no load before this moment, which all databases of a cluster share. */
+    usec_t stream_load_at;
     /* This counts the loads in a row that may lack a commit which was in the WAL before them. */
     unsigned too_early;
     /* The last load had this many rows. */
@@ -44,6 +46,9 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now);
 bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now);
 /* Returns the moment from which catalog_watch_may_load() holds. */
 usec_t catalog_watch_load_at(const struct catalog_watch *w);
+/* Returns the cluster's next stream_load_at, after a load that has ended now. Beyond a burst of ten
+ * seconds, the short loads that the stream causes keep one backend busy for a quarter of the time. */
+usec_t catalog_watch_charge(usec_t stream_load_at, usec_t took, usec_t now);
 /* Returns whether the next load is worth waiting for a replica. A small one holds its snapshot too
  * briefly to hinder VACUUM on the primary. */
 bool catalog_watch_prefers_replica(const struct catalog_watch *w);
