@@ -41,6 +41,8 @@ enum { PROXY_WORKERS_MAX = 64 };
 struct proxy_room {
     _Atomic int64_t descriptors, memory_bytes;
     _Atomic int64_t sessions; /* n_sessions at that time */
+    /* The memory limit of the cgroups. Only the manager uses it. */
+    int64_t cgroup_bytes;
 };
 
 struct proxy {

@@ -138,14 +138,7 @@ static void watch_signals(struct proxy *p)
  * message instead of for many (measured on 2 cores: two workers cost a fifth more CPU a statement than one). */
 static int count_workers(const struct config *c)
 {
-    int64_t n = c->tanist.workers;
-    if (n < 0) {
-        uv_cpu_info_t *cpus;
-        int count = 1;
-        if (uv_cpu_info(&cpus, &count) == 0)
-            uv_free_cpu_info(cpus, count);
-        n = count / 2;
-    }
+    const int64_t n = c->tanist.workers < 0 ? resources_cpus() / 2 : c->tanist.workers;
     return n < 1 ? 1 : n > PROXY_WORKERS_MAX ? PROXY_WORKERS_MAX : (int)n;
 }
 
