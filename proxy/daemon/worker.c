@@ -114,11 +114,28 @@ static void on_mail(struct loop *l, int slot, void *item)
         drain_adopt(w, slot, item);
 }
 
+/* Only a client in a queue of the cluster, or a commit that is not flushed, waits for a snapshot. */
+static bool awaits_snapshot(const struct loop *l)
+{
+    const struct worker *w = l->data;
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+        if (!w->topo[i])
+            continue;
+        if (w->requests.unflushed[i].at)
+            return true;
+        for (int queue = 0; queue < QUEUE_NR; queue++)
+            if (!list_empty(&w->waits.queues[i][queue]))
+                return true;
+    }
+    return false;
+}
+
 /* -- janitor ---------------------------------------------------------------------------------------------------------- */
 
 static void on_janitor(uv_timer_t *t)
 {
     struct worker *w = t->data;
+    (void)loop_read_mail(&w->loop);
     const usec_t now = worker_now();
     position_query_tick(w, now);
     pool_groups_tick(w, now);
@@ -278,6 +295,7 @@ static void on_start(struct loop *l)
     uv_timer_start(&w->life.janitor, on_janitor, JANITOR_MS, JANITOR_MS);
     waits_start(&w->waits, l, &wait_reasons_ops);
     shared_start(w);
+    loop_allow_lazy_mail(l, awaits_snapshot);
 }
 
 int worker_start(struct worker *w, struct err *e)

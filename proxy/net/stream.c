@@ -553,9 +553,13 @@ static void broken(struct stream_poll *p, const char *what)
 static void on_poll(uv_poll_t *handle, int status, int events)
 {
     struct stream_poll *p = CONTAINER_OF(handle, struct stream_poll, handle);
+    const bool had_mail = p->owner && loop_read_mail(p->owner->loop);
     struct stream *s = p->owner;
     if (!s)
         return;
+    /* Mail may close or pause the stream, like any earlier event of this turn. */
+    if (UNLIKELY(had_mail))
+        events &= s->armed;
     if (s->state == STREAM_CONNECTING) {
         on_connected(s);
         return;

@@ -44,6 +44,16 @@ static void run_tasks(struct loop *l)
     }
 }
 
+static void update_laziness(struct loop *l)
+{
+    const bool lazy = l->awaits_mail && !l->awaits_mail(l);
+    if (lazy == atomic_load(&l->is_lazy))
+        return;
+    atomic_store(&l->is_lazy, lazy);
+    if (!lazy && atomic_load(&l->has_lazy_mail))
+        uv_async_send(&l->wake);
+}
+
 /* Frees happen here and not in a check handle: after the wait, close callbacks still follow, and a loop that goes to
  * sleep would keep what its timers gave up. */
 static void on_before(uv_prepare_t *h)
@@ -52,6 +62,7 @@ static void on_before(uv_prepare_t *h)
     run_tasks(l);
     if (UNLIKELY(!list_empty(&l->tasks)))
         uv_async_send(&l->wake);
+    update_laziness(l);
     free_deferred(l);
 }
 
@@ -81,17 +92,33 @@ void *loop_take_mail(struct loop *l, int slot)
     return atomic_exchange_explicit(&l->slots[slot], NULL, memory_order_acq_rel);
 }
 
+static void deliver_mail(struct loop *l)
+{
+    for (int slot = 0; l->on_mail && slot < LOOP_SLOTS; slot++) {
+        void *item = loop_take_mail(l, slot);
+        if (item)
+            l->on_mail(l, slot, item);
+    }
+}
+
+bool loop_read_mail(struct loop *l)
+{
+    if (LIKELY(!atomic_load(&l->has_lazy_mail)))
+        return false;
+    /* The exchange makes the item of every sender visible whose flag it clears. */
+    (void)atomic_exchange(&l->has_lazy_mail, false);
+    deliver_mail(l);
+    return true;
+}
+
 /* Wakes coalesce, so everything there is is taken. Messages are taken before the mail and run after it: whoever mails and
  * then posts finds both in that order. */
 static void on_wake(uv_async_t *h)
 {
     struct loop *l = h->data;
     struct loop_msg *m = loop_take_msgs(l);
-    for (int slot = 0; l->on_mail && slot < LOOP_SLOTS; slot++) {
-        void *item = loop_take_mail(l, slot);
-        if (item)
-            l->on_mail(l, slot, item);
-    }
+    if (!loop_read_mail(l))
+        deliver_mail(l);
     while (m) {
         struct loop_msg *next = m->next;
         m->next = NULL;
@@ -235,14 +262,34 @@ bool loop_post(struct loop *l, struct loop_msg *m)
     return !full;
 }
 
-void *loop_mail(struct loop *l, int slot, void *item)
+static void *put_mail(struct loop *l, int slot, void *item)
 {
     BUG_ON(slot < 0);
     BUG_ON(slot >= LOOP_SLOTS);
     BUG_ON(item == NULL);
-    void *unread = atomic_exchange_explicit(&l->slots[slot], item, memory_order_acq_rel);
+    return atomic_exchange_explicit(&l->slots[slot], item, memory_order_acq_rel);
+}
+
+void *loop_mail(struct loop *l, int slot, void *item)
+{
+    void *unread = put_mail(l, slot, item);
     uv_async_send(&l->wake);
     return unread;
+}
+
+void *loop_mail_lazily(struct loop *l, int slot, void *item)
+{
+    void *unread = put_mail(l, slot, item);
+    (void)atomic_exchange(&l->has_lazy_mail, true);
+    if (!atomic_load(&l->is_lazy))
+        uv_async_send(&l->wake);
+    return unread;
+}
+
+void loop_allow_lazy_mail(struct loop *l, bool (*awaits_mail)(const struct loop *l))
+{
+    loop_assert_owner(l);
+    l->awaits_mail = awaits_mail;
 }
 
 void loop_on_mail(struct loop *l, loop_mail_cb cb)

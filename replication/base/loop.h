@@ -68,6 +68,10 @@ struct loop {
     struct loop_free *frees;
     struct list tasks;
     loop_mail_cb on_mail;
+    bool (*awaits_mail)(const struct loop *l);
+    /* Sequentially consistent. A sender sets has_lazy_mail and reads is_lazy; the owner clears
+     * is_lazy and reads has_lazy_mail. So one of the two wakes the loop. */
+    _Atomic bool has_lazy_mail, is_lazy;
     _Atomic(void *) slots[LOOP_SLOTS]; /* exchange acq_rel, both sides */
 };
 
@@ -94,6 +98,14 @@ bool loop_post(struct loop *l, struct loop_msg *m) MUST_CHECK;
 void *loop_mail(struct loop *l, int slot, void *item) MUST_CHECK;
 /* Owner. Mail stays in its slots until a callback is set. */
 void loop_on_mail(struct loop *l, loop_mail_cb cb);
+
+/* Any thread. Works like loop_mail, but does not wake a loop that awaits no mail. */
+void *loop_mail_lazily(struct loop *l, int slot, void *item) MUST_CHECK;
+/* Owner. Sets the function that says, before each wait for events, whether the loop awaits mail.
+ * Without one it always does. The owner must call loop_read_mail before it relies on lazy mail. */
+void loop_allow_lazy_mail(struct loop *l, bool (*awaits_mail)(const struct loop *l));
+/* Owner, at the start of an event. If lazy mail has come, delivers all mail and returns true. */
+bool loop_read_mail(struct loop *l);
 
 /* Owner, for the end: what was sent too late to be run. The chain of messages (by next), the item of a slot; or NULL. */
 struct loop_msg *loop_take_msgs(struct loop *l) MUST_CHECK;

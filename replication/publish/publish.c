@@ -112,7 +112,16 @@ int publish_add_worker(struct publish *p, struct loop *worker)
     return p->n_workers++;
 }
 
-static void deliver_snapshot(struct publish *p, int cluster)
+/* Most snapshots bring only new positions. A worker needs those with its next request. */
+static bool is_routine(const struct publish *p, int cluster, const struct topology *t)
+{
+    const struct topology *was = publish_current(p, cluster);
+    uint8_t changes[TOPO_NODES_MAX];
+    return was && was->version == p->delivered[cluster].version && was->epoch == t->epoch &&
+           was->writer == t->writer && topology_diff(was, t, changes) == 0;
+}
+
+static void deliver_snapshot(struct publish *p, int cluster, bool lazily)
 {
     struct topo_snapshot *s = p->current[cluster];
     if (!s || s->topo.version == p->delivered[cluster].version)
@@ -124,8 +133,10 @@ static void deliver_snapshot(struct publish *p, int cluster)
     p->delivered[cluster].version = s->topo.version;
     p->delivered[cluster].has_primary = has_primary;
     for (int i = 0; i < p->n_workers; i++) {
+        struct loop *to = p->workers[i].loop;
         topo_snapshot_ref(s);
-        topo_snapshot_unref(loop_mail(p->workers[i].loop, PUBLISH_SLOT(cluster), s));
+        topo_snapshot_unref(lazily ? loop_mail_lazily(to, PUBLISH_SLOT(cluster), s)
+                                   : loop_mail(to, PUBLISH_SLOT(cluster), s));
     }
 }
 
@@ -141,6 +152,7 @@ void publish_topology(struct publish *p, int cluster, const struct topology *t)
         (t->writer < 0 || strcmp(was->nodes[was->writer].name, t->nodes[t->writer].name) != 0))
         publish_elder_ends(p);
     const bool changed = was && (was->epoch != t->epoch || was->writer != t->writer);
+    const bool routine = is_routine(p, cluster, t);
     struct topo_snapshot *s = malloc(sizeof(*s));
     if (!s)
         return; /* the workers keep the last snapshot; the next publish carries everything */
@@ -150,7 +162,7 @@ void publish_topology(struct publish *p, int cluster, const struct topology *t)
     p->current[cluster] = s;
     if (changed && p->on_change)
         p->on_change(p->on_change_arg, cluster);
-    deliver_snapshot(p, cluster);
+    deliver_snapshot(p, cluster, routine);
 }
 
 void publish_write_lease(struct publish *p, int cluster, usec_t until)
@@ -295,7 +307,7 @@ void publish_delay(struct publish *p, int cluster, enum publish_delay delay)
     if (p->delays[cluster] == PUBLISH_DELAY_DRAIN && delay != PUBLISH_DELAY_DRAIN)
         wake_manager(p);
     p->delays[cluster] = delay;
-    deliver_snapshot(p, cluster);
+    deliver_snapshot(p, cluster, false);
 }
 
 void publish_on_change(struct publish *p, void (*cb)(void *arg, int cluster), void *arg)

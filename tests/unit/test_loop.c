@@ -430,12 +430,56 @@ static void a_long_queue_neither_blocks_nor_sleeps(void **state)
     loop_fini(&l);
 }
 
+static bool awaits_if_told(const struct loop *l)
+{
+    return *(const bool *)l->data;
+}
+
+static void count_delivery(struct loop *l, int slot, void *item)
+{
+    (void)l;
+    (void)slot;
+    ++*(int *)item;
+}
+
+static void lazy_mail_wakes_only_a_loop_that_awaits_it(void **state)
+{
+    struct loop l;
+    struct err e;
+    bool awaits = false;
+    int deliveries = 0;
+    (void)state;
+    assert_int_equal(loop_init(&l, "lazy", 0, &e), 0);
+    l.data = &awaits;
+    loop_on_mail(&l, count_delivery);
+    loop_allow_lazy_mail(&l, awaits_if_told);
+    uv_run(&l.uv, UV_RUN_NOWAIT);
+
+    assert_null(loop_mail_lazily(&l, SLOT, &deliveries));
+    uv_run(&l.uv, UV_RUN_NOWAIT);
+    assert_int_equal(deliveries, 0);
+    assert_true(loop_read_mail(&l));
+    assert_false(loop_read_mail(&l));
+    assert_int_equal(deliveries, 1);
+
+    /* This mail comes just before the wait begins, and the next one during it. */
+    assert_null(loop_mail_lazily(&l, SLOT, &deliveries));
+    awaits = true;
+    uv_run(&l.uv, UV_RUN_NOWAIT);
+    assert_int_equal(deliveries, 2);
+    assert_null(loop_mail_lazily(&l, SLOT, &deliveries));
+    uv_run(&l.uv, UV_RUN_NOWAIT);
+    assert_int_equal(deliveries, 3);
+    loop_fini(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(threads_post_and_mail),
         cmocka_unit_test(late_mail_and_messages_are_taken),
         cmocka_unit_test(mail_before_callback),
+        cmocka_unit_test(lazy_mail_wakes_only_a_loop_that_awaits_it),
         cmocka_unit_test(deferred_frees),
         cmocka_unit_test(deferred_at_the_end),
         cmocka_unit_test(ring_of_loops),
