@@ -91,6 +91,13 @@ bool poolpolicy_idle_over(const struct poolpolicy_server *s)
 
 /* -- fairness ------------------------------------------------------------------------------------------------------- */
 
+bool poolpolicy_hands_over(struct poolpolicy_waits w)
+{
+    const usec_t lead = w.theirs - w.mine;
+    return lead >= POOLPOLICY_LEAD_MIN_MS * USEC_PER_MS &&
+           (lead >= w.mine || lead >= POOLPOLICY_LEAD_MAX_MS * USEC_PER_MS);
+}
+
 bool poolpolicy_yields(const struct poolpolicy_claim *c)
 {
     if (c->held_for < POOLPOLICY_QUANTUM * USEC_PER_MS)

@@ -86,6 +86,18 @@ bool poolpolicy_idle_over(const struct poolpolicy_server *s);
 /* Is a server that was just released to be closed? */
 bool poolpolicy_life_over(const struct poolpolicy_server *s);
 
+/* -- fairness between workers ------------------------------------------------------------------ */
+
+enum { POOLPOLICY_LEAD_MIN_MS = 5, POOLPOLICY_LEAD_MAX_MS = 1000 };
+
+/* How long the first client of a pool has waited on this worker, and on another one. */
+struct poolpolicy_waits {
+    usec_t mine, theirs;
+};
+/* Returns true if a released connection goes to the other worker. A move costs more than a short
+ * statement, so that client must have waited twice as long; the lead is kept within the bounds above. */
+bool poolpolicy_hands_over(struct poolpolicy_waits w);
+
 /* -- fairness between pools that share a limit ---------------------------------------------------------------------- */
 
 /* A pool keeps a server for at least this long before it goes to another pool: a login costs more than most statements. And

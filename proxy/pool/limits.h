@@ -21,13 +21,19 @@ struct limits;
 
 enum { LIMIT_USER = 0, LIMIT_DB, LIMIT_NODE, LIMIT_SHARED_NR };
 
+/* A set of workers is one 64-bit word. */
+enum { LIMIT_WORKERS_MAX = 64 };
+
 struct limit {
     _Atomic int servers; /* relaxed; taken before a login, given back after the close */
     _Atomic int max; /* relaxed; reload and probes change it; 0: no limit; of a pool: not used */
     _Atomic int
         homes; /* relaxed; of a pool: sessions that were told the pid of a server (home.h) */
     _Atomic uint64_t
-        wanted; /* relaxed; bit w: worker w has clients that wait and no server; of a node: and no place */
+        wanted; /* bit w: worker w has clients that wait and no server; of a node: and no place */
+    /* Of a pool. Bit w: worker w may have an idle connection. pool_handover.c explains the
+     * memory order of this and of `wanted`. */
+    _Atomic uint64_t idle;
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
     _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool: stuck.h */
     _Atomic int in_flight, places; /* relaxed; of a node with max_in_flight (spread.h) */
@@ -44,6 +50,8 @@ struct limit {
     struct limits *of;
     struct limit *shared[LIMIT_SHARED_NR]; /* of a pool; else NULL */
     struct list claims;                    /* of a shared one; under the mutex */
+    /* Relaxed; of a pool. Since when the first client of each worker in `wanted` has waited. */
+    _Atomic usec_t wanted_since[LIMIT_WORKERS_MAX];
 };
 
 /* That a pool of a worker waits for a token of a shared limit. The pool embeds it; of its own thread except where noted. */

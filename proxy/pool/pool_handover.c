@@ -1,5 +1,11 @@
 /* Servers, and places for servers, that go to where clients have waited longest: an idle server moves to another worker
- * that starves for the same pool; below a shared limit a pool closes a server so that another pool can log in. */
+ * that starves for the same pool; below a shared limit a pool closes a server so that another pool can log in.
+ *
+ * A worker whose clients wait sets its bit in limit.wanted and then reads limit.idle. A worker with
+ * an idle connection sets its bit in limit.idle and then reads limit.wanted. These accesses are
+ * sequentially consistent, so one of the two sees the other. It clears one bit of limit.idle and
+ * sends that worker a reminder. No other worker is woken. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +16,7 @@
 #include "server.h"
 #include "proxy/context/worker.h"
 
-enum { OFFER_EVERY = 8 };
+static_assert((int)PROXY_WORKERS_MAX <= (int)LIMIT_WORKERS_MAX, "each worker has a bit");
 
 /* A question, and its answer: a server that moves, or none; or only the news that a token is free. */
 struct offer {
@@ -57,6 +63,9 @@ static void on_server(struct offer *o, struct pool *p)
     pool_welcome_offered(p->group, o->welcome, o->proven);
     if (o->server->state == SERVER_CANCELING)
         pool_release(p, o->server);
+    /* The giver has cleared this worker's bit, and more clients may wait. */
+    if (!list_empty(&p->waiters) && list_empty(&p->idle))
+        pool_grow(p);
 }
 
 static void on_answer(struct loop_msg *m, struct loop *on)
@@ -102,20 +111,23 @@ static void give(struct offer *o, struct pool *p, struct server *s)
         BUG("the queue of a worker is full of servers");
 }
 
+/* Returns an idle connection that can move to another worker, or NULL. */
+static struct server *find_spare(const struct pool *p, bool for_home)
+{
+    struct server *s = list_empty(&p->waiters) ? home_spare(p, for_home) : NULL;
+    return s && pool_keeps(s, worker_now()) && s->in.n == 0 && stream_kept(&s->st) == 0 ? s : NULL;
+}
+
 static void on_question(struct loop_msg *m, struct loop *on)
 {
     struct offer *o = CONTAINER_OF(m, struct offer, msg);
     struct worker *w = on->data;
     struct pool *p = find_pool(w, o->key, o->node);
-    struct server *s = NULL;
     if (w->life.stopping) {
         free(o);
         return;
     }
-    if (p && list_empty(&p->waiters))
-        s = home_spare(p, o->for_home);
-    if (s && (!pool_keeps(s, worker_now()) || s->in.n > 0 || stream_kept(&s->st) > 0))
-        s = NULL;
+    struct server *s = p ? find_spare(p, o->for_home) : NULL;
     const struct pool_group *g = find_group(w, o->key);
     if (!s && g)
         take_welcome(o, g);
@@ -133,22 +145,129 @@ static struct offer *offer_new(const char *key, const char *node, struct worker 
     return o;
 }
 
-void pool_want_flag(struct pool *p, bool on)
+static uint64_t own_bit(const struct pool *p)
 {
-    const uint64_t bit = UINT64_C(1) << p->group->w->id;
-    const uint64_t now = atomic_load_explicit(&p->limit->wanted, memory_order_relaxed);
-    if (on && !(now & bit))
-        atomic_fetch_or_explicit(&p->limit->wanted, bit, memory_order_relaxed);
-    else if (!on && (now & bit))
-        atomic_fetch_and_explicit(&p->limit->wanted, ~bit, memory_order_relaxed);
+    return UINT64_C(1) << p->group->w->id;
 }
 
-void pool_ask_others(struct pool *p)
+/* Sets or clears the bit of this worker. All workers read the word, so it is seldom written. */
+static void set_own_bit(const struct pool *p, _Atomic uint64_t *workers, bool on)
+{
+    const bool was_on = (atomic_load(workers) & own_bit(p)) != 0;
+    if (on && !was_on)
+        atomic_fetch_or(workers, own_bit(p));
+    else if (!on && was_on)
+        atomic_fetch_and(workers, ~own_bit(p));
+}
+
+/* Clears the bit of a worker. Returns false if another thread was first. */
+static bool take_bit(_Atomic uint64_t *workers, int id)
+{
+    return (atomic_fetch_and(workers, ~(UINT64_C(1) << id)) >> id & 1) != 0;
+}
+
+static usec_t wanted_since(const struct pool *p, int id)
+{
+    return atomic_load_explicit(&p->limit->wanted_since[id], memory_order_relaxed);
+}
+
+static void set_wanted_since(const struct pool *p)
+{
+    atomic_store_explicit(&p->limit->wanted_since[p->group->w->id],
+                          pool_demand_since(p, worker_now()), memory_order_relaxed);
+}
+
+/* Returns the other worker whose first client has waited longest, or -1. */
+static int longest_waiting(const struct pool *p)
+{
+    int best = -1;
+    for (uint64_t rest = atomic_load(&p->limit->wanted) & ~own_bit(p); rest; rest &= rest - 1) {
+        const int id = __builtin_ctzll(rest);
+        if (best < 0 || wanted_since(p, id) < wanted_since(p, best))
+            best = id;
+    }
+    return best;
+}
+
+/* Returns an offer for the worker whose turn it is, which the caller must give; else NULL. */
+static struct offer *offer_for_next(const struct pool *p)
+{
+    const struct proxy *x = p->group->w->proxy;
+    const usec_t now = worker_now();
+    for (int tries = 0, to; tries < x->n_workers && (to = longest_waiting(p)) >= 0; tries++) {
+        const struct poolpolicy_waits waits = {.mine = now - pool_demand_since(p, now),
+                                               .theirs = now - wanted_since(p, to)};
+        if (!list_empty(&p->waiters) && !poolpolicy_hands_over(waits))
+            break;
+        struct offer *o = offer_new(p->group->key, p->name, x->workers[to]);
+        if (!o || take_bit(&p->limit->wanted, to))
+            return o;
+        free(o);
+    }
+    return NULL;
+}
+
+static void on_reminder(struct loop_msg *m, struct loop *on);
+
+/* Reminds one of these workers that has an idle connection. Without memory, the janitor repeats it. */
+static void remind_one(const struct pool *p, uint64_t among)
 {
     struct worker *w = p->group->w;
-    const bool for_home = home_wanted_only(p); /* then nobody gives up a home: it is only asked */
-    if (!for_home)
-        pool_want_flag(p, true);
+    uint64_t rest = w->life.stopping ? 0 : atomic_load(&p->limit->idle) & among;
+    while (rest && !take_bit(&p->limit->idle, __builtin_ctzll(rest)))
+        rest &= rest - 1;
+    struct offer *o = rest ? offer_new(p->group->key, p->name, w) : NULL;
+    if (!o)
+        return;
+    o->msg.run = on_reminder;
+    if (!loop_post(&w->proxy->workers[__builtin_ctzll(rest)]->loop, &o->msg))
+        free(o);
+}
+
+static void on_reminder(struct loop_msg *m, struct loop *on)
+{
+    struct offer *o = CONTAINER_OF(m, struct offer, msg);
+    struct worker *w = on->data;
+    struct pool *p = w->life.stopping ? NULL : find_pool(w, o->key, o->node);
+    struct server *s;
+    free(o);
+    if (!p)
+        return;
+    while ((s = find_spare(p, false)) != NULL && (o = offer_for_next(p)) != NULL)
+        give(o, p, s);
+    /* A worker that has nothing to give leaves its bit cleared, so the reminders come to an end. */
+    if (s)
+        pool_announce(p);
+    else if (atomic_load(&p->limit->wanted) != 0)
+        remind_one(p, ~own_bit(p));
+}
+
+void pool_announce(struct pool *p)
+{
+    if (UNLIKELY(atomic_load(&p->limit->wanted) & own_bit(p)) && pool_demand(p) == 0)
+        set_own_bit(p, &p->limit->wanted, false);
+    if (p->group->w->proxy->n_workers == 1)
+        return;
+    const bool has_spare = !list_empty(&p->idle) && list_empty(&p->waiters);
+    set_own_bit(p, &p->limit->idle, has_spare);
+    if (has_spare && UNLIKELY(atomic_load(&p->limit->wanted) & ~own_bit(p)))
+        remind_one(p, own_bit(p));
+}
+
+void pool_queue_advanced(struct pool *p)
+{
+    if (list_empty(&p->waiters)) {
+        limit_unclaim(&p->claim);
+        pool_announce(p);
+    } else if (atomic_load(&p->limit->wanted) & own_bit(p)) {
+        set_wanted_since(p);
+    }
+}
+
+/* No bit tells which worker has a welcome, or a connection that is nobody's home. */
+static void ask_all(struct pool *p, bool for_home)
+{
+    struct worker *w = p->group->w;
     if (p->asked > 0)
         return;
     for (int i = 0; i < w->proxy->n_workers; i++) {
@@ -166,23 +285,31 @@ void pool_ask_others(struct pool *p)
     }
 }
 
+void pool_ask_others(struct pool *p)
+{
+    const bool for_home = home_wanted_only(p); /* then nobody gives up a home: it is only asked */
+    if (!for_home) {
+        set_wanted_since(p);
+        set_own_bit(p, &p->limit->wanted, true);
+    }
+    if (for_home || !p->group->welcome)
+        ask_all(p, for_home);
+    else
+        remind_one(p, ~own_bit(p));
+}
+
 bool pool_offer_away(struct pool *p, struct server *s)
 {
-    const uint64_t wanted = atomic_load_explicit(&p->limit->wanted, memory_order_relaxed) &
-                            ~(UINT64_C(1) << p->group->w->id);
-    if (wanted == 0 || (!list_empty(&p->waiters) && ++p->grants % OFFER_EVERY != 0))
-        return false;
-    const int to = __builtin_ctzll(wanted);
-    struct offer *o = to < p->group->w->proxy->n_workers
-                          ? offer_new(p->group->key, p->name, p->group->w->proxy->workers[to])
-                          : NULL;
+    struct offer *o = offer_for_next(p);
     if (!o)
         return false;
-    atomic_fetch_and_explicit(&p->limit->wanted, ~(UINT64_C(1) << to), memory_order_relaxed);
     list_remove(&p->busy, &s->node);
     s->state = SERVER_IDLE;
     list_push_front(&p->idle, &s->node);
     give(o, p, s);
+    /* The clients of this worker may have counted on that connection. */
+    if (!list_empty(&p->waiters))
+        pool_grow(p);
     return true;
 }
 
@@ -304,10 +431,8 @@ void pool_wake_claimants(struct pool *p)
             free(o);
     }
     /* Another worker's clients of the same pool may wait for the token, too. */
-    const uint64_t wanted = atomic_load_explicit(&p->limit->wanted, memory_order_relaxed);
-    const int to = wanted ? __builtin_ctzll(wanted) : -1;
-    if (pool_demand(p) > 0 || to < 0 || to == p->group->w->id ||
-        to >= p->group->w->proxy->n_workers)
+    const int to = longest_waiting(p);
+    if (pool_demand(p) > 0 || to < 0)
         return;
     struct offer *o = offer_new(p->group->key, p->name, p->group->w->proxy->workers[to]);
     if (o)

@@ -38,8 +38,11 @@ bool pool_too_many(const struct pool *p);
 
 /* All tokens are taken, and not all by us: which other worker has an idle server of this pool? */
 void pool_ask_others(struct pool *p);
-/* That clients of this worker wait for a server of this pool. */
-void pool_want_flag(struct pool *p, bool on);
+/* Tells the other workers that the first client has left the queue. */
+void pool_queue_advanced(struct pool *p);
+/* Tells the other workers whether this one can spare a connection, and that it wants none if nobody
+ * waits. It must be called when a connection has become idle. */
+void pool_announce(struct pool *p);
 /* Another worker starves for this pool: it gets the server, unless our own clients wait and it is not its turn. */
 bool pool_offer_away(struct pool *p, struct server *s);
 /* A shared limit is full: an idle server of another pool below it is closed, here or on another worker. */

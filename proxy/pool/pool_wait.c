@@ -222,6 +222,7 @@ void pool_kick(struct pool *p)
     if (pool_demand(p) > 0 || p->claim.at)
         pool_grow(p);
     pool_wake_claimants(p);
+    pool_announce(p);
 }
 
 /* -- checkout ------------------------------------------------------------------------------------------------------ */
@@ -336,6 +337,7 @@ bool pool_checkout(struct pool *p, struct lease *l)
                 break;
             }
             server_link(s, l);
+            pool_announce(p);
             return true;
         }
         server_close(s, "its node changed");
@@ -385,8 +387,10 @@ void pool_release(struct pool *p, struct server *s)
     list_remove(&p->busy, &s->node);
     s->state = SERVER_IDLE;
     list_push_front(&p->idle, &s->node);
-    if (list_empty(&p->waiters))
+    if (list_empty(&p->waiters)) {
+        pool_announce(p);
         return;
+    }
     if (!holds_admit(p)) {
         withhold(p, WITHHELD_IDLE);
         return;
@@ -406,11 +410,8 @@ void pool_release(struct pool *p, struct server *s)
     if (!l)
         return;
     wait_end(&l->wait);
-    if (list_empty(&p->waiters)) {
-        pool_want_flag(p, false);
-        limit_unclaim(&p->claim);
-    }
     server_link(s, l);
+    pool_queue_advanced(p);
     l->ops->granted(l, s);
 }
 

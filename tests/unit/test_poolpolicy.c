@@ -335,6 +335,24 @@ static void test_clean(void **state)
         assert_int_equal(poolpolicy_clean_next(&rows[i].dirt), rows[i].next);
 }
 
+static bool hands_over_ms(usec_t mine, usec_t theirs)
+{
+    return poolpolicy_hands_over(
+        (struct poolpolicy_waits){.mine = mine * USEC_PER_MS, .theirs = theirs * USEC_PER_MS});
+}
+
+static void test_hands_over(void **state)
+{
+    (void)state;
+    assert_false(hands_over_ms(100, 10));
+    assert_false(hands_over_ms(1, 5));
+    assert_true(hands_over_ms(1, 6));
+    assert_false(hands_over_ms(100, 199));
+    assert_true(hands_over_ms(100, 200));
+    assert_false(hands_over_ms(9000, 9999));
+    assert_true(hands_over_ms(9000, 10000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +361,7 @@ int main(void)
         cmocka_unit_test(test_server),        cmocka_unit_test(test_yields),
         cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_wait_over),
         cmocka_unit_test(test_client_over),   cmocka_unit_test(test_clean),
+        cmocka_unit_test(test_hands_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
