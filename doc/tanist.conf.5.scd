@@ -20,7 +20,7 @@ environment variables: TANIST\_ROUTING\_MAX\_LAG is *max_lag* of _[routing]_. *t
 The daemon\.
 
 *workers* (number, 1 \.\. 64, or auto; default auto; change needs a restart)
-	Threads that carry client traffic\. auto is one for two cores\. Pool limits hold for all of them together\.
+	Threads that carry client traffic\. auto is one for two cores, of those that CPU affinity and cgroup quotas allow\. Pool limits hold for all of them together\. New clients go to four of them, or to one for each 16 clients if that is more\.
 
 *max_client_conn* (number, 1 \.\. 1000000; default 10000; change needs a restart)
 	Maximum number of client connections; further ones are refused with SQLSTATE 53300\. This also bounds their memory\.

@@ -293,6 +293,10 @@ bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
 bench-behind-slow: all $(B)/tanist-test ## how long a slow read delays those that share its connection (ROUNDS=100)
 	BENCH_ROUNDS=$(ROUNDS) prove -I tests/lib --timer -v tests/bench/behind_slow.pl
 
+bench-workers: all ## CPU for a request with one worker and with many (WORKERS=16 CLIENTS=64 ROUNDS=3 SECONDS=3)
+	BENCH_WORKERS=$(WORKERS) BENCH_CLIENTS=$(CLIENTS) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 \
+	  prove -I tests/lib --timer -v tests/bench/workers.pl
+
 bench-classify: ## nanoseconds per statement of the classifier
 	$(MAKE) $(B)/unit/bench_classify && $(B)/unit/bench_classify
 
@@ -346,5 +350,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
-	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-page format check-install compdb

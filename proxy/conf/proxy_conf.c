@@ -86,8 +86,9 @@ static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
 static const struct conf_setting tanist_rows[] = {
     {ROW(struct tanist_conf, workers), .type = CONF_INT, .def = "auto", .min = 1,
      .max = PUBLISH_WORKERS_MAX, .flags = CONF_AUTO,
-     .doc = "Threads that carry client traffic. auto is one for two cores. Pool limits hold for "
-            "all of them together."},
+     .doc = "Threads that carry client traffic. auto is one for two cores, of those that CPU "
+            "affinity and cgroup quotas allow. Pool limits hold for all of them together. New "
+            "clients go to four of them, or to one for each 16 clients if that is more."},
     {ROW(struct tanist_conf, max_client_conn), .type = CONF_INT, .def = "10000", .min = 1,
      .max = 1000000,
      .doc = "Maximum number of client connections; further ones are refused with SQLSTATE 53300. "

@@ -23,6 +23,13 @@ enum admission_verdict admission_of_session(const struct admission *a)
                                                                  : ADMISSION_NO_MEMORY;
 }
 
+int admission_open_workers(int workers, int64_t clients)
+{
+    BUG_ON(workers < 1);
+    const int64_t filled = clients / ADMISSION_CLIENTS_PER_WORKER;
+    return (int)lesser(workers, filled > ADMISSION_WORKERS_MIN ? filled : ADMISSION_WORKERS_MIN);
+}
+
 bool admission_drops_login(const struct admission *a, int64_t own_logins)
 {
     BUG_ON(a->workers < 1);

@@ -40,4 +40,11 @@ enum admission_verdict admission_of_session(const struct admission *a);
 /* Returns true if a worker that has own_logins of all logins must close one of them. */
 bool admission_drops_login(const struct admission *a, int64_t own_logins);
 
+enum { ADMISSION_WORKERS_MIN = 4, ADMISSION_CLIENTS_PER_WORKER = 16 };
+
+/* Returns how many of the workers take new clients while the process has this many clients. A worker
+ * with few clients wakes up for each message, shares no reads, and keeps server connections from
+ * the others. So the workers beyond the first few are used only as the clients become more. */
+int admission_open_workers(int workers, int64_t clients);
+
 #endif

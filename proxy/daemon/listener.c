@@ -18,6 +18,7 @@
 #include "replication/base/str.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/client_events.h"
+#include "proxy/core/admission.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/stream.h"
 #include "proxy/net/tls.h"
@@ -103,7 +104,9 @@ static struct worker *least_loaded(const struct proxy *p)
 {
     struct worker *best = p->workers[0];
     int64_t least = INT64_MAX;
-    for (int i = 0; i < p->n_workers; i++) {
+    const int n_open = admission_open_workers(
+        p->n_workers, atomic_load_explicit(&p->n_clients, memory_order_relaxed));
+    for (int i = 0; i < n_open; i++) {
         const int64_t n = atomic_load_explicit(&p->workers[i]->n_clients, memory_order_relaxed);
         if (n < least) {
             least = n;

@@ -75,8 +75,20 @@ static void logins(void **state)
     }
 }
 
+static void open_workers(void **state)
+{
+    (void)state;
+    assert_int_equal(admission_open_workers(1, 1000), 1);
+    assert_int_equal(admission_open_workers(3, 1), 3);
+    assert_int_equal(admission_open_workers(16, 1), 4);
+    assert_int_equal(admission_open_workers(16, 79), 4);
+    assert_int_equal(admission_open_workers(16, 80), 5);
+    assert_int_equal(admission_open_workers(16, 1000), 16);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(sessions), cmocka_unit_test(logins)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(sessions), cmocka_unit_test(logins),
+                                       cmocka_unit_test(open_workers)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
