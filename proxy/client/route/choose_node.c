@@ -1,7 +1,5 @@
 #include "choose_node.h"
 
-#include <stdio.h>
-
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
@@ -9,7 +7,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
-#include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
@@ -234,46 +231,6 @@ static struct route_out conclude(struct client *c, struct route_out out)
     return out;
 }
 
-/* Warns the client that the new primary lacks the session's minimum LSN or its last transaction. */
-static void warn_of_loss(struct client *c)
-{
-    char what[24], text[200];
-    struct freshness *f = &c->session.floor;
-    if (f->lost) {
-        lsn_text(f->lost, what);
-        snprintf(text, sizeof(text),
-                 "what this session wrote or read last was lost by a failover: it had seen %s on "
-                 "timeline %u, which timeline %u does not have",
-                 what, f->lost_timeline, f->timeline);
-    } else {
-        snprintf(what, sizeof(what), "%llu", (unsigned long long)f->lost_xid);
-        snprintf(text, sizeof(text),
-                 "what this session wrote last is lost: the present primary does not have "
-                 "transaction %s",
-                 what);
-    }
-    log_event(LOG_WARNING, "floor.lost",
-              LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
-                     {f->lost ? "lsn" : "xid", what}),
-              4, "%s", text);
-    client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
-                                    .severity = ERRRESP_SEV_WARNING,
-                                    .message = text,
-                                    .hint = "Check whether recent changes were applied."});
-    f->lost = 0;
-    f->lost_xid = 0;
-}
-
-/* After the loss of a replica, a long writing transaction can make it impossible to find out what
- * the primary shows. One session pays monotonic_wait for that, and this record spares the others. */
-static void record_wait_in_vain(struct client *c)
-{
-    _Atomic int64_t *at = &c->w->proxy->given_up[c->group->cluster];
-    if (atomic_load_explicit(at, memory_order_relaxed) < c->session.floor.seen_at)
-        atomic_store_explicit(at, c->session.floor.seen_at, memory_order_relaxed);
-    freshness_give_up(&c->session.floor);
-}
-
 /* -- routing --------------------------------------------------------------------------------- */
 
 static usec_t primary_delay(const struct client *c)
@@ -378,23 +335,6 @@ void client_route_refuted(struct client *c)
     c->reads.refuted = true;
 }
 
-/* Records what the decision means for the session's past. */
-static void record_session(struct client *c, const struct demand *d,
-                           const struct eligible_in *nodes, const struct eligible *e,
-                           const struct route_out *out)
-{
-    struct freshness *f = &c->session.floor;
-    f->met = out->reason == RR_READ && record_replica(c, d, nodes->topo, out->node);
-    if (UNLIKELY((f->lost | f->lost_xid) != 0))
-        warn_of_loss(c);
-    if (UNLIKELY(out->reason == RR_BACK))
-        record_wait_in_vain(c);
-    else if (out->kind == ROUTE_TO_NODE && out->node == nodes->topo->writer && d->follows_session &&
-             nodes->time.monotonic && e->primary_lacks.reason == RR_NONE)
-        f->seen_at = 0;
-    route_note_behind(out, &c->reads.behind_since, nodes->now);
-}
-
 /* A session's position also rises by a read on the primary, and at level global by every read. */
 static enum route_reason reason_of_past(const struct client *c, enum route_reason reason)
 {
@@ -425,7 +365,10 @@ struct route_out client_route(struct client *c, bool asks_first)
 
     if (out.reason == RR_DIRTY || out.reason == RR_FLOOR)
         out.reason = reason_of_past(c, out.reason);
-    record_session(c, &demand, &nodes, &eligible, &out);
+    c->session.floor.met =
+        out.reason == RR_READ && record_replica(c, &demand, nodes.topo, out.node);
+    fresh_reads_record_past(c, &nodes, &eligible, &out);
+    route_note_behind(&out, &c->reads.behind_since, now);
     if (!batch_sets_anywhere(c->batch))
         record_rebalance(c, &out, now);
     record_sticky_node(c, &out);

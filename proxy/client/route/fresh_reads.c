@@ -1,5 +1,6 @@
 #include "fresh_reads.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -11,7 +12,9 @@
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/position_query.h"
+#include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
@@ -273,6 +276,60 @@ enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
 
 /* -- records --------------------------------------------------------------------------------- */
 
+/* Warns the client that the new primary lacks the session's minimum LSN or its last transaction. */
+static void warn_of_loss(struct client *c)
+{
+    char what[24], text[200];
+    struct freshness *f = &c->session.floor;
+    if (f->lost) {
+        lsn_text(f->lost, what);
+        snprintf(text, sizeof(text),
+                 "what this session wrote or read last was lost by a failover: it had seen %s on "
+                 "timeline %u, which timeline %u does not have",
+                 what, f->lost_timeline, f->timeline);
+    } else {
+        snprintf(what, sizeof(what), "%llu", (unsigned long long)f->lost_xid);
+        snprintf(text, sizeof(text),
+                 "what this session wrote last is lost: the present primary does not have "
+                 "transaction %s",
+                 what);
+    }
+    log_event(LOG_WARNING, "floor.lost",
+              LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
+                     {f->lost ? "lsn" : "xid", what}),
+              4, "%s", text);
+    client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
+                                    .severity = ERRRESP_SEV_WARNING,
+                                    .message = text,
+                                    .hint = "Check whether recent changes were applied."});
+    f->lost = 0;
+    f->lost_xid = 0;
+}
+
+/* After the loss of a replica, a long writing transaction can make it impossible to find out what
+ * the primary shows. One session pays monotonic_wait for that, and this record spares the others. */
+static void record_wait_in_vain(struct client *c)
+{
+    _Atomic int64_t *at = &c->w->proxy->given_up[c->group->cluster];
+    if (atomic_load_explicit(at, memory_order_relaxed) < c->session.floor.seen_at)
+        atomic_store_explicit(at, c->session.floor.seen_at, memory_order_relaxed);
+    freshness_give_up(&c->session.floor);
+}
+
+void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
+                             const struct eligible *e, const struct route_out *out)
+{
+    struct freshness *f = &c->session.floor;
+    if (UNLIKELY((f->lost | f->lost_xid) != 0))
+        warn_of_loss(c);
+    if (UNLIKELY(out->reason == RR_BACK))
+        record_wait_in_vain(c);
+    else if (out->kind == ROUTE_TO_NODE && out->node == in->topo->writer &&
+             client_route_level(c) >= CONSISTENCY_SESSION && in->time.monotonic &&
+             e->primary_lacks.reason == RR_NONE)
+        f->seen_at = 0;
+}
+
 void fresh_reads_fall_back(struct client *c)
 {
     struct worker_fresh *s = &c->w->routing.fresh[c->group->cluster];
@@ -306,6 +363,7 @@ void fresh_reads_new_epoch(struct worker *w, int cluster)
 {
     const struct topology *t = worker_topo(w, cluster);
     struct worker_fresh *s = &w->routing.fresh[cluster];
+    BUG_ON(!t);
     const int was = s->primary - 1;
     memset(s->delays, 0, (size_t)t->n_nodes * sizeof(s->delays[0]));
     if (t->writer == TOPO_NO_WRITER && was >= 0 && was < t->n_nodes)

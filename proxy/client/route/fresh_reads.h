@@ -30,6 +30,10 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
  * pending. After CUTOFF_MET the read is no longer unconfirmed. */
 enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now);
 
+/* Warns the client if routing has found a part of its past lost. If the batch goes to the primary,
+ * this also ends the duty to wait until that shows what the session has read on replicas. */
+void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
+                             const struct eligible *e, const struct route_out *out);
 /* Counts and reports a read that runs on a replica although it may miss other tanists' commits. */
 void fresh_reads_fall_back(struct client *c);
 /* Records the tables that the answered batch has read on a replica. It precedes freshness_replica. */
