@@ -213,7 +213,7 @@ my %cases  = (
     FRESH => {
         client => \&on_replica, settings => { routing => { monotonic_wait => 'off' } },
         obstacle => sub { my $writer = $t->wire; stop_samples(); $writer->value('UPDATE t SET a = 0') },
-        enter  => $READ, shown => qr/^waiting (?:position|recent-write)$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
+        enter  => $READ, shown => qr/^waiting position$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
     VISIBLE => {
         client => \&on_replica, obstacle => \&hang_commit,
         enter  => sub { my ($w) = @_; $w->value($READ); start($w, "/* tanist: primary */ $READ") },
