@@ -361,7 +361,7 @@ Where statements go, and which replicas may serve reads\.
 	How long ALTER TABLE and the like are held back until the locks of readers on replicas are taken on the primary\. Then the statement is sent anyway\. Its wait for those locks ends by lock\_timeout\. off: DDL does not wait for readers on replicas\.
 
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
-	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It waits only if a replica is likely to get there in time, and up to 100 ms while reads queue on the primary\. off: it goes to the primary at once\.
+	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It waits only if a replica is likely to get there in time\. A busy primary can prolong the wait to 250 ms, unless this is below 20 ms\. off: it goes to the primary at once\.
 
 *read_only_wait* (duration, at most 1h, or off; default 2s)
 	How long a later read of a READ ONLY transaction waits until its replica is fresh enough\. Then the transaction moves to another node, where now() fails with 40001\. One that cannot move waits up to client\_hold\. off: it moves at once\.

@@ -387,8 +387,9 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "
-            "the primary. It waits only if a replica is likely to get there in time, and up to "
-            "100 ms while reads queue on the primary. off: it goes to the primary at once."},
+            "the primary. It waits only if a replica is likely to get there in time. A busy "
+            "primary can prolong the wait to 250 ms, unless this is below 20 ms. off: it goes to "
+            "the primary at once."},
     {ROW(struct routing_conf, read_only_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a later read of a READ ONLY transaction waits until its replica is fresh "

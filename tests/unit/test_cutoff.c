@@ -151,12 +151,21 @@ static void test_busy_primary_prolongs_the_wait(void **state)
     } rows[] = {
         {{1, 0}, {30000, 1000}, 20000, 20000}, {{9, 9}, {30000, 1000}, 20000, 20000},
         {{9, 0}, {1100, 1000}, 20000, 20000},  {{9, 0}, {30000, 1000}, 20000, 100000},
-        {{9, 0}, {30000, 1000}, 0, 0},
+        {{9, 0}, {30000, 1000}, 0, 0},         {{9, 0}, {30000, 1000}, 5000, 5000},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const usec_t delay = route_primary_delay(&t, rows[i].in_flight, rows[i].latency);
         assert_int_equal(route_wait_beside(rows[i].usual, delay), rows[i].wait);
     }
+}
+
+static void test_short_wait_bounds_the_position(void **state)
+{
+    (void)state;
+    assert_int_equal(route_wait_for_position(0), 0);
+    assert_int_equal(route_wait_for_position(5000), 5000);
+    assert_int_equal(route_wait_for_position(20000), 250000);
+    assert_int_equal(route_wait_for_position(USEC_PER_SEC), USEC_PER_SEC);
 }
 
 int main(void)
@@ -165,6 +174,7 @@ int main(void)
         cmocka_unit_test(test_rule),
         cmocka_unit_test(test_late_stream_is_not_awaited),
         cmocka_unit_test(test_decisions),
+        cmocka_unit_test(test_short_wait_bounds_the_position),
         cmocka_unit_test(test_busy_primary_prolongs_the_wait),
         cmocka_unit_test(test_delay_follows_the_replica),
     };

@@ -242,25 +242,29 @@ static usec_t primary_delay(const struct client *c)
                                : 0;
 }
 
+/* A read that is held until a replica has a write must not chase later writes. */
+static usec_t arrival_of(const struct client *c)
+{
+    return c->session.lease.wait.held_at ? c->session.lease.wait.held_at : c->reads.began;
+}
+
 /* Fixes what the batch must see, and how long it may wait for that. */
 static void begin_routing(struct client *c, usec_t now)
 {
     const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
                                       .catch_up = c->w->conf->routing.catch_up_wait};
-    /* A read that is held until a replica has a write must not chase later writes. */
-    const usec_t held_at = c->session.lease.wait.held_at;
     c->reads.began = now;
     const usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
     c->reads.wait = route_wait_beside(usual, primary_delay(c));
     c->reads.primary_is_busy = c->reads.wait > usual;
     if (!c->reads.refuted)
-        c->reads.confirm_by = fresh_reads_deadline(c, now);
-    c->reads.asks_first |= c->reads.refuted;
+        c->reads.confirm_by = now + route_wait_for_position(usual);
+    c->reads.asks_first |= c->reads.refuted || route_wait_is_strict(waits.usual);
     c->reads.refuted = false;
     if (c->batch->read)
-        fresh_reads_begin(c, held_at ? held_at : now);
+        fresh_reads_begin(c, arrival_of(c));
     else
-        c->reads.cutoffs = (struct read_cutoffs){0};
+        fresh_reads_clear(c);
 }
 
 bool client_route_waits(struct client *c, usec_t now)
@@ -303,7 +307,8 @@ enum route_fit client_route_fit(struct client *c, usec_t asked_at)
     if (!nodes.topo)
         return FIT_UNWANTED;
     nodes.time.for_confirmation = false;
-    nodes.time.for_position = nodes.now < fresh_reads_deadline(c, asked_at);
+    nodes.time.for_position =
+        nodes.now < asked_at + route_wait_for_position(c->group->rules.freshness_wait);
     struct demand_in batch = demand_input(c, &nodes);
     batch.read = true;
     batch.began = asked_at;
@@ -350,6 +355,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     c->reads.asks_first = asks_first;
     if (!c->session.lease.wait.until)
         begin_routing(c, now);
+    else if (c->batch->read && !fresh_reads_cover_batch(c))
+        fresh_reads_begin(c, arrival_of(c));
     const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return conclude(c,

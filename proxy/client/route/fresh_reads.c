@@ -20,10 +20,6 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
 
-/* A primary that is slow to tell its position would be no faster with the read. So a read waits at
- * least this long for the position, and an overloaded primary does not attract all reads. */
-static const usec_t POSITION_WAIT = 250 * USEC_PER_MS;
-
 /* A worker reports reads that fall back at most once in this time. */
 static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
 
@@ -97,10 +93,28 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
             last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
 }
 
-usec_t fresh_reads_deadline(const struct client *c, usec_t began)
+void fresh_reads_clear(struct client *c)
 {
-    const usec_t wait = c->group->rules.freshness_wait;
-    return began + (wait > POSITION_WAIT ? wait : POSITION_WAIT);
+    c->reads.tables = (struct table_reads){0};
+    c->reads.cutoffs = (struct read_cutoffs){0};
+}
+
+bool fresh_reads_cover_batch(const struct client *c)
+{
+    const struct table_reads *fixed = &c->reads.tables, needed = track_writes_tables(c);
+    const struct slotset missing = slotset_without(needed.slots, &fixed->slots);
+    return needed.map_id == fixed->map_id && needed.incomplete == fixed->incomplete &&
+           slotset_empty(&missing);
+}
+
+/* A function that read_functions lists may write all the same, and only a replica would refuse it. */
+static bool is_harmless(const struct client *c)
+{
+    const struct footprint *f = &c->batch->footprint;
+    return !*c->w->conf->routing.read_functions && !(f->facts & FOOTPRINT_OPAQUE_CODE) &&
+           c->group->catalog &&
+           !atomic_load_explicit(&c->group->catalog->outdated, memory_order_relaxed) &&
+           !slotset_has(&c->reads.tables.slots, SLOT_ANY_WRITE);
 }
 
 static bool is_out_of_reach(enum route_reason obstacle)
@@ -134,9 +148,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     /* Without a stream, the session's own writes would mostly refute an unconfirmed read. */
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
         in->time.for_confirmation = false;
-    in->harmless = !(c->batch->footprint.facts & FOOTPRINT_OPAQUE_CODE) && c->group->catalog &&
-                   !atomic_load_explicit(&c->group->catalog->outdated, memory_order_relaxed) &&
-                   !slotset_has(&c->reads.tables.slots, SLOT_ANY_WRITE);
+    in->harmless = is_harmless(c);
 }
 
 struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in)

@@ -10,8 +10,11 @@ struct worker;
 
 /* Fixes in c->reads the tables and cutoffs of the inspected read, which had arrived by `arrived`. */
 void fresh_reads_begin(struct client *c, usec_t arrived);
-/* Returns the moment until which a read waits for the primary's position and the stream. */
-usec_t fresh_reads_deadline(const struct client *c, usec_t began);
+/* Takes the place of fresh_reads_begin for a batch that is not a read. */
+void fresh_reads_clear(struct client *c);
+/* Returns true if the cutoffs were fixed for all tables of the read. A batch is inspected again
+ * after a wait, when a new catalog or a reload may have changed its class. */
+bool fresh_reads_cover_batch(const struct client *c);
 /* Adds to *in what is known of the WAL, and bounds the session's last use of the primary by it.
  * in->topo must not be NULL. is_read says that fresh_reads_begin was called for the batch. */
 void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read);

@@ -66,12 +66,26 @@ usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
     return most;
 }
 
+bool route_wait_is_strict(usec_t usual)
+{
+    enum { DEFAULT_WAIT = 20 * USEC_PER_MS };
+    return usual < DEFAULT_WAIT;
+}
+
+usec_t route_wait_for_position(usec_t usual)
+{
+    /* A primary that is slow to tell its position would be no faster with the read. With a shorter
+     * wait, an overloaded primary would attract all reads. */
+    enum { LEAST = 250 * USEC_PER_MS };
+    return route_wait_is_strict(usual) || usual > LEAST ? usual : LEAST;
+}
+
 usec_t route_wait_beside(usec_t usual, usec_t primary_delay)
 {
     /* A read on a busy primary also delays the statements behind it, so its own delay counts several times. */
     enum { DELAY_FACTOR = 6, MOST = 100 * USEC_PER_MS };
     const usec_t worth = DELAY_FACTOR * primary_delay < MOST ? DELAY_FACTOR * primary_delay : MOST;
-    return usual > 0 && worth > usual ? worth : usual;
+    return !route_wait_is_strict(usual) && worth > usual ? worth : usual;
 }
 
 usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now)

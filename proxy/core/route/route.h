@@ -124,6 +124,10 @@ usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now
  * unless the primary also has more in flight. Both arrays are indexed by node. */
 usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
                            const usec_t *latency);
+/* Returns true for a freshness_wait below the default, which a slow primary never prolongs. */
+bool route_wait_is_strict(usec_t usual);
+/* Returns how long a read may wait for the primary's position and the WAL stream. */
+usec_t route_wait_for_position(usec_t usual);
 /* Returns how long a read may wait for a replica while the primary has that delay. */
 usec_t route_wait_beside(usec_t usual, usec_t primary_delay);
 
