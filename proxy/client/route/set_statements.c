@@ -59,7 +59,7 @@ static const struct classification *note_sets(struct client *c, const struct pla
     b->n_sets += k->n_statements;
     copy->bits = copy->each = copy->first = CLASS_SESSION;
     copy->reason = REASON_SESSION;
-    copy->footprint = (struct footprint){0};
+    copy->footprint = (struct footprint){.facts = FOOTPRINT_KNOWN};
     return copy;
 }
 
