@@ -33,9 +33,9 @@ my @cases = (
     [ 'a function that now writes', simple('SELECT writes()'), qr/^08007$/ ]);
 my ($migration, @sessions) = map { $t->wire } 0 .. @cases;
 
-# The state queries and the queries of the catalog read this view, and so wait.
+# The state queries read the first of these, and the queries of the catalog the second. So both wait.
 my $blocker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', database => 'app', password => 'tanist-secret');
-$blocker->value('BEGIN; LOCK pg_settings');
+$blocker->value('BEGIN; LOCK pg_settings, pg_policy');
 $migration->send_raw(simple(<<'SQL'));
 CREATE OR REPLACE FUNCTION sets() RETURNS int STABLE LANGUAGE sql AS $$SELECT length(set_config('enable_sort', 'off', false))$$;
 CREATE OR REPLACE FUNCTION writes() RETURNS int LANGUAGE sql AS 'INSERT INTO written VALUES (7) RETURNING a'
