@@ -8,7 +8,7 @@ use List::Util qw(sum0);
 use PostgreSQL::Test::Utils;
 use TestEnv qw(poll_until);
 
-our @EXPORT_OK = qw(role_of state_queries wait_catalog);
+our @EXPORT_OK = qw(role_of state_queries wait_catalog wait_sampled);
 
 # Runs the statement in a Wire session. Returns "primary", "replica" or the error.
 sub role_of
@@ -39,6 +39,17 @@ sub wait_catalog
             return !$on_primary;
         });
     return;
+}
+
+# Waits until the manager has seen every replica replay all commits so far. EXPLAIN ROUTE judges by
+# the manager's samples, which a worker's reads need not wait for.
+sub wait_sampled
+{
+    my ($t) = @_;
+    my $c   = $t->{cluster};
+    my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+    my $lags = sub { $c->sql('pg1', sprintf q(SELECT '%s'::pg_lsn < '%s'), $_[0]{replay_lsn} // '0/0', $lsn) eq 't' };
+    return poll_until(sub { !grep { $_->{node} ne 'pg1' && $lags->($_) } $t->console('SHOW LAG') });
 }
 
 1;

@@ -14,6 +14,7 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE DATABASE second OWNER app');
+$c->sql('pg1', 'CREATE TABLE n (a serial); GRANT ALL ON n, n_a_seq TO app', 'second');
 $c->sql('pg1', 'CREATE TABLE t (a int, b text); GRANT ALL ON t TO app, other', 'app');
 $c->wait_catchup;
 my $t = Tanist->new(
@@ -216,7 +217,6 @@ ordered('WAIT_CLOSE app');
 
 # ---- Sessions that keep their servers for currval() only ----
 
-$c->sql('pg1', 'CREATE TABLE n (a serial); GRANT ALL ON n, n_a_seq TO app', 'second');
 my @n = map { $t->wire('second') } 1 .. 3;
 my $keeps = 'INSERT INTO n DEFAULT VALUES';
 sub keepers { return scalar grep { $_->{pin} eq 'sequence' } $t->console('SHOW CLIENTS') }

@@ -111,6 +111,7 @@ subtest 'a module checks its settings every time' => sub {
     $w->value('DO $$ BEGIN END $$');
     is($w->query(q(SET plpgsql.extra_errors = 'some'))->{error}{C}, '22023', 'one that is loaded later');
     $c->sql('pg1', 'ALTER ROLE tanist SET session_preload_libraries = auto_explain');
+    $c->wait_catchup;
     $w = Wire->connect(port => $t->port, user => 'tanist', database => 'app', password => 'tanist-secret');
     $w->value(q(SET auto_explain.log_level = 'log')) for 1, 2;
     is($w->query(q(SET auto_explain.log_level = 'loud'))->{error}{C}, '22023', 'one that is preloaded');

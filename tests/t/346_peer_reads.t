@@ -14,11 +14,12 @@ my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE users AS SELECT 1 AS id; CREATE TABLE account AS SELECT 0 AS balance; GRANT ALL ON users, account TO app', 'app');
 my $balance = 'SELECT balance FROM account';
 
-# The lag limit would take the paused replica out of use.
+# The lag limit would take the paused replica out of use. A busy machine must not put the primary out of reach, by a late probe or
+# an expired write lease: reads would then rightly miss the commits of peers.
 sub tanist
 {
     my (%settings) = @_;
-    return Tanist->new(cluster => $c, settings => \%settings)->set('routing', max_lag => 'off');
+    return Tanist->new(cluster => $c, settings => \%settings)->set('routing', max_lag => 'off')->set('cluster prod', check_timeout => '1min');
 }
 
 sub configure
@@ -121,7 +122,7 @@ $_->stop for $one, $other;
 SKIP: {
     skip EtcdCluster::missing(), 1 if EtcdCluster::missing();
     my $etcd    = EtcdCluster->new(members => 1);
-    my @members = map { tanist(coordination => { etcd => $etcd->urls, name => "t$_" }) } 1 .. 3;
+    my @members = map { tanist(coordination => { etcd => $etcd->urls, name => "t$_", patience => '60s' }) } 1 .. 3;
     $c->resume_replay('pg2');
     $_->start(wait => 0) for @members;
     $_->wait_topology(0) for @members;

@@ -40,7 +40,8 @@ eventually_ok(sub { !streams($c, 'pg1', 'count(*)') }, 'and has left the old pri
 # A replica would serve the stream too, but its position says nothing about the primary's commits.
 my $log  = $c->node('pg3')->logfile;
 my $mark = -s $log;
-$c->{relays}{pg2}->set(to => join ',', map { $c->node($_)->port } qw(pg2 pg3));
+# An attempt opens two connections. With three turns its walsender reaches pg3, even after another connection has taken a turn.
+$c->{relays}{pg2}->set(to => join ',', map { $c->node($_)->port } qw(pg2 pg3 pg2));
 poll_until(sub { cut_streams($c, 'pg2'); slurp_file($log, $mark) =~ /tanist-wal \w+ LOG: +(?:disconnection: .* database= |received replication)/ });
 unlike(slurp_file($log, $mark), qr/tanist-wal .*START_REPLICATION/, 'a walsender that a balancer has put on another server is not used');
 

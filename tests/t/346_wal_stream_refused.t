@@ -19,6 +19,7 @@ system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 
 system_or_bail('sed', '-i', 's/^host replication all/host replication replicator/', "$dir/pg_hba.conf");
 $primary->append_conf('postgresql.conf', "ssl = on\nlog_statement = all");
 $primary->restart;
+$c->wait_streaming;
 
 # The role may not change the cluster.
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'follow' } });

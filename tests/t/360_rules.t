@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use Http;
 use Wire;
+use Routes qw(wait_sampled);
 use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils qw(append_to_file);
 use Test::More;
@@ -78,6 +79,7 @@ subtest 'a group that only rules use' => sub {
     is(nodes_of($app),   'pg2', 'and no other');
     is(node_of($other, 'UPDATE t SET a = 1'), 'pg1', 'its writes go to the primary');
     is($other->value($READ), 1, 'and it reads them');
+    wait_sampled($t);
     is_deeply([ @{ explained('USER other') }{ 'rule', 'node pg2', 'route' } ], [qw(reports group pg3)], 'EXPLAIN ROUTE names the rule');
     is_deeply([ @{ explained('USER app') }{ 'rule', 'node pg3', 'route' } ], [ undef, qw(group pg2) ], 'or none');
     is(explained('USER other', 'UPDATE t SET a = 1')->{route}, 'pg1', 'and the primary for a write');
