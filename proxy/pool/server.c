@@ -392,6 +392,12 @@ static void assign(struct server *s, struct lease *l)
     s->pool->group->stats.assignments++;
 }
 
+void server_uncount_link(struct server *s)
+{
+    BUG_ON(s->state != SERVER_LINKED || s->links == 0);
+    s->links--;
+}
+
 void server_link(struct server *s, struct lease *l)
 {
     BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);

@@ -181,6 +181,8 @@ void server_hold(struct server *s, const uint8_t *p, size_t n);
 void server_release_held(struct server *s);
 
 void server_link(struct server *s, struct lease *l);
+/* Records that the linked session has sent nothing, so that a new connection still counts as new. */
+void server_uncount_link(struct server *s);
 /* Passes a linked connection to a lease that does not wait in a queue, past the pool. Calls its `linked`; the old lease hears
  * nothing. The pipeline and the place on the node stay as they are. */
 void server_relink(struct server *s, struct lease *to);
