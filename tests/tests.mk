@@ -293,8 +293,8 @@ bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
 bench-behind-slow: all $(B)/tanist-test ## how long a slow read delays those that share its connection (ROUNDS=100)
 	BENCH_ROUNDS=$(ROUNDS) prove -I tests/lib --timer -v tests/bench/behind_slow.pl
 
-bench-workers: all ## CPU for a request with one worker and with many (WORKERS=16 CLIENTS=64 ROUNDS=3 SECONDS=3)
-	BENCH_WORKERS=$(WORKERS) BENCH_CLIENTS=$(CLIENTS) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 \
+bench-workers: all ## CPU for a request with one worker and with many (WORKERS=16 CLIENTS=64 ROUNDS=3 COUNT=50000)
+	BENCH_WORKERS=$(WORKERS) BENCH_CLIENTS=$(CLIENTS) BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 \
 	  prove -I tests/lib --timer -v tests/bench/workers.pl
 
 bench-classify: ## nanoseconds per statement of the classifier
