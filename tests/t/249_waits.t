@@ -152,6 +152,18 @@ sub lose_answered_read
     return $w;
 }
 
+# A read that finds the connection still being cleaned may get a new one, and is then not sent unconfirmed.
+sub read_on_idle_server
+{
+    my ($w) = @_;
+    poll_until(sub {
+        my $servers = $console->query('SHOW SERVERS');
+        my ($state) = grep { $servers->{names}[$_] eq 'state' } 0 .. $#{ $servers->{names} };
+        return !grep { $_->[$state] ne 'idle' } @{ $servers->{rows} };
+    });
+    return start($w, $READ);
+}
+
 sub read_until_rebalance
 {
     my ($w, $left) = ($t->wire, TestEnv::deadline($TestEnv::timeout));
@@ -238,8 +250,9 @@ my %cases  = (
         enter    => 'TRUNCATE gate', shown => qr/^read$/, limit => [ routing => 'table_lock_wait' ], late => 'ok',
         seconds  => 2, logs => qr/within table_lock_wait/ },
     UNCONFIRMED => {
-        client => \&on_replica, obstacle => \&stop_samples, settings => { routing => { consistency => 'global', monotonic_wait => 'off' } },
-        enter  => $READ, shown => qr/^sent confirmation$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
+        client => \&on_replica, obstacle => \&stop_samples,
+        settings => { tanist => { workers => 1 }, routing => { consistency => 'global', monotonic_wait => 'off' } },
+        enter  => \&read_on_idle_server, shown => qr/^sent confirmation$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
 
     # This wait lasts 5 ms, so a switch of tanist-test prolongs it for the cancel request and the disconnect.
     REBALANCE => {
