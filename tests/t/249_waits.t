@@ -133,11 +133,11 @@ sub follow_read
         });
 }
 
-# The catalog stays outdated, because its queries read this view. So do the session-state queries that follow reads meanwhile.
+# The catalog stays outdated, because its queries wait for pg_policy. The session-state queries that follow reads wait for pg_settings.
 sub outdate_catalog
 {
     my $w = session('BEGIN', 'CREATE VIEW new_code AS SELECT 1');
-    $direct->value('BEGIN; LOCK pg_settings');
+    $direct->value('BEGIN; LOCK pg_settings, pg_policy');
     push @undo, sub { $direct->value('ROLLBACK') };
     push @others, start($w, 'COMMIT');
     return poll_until(sub { shown($w) ne 'sent' && !$w->silent_for(0) });
