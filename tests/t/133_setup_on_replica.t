@@ -16,9 +16,17 @@ my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg2', 'ALTER SYSTEM SET shared_preload_libraries = auto_explain');
 $c->stop('pg2', 'fast');
 $c->start('pg2');
-my $t = Tanist->new(cluster => $c);
+
+# One worker has all connections.
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
 $t->start;
 wait_catalog($t, 'app');
+
+# A third attempt follows only if other sessions have used the first two connections.
+my @others = map { $t->wire } 1 .. 3;
+for my $sql ('SET tanist.route = replica', 'BEGIN READ ONLY', 'SELECT 1', 'COMMIT') {
+    $_->value($sql) for @others;
+}
 
 my $w = $t->wire;
 $w->value($_) for q(SET auto_explain.log_level = 'log'), 'SET tanist.route = replica';
