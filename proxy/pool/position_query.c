@@ -9,6 +9,7 @@
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/core/route/query_pace.h"
 #include "limits.h"
 
 enum {
@@ -34,7 +35,9 @@ struct node_query {
     struct pgcontrol control;
     /* The connection counts against this limit. It is NULL unless there is one, or room is being made for one. */
     struct limit *limit;
-    usec_t connected_at, asked_at;
+    usec_t connected_at;
+    /* It counts only while there is a connection. */
+    struct query_pace pace;
     /* A read has last needed the connection at this time. */
     usec_t used_at;
     /* The next query is to be sent at this time, or USEC_NEVER. */
@@ -103,6 +106,7 @@ static void on_connected(void *arg)
 {
     struct node_query *q = arg;
     q->connected_at = worker_now();
+    q->pace = (struct query_pace){0};
     want_sample(q);
 }
 
@@ -127,6 +131,12 @@ static const struct pgcontrol_kind kind = {.connect_timeout = TIMEOUT,
                                            .on_failed = on_failed,
                                            .on_lost = on_lost};
 
+static struct pgconn_target target_of(const struct node_query *q)
+{
+    return pgcontrol_target(&topo_of(q)->nodes[q->node],
+                            q->of->w->conf->repl.clusters[q->of->cluster].monitor);
+}
+
 /* Returns true if a query can be sent now, and otherwise connects if the node has room. */
 static bool ensure_connection(struct node_query *q, usec_t now)
 {
@@ -142,8 +152,7 @@ static bool ensure_connection(struct node_query *q, usec_t now)
     if (q->control.state == PGCONTROL_CLOSED &&
         limit_servers(q->limit) > connections_max(q, q->limit))
         return false;
-    const struct pgconn_target to =
-        pgcontrol_target(n, w->conf->repl.clusters[q->of->cluster].monitor);
+    const struct pgconn_target to = target_of(q);
     /* Only a later sample proves that the connection reaches the life that the snapshot names. */
     if (pgcontrol_ensure(&q->control, &to))
         return freshness_knows(n, q->connected_at);
@@ -178,7 +187,7 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
 {
     struct node_query *q = arg;
     struct position_queries *all = q->of;
-    struct position p = {.asked_at = q->asked_at};
+    struct position p = {.asked_at = query_pace_answered(&q->pace, worker_now())};
     (void)fail;
     if (!read_position(r, &p)) {
         pgcontrol_fail(&q->control);
@@ -206,10 +215,26 @@ static void send_query(struct node_query *q, usec_t now)
                                                                             : SQL_REPLICA,
                                        .timeout = TIMEOUT,
                                        .repeated = true,
-                                       .extended = true};
-    q->asked_at = worker_now();
+                                       .pipelined = true};
+    query_pace_sent(&q->pace, worker_now());
     q->of->w->stats.position_queries++;
     pgcontrol_query(&q->control, &query, on_answer);
+}
+
+/* A query that is not sent here stays due until the next request or answer. */
+static void send_behind(struct node_query *q, usec_t now)
+{
+    BUG_ON(q->pace.n != q->control.unanswered);
+    const struct pgconn_target to = target_of(q);
+    if (query_pace_overlaps(&q->pace, now) && counts(q, now) &&
+        pgcontrol_repeat(&q->control, &to)) {
+        q->due_at = USEC_NEVER;
+        q->used_at = now;
+        query_pace_sent(&q->pace, now);
+        q->of->w->stats.position_queries++;
+    } else if (now - q->pace.asked_at[0] > SLOW) {
+        want_sample(q);
+    }
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -226,8 +251,8 @@ static void on_send(struct loop_task *task)
     for (int i = 0; i < all->n_nodes; i++) {
         struct node_query *q = &all->nodes[i];
         if (q->control.state == PGCONTROL_BUSY) {
-            if (q->due_at <= now && now - q->asked_at > SLOW)
-                want_sample(q);
+            if (q->due_at <= now)
+                send_behind(q, now);
         } else if (q->due_at <= now) {
             send_query(q, now);
         } else if (q->due_at < next) {
@@ -244,7 +269,8 @@ static usec_t last_asked(const struct node_query *q)
 {
     const struct position *newest = positions_newest(&q->of->known[q->node]);
     const usec_t known = newest ? newest->asked_at : 0;
-    return q->control.state == PGCONTROL_BUSY && q->asked_at > known ? q->asked_at : known;
+    const usec_t sent = q->control.state == PGCONTROL_BUSY ? q->pace.asked_at[q->pace.n - 1] : 0;
+    return sent > known ? sent : known;
 }
 
 static void request_at(struct node_query *q, usec_t at)
@@ -359,7 +385,7 @@ static void tick_node(struct node_query *q, usec_t now)
     if (!q->limit)
         return;
     const bool full = limit_wants_controls(q->limit, connections_max(q, q->limit));
-    if (busy && (full || now - q->asked_at > SLOW))
+    if (busy && (full || now - q->pace.asked_at[0] > SLOW))
         want_sample(q);
     if (full) {
         pgcontrol_fail(&q->control);

@@ -1,5 +1,5 @@
-/* The position query asks a node for its WAL position, on the worker's own loop. Each worker has at
- * most one under way for a node, and that one serves all reads that arrived before it was sent.
+/* The position query asks a node for its WAL position, on the worker's own loop. It serves all reads
+ * that arrived before it was sent. A few may be under way to a node (core/route/query_pace.h).
  *
  * The control connection is opened on demand and closed when idle. While there is none, the
  * manager's samples take the query's place. Worker's thread. */

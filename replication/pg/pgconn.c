@@ -58,6 +58,11 @@ struct pgconn {
         const char *const *params;
         int n_params;
     } unsent;
+    /* The unanswered runs of a pipelined query, and the time that each answer may take. */
+    struct {
+        int n;
+        usec_t timeout;
+    } pipeline;
     struct err last_notice; /* the FATAL that came before the end */
 
     pgconn_lost_cb on_lost;
@@ -340,8 +345,12 @@ static void query_done(struct pgconn *c)
         if (c->repeating)
             c->repeating->failed = true;
     }
-    c->state = PGCONN_STATE_IDLE;
-    uv_timer_stop(&c->timer);
+    if (c->pipeline.n == 0) {
+        c->state = PGCONN_STATE_IDLE;
+        uv_timer_stop(&c->timer);
+    } else if (!c->failed_early) {
+        timer_set(c, c->pipeline.timeout);
+    }
     cb(arg, fail == PGCONN_OK ? &r : NULL, &e, fail); /* may close c or send the next query */
     PQclear(r.res);
 }
@@ -417,11 +426,70 @@ void pgconn_copy_send(struct pgconn *c, const void *data, size_t n)
         (void)PQflush(c->pq);
 }
 
+static void send_pipelined(struct pgconn *c)
+{
+    char name[REPEATED_NAME_MAX];
+    c->pipeline.n++;
+    await_answer(c,
+                 PQenterPipelineMode(c->pq) &&
+                     PQsendQueryPrepared(c->pq, repeating_name(c, name), 0, NULL, NULL, NULL, 0) &&
+                     PQpipelineSync(c->pq));
+}
+
+bool pgconn_repeat(struct pgconn *c)
+{
+    BUG_ON(c->state != PGCONN_STATE_QUERY);
+    if (c->pipeline.n == 0 || c->failed_early)
+        return false;
+    send_pipelined(c);
+    return true;
+}
+
+/* One statement gives one result; should there be more, an error wins, else the last. */
+static void keep_result(struct pgconn *c, PGresult *res)
+{
+    if (c->result && PQresultStatus(c->result) == PGRES_FATAL_ERROR) {
+        PQclear(res);
+        return;
+    }
+    PQclear(c->result);
+    c->result = res;
+}
+
+/* Each run gives its result, one NULL, and the result of its Sync. Returns false if libpq fails. */
+static bool take_pipelined(struct pgconn *c)
+{
+    int nulls = 0;
+    while (c->state == PGCONN_STATE_QUERY && c->pipeline.n > 0 && !PQisBusy(c->pq)) {
+        PGresult *res = PQgetResult(c->pq);
+        if (!res) {
+            if (++nulls > 1)
+                return false;
+        } else if (PQresultStatus(res) != PGRES_PIPELINE_SYNC) {
+            keep_result(c, res);
+        } else {
+            PQclear(res);
+            nulls = 0;
+            if (--c->pipeline.n == 0 && !PQexitPipelineMode(c->pq))
+                return false;
+            query_done(c);
+        }
+        if (c->pq && PQstatus(c->pq) == CONNECTION_BAD)
+            return false;
+    }
+    return true;
+}
+
 static void step_query(struct pgconn *c)
 {
     const int flush = PQflush(c->pq);
     if (!PQconsumeInput(c->pq) || flush < 0) {
         fail_closed(c);
+        return;
+    }
+    if (c->pipeline.n > 0) {
+        if (poll_want(c, UV_READABLE | (flush > 0 ? UV_WRITABLE : 0)) != 0 || !take_pipelined(c))
+            fail_closed(c);
         return;
     }
     while (!PQisBusy(c->pq)) {
@@ -442,13 +510,7 @@ static void step_query(struct pgconn *c)
             step_copy(c);
             return;
         }
-        /* One statement gives one result; should there be more, an error wins, else the last. */
-        if (c->result && PQresultStatus(c->result) == PGRES_FATAL_ERROR) {
-            PQclear(res);
-            continue;
-        }
-        PQclear(c->result);
-        c->result = res;
+        keep_result(c, res);
     }
     if (poll_want(c, UV_READABLE | (flush > 0 ? UV_WRITABLE : 0)) != 0)
         fail_closed(c);
@@ -474,7 +536,7 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
     char name[REPEATED_NAME_MAX], text[REPEATED_BYTES_MAX];
     struct strbuf b;
     repeating_name(c, name);
-    if (q->n_params == 0 && (first || !q->extended)) {
+    if (q->n_params == 0 && (first || !q->pipelined)) {
         strbuf_init(&b, text, sizeof(text));
         if (first)
             strbuf_addf(&b, "PREPARE \"%s\" AS %s;", name, q->sql);
@@ -485,6 +547,9 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
         c->unsent.params = q->params;
         c->unsent.n_params = q->n_params;
         await_answer(c, PQsendPrepare(c->pq, name, q->sql, q->n_params, NULL));
+    } else if (q->n_params == 0) {
+        c->pipeline.timeout = q->timeout;
+        send_pipelined(c);
     } else {
         execute_prepared(c, q->params, q->n_params);
     }
@@ -574,7 +639,8 @@ void pgconn_close(struct pgconn *c)
 
 bool pgconn_usable(const struct pgconn *c)
 {
-    return c && c->state == PGCONN_STATE_IDLE;
+    return c &&
+           (c->state == PGCONN_STATE_IDLE || (c->state == PGCONN_STATE_QUERY && c->pipeline.n > 0));
 }
 
 const struct pgconn_peer *pgconn_peer(const struct pgconn *c)

@@ -93,18 +93,23 @@ struct pgconn_query {
      * are lent until the callback or the close. */
     bool repeated;
     struct pgconn_copy copy;
-    /* A repeated query without parameters runs by Bind, which costs the server less than EXECUTE. */
-    bool extended;
+    /* A repeated query without parameters runs by Bind, which costs the server less than EXECUTE,
+     * and allows pgconn_repeat from its second run on. */
+    bool pipelined;
 };
 
 /* One query at a time, on a usable connection. The callback comes once, never from within the call. */
 void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb, void *arg);
 
+/* Sends the pipelined query that is in flight once more, or returns false. Each run gets its own
+ * callback, in order, but a failure of the connection gets one for all. */
+bool pgconn_repeat(struct pgconn *c) MUST_CHECK;
+
 /* Sends a message within a COPY BOTH stream. It is dropped before the stream has begun, and while
  * the socket is full. */
 void pgconn_copy_send(struct pgconn *c, const void *data, size_t n);
 
-bool pgconn_usable(const struct pgconn *c); /* connected, no query in flight */
+bool pgconn_usable(const struct pgconn *c); /* connected, and nothing in flight but repeats */
 /* Returns borrowed, valid until the close. */
 const struct pgconn_peer *pgconn_peer(const struct pgconn *c);
 

@@ -14,6 +14,7 @@ static void end_session(struct pgcontrol *c)
         if (c->conn)
             pgconn_close(c->conn);
         c->conn = NULL;
+        c->unanswered = 0;
         c->state = PGCONTROL_CLOSED;
     }
 }
@@ -71,7 +72,8 @@ static void on_query_done(void *arg, const struct pgresult *r, const struct err 
 {
     struct pgcontrol *c = arg;
     BUG_ON(c->state != PGCONTROL_BUSY);
-    c->state = PGCONTROL_IDLE;
+    if (--c->unanswered == 0)
+        c->state = PGCONTROL_IDLE;
     if (r)
         c->pause = 0;
     if (!pgconn_usable(c->conn))
@@ -83,6 +85,7 @@ void pgcontrol_query(struct pgcontrol *c, const struct pgconn_query *q, pgconn_q
 {
     BUG_ON(c->state != PGCONTROL_IDLE);
     c->state = PGCONTROL_BUSY;
+    c->unanswered = 1;
     c->on_answer = cb;
     pgconn_query(c->conn, q, on_query_done, c);
 }
@@ -143,6 +146,15 @@ bool pgcontrol_reaches(const struct pgcontrol *c, const struct pgconn_target *to
 {
     return c->state != PGCONTROL_CLOSED && strcmp(c->node, to->node) == 0 &&
            (c->peer.server == 0 || c->peer.server == to->server);
+}
+
+bool pgcontrol_repeat(struct pgcontrol *c, const struct pgconn_target *to)
+{
+    BUG_ON(c->state != PGCONTROL_BUSY);
+    if (!pgcontrol_reaches(c, to) || c->settings != settings_of(to) || !pgconn_repeat(c->conn))
+        return false;
+    c->unanswered++;
+    return true;
 }
 
 void pgcontrol_check(struct pgcontrol *c, const struct pgconn_target *to)

@@ -43,6 +43,8 @@ struct pgcontrol {
     enum pgcontrol_state state;
     char node[TOPO_NAME_MAX];
     struct pgconn_peer peer;
+    /* So many runs of the query are unanswered. It is 0 unless the state is BUSY. */
+    int unanswered;
 
     struct pgconn *conn;
     pgconn_query_cb on_answer;
@@ -68,6 +70,9 @@ void pgcontrol_connect(struct pgcontrol *c, const struct pgconn_target *to, usec
 
 /* Sends a query. The state must be IDLE. In the callback it is IDLE or CLOSED. */
 void pgcontrol_query(struct pgcontrol *c, const struct pgconn_query *q, pgconn_query_cb cb);
+/* Does pgconn_repeat, unless the target has changed. The state must be BUSY, and stays so in the
+ * callbacks of all runs but the last. */
+bool pgcontrol_repeat(struct pgcontrol *c, const struct pgconn_target *to) MUST_CHECK;
 /* Does pgconn_copy_send. The state must be BUSY. */
 void pgcontrol_copy_send(struct pgcontrol *c, const void *data, size_t n);
 

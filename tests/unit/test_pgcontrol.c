@@ -48,6 +48,11 @@ void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_c
     c->on_answer = cb;
 }
 
+bool pgconn_repeat(struct pgconn *c)
+{
+    return c->open;
+}
+
 void pgconn_copy_send(struct pgconn *c, const void *data, size_t n)
 {
     assert_true(c->open && data && n > 0);
@@ -92,7 +97,7 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     (void)r;
     (void)e;
     (void)fail;
-    assert_int_equal(control.state, PGCONTROL_IDLE);
+    assert_int_equal(control.state, control.unanswered > 0 ? PGCONTROL_BUSY : PGCONTROL_IDLE);
 }
 
 static int begin_attempt(void **state)
@@ -154,6 +159,22 @@ static void a_reload_waits_for_the_answer(void **state)
     assert_false(conns[0].open);
 }
 
+static void a_reload_ends_the_repeats(void **state)
+{
+    (void)state;
+    end_attempt(PGCONN_OK);
+    pgcontrol_query(&control, &(struct pgconn_query){.sql = ""}, on_answer);
+    assert_true(pgcontrol_repeat(&control, &to));
+    to.conninfo = "user=v";
+    assert_false(pgcontrol_repeat(&control, &to));
+    for (int left = 2; left > 0; left--) {
+        assert_int_equal(ensured(), PGCONTROL_BUSY);
+        assert_int_equal(control.unanswered, left);
+        conns[0].on_answer(conns[0].arg, NULL, &no_error, PGCONN_SERVER);
+    }
+    assert_int_equal(ensured(), PGCONTROL_CONNECTING);
+}
+
 static void a_session_serves_until_its_successor_does(void **state)
 {
     (void)state;
@@ -186,6 +207,7 @@ int main(void)
         cmocka_unit_test_setup(pauses_grow_until_the_target_changes, begin_attempt),
         cmocka_unit_test_setup(the_server_counts_and_not_its_address, begin_attempt),
         cmocka_unit_test_setup(a_reload_waits_for_the_answer, begin_attempt),
+        cmocka_unit_test_setup(a_reload_ends_the_repeats, begin_attempt),
         cmocka_unit_test_setup(a_session_serves_until_its_successor_does, begin_attempt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
