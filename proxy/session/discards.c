@@ -116,6 +116,14 @@ void discards_add_plans(struct session *ss)
     ss->server->string_syntaxes |= (uint8_t)string_syntax(ss);
 }
 
+/* A discard ahead of a Bind is prepared, and needs no transaction of its own. */
+static bool binds_one_write(const struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    return b->executes == 1 && b->n_statements == 1 && b->bits == CLASS_WRITE &&
+           b->reason == REASON_DML && !ss->deferred && !(ss->asks & TOUCH_SEQUENCE);
+}
+
 unsigned discards_at_link(struct session *ss)
 {
     const struct batch *b = ss->batch;
@@ -127,8 +135,10 @@ unsigned discards_at_link(struct session *ss)
         s->plans_catalog = catalog_id(catalog_of(ss));
         s->plans.folded_by = s->plans.made_by;
     }
-    /* Statements may follow that nobody has seen yet. */
     unsigned uses = ss->discards.uses;
+    if (binds_one_write(ss))
+        uses &= ~(unsigned)DISCARD_SEQUENCES;
+    /* Statements may follow that nobody has seen yet. */
     if (ss->deferred || (b->bits & (CLASS_TX_BEGIN | CLASS_UNKNOWN)) || (b->facts & BATCH_FLUSH))
         uses |= DISCARD_PLANS;
     if ((ss->deferred || (b->bits & CLASS_TX_BEGIN)) && separates_numbers(ss, false))

@@ -2,7 +2,8 @@
  * cached for another session (core/session/backend_caches.h). Worker's thread.
  *
  * A discard mostly joins the setup of a newly linked connection. A need that shows later is met
- * ahead of the Query or Bind. Functions that send return false if there is no room. */
+ * ahead of the Query or Bind, and so is that of a single bound write.
+ * Functions that send return false if there is no room. */
 #ifndef TANIST_SESSION_DISCARDS_H
 #define TANIST_SESSION_DISCARDS_H
 

@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
@@ -143,6 +143,26 @@ subtest 'sessions with equal settings and no sequences need no DISCARD' => sub {
     my $log = slurp_file($c->node('pg1')->logfile, $from);
     like($log, qr/UPDATE t/, 'statements are logged');
     unlike($log, qr/DISCARD (PLANS|SEQUENCES)/, 'but no DISCARD');
+};
+
+subtest 'a bound write gets its DISCARD without a further transaction' => sub {
+    my ($one, $two) = pair('bound');
+    my $insert = run(q(INSERT INTO t VALUES (nextval('q')) RETURNING a)) . S();
+    send_all($two, $insert);
+
+    # A change of session needs a reset until the database's code is verified.
+    my $log = TestEnv::poll_until(
+        sub {
+            my $from = -s $c->node('pg1')->logfile;
+            send_all($_, $insert) for $one, $two;
+            my $text = slurp_file($c->node('pg1')->logfile, $from);
+            return $text !~ /RESET/ && $text =~ /DISCARD SEQUENCES/ && $text !~ /DISCARD PLANS/ && $text;
+        });
+    unlike($log, qr/<unnamed>: (?:BEGIN|COMMIT|DISCARD)/, 'the DISCARD is prepared, and has no BEGIN or COMMIT');
+    is(send_all($one, run('INSERT INTO t VALUES (1/0)') . S()), '22012', 'an error behind it arrives');
+    my $own = send_all($two, $insert);
+    is(send_all($two, Q('SELECT lastval()')), $own, 'the writer gets its own number');
+    is(send_all($one, run('DELETE FROM t') . S(), Q('SELECT lastval()')), '55000', 'the next writer gets none');
 };
 
 subtest 'custom settings' => sub {
