@@ -10,7 +10,8 @@
 # pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. One tanist, no added lag.
 # memory        Growth of tanist's heap for each database in use, with its pool and catalog.
 #
-# The servers count the reads (pg_stat_statements). The programs are in applications/; they get PG*, BENCH_COUNT, BENCH_SECONDS,
+# The servers count the reads, and the time that they spend on planning and running tanist's own statements (pg_stat_statements).
+# The programs are in applications/; they get PG*, BENCH_COUNT, BENCH_SECONDS,
 # and the port of the other tanist in BENCH_OTHER_PORT.
 use strict;
 use warnings;
@@ -42,7 +43,7 @@ my @drivers = (@python, "$programs/drivers.py");
 my @graphile = ('node', "$programs/graphile.js");
 my @java = (qw(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp /usr/share/java/postgresql.jar), "$programs/Reads.java");
 
-my $c = TanistCluster->new(replicas => 2, conf => "shared_buffers = 128MB\nshared_preload_libraries = pg_stat_statements");
+my $c = TanistCluster->new(replicas => 2, conf => "shared_buffers = 128MB\nshared_preload_libraries = pg_stat_statements\npg_stat_statements.track_planning = on");
 my @replicas = qw(pg2 pg3);
 my @tanists;
 
@@ -119,12 +120,44 @@ sub wait_replicas
     return;
 }
 
+# The milliseconds of all nodes, by the sender and the text of a statement.
+my %server_ms;
+
+# On pooled connections, tanist's statements are those that reset or qualify a function that no program here calls so.
+# Its BEGIN and COMMIT cannot be told from those of the programs.
+sub add_server_time
+{
+    for my $row (map { split /\n/, $c->sql($_, <<'SQL') } $c->names) {
+SELECT CASE WHEN userid = 'tanist'::regrole THEN 'monitor'
+        WHEN query ~ '^(DISCARD|RESET) |pg_catalog\.(txid_|set_config|current_setting|pg_settings|encode)' THEN 'pool' ELSE 'program' END,
+    total_plan_time + total_exec_time, left(regexp_replace(query, '\s+', ' ', 'g'), 100)
+FROM pg_stat_statements WHERE userid IN ('app'::regrole, 'tanist'::regrole)
+SQL
+        my ($sender, $ms, $text) = split /\|/, $row, 3;
+        $server_ms{$sender}{ $text =~ s/^PREPARE \S+ AS //r } += $ms;
+    }
+    return;
+}
+
+sub report_server_time
+{
+    my $all = sum0(map { values %$_ } values %server_ms);
+    my %own = map { %{ $server_ms{$_} // {} } } qw(monitor pool);
+    my $share = sub { my @ms = @_; sprintf '%.1f %%', 100 * sum0(@ms) / $all };
+    add_cell("servers' time for tanist's own statements", '<= 5 %', $share->(values %own));
+    add_cell('  for those on pooled connections', '', $share->(values %{ $server_ms{pool} // {} }));
+    note sprintf '%8s, %5.0f ms: %s', $share->($own{$_}), $own{$_}, $_ for grep { $own{$_} > $all / 200 } sort { $own{$b} <=> $own{$a} } keys %own;
+    %server_ms = ();
+    return;
+}
+
 # Runs a program, and returns which share of its reads of these tables (a regular expression) the replicas have run.
 sub share_on_replicas
 {
     my ($t, $tables, @command) = @_;
     $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names;
     run_program($t->port, @command);
+    add_server_time();
     my %reads = map { $_ => $c->sql($_, <<"SQL") } $c->names;
 SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE userid = 'app'::regrole AND query ~* '^\\s*select.*\\m($tables)\\M'
 SQL
@@ -290,6 +323,7 @@ for my $lag (@lags) {
             $t->set('routing', transaction_reads => 'primary');
             $t->reload;
         });
+    report_server_time();
 }
 $c->delay_replay(0, @replicas);
 my $mark = $t->log_offset;
